@@ -15,6 +15,8 @@ const cluster = new ClusterProcess({
   size: 1,
   firstPort: 26_800,
   electionTimeoutMs: 300,
+  // Too little for all entries: it must let go of those that it has applied.
+  nodeFlags: ['--max-old-space-size=80'],
   flags: ['--snapshot_interval=0'],
 });
 

@@ -200,24 +200,38 @@ export class FsmCaller<Context> {
     this.#busy = false;
   }
 
+  /** What fits into one go and is in memory, the usual case, is applied before this returns. */
   #applyTo(committed: LogIndex): void | Promise<void> {
     this.#activity = 'applying';
-    while (this.#applied < committed && this.#error === undefined) {
-      const from = next(this.#applied);
-      const to = LogIndex(Math.min(committed, this.#applied + APPLY_ENTRIES_MAX));
-      const entries = this.#ports.entries(from, { to, bytesMax: READ_BYTES_MAX });
-      if (entries instanceof Promise) return this.#applyRead(entries, committed);
-      this.#applyEntries(entries);
+    const more = this.#applyNext(committed);
+    if (more !== false) return this.#applyBacklog(more, committed);
+    this.#activity = 'idle';
+  }
+
+  /** A loop, for a chain of calls that await each other would keep all their entries until the last. */
+  async #applyBacklog(first: true | Promise<boolean>, committed: LogIndex): Promise<void> {
+    let more = await first;
+    while (more) {
       // A long backlog must not keep heartbeats waiting.
-      if (this.#applied < committed) return this.#pause(committed);
+      await new Promise<void>((resolve) => {
+        this.#ports.clock.afterPendingInput(resolve);
+      });
+      more = await this.#applyNext(committed);
     }
     this.#activity = 'idle';
   }
 
-  async #applyRead(
-    reading: Promise<readonly LogEntry[] | undefined>,
-    committed: LogIndex,
-  ): Promise<void> {
+  /** Applies the entries of one go; says whether there may be more. */
+  #applyNext(committed: LogIndex): boolean | Promise<boolean> {
+    if (this.#applied >= committed || this.#error !== undefined) return false;
+    const to = LogIndex(Math.min(committed, this.#applied + APPLY_ENTRIES_MAX));
+    const entries = this.#ports.entries(next(this.#applied), { to, bytesMax: READ_BYTES_MAX });
+    if (entries instanceof Promise) return this.#applyRead(entries);
+    this.#applyEntries(entries);
+    return this.#applied < committed;
+  }
+
+  async #applyRead(reading: Promise<readonly LogEntry[] | undefined>): Promise<boolean> {
     let entries: readonly LogEntry[] | undefined;
     try {
       entries = await reading;
@@ -226,20 +240,13 @@ export class FsmCaller<Context> {
         throw new RaftError('EIO', `the committed entry at index ${at} is missing`);
       }
     } catch (error) {
-      this.#activity = 'idle';
       // A snapshot that waits to be loaded has replaced this part of the log.
-      if (this.#applied < this.#loadingTo) return;
+      if (this.#applied < this.#loadingTo) return false;
       this.#ports.onError({ type: 'log', error: asRaftError(error) });
-      return;
+      return false;
     }
     this.#applyEntries(entries);
-    await this.#pause(committed);
-  }
-
-  #pause(committed: LogIndex): Promise<void> {
-    return new Promise<void>((resolve) => {
-      this.#ports.clock.afterPendingInput(resolve);
-    }).then(() => this.#applyTo(committed));
+    return true;
   }
 
   #applyEntries(entries: readonly LogEntry[]): void {
