@@ -27,7 +27,8 @@ const APART = ['grpc-health-check', '@grpc/reflection', '@grpc/proto-loader'];
 
 /** What modules of one kind lack of the other. */
 const MISSING = {
-  cjs: 'const urlOfBundle = require("node:url").pathToFileURL(__filename).href;',
+  // The bundler's own directive comes behind this line, where it means nothing.
+  cjs: '"use strict"; const urlOfBundle = require("node:url").pathToFileURL(__filename).href;',
   esm: 'import { createRequire as createRequireOfBundle } from "node:module"; const require = createRequireOfBundle(import.meta.url);',
 };
 
