@@ -32,14 +32,23 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
 export class Admission {
   readonly #limits: ServiceLimits;
   readonly #counters: () => CounterMap;
+  readonly #released: (operations: number) => void;
   #operations = 0;
   #bytes = 0;
   #writes = 0;
 
-  /** @param counters - the map as it is at the time of the call. */
-  constructor(limits: ServiceLimits, counters: () => CounterMap) {
+  /**
+   * @param counters - the map as it is at the time of the call.
+   * @param released - told of operations that are no longer in flight.
+   */
+  constructor(
+    limits: ServiceLimits,
+    counters: () => CounterMap,
+    released: (operations: number) => void,
+  ) {
     this.#limits = limits;
     this.#counters = counters;
+    this.#released = released;
   }
 
   get operationsInFlight(): number {
@@ -70,9 +79,9 @@ export class Admission {
 
   /** The write was answered, or will never be. */
   releaseWrite(columns: WriteColumns): void {
-    this.#operations -= columns.kinds.length;
     this.#writes -= columns.kinds.length;
     this.#bytes -= writeBytes(columns);
+    this.#release(columns.kinds.length);
   }
 
   /** Counts the opening of a session in, or says why not. */
@@ -84,7 +93,7 @@ export class Admission {
 
   /** The session is open, or will never be. */
   releaseRegistration(): void {
-    this.#operations -= 1;
+    this.#release(1);
   }
 
   /** Counts reads in, or says why not. `ids` is an int64 column. */
@@ -100,7 +109,12 @@ export class Admission {
   }
 
   releaseRead(ids: Uint8Array): void {
-    this.#operations -= ids.length / INT64_BYTES;
+    this.#release(ids.length / INT64_BYTES);
+  }
+
+  #release(operations: number): void {
+    this.#operations -= operations;
+    this.#released(operations);
   }
 
   #checkRoom(operations: number, bytes: number): Failure | undefined {

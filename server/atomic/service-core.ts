@@ -2,6 +2,7 @@ import type { Clock, LogIndex } from '../raft/index.ts';
 import { encodeRegisterSession, type WriteColumns } from './command.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from './limits.ts';
 import { Admission, DEFAULT_SERVICE_LIMITS, type ServiceLimits } from './service-admission.ts';
+import { Backpressure } from './service-backpressure.ts';
 import { DeadlineSweep } from './service-deadlines.ts';
 import { STOPPING, TOO_LATE, failureOfWrite, notLeader, type Failure } from './service-failure.ts';
 import type { ServiceNode } from './service-node.ts';
@@ -27,6 +28,8 @@ export type AtomicServiceOptions = {
 };
 
 const REQUEST_TIMEOUT_MS = 5_000;
+/** A group that gets nothing done still says so, well within the second that callers wait by default. */
+const HELD_MS_MAX = 250;
 
 /**
  * The service behind all protocols, for one group: admits requests, puts what arrives in one turn
@@ -38,6 +41,7 @@ export class AtomicServiceCore {
   readonly #options: AtomicServiceOptions;
   readonly #admission: Admission;
   readonly #deadlines: DeadlineSweep;
+  readonly #backpressure: Backpressure;
   readonly #writes: WriteBatcher;
   readonly #reads: ReadBatcher;
   readonly #closeListeners = new Set<() => void>();
@@ -48,8 +52,12 @@ export class AtomicServiceCore {
     this.#options = options;
     this.origin = new OriginMetadata(() => node.origin());
     const limits = { ...DEFAULT_SERVICE_LIMITS, ...options.limits };
-    this.#admission = new Admission(limits, () => stateMachine.state.counters);
     this.#deadlines = new DeadlineSweep(clock);
+    this.#backpressure = new Backpressure(this.#deadlines);
+    const counters = () => stateMachine.state.counters;
+    this.#admission = new Admission(limits, counters, (operations) => {
+      this.#backpressure.release(this.operationsInFlight === 0 ? Infinity : operations);
+    });
     const shared = {
       ...{ node, stateMachine, clock, admission: this.#admission, deadlines: this.#deadlines },
       leader: () => this.leader(),
@@ -111,6 +119,12 @@ export class AtomicServiceCore {
     else this.#reads.add(request);
   }
 
+  /** For a stream of which so many operations were refused as busy: calls `resume` when it should be read again. */
+  whenRoom(operations: number, resume: () => void): void {
+    if (this.operationsInFlight === 0) resume();
+    else this.#backpressure.hold(operations, this.clock.now() + HELD_MS_MAX, resume);
+  }
+
   /** Opens a session for exactly-once writes. */
   async registerSession(): Promise<LogIndex | Failure> {
     const { node, stateMachine, checkTerm = true } = this.#options;
@@ -140,6 +154,7 @@ export class AtomicServiceCore {
   /** Takes nothing more; streams end. What is in flight is still answered. Idempotent. */
   close(): void {
     this.#stopped = true;
+    this.#backpressure.release(Infinity);
     for (const listener of [...this.#closeListeners]) listener();
     this.#deadlines.closeWhenIdle();
   }

@@ -28,17 +28,26 @@ export type SessionCall = {
 };
 
 const NO_BYTES = new Uint8Array(0);
+/**
+ * All that our client has under way by default: none of its requests lies unread through more than one pause,
+ * and callers that ask little hear at once that the server is busy.
+ */
+export const REFUSED_UNTIL_PAUSE = 8_192;
 
 /**
  * One client's stream of batches. Results that come together leave in one message, in any order. What
- * is not yet answered is bounded by admission; while the client does not take its answers, no more
- * requests are read.
+ * is not yet answered is bounded by admission; while the client does not take its answers, and for a
+ * while after much was refused as busy, no more requests are read.
  */
 export class SessionStream {
   readonly #call: SessionCall;
   readonly #core: AtomicServiceCore;
   #results: BatchResult[] = [];
   #waiting = 0;
+  /** Operations refused as busy since it last waited for room. */
+  #refused = 0;
+  /** What has to come before more requests are read. */
+  readonly #pausedFor = new Set<'drain' | 'room'>();
   /** The client sends nothing more. */
   #ended = false;
   /** Why the server takes nothing more. */
@@ -70,7 +79,7 @@ export class SessionStream {
       this.#endWhenDone();
     });
     call.on('drain', () => {
-      call.resume();
+      this.#resume('drain');
     });
     for (const event of ['cancelled', 'error', 'close'] as const) {
       call.on(event, () => {
@@ -104,6 +113,7 @@ export class SessionStream {
     };
     const failed = (failure: Failure) => {
       this.#fail(number, failure);
+      if (failure.reason === 'EBUSY') this.#refusedAsBusy(kinds.length);
     };
     if (kinds.length > 0 && allGets(kinds)) {
       if (batch.ids.length !== kinds.length * 8) {
@@ -117,6 +127,27 @@ export class SessionStream {
     const { ids, expectedValues, newValues, firstWriteId: writeId } = batch;
     const columns = { kinds, ids, expectedValues, newValues, writeId };
     this.#core.write({ columns, deadline, answered, failed });
+  }
+
+  #refusedAsBusy(operations: number): void {
+    if (this.#gone || this.#pausedFor.has('room')) return;
+    this.#refused += operations;
+    if (this.#refused < REFUSED_UNTIL_PAUSE) return;
+    this.#pause('room');
+    this.#core.whenRoom(this.#refused, () => {
+      this.#refused = 0;
+      this.#resume('room');
+    });
+  }
+
+  #pause(until: 'drain' | 'room'): void {
+    this.#pausedFor.add(until);
+    this.#call.pause();
+  }
+
+  #resume(after: 'drain' | 'room'): void {
+    this.#pausedFor.delete(after);
+    if (this.#pausedFor.size === 0) this.#call.resume();
   }
 
   #fail(number: number, failure: Failure): void {
@@ -139,7 +170,7 @@ export class SessionStream {
     const results = this.#results;
     this.#results = [];
     if (this.#gone) return;
-    if (!this.#call.write({ results })) this.#call.pause();
+    if (!this.#call.write({ results })) this.#pause('drain');
     this.#endWhenDone();
   }
 
