@@ -132,6 +132,7 @@ function serve(
     checkTerm: options.checkTerm,
     limits: {
       mapEntriesMax: options.mapEntriesMax,
+      entryOperationsMax: options.entryOperationsMax,
       inFlightBytesMax: options.pendingBytesMax,
       messageBytesMax: options.messageBytesMax,
     },

@@ -203,6 +203,10 @@ const LIMIT_FLAGS = {
     { min: 65_536, max: 8 * MIB, fallback: 4 * MIB },
     { section: limits, help: 'Bytes of operations in one message from a client.' },
   ),
+  entryOperationsMax: integer(
+    { min: 1, max: 65_536, fallback: 8192 },
+    { section: limits, help: 'Writes that share a log entry; a larger batch has its own.' },
+  ),
   connectionsMax: integer(
     { min: 16, max: 1_000_000, fallback: 10_000 },
     { section: limits, help: 'Connections at once to --port; more are closed as they come.' },
