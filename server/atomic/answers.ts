@@ -1,4 +1,4 @@
-import { INT64_BYTES } from './int64.ts';
+import { INT64_BYTES, writeWord } from './int64.ts';
 
 /** What one operation came to, as on the wire. */
 export const DONE = 1;
@@ -10,20 +10,18 @@ export class Answers {
   readonly statuses: Uint8Array;
   /** The value before each operation: an int64 column. */
   readonly oldValues: Uint8Array;
-  readonly #view: DataView;
   /** Sections whose session is unknown: none of their operations was executed. Seldom any. */
   #expired: Set<number> | undefined;
 
   constructor(operations: number) {
     this.statuses = new Uint8Array(operations);
     this.oldValues = new Uint8Array(operations * INT64_BYTES);
-    this.#view = new DataView(this.oldValues.buffer);
   }
 
   set(at: number, status: number, oldLow: number, oldHigh: number): void {
     this.statuses[at] = status;
-    this.#view.setInt32(at * INT64_BYTES, oldLow, true);
-    this.#view.setInt32(at * INT64_BYTES + 4, oldHigh, true);
+    writeWord(this.oldValues, at * INT64_BYTES, oldLow);
+    writeWord(this.oldValues, at * INT64_BYTES + 4, oldHigh);
   }
 
   /** Copies answers kept from an earlier execution. */

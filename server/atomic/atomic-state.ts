@@ -1,7 +1,7 @@
-import { DONE, MISMATCH, type Answers } from './answers.ts';
+import { DONE, MISMATCH, Answers } from './answers.ts';
 import { EXCHANGE, type Section } from './command.ts';
 import { CounterMap } from './counter-map.ts';
-import { INT64_BYTES } from './int64.ts';
+import { INT64_BYTES, readWord } from './int64.ts';
 import { Sessions, blockAt, type Session } from './sessions.ts';
 import { StateHash } from './state-hash.ts';
 
@@ -36,14 +36,22 @@ export class AtomicState {
     return combined.value();
   }
 
-  /** Executes all sections of a batch in order; the entry is at `index`. */
-  applyBatch(sections: readonly Section[], index: number, answers: Answers): void {
+  /** Executes all sections of a batch in order; the entry is at `index`. No `answers`: nobody asks for them. */
+  applyBatch(sections: readonly Section[], index: number, answers: Answers | undefined): void {
     let answersAt = 0;
-    for (const [number, section] of sections.entries()) {
-      const run = { first: 0, count: section.count, answersAt };
-      if (section.writeId === undefined) this.#execute(section, run, answers);
-      else if (!this.#executeOnce(section, run, { index, answers })) answers.expire(number);
-      answersAt += section.count;
+    let number = 0;
+    for (const section of sections) {
+      const { count, writeId } = section;
+      const run = { first: 0, count, answersAt: answers === undefined ? 0 : answersAt };
+      if (writeId === undefined) this.#execute(section, run, answers);
+      // A session keeps its answers on every member.
+      else if (
+        !this.#executeOnce(section, run, { index, answers: answers ?? new Answers(count) })
+      ) {
+        answers?.expire(number);
+      }
+      answersAt += count;
+      number++;
     }
   }
 
@@ -79,23 +87,23 @@ export class AtomicState {
     this.sessions.record(session, { firstSerial, statuses, oldValues: kept.oldValues.slice() });
   }
 
-  #execute(section: Section, run: Run, answers: Answers): void {
-    const { view, kindsAt, idsAt, expectedAt, newAt } = section;
+  #execute(section: Section, run: Run, answers: Answers | undefined): void {
+    const { data, kindsAt, idsAt, expectedAt, newAt } = section;
     const { counters } = this;
     const end = run.first + run.count;
     for (let at = run.first, answer = run.answersAt; at < end; at++, answer++) {
       const offset = at * INT64_BYTES;
-      counters.find(view.getInt32(idsAt + offset, true), view.getInt32(idsAt + offset + 4, true));
+      counters.find(readWord(data, idsAt + offset), readWord(data, idsAt + offset + 4));
       const oldLow = counters.valueLow;
       const oldHigh = counters.valueHigh;
       const matches =
-        view.getUint8(kindsAt + at) === EXCHANGE ||
-        (view.getInt32(expectedAt + offset, true) === oldLow &&
-          view.getInt32(expectedAt + offset + 4, true) === oldHigh);
-      answers.set(answer, matches ? DONE : MISMATCH, oldLow, oldHigh);
+        data[kindsAt + at] === EXCHANGE ||
+        (readWord(data, expectedAt + offset) === oldLow &&
+          readWord(data, expectedAt + offset + 4) === oldHigh);
+      answers?.set(answer, matches ? DONE : MISMATCH, oldLow, oldHigh);
       // A failed compare-exchange leaves an absent id absent.
       if (!matches) continue;
-      counters.store(view.getInt32(newAt + offset, true), view.getInt32(newAt + offset + 4, true));
+      counters.store(readWord(data, newAt + offset), readWord(data, newAt + offset + 4));
     }
   }
 }

@@ -3,7 +3,7 @@ import {
   ExchangeRequest,
   GetRequest,
 } from '../../proto/gen/example/atomic.ts';
-import { INT64_BYTES, readSafeInteger, writeSafeInteger } from './int64.ts';
+import { INT64_BYTES, readSafeInteger, readWord, writeSafeInteger, writeWord } from './int64.ts';
 import type { SessionLimits } from './limits.ts';
 import type { WriteId } from './write-id.ts';
 
@@ -35,7 +35,7 @@ export type WriteColumns = {
 
 /** Where the columns of one section lie within the entry's bytes. */
 export type Section = {
-  readonly view: DataView;
+  readonly data: Uint8Array;
   readonly count: number;
   readonly kindsAt: number;
   readonly idsAt: number;
@@ -89,11 +89,10 @@ export function encodeBatch(sections: readonly WriteColumns[]): Uint8Array {
   let bytes = BATCH_HEADER_BYTES;
   for (const { kinds, writeId } of sections) bytes += sectionBytes(kinds.length, writeId);
   const data = new Uint8Array(bytes);
-  const view = new DataView(data.buffer);
   data[0] = BATCH;
-  view.setUint32(1, sections.length, true);
+  writeWord(data, 1, sections.length);
   let at = BATCH_HEADER_BYTES;
-  for (const section of sections) at = encodeSection(data, view, at, section);
+  for (const section of sections) at = encodeSection(data, at, section);
   return data;
 }
 
@@ -152,16 +151,12 @@ function prefixed(operation: number, message: Uint8Array): Uint8Array {
   return data;
 }
 
-function encodeSection(
-  data: Uint8Array,
-  view: DataView,
-  start: number,
-  section: WriteColumns,
-): number {
+function encodeSection(data: Uint8Array, start: number, section: WriteColumns): number {
   const { kinds, ids, expectedValues, newValues, writeId } = section;
-  view.setUint32(start, kinds.length, true);
+  writeWord(data, start, kinds.length);
   let at = start + SECTION_HEADER_BYTES;
   if (writeId !== undefined) {
+    const view = new DataView(data.buffer);
     data[start + 4] = HAS_WRITE_ID;
     writeSafeInteger(view, at, writeId.sessionId);
     writeSafeInteger(view, at + 8, writeId.serial);
@@ -201,34 +196,35 @@ function required(value: bigint | undefined): bigint {
 }
 
 function decodeSections(data: Uint8Array): Section[] {
-  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   if (data.length < BATCH_HEADER_BYTES) throw new CommandError('a batch ends in its header');
-  const count = view.getUint32(1, true);
-  const sections: Section[] = [];
+  const count = readWord(data, 1) >>> 0;
+  let sections: Section[] = [];
   let at = BATCH_HEADER_BYTES;
   for (let number = 0; number < count; number++) {
-    const section = decodeSection(view, at);
-    sections.push(section);
+    const section = decodeSection(data, at);
+    // Most have one, and the first push would make room for seventeen.
+    if (number === 0) sections = [section];
+    else sections.push(section);
     at = section.newAt + section.count * INT64_BYTES;
   }
   requireLength(data, at);
   return sections;
 }
 
-function decodeSection(view: DataView, start: number): Section {
-  if (start + SECTION_HEADER_BYTES > view.byteLength) {
+function decodeSection(data: Uint8Array, start: number): Section {
+  if (start + SECTION_HEADER_BYTES > data.length) {
     throw new CommandError('a batch ends in the header of a section');
   }
-  const count = view.getUint32(start, true);
-  const flags = view.getUint8(start + 4);
+  const count = readWord(data, start) >>> 0;
+  const flags = data[start + 4] ?? 0;
   if (flags > HAS_WRITE_ID) throw new CommandError(`a section has unknown flags ${flags}`);
   const identified = flags === HAS_WRITE_ID;
   const kindsAt = start + SECTION_HEADER_BYTES + (identified ? WRITE_ID_BYTES : 0);
-  if (kindsAt + count * COLUMNS_BYTES_PER_OPERATION > view.byteLength) {
+  if (kindsAt + count * COLUMNS_BYTES_PER_OPERATION > data.length) {
     throw new CommandError('a batch ends within a section');
   }
   for (let at = kindsAt; at < kindsAt + count; at++) {
-    const kind = view.getUint8(at);
+    const kind = data[at] ?? 0;
     if (kind !== EXCHANGE && kind !== COMPARE_EXCHANGE) {
       throw new CommandError(`a batch holds a write of unknown kind ${kind}`);
     }
@@ -236,11 +232,12 @@ function decodeSection(view: DataView, start: number): Section {
   const idsAt = kindsAt + count;
   const expectedAt = idsAt + count * INT64_BYTES;
   const newAt = expectedAt + count * INT64_BYTES;
-  const writeId = identified ? decodeWriteId(view, start + SECTION_HEADER_BYTES) : undefined;
-  return { view, count, kindsAt, idsAt, expectedAt, newAt, writeId };
+  const writeId = identified ? decodeWriteId(data, start + SECTION_HEADER_BYTES) : undefined;
+  return { data, count, kindsAt, idsAt, expectedAt, newAt, writeId };
 }
 
-function decodeWriteId(view: DataView, at: number): WriteId {
+function decodeWriteId(data: Uint8Array, at: number): WriteId {
+  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   return {
     sessionId: safeInteger(view, at),
     serial: safeInteger(view, at + 8),

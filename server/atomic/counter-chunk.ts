@@ -23,19 +23,20 @@ export class CounterChunk {
   readonly slots: number;
   count: number;
 
-  /** Empty, with `slots` slots; or with the contents of `like`, in memory of its own. */
+  /** Empty and in new memory, unless given `words` that hold `count` counters. */
   constructor(shape: {
     readonly depth: number;
     readonly version: number;
     readonly slots?: number;
-    readonly like?: CounterChunk;
+    readonly words?: Int32Array | undefined;
+    readonly count?: number;
   }) {
-    const { depth, version, like, slots = CHUNK_SLOTS } = shape;
+    const { depth, version, words, count = 0, slots = CHUNK_SLOTS } = shape;
     this.depth = depth;
     this.version = version;
-    this.slots = like?.slots ?? slots;
-    this.words = like?.words.slice() ?? new Int32Array(slots * WORDS_PER_SLOT + slots / WORD_BITS);
-    this.count = like?.count ?? 0;
+    this.slots = slots;
+    this.words = words ?? new Int32Array(slots * WORDS_PER_SLOT + slots / WORD_BITS);
+    this.count = count;
   }
 
   /** Whether one more counter would make searches long. */
@@ -76,29 +77,27 @@ export class CounterChunk {
 
   /** The same counters in memory of their own. */
   copy(version: number): CounterChunk {
-    return new CounterChunk({ depth: this.depth, version, like: this });
+    const { depth, slots, count } = this;
+    return new CounterChunk({ depth, version, slots, count, words: this.words.slice() });
   }
 
   /** The same counters in twice the slots. */
   enlarged(version: number): CounterChunk {
     const large = new CounterChunk({ depth: this.depth, version, slots: this.slots * 2 });
-    for (let slot = 0; slot < this.slots; slot++) {
-      if (this.holds(slot)) this.#moveTo(large, slot);
-    }
+    this.#shareOut(large, large);
     return large;
   }
 
-  /** The counters whose hash goes on with a 0, and those whose hash goes on with a 1. */
-  split(version: number): readonly [CounterChunk, CounterChunk] {
+  /**
+   * The counters whose hash goes on with a 0, and those whose hash goes on with a 1.
+   *
+   * @param spare - a chunk that nobody reads any more; its memory is used again.
+   */
+  split(version: number, spare: CounterChunk | undefined): readonly [CounterChunk, CounterChunk] {
     const depth = this.depth + 1;
-    const zero = new CounterChunk({ depth, version });
+    const zero = new CounterChunk({ depth, version, words: spare?.words.fill(0) });
     const one = new CounterChunk({ depth, version });
-    const bit = 32 - depth;
-    for (let slot = 0; slot < this.slots; slot++) {
-      if (!this.holds(slot)) continue;
-      const hash = this.#hashAt(slot);
-      this.#moveTo(((hash >>> bit) & 1) === 0 ? zero : one, slot);
-    }
+    this.#shareOut(zero, one);
     return [zero, one];
   }
 
@@ -147,14 +146,21 @@ export class CounterChunk {
     return hashOfId(this.words[at] ?? 0, this.words[at + 1] ?? 0);
   }
 
-  #moveTo(target: CounterChunk, slot: number): void {
-    const { words } = this;
-    const at = slot * WORDS_PER_SLOT;
-    const low = words[at] ?? 0;
-    const high = words[at + 1] ?? 0;
-    const place = target.slotOf(hashOfId(low, high), low, high);
-    target.occupy(place, low, high);
-    target.words[place * WORDS_PER_SLOT + 2] = words[at + 2] ?? 0;
-    target.words[place * WORDS_PER_SLOT + 3] = words[at + 3] ?? 0;
+  /** Copies each counter to one of two chunks, by the bit of its hash that follows the prefix. */
+  #shareOut(zero: CounterChunk, one: CounterChunk): void {
+    const { words, slots } = this;
+    const bit = 31 - this.depth;
+    for (let slot = 0; slot < slots; slot++) {
+      if (!this.holds(slot)) continue;
+      const at = slot * WORDS_PER_SLOT;
+      const low = words[at] ?? 0;
+      const high = words[at + 1] ?? 0;
+      const hash = hashOfId(low, high) | 0;
+      const target = ((hash >>> bit) & 1) === 0 ? zero : one;
+      const place = target.slotOf(hash, low, high);
+      target.occupy(place, low, high);
+      target.words[place * WORDS_PER_SLOT + 2] = words[at + 2] ?? 0;
+      target.words[place * WORDS_PER_SLOT + 3] = words[at + 3] ?? 0;
+    }
   }
 }

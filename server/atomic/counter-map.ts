@@ -33,6 +33,8 @@ export class CounterMap {
   readonly #frozen = new Set<number>();
   /** The newest version that a snapshot still reads; older chunks are copied before a write. */
   #protectedVersion = 0;
+  /** The chunk that was split last, unless a snapshot reads it: growing leaves no garbage. */
+  #spare: CounterChunk | undefined;
 
   /** Of all (id, value) pairs present. */
   readonly hash = new StateHash(COUNTER_HASH_SEED);
@@ -68,7 +70,8 @@ export class CounterMap {
 
   /** Looks an id up; the value is then in `valueLow` and `valueHigh`. */
   find(idLow: number, idHigh: number): boolean {
-    const hash = hashOfId(idLow, idHigh);
+    // Signed, for V8 makes an object of a number from 2^31 up.
+    const hash = hashOfId(idLow, idHigh) | 0;
     const chunk = this.#chunkOf(hash);
     const slot = chunk.slotOf(hash, idLow, idHigh);
     const found = this.#foundId;
@@ -158,7 +161,8 @@ export class CounterMap {
         this.#replace(hash, [chunk.enlarged(this.#version)]);
       } else {
         if (chunk.depth === this.#depth) this.#doubleDirectory();
-        this.#replace(hash, chunk.split(this.#version));
+        this.#replace(hash, chunk.split(this.#version, this.#spare));
+        this.#spare = chunk.version < this.#protectedVersion ? undefined : chunk;
       }
       this.#foundChunk = this.#chunkOf(hash);
     }

@@ -32,3 +32,19 @@ export function writeSafeInteger(view: DataView, at: number, value: number): voi
   view.setUint32(at, value % TWO_32, true);
   view.setUint32(at + 4, Math.floor(value / TWO_32), true);
 }
+
+/**
+ * Writes 32 bits, little-endian. Not by a DataView: to make one takes longer than to apply a small entry.
+ */
+export function writeWord(bytes: Uint8Array, at: number, word: number): void {
+  bytes[at] = word;
+  bytes[at + 1] = word >>> 8;
+  bytes[at + 2] = word >>> 16;
+  bytes[at + 3] = word >>> 24;
+}
+
+/** Reads what `writeWord` wrote, signed. */
+export function readWord(bytes: Uint8Array, at: number): number {
+  const lower = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+  return lower | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
+}

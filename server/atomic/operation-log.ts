@@ -38,7 +38,8 @@ export function logBatch(
   const old = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
   let answer = 0;
   for (const [number, section] of sections.entries()) {
-    const { view, count, kindsAt, idsAt, newAt } = section;
+    const { data, count, kindsAt, idsAt, newAt } = section;
+    const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
     for (let at = 0; at < count; at++, answer++) {
       if (answers.isExpired(number)) continue;
       const success = statuses[answer] === DONE;

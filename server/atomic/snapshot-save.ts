@@ -1,7 +1,7 @@
 import type { AtomicState } from './atomic-state.ts';
 import type { CounterChunk } from './counter-chunk.ts';
 import type { FrozenCounters } from './counter-map.ts';
-import { fromHalves } from './int64.ts';
+import { fromHalves, writeWord } from './int64.ts';
 import {
   BLOCK_HEADER_BYTES,
   COUNTERS_BLOCK,
@@ -93,12 +93,7 @@ function writeCounter(
   { chunk, slot }: { readonly chunk: CounterChunk; readonly slot: number },
 ): void {
   for (let word = 0; word < 4; word++) {
-    const value = chunk.words[slot * 4 + word] ?? 0;
-    const at = start + word * 4;
-    block[at] = value;
-    block[at + 1] = value >>> 8;
-    block[at + 2] = value >>> 16;
-    block[at + 3] = value >>> 24;
+    writeWord(block, start + word * 4, chunk.words[slot * 4 + word] ?? 0);
   }
 }
 

@@ -206,10 +206,10 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   ): void {
     let operations = 0;
     for (const { count } of sections) operations += count;
-    const answers = wanted ?? new Answers(operations);
+    const answers = wanted ?? (this.#logAppliedTask ? new Answers(operations) : undefined);
     this.#state.applyBatch(sections, index, answers);
     this.#lastWriteIndex = index;
     this.#appliedOperations += operations;
-    if (this.#logAppliedTask) logBatch(this.#logger, { sections, index, answers });
+    if (this.#logAppliedTask && answers) logBatch(this.#logger, { sections, index, answers });
   }
 }

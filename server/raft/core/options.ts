@@ -44,6 +44,6 @@ export const CORE_DEFAULTS: Omit<CoreOptions, 'id' | 'incarnation' | 'seed'> = {
   appendBytesMax: 524_288,
   inFlightEntriesMax: 4_096,
   inFlightBytesMax: 8_388_608,
-  recentBytesMax: 16_777_216,
+  recentBytesMax: 2_097_152,
   formatVersionMax: 1,
 };

@@ -11,7 +11,14 @@ const TABLES = makeTables();
  * which for records below about 100 bytes beats every call out of JavaScript.
  */
 export function crc32c(bytes: Uint8Array, previous = 0): number {
-  return update(previous, bytes, 0, bytes.length);
+  return (
+    update(
+      previous,
+      new DataView(bytes.buffer, bytes.byteOffset, bytes.length),
+      0,
+      bytes.length,
+    ) >>> 0
+  );
 }
 
 /** A checksum as text: eight lower-case hex digits, as snapshots and backups state it. */
@@ -20,49 +27,31 @@ export function checksumText(checksum: number): string {
 }
 
 /** CRC32C of the bytes from `start` to before `end`; saves the making of a view. */
-export function crc32cBetween(bytes: Uint8Array, start: number, end: number): number {
-  return update(0, bytes, start, end);
+export function crc32cBetween(view: DataView, start: number, end: number): number {
+  return update(0, view, start, end) >>> 0;
 }
 
-function update(previous: number, bytes: Uint8Array, start: number, end: number): number {
-  const table = TABLES;
-  const lastBlock = end - 8;
+/** Signed: an unsigned result would have to be made an object. */
+function update(previous: number, view: DataView, start: number, end: number): number {
+  const tables = TABLES;
   let crc = ~previous;
   let at = start;
-  for (; at <= lastBlock; at += 8) {
-    crc ^= littleEndian(bytes, at);
-    crc = firstHalf(table, crc) ^ secondHalf(table, bytes, at + 4);
+  for (; at + 8 <= end; at += 8) {
+    crc =
+      ofWord(tables, 1024, crc ^ view.getInt32(at, true)) ^
+      ofWord(tables, 0, view.getInt32(at + 4, true));
   }
-  for (; at < end; at++) crc = (table[(crc ^ (bytes[at] ?? 0)) & 0xff] ?? 0) ^ (crc >>> 8);
-  return ~crc >>> 0;
+  for (; at < end; at++) crc = (tables[(crc ^ view.getUint8(at)) & 0xff] ?? 0) ^ (crc >>> 8);
+  return ~crc;
 }
 
-function littleEndian(bytes: Uint8Array, at: number): number {
+/** What four bytes of a block give, by the four tables from `first` on. */
+function ofWord(tables: Int32Array, first: number, word: number): number {
   return (
-    (bytes[at] ?? 0) |
-    ((bytes[at + 1] ?? 0) << 8) |
-    ((bytes[at + 2] ?? 0) << 16) |
-    ((bytes[at + 3] ?? 0) << 24)
-  );
-}
-
-/** What the first four bytes of a block, mixed with the checksum so far, give. */
-function firstHalf(table: Int32Array, mixed: number): number {
-  return (
-    (table[1792 + (mixed & 0xff)] ?? 0) ^
-    (table[1536 + ((mixed >>> 8) & 0xff)] ?? 0) ^
-    (table[1280 + ((mixed >>> 16) & 0xff)] ?? 0) ^
-    (table[1024 + (mixed >>> 24)] ?? 0)
-  );
-}
-
-/** What the last four bytes of a block give. */
-function secondHalf(table: Int32Array, bytes: Uint8Array, at: number): number {
-  return (
-    (table[768 + (bytes[at] ?? 0)] ?? 0) ^
-    (table[512 + (bytes[at + 1] ?? 0)] ?? 0) ^
-    (table[256 + (bytes[at + 2] ?? 0)] ?? 0) ^
-    (table[bytes[at + 3] ?? 0] ?? 0)
+    (tables[first + 768 + (word & 0xff)] ?? 0) ^
+    (tables[first + 512 + ((word >>> 8) & 0xff)] ?? 0) ^
+    (tables[first + 256 + ((word >>> 16) & 0xff)] ?? 0) ^
+    (tables[first + (word >>> 24)] ?? 0)
   );
 }
 

@@ -5,7 +5,7 @@ import { LogIndex, Term } from '../core/ids.ts';
 import type { ConfigurationRecord } from '../core/membership.ts';
 import { RaftError } from '../error.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration-payload.ts';
-import { crc32c, crc32cBetween } from './crc32c.ts';
+import { crc32cBetween } from './crc32c.ts';
 import { murmurHash3 } from './murmur-hash3.ts';
 
 /**
@@ -65,6 +65,9 @@ export function decodeRecords(bytes: Uint8Array, firstIndex: LogIndex): LogEntry
  */
 export class RecordCursor {
   readonly #bytes: Uint8Array;
+  readonly #view: DataView;
+  readonly #buffer: ArrayBufferLike;
+  readonly #byteOffset: number;
   /** Where the record starts; after 'end', 'short' and 'damaged' where the next one would. */
   start = 0;
   /** Where the record ends and the next begins. */
@@ -80,6 +83,9 @@ export class RecordCursor {
 
   constructor(bytes: Uint8Array, start = 0) {
     this.#bytes = bytes;
+    this.#buffer = bytes.buffer;
+    this.#byteOffset = bytes.byteOffset;
+    this.#view = new DataView(this.#buffer, this.#byteOffset, bytes.length);
     this.end = start;
   }
 
@@ -119,12 +125,12 @@ export class RecordCursor {
   entry(index: LogIndex): LogEntry {
     const { kind, start, end } = this;
     const id: LogId = { term: Term(this.term), index };
-    const record = this.#bytes.subarray(start, end);
+    const record = this.#between(start, end);
     switch (kind) {
       case 'noOp':
         return { kind, id, record };
       case 'data':
-        return { kind, id, data: this.#bytes.subarray(start + RECORD_HEADER_BYTES, end), record };
+        return { kind, id, data: this.#between(start + RECORD_HEADER_BYTES, end), record };
       case 'configuration':
         return { kind, id, configuration: this.configuration(), record };
       default:
@@ -137,6 +143,11 @@ export class RecordCursor {
     return decodeConfiguration(this.#bytes.subarray(this.start + RECORD_HEADER_BYTES, this.end));
   }
 
+  /** As `subarray`, which takes longer. */
+  #between(start: number, end: number): Uint8Array {
+    return new Uint8Array(this.#buffer, this.#byteOffset + start, end - start);
+  }
+
   #endOrShort(): 'end' | 'short' {
     this.problem = 'the header is cut short';
     for (let at = this.start; at < this.#bytes.length; at++) {
@@ -147,10 +158,10 @@ export class RecordCursor {
 
   #readHeader(): 'end' | 'damaged' | undefined {
     const { start } = this;
-    const headerChecksum = word(this.#bytes, start + 20);
+    const headerChecksum = this.#view.getUint32(start + 20);
     // No header of braft or ours is all zero: the kind is at least 1.
     if (headerChecksum === 0 && this.#headerIsZero()) return 'end';
-    const meta = word(this.#bytes, start + 8);
+    const meta = this.#view.getUint32(start + 8);
     this.#checksumType = (meta >>> 16) & 0xff;
     if (this.#checksumType > CHECKSUM_CRC32C) {
       return this.#damaged(`the checksum type ${this.#checksumType} is unknown`);
@@ -161,12 +172,12 @@ export class RecordCursor {
     const kind = KINDS[(meta >>> 24) - 1];
     if (kind === undefined) return this.#foreign(`the entry kind ${meta >>> 24} is unknown`);
     if ((meta & 0xffff) !== 0) return this.#foreign('the reserved header bits are in use');
-    const payloadBytes = word(this.#bytes, start + 12);
+    const payloadBytes = this.#view.getUint32(start + 12);
     if (kind === 'noOp' && payloadBytes > 0) return this.#damaged('a no-op carries a payload');
     this.kind = kind;
-    this.term = word(this.#bytes, start) * HIGH_WORD + word(this.#bytes, start + 4);
+    this.term = this.#view.getUint32(start) * HIGH_WORD + this.#view.getUint32(start + 4);
     if (!Number.isSafeInteger(this.term)) return this.#damaged('the term is out of range');
-    this.#payloadChecksum = word(this.#bytes, start + 16);
+    this.#payloadChecksum = this.#view.getUint32(start + 16);
     this.end = start + RECORD_HEADER_BYTES + payloadBytes;
     return undefined;
   }
@@ -179,7 +190,7 @@ export class RecordCursor {
   }
 
   #checksum(from: number, to: number): number {
-    if (this.#checksumType === CHECKSUM_CRC32C) return crc32cBetween(this.#bytes, from, to);
+    if (this.#checksumType === CHECKSUM_CRC32C) return crc32cBetween(this.#view, from, to);
     return murmurHash3(this.#bytes.subarray(from, to));
   }
 
@@ -198,15 +209,16 @@ export class RecordCursor {
 function encodeRecord(entry: LogEntry): Uint8Array {
   const payload = payloadOf(entry);
   const record = new Uint8Array(RECORD_HEADER_BYTES + payload.length);
+  record.set(payload, RECORD_HEADER_BYTES);
+  const view = new DataView(record.buffer);
   const { term } = entry.id;
-  putWord(record, 0, Math.floor(term / HIGH_WORD));
-  putWord(record, 4, term % HIGH_WORD);
+  view.setUint32(0, Math.floor(term / HIGH_WORD));
+  view.setUint32(4, term % HIGH_WORD);
   record[8] = KINDS.indexOf(entry.kind) + 1;
   record[9] = CHECKSUM_CRC32C;
-  putWord(record, 12, payload.length);
-  putWord(record, 16, crc32c(payload));
-  putWord(record, 20, crc32cBetween(record, 0, CHECKED_HEADER_BYTES));
-  record.set(payload, RECORD_HEADER_BYTES);
+  view.setUint32(12, payload.length);
+  view.setUint32(16, crc32cBetween(view, RECORD_HEADER_BYTES, record.length));
+  view.setUint32(20, crc32cBetween(view, 0, CHECKED_HEADER_BYTES));
   return record;
 }
 
@@ -221,23 +233,6 @@ function payloadOf(entry: LogEntry): Uint8Array {
     default:
       return unreachable(entry);
   }
-}
-
-function word(bytes: Uint8Array, at: number): number {
-  return (
-    (((bytes[at] ?? 0) << 24) |
-      ((bytes[at + 1] ?? 0) << 16) |
-      ((bytes[at + 2] ?? 0) << 8) |
-      (bytes[at + 3] ?? 0)) >>>
-    0
-  );
-}
-
-function putWord(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
 }
 
 function damaged(index: LogIndex, problem: string): RaftError {

@@ -74,7 +74,7 @@ export type NodeOptions<Context> = {
   /** Bytes in flight to one peer. */
   readonly inFlightBytesMax?: number; // 8 MiB
   /** Newest entries kept in memory for followers, in bytes. */
-  readonly recentBytesMax?: number; // 16 MiB
+  readonly recentBytesMax?: number; // 2 MiB
 };
 
 /** One task to replicate (braft Task). The node owns `data` from then on. */

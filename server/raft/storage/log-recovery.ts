@@ -150,7 +150,7 @@ function checkDurable(directory: string, lastIndex: LogIndex, durableIndex: LogI
 }
 
 function emptyScan(): Scan {
-  return { termRuns: [], configurations: [], lastIndex: LogIndex(0) };
+  return { termRuns: [], configurations: [], lastIndex: LogIndex(0), memory: new Uint8Array(0) };
 }
 
 /** What was scanned, from `firstIndex` on. */

@@ -15,6 +15,8 @@ export type Scan = {
   readonly configurations: IndexedConfiguration[];
   /** The last entry that was found intact; 0: none yet. */
   lastIndex: LogIndex;
+  /** What one segment after the other is read into. */
+  memory: Uint8Array;
 };
 
 /** One file to be scanned. */
@@ -26,7 +28,7 @@ export type SegmentFile = {
   readonly file: FileHandle;
 };
 
-/** The records of a segment, and the bytes that they were read from. */
+/** The records of a segment, and the bytes that they were read from, until the next one is scanned. */
 type ScannedSegment = {
   readonly bytes: Uint8Array;
   /** Where each record starts, in order. */
@@ -60,8 +62,11 @@ export async function scanSegment(
   scan: Scan,
 ): Promise<ScannedSegment> {
   const { file, first } = source;
-  const bytes = new Uint8Array(await file.size());
-  await file.read(bytes, 0);
+  const size = await file.size();
+  if (scan.memory.length < size) scan.memory = new Uint8Array(size);
+  const bytes = scan.memory.subarray(0, size);
+  // Nothing of the segment before may pass for a part of this one.
+  bytes.fill(0, await file.read(bytes, 0));
   const cursor = new RecordCursor(bytes);
   const offsets: number[] = [];
   let outcome = cursor.advance();

@@ -42,7 +42,8 @@ export class ExecutedWrites {
   }
 }
 
-function writesOf({ view, count, kindsAt, idsAt, expectedAt, newAt }: Section): readonly Write[] {
+function writesOf({ data, count, kindsAt, idsAt, expectedAt, newAt }: Section): readonly Write[] {
+  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   return Array.from({ length: count }, (_, at): Write => {
     const int64At = (column: number): bigint => view.getBigInt64(column + at * INT64_BYTES, true);
     const id = int64At(idsAt);

@@ -119,8 +119,8 @@ describe('decodeCommand', () => {
         const command = decodeCommand(data);
         const found = (command.type === 'batch' ? command.sections : []).map((one) =>
           Array.from({ length: one.count }, (_, at) => [
-            one.view.getUint8(one.kindsAt + at),
-            one.view.getBigInt64(one.idsAt + at * 8, true),
+            one.data[one.kindsAt + at],
+            Buffer.from(one.data).readBigInt64LE(one.idsAt + at * 8),
           ]),
         );
         const kindOf = { exchange: EXCHANGE, cas: COMPARE_EXCHANGE };

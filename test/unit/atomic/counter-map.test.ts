@@ -93,6 +93,19 @@ describe('CounterMap', () => {
     );
   });
 
+  it('never uses the memory of a split chunk again while a snapshot reads it', () => {
+    const ids = manyIds(20_000, 0x2545f4914f6cdd1dn);
+    const map = new CounterMap();
+    // As many as one chunk takes: the next one splits it, where others would have it copied.
+    for (const id of ids.slice(0, 1_639)) map.set(id, id);
+    const frozen = map.freeze();
+    expect(frozen.chunks.map(({ full }) => full)).toEqual([true]);
+    const before = contents(frozen);
+    for (const id of ids.slice(1_639)) map.set(id, id);
+    expect(contents(frozen)).toEqual(before);
+    expect(ids.filter((id) => map.get(id) !== id)).toEqual([]);
+  });
+
   it('orders its contents and hashes them independently of history', () => {
     const ids = manyIds(9_000, 0x2545f4914f6cdd1dn);
     const first = new CounterMap();
