@@ -3,13 +3,15 @@ import { writeFile } from 'node:fs/promises';
 import { wholeNumber } from '../../client/commands/arguments.ts';
 import type { LoadKind } from '../../client/load.ts';
 import { measureFailover } from './modes/failover.ts';
+import { measureGoals } from './modes/goals.ts';
 import { GROUPS_MAX, measureGroups } from './modes/groups.ts';
 import { measureLoad } from './modes/load.ts';
 import { measureLoopDelay } from './modes/loop-delay.ts';
 import { measureMemory } from './modes/memory.ts';
 import type { ModeOptions, Outcome } from './modes/mode.ts';
+import { measureOverload } from './modes/overload.ts';
 import { measureRestart } from './modes/restart.ts';
-import { measureScale } from './modes/scale.ts';
+import { DIMENSIONS, measureScale, type Dimension } from './modes/scale.ts';
 import { measureSoak } from './modes/soak.ts';
 import { svgOf } from './report/chart.ts';
 import { machineLine, requireRealDisk } from './report/machine.ts';
@@ -24,6 +26,9 @@ type Flags = {
   readonly memory?: number;
   readonly snapshot?: number;
   readonly scale?: readonly number[];
+  readonly of: Dimension;
+  readonly overload?: number;
+  readonly goals?: true;
   readonly groups?: readonly number[];
   readonly soak?: number;
   readonly counters: number;
@@ -64,14 +69,36 @@ function kinds(text: string): readonly LoadKind[] {
 }
 
 /** What is measured instead of throughput and latency; one at a time. */
-const MODES = ['failover', 'restart', 'memory', 'snapshot', 'scale', 'groups', 'soak'] as const;
+const MODES = [
+  'goals',
+  'failover',
+  'restart',
+  'memory',
+  'snapshot',
+  'scale',
+  'groups',
+  'overload',
+  'soak',
+] as const;
 /** Those without a counterpart in etcd. */
-const OWN_MODES: readonly string[] = ['snapshot', 'scale', 'groups', 'soak'];
+const OWN_MODES: readonly string[] = ['snapshot', 'scale', 'groups', 'overload', 'soak'];
 
 function modeOptions(): readonly Option[] {
   const counters = wholeNumber(1, COUNTERS_MAX);
   const times = wholeNumber(1, 10_000);
   return [
+    new Option(
+      '--goals',
+      'all that a release must reach, beside etcd; fails if one is missed; takes half an hour',
+    ).conflicts([
+      'servers',
+      'counters',
+      'inFlight',
+      'operations',
+      'signal',
+      'rounds',
+      'slotSeconds',
+    ]),
     new Option('--failover <times>', 'how long nobody can write when the leader ends').argParser(
       times,
     ),
@@ -79,14 +106,19 @@ function modeOptions(): readonly Option[] {
     new Option('--memory <counters>', 'memory of the servers with so many').argParser(counters),
     new Option(
       '--snapshot <counters>',
-      'what a growing table, and a snapshot of it, hold up',
+      'what a growing table, a snapshot of it and its installation hold up',
     ).argParser(counters),
-    new Option('--scale <list>', 'throughput with so many counters, as in 1000,1000000').argParser(
-      numbers(COUNTERS_MAX),
-    ),
+    new Option(
+      '--scale <list>',
+      'throughput with so many of what --of names, as in 1000,1000000',
+    ).argParser(numbers(COUNTERS_MAX)),
     new Option('--groups <list>', 'throughput of so many groups in the same processes').argParser(
       numbers(GROUPS_MAX),
     ),
+    new Option(
+      '--overload <times>',
+      'what is answered when so many times the peak is offered',
+    ).argParser(wholeNumber(1, 100)),
     new Option('--soak <minutes>', 'throughput in each tenth of so long').argParser(
       wholeNumber(1, 100_000),
     ),
@@ -99,7 +131,7 @@ function modeOptions(): readonly Option[] {
 
 function commandLine(): Command {
   const command = new Command('npm run bench --').description(
-    'Measure real servers on this machine, each write synced to disk: throughput, latency and CPU time, as medians over rounds in which all kinds of load take turns; or what one of --failover to --soak says.',
+    'Measure real servers on this machine, each write synced to disk: throughput, latency and CPU time, as medians over rounds in which all kinds of load take turns; or what one of --goals to --soak says.',
   );
   for (const option of modeOptions()) command.addOption(option);
   return command
@@ -124,6 +156,11 @@ function commandLine(): Command {
         .choices(['SIGKILL', 'SIGTERM'])
         .default('SIGKILL'),
     )
+    .addOption(
+      new Option('--of <what>', 'what grows with --scale; batch: writes in a log entry')
+        .choices(DIMENSIONS)
+        .default('counters'),
+    )
     .option('--counters <n>', 'written before --restart', wholeNumber(1, COUNTERS_MAX), 1_000_000)
     .option('--servers <n>', 'servers of the group', wholeNumber(1, 7), 3)
     .option('--rounds <n>', 'slots of each kind', wholeNumber(1, 1_000), 5)
@@ -138,16 +175,22 @@ function commandLine(): Command {
     )
     .option('--json <file>', 'write the results there')
     .option('--markdown <file>', 'write the tables there')
-    .option('--svg <file>', 'draw throughput there');
+    .addOption(
+      new Option('--svg <file>', 'draw throughput there').conflicts(
+        MODES.filter((mode) => mode !== 'goals'),
+      ),
+    );
 }
 
 function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
-  const { failover, restart, memory, snapshot, scale, groups, soak, counters } = flags;
+  const { failover, restart, memory, snapshot, scale, groups, overload, soak, counters } = flags;
+  if (flags.goals === true) return measureGoals(options);
   if (failover !== undefined) return measureFailover({ ...flags, ...options, times: failover });
   if (restart !== undefined) return measureRestart({ ...options, times: restart, counters });
   if (memory !== undefined) return measureMemory({ ...options, counters: memory });
   if (snapshot !== undefined) return measureLoopDelay({ ...options, counters: snapshot });
-  if (scale !== undefined) return measureScale({ ...options, sizes: scale });
+  if (scale !== undefined) return measureScale({ ...options, sizes: scale, of: flags.of });
+  if (overload !== undefined) return measureOverload({ ...options, times: overload });
   if (groups !== undefined) return measureGroups({ ...options, counts: groups });
   if (soak !== undefined) return measureSoak({ ...options, minutes: soak });
   return measureLoad({ ...flags, ...options });
@@ -164,12 +207,20 @@ async function main(): Promise<void> {
     });
   }
   print(`${machine}; data under ${folder}; ${String(flags.servers)} servers`);
-  const { servers, port: firstPort, peer, json, markdown, svg } = flags;
+  const { servers, port: firstPort, rounds, peer, json, markdown, svg } = flags;
   const length = {
     warmUpMs: flags.warmUpSeconds * MILLISECONDS,
     durationMs: flags.slotSeconds * MILLISECONDS,
   };
-  const options = { servers, firstPort, length, stop: stop.signal, print, ...(peer && { peer }) };
+  const options = {
+    servers,
+    firstPort,
+    length,
+    rounds,
+    stop: stop.signal,
+    print,
+    ...(peer && { peer }),
+  };
   const { table, data, chart, failures } = await measure(flags, options).catch((error: unknown) => {
     // Loads that still run would keep this process alive.
     stop.abort();

@@ -36,16 +36,27 @@ it('measures real servers and writes a flat list of results', async () => {
 it.each([
   ['--restart=1', { absencesSeconds: [{ system: 'atomicraft', values: [expect.any(Number)] }] }],
   ['--memory=1000', { memory: [{ when: 'empty' }, { when: 'written' }, { when: 'restarted' }] }],
+  ['--snapshot=1000', { loopDelays: [{}, {}, {}, { during: 'snapshot' }, { during: 'install' }] }],
   [
-    '--snapshot=1000',
-    { loopDelays: [{}, {}, {}, { during: 'the same while a snapshot is taken' }] },
+    '--scale=100,1000',
+    {
+      steps: [
+        { size: 100, ratio: 1 },
+        { size: 1_000, failures: 0 },
+      ],
+    },
   ],
-  ['--scale=100,1000', { steps: [{ counters: 100 }, { counters: 1_000, failures: 0 }] }],
+  // Each write is an entry; the group has made a few of its own.
+  ['--scale=5000 --of=entries', { steps: [{ logEntries: expect.closeTo(5_000, -2) }] }],
+  ['--scale=1,2 --of=servers', { steps: [{ cpuUsPerOp: { followers: 0 } }, { size: 2 }] }],
+  ['--scale=16 --of=batch', { steps: [{ size: 16, failures: 0 }] }],
+  ['--overload=2 --servers=1', { overloads: [{ failures: 0 }], elections: 0 }],
   ['--groups=1,3', { steps: [{ groups: 1 }, { groups: 3, failures: 0 }] }],
 ])('%s measures real servers as well', async (mode, data) => {
   const json = join(folder, 'mode.json');
   const { code, stderr } = await runProgram('test/bench/main.ts', [
-    ...[mode, '--counters=1000', '--port=25200', '--slot-seconds=1', '--warm-up-seconds=0'],
+    ...mode.split(' '),
+    ...['--rounds=1', '--counters=1000', '--port=25200', '--slot-seconds=1', '--warm-up-seconds=0'],
     `--json=${json}`,
   ]);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
@@ -56,6 +67,12 @@ it('measures one thing at a time', async () => {
   const { code, stderr } = await runProgram('test/bench/main.ts', ['--restart=1', '--soak=1']);
   expect(code).toBe(1);
   expect(stderr).toContain('cannot be used with');
+});
+
+it('refuses a size that cannot be', async () => {
+  const { code, stderr } = await runProgram('test/bench/main.ts', ['--scale=3,9', '--of=servers']);
+  expect(code).toBe(1);
+  expect(stderr).toContain('expected sizes from 1 to 7 with --of servers');
 });
 
 it('refuses a list that is not one of whole numbers', async () => {

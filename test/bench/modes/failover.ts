@@ -1,15 +1,15 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { spreadTable } from '../report/spread.ts';
+import { spreadTable, type Spread } from '../report/spread.ts';
 import type { Target } from '../systems/target.ts';
 import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
 import { inTurns } from './turns.ts';
 
 /** The Go client makes another call after so long; ours notices by itself that a leader is gone. */
 const TRY_MS = 50;
-/** The leader is stopped somewhere in the second second, and there is time to elect another one. */
-const QUIET_MS = 1_000;
+/** The leader is stopped somewhere within a second, and there is time for a second election. */
+const QUIET_MS = 250;
 const SPREAD_MS = 1_000;
-const WATCHED_MS = 8_000;
+const WATCHED_MS = 4_500;
 /** An outage of this length had not ended when the watch did. */
 const ENDLESS_MS = WATCHED_MS - QUIET_MS - SPREAD_MS;
 
@@ -23,7 +23,9 @@ export type FailoverOptions = ModeOptions & {
  * Stops leaders, each group's in its turn, at a random moment, and measures the gap that a client sees
  * which goes on writing. The election timeout is 1000 ms everywhere, as is etcd's default.
  */
-export async function measureFailover(options: FailoverOptions): Promise<Outcome> {
+export async function measureFailover(
+  options: FailoverOptions,
+): Promise<Outcome<{ signal: string; outagesMs: readonly Spread[] }>> {
   const { times, signal, stop, print } = options;
   await using running = new AsyncDisposableStack();
   const targets = await startTargets(running, options);
@@ -31,7 +33,8 @@ export async function measureFailover(options: FailoverOptions): Promise<Outcome
   const spreads = await inTurns(targets, { times, stop }, async (target, turn) => {
     const gapMs = await outageOf(target, signal);
     const isEndless = gapMs >= ENDLESS_MS;
-    if (isEndless) endless++;
+    // A peer's is counted as shorter than it was, which is no failure of ours.
+    if (isEndless && target.system !== options.peer) endless++;
     print(`${signal} ${turn}: ${isEndless ? 'more than ' : ''}${String(gapMs)} ms`);
     return gapMs;
   });

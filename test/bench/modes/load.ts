@@ -1,9 +1,16 @@
 import type { LoadKind } from '../../../client/load.ts';
-import { comparisonOf, markdownOf, resultOf, throughputChart } from '../report/results.ts';
+import {
+  comparisonOf,
+  markdownOf,
+  resultOf,
+  throughputChart,
+  type Result,
+} from '../report/results.ts';
 import { cpuUsOf, failuresOf, measureSlot, type Slot, type SlotKind } from '../systems/slot.ts';
 import { atomicraftUnary, buildPeers } from '../systems/targets.ts';
 import type { Target } from '../systems/target.ts';
 import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
+import { orderIn } from './turns.ts';
 
 /**
  * Our servers compile what they run often, the more often the better. Without load before the first round
@@ -16,15 +23,18 @@ const COLD_WARM_UPS = 6;
 export type LoadModeOptions = ModeOptions & {
   readonly inFlight: readonly number[];
   readonly operations: readonly LoadKind[];
-  readonly rounds: number;
+  /** Which of all that these make are measured; default: each. */
+  readonly isWanted?: (kind: SlotKind) => boolean;
   readonly sync: boolean;
 };
 
 /**
- * Throughput, latency and CPU time. The kinds of slot take turns (A B C A B C), so that a slow minute of
+ * Throughput, latency and CPU time. The kinds of slot take turns (A B C C B A), so that a slow minute of
  * the machine hits all of them. What is not measured just then idles.
  */
-export async function measureLoad(options: LoadModeOptions): Promise<Outcome> {
+export async function measureLoad(
+  options: LoadModeOptions,
+): Promise<Outcome<{ results: readonly Result[]; slots: readonly Slot[] }>> {
   await using running = new AsyncDisposableStack();
   const targets = await startAll(running, options);
   await warmUp(targets, options);
@@ -37,7 +47,7 @@ export async function measureLoad(options: LoadModeOptions): Promise<Outcome> {
     table: [markdownOf(results), ...(peer === undefined ? [] : [comparisonOf(slots, peer)])].join(
       '\n\n',
     ),
-    data: { results },
+    data: { results, slots },
     chart: throughputChart(results),
     failures: failuresOf(results),
   };
@@ -56,15 +66,14 @@ async function startAll(
 
 function kindsOf(
   targets: readonly Target[],
-  { operations, inFlight }: LoadModeOptions,
+  { operations, inFlight, isWanted = () => true }: LoadModeOptions,
 ): readonly (readonly [Target, SlotKind])[] {
   return operations.flatMap((operation) =>
     inFlight.flatMap((callers) =>
       targets
         .filter((target) => target.operations.includes(operation))
-        .map(
-          (target) => [target, { system: target.system, operation, inFlight: callers }] as const,
-        ),
+        .map((target) => [target, { system: target.system, operation, inFlight: callers }] as const)
+        .filter(([, kind]) => isWanted(kind)),
     ),
   );
 }
@@ -91,7 +100,7 @@ async function runSlots(
   const { rounds, length, stop, print } = options;
   const slots: Slot[] = [];
   for (let round = 1; round <= rounds; round++) {
-    for (const [target, kind] of kindsOf(targets, options)) {
+    for (const [target, kind] of orderIn(round, kindsOf(targets, options))) {
       const slot = await measureSlot(target, kind, length);
       if (stop.aborted) return slots;
       slots.push(slot);

@@ -1,23 +1,40 @@
-import { MembershipClient } from '../../../client/membership-client.ts';
+import type { ServerProcess } from '../../support/cluster-process.ts';
+import { tenths } from '../report/results.ts';
 import { table } from '../report/table.ts';
-import { fillBy, loadBy } from '../systems/atomicraft-client.ts';
+import { loadBy } from '../systems/atomicraft-client.ts';
+import { SNAPSHOT_MAX_MS } from '../systems/atomicraft-servers.ts';
 import { LoopProbe, type LoopDelay } from '../systems/loop-probe.ts';
+import type { LoadOutcome } from '../systems/target.ts';
 import { atomicraft, type AtomicraftTarget } from '../systems/targets.ts';
 import { NO_SNAPSHOTS, type ModeOptions, type Outcome } from './mode.ts';
 
-const CALLERS = 64;
-/** Load goes on until the snapshot is there, and is then told to stop. */
-const SNAPSHOT_MAX_MS = 600_000;
+const LOAD = { operation: 'cas', inFlight: 64 } as const;
 
 export type LoopDelayOptions = ModeOptions & { readonly counters: number };
 
-type Phase = { readonly during: string; readonly seconds: number } & LoopDelay;
+const PHASES = {
+  growth: 'writing new counters',
+  noGrowth: 'writing the same ones again',
+  noSnapshot: `${String(LOAD.inFlight)} callers`,
+  snapshot: 'the same while a snapshot is taken',
+  install: 'the same while a new peer installs it',
+} as const;
+
+type Phase = LoopDelay & {
+  readonly during: keyof typeof PHASES;
+  readonly seconds: number;
+  readonly opsPerSecond: number;
+};
+
+type Work = Pick<LoadOutcome, 'operations' | 'failures'>;
 
 /**
  * How long the event loop of the leader is held up while its table grows, and while a snapshot of it is
- * taken; each beside the same load without. What holds up the loop holds up every caller.
+ * taken and installed; each beside the same load without. What holds up the loop holds up every caller.
  */
-export async function measureLoopDelay(options: LoopDelayOptions): Promise<Outcome> {
+export async function measureLoopDelay(
+  options: LoopDelayOptions,
+): Promise<Outcome<{ counters: number; loopDelays: readonly Phase[] }>> {
   const { counters, length, stop, print } = options;
   await using running = new AsyncDisposableStack();
   const probe = running.use(new LoopProbe());
@@ -27,48 +44,73 @@ export async function measureLoopDelay(options: LoopDelayOptions): Promise<Outco
   });
   const phases: Phase[] = [];
   let failures = 0;
-  const during = async (name: string, work: () => Promise<void>): Promise<void> => {
+  const measure = async (during: Phase['during'], work: () => Promise<Work>): Promise<void> => {
     if (stop.aborted) return;
     const { leader } = await own.servers.pids();
+    const { term } = await own.servers.progress();
     await probe.take(leader);
     const start = performance.now();
-    await work();
-    const seconds = Math.round((performance.now() - start) / 100) / 10;
-    const phase = { during: name, seconds, ...(await probe.take(leader)) };
-    phases.push(phase);
-    const { p999Ms, maxMs, busyMaxMs } = phase;
-    print(`${name}: p99.9 ${p999Ms} ms, longest ${maxMs} ms, ${busyMaxMs} ms of processor time`);
+    const done = await work();
+    const seconds = (performance.now() - start) / 1_000;
+    const delay = await probe.take(leader);
+    if ((await own.servers.progress()).term !== term)
+      throw new Error(`${PHASES[during]}: the leader lost its office`);
+    const opsPerSecond = Math.round(done.operations / seconds);
+    phases.push({ during, seconds: tenths(seconds), opsPerSecond, ...delay });
+    failures += done.failures;
+    print(`${PHASES[during]}: p99.9 ${tenths(delay.p999Ms)} ms, longest ${tenths(delay.maxMs)} ms`);
   };
-  const load = async (durationMs: number, end: AbortSignal): Promise<void> => {
-    const plan = { operation: 'cas', inFlight: CALLERS, durationMs } as const;
-    const outcome = await loadBy(own.client, plan, end);
-    failures += outcome.failures;
+  const fill = async (): Promise<Work> => {
+    await own.fill(counters);
+    return { operations: counters, failures: 0 };
   };
-  const fill = () => fillBy(own.client, { end: counters, stop });
-  await during(`writing ${String(counters)} new counters`, fill);
-  await during('writing the same ones again', fill);
-  await during(`${String(CALLERS)} callers`, () => load(length.durationMs, stop));
-  await during('the same while a snapshot is taken', async () => {
-    const saved = new AbortController();
-    const loaded = load(SNAPSHOT_MAX_MS, AbortSignal.any([stop, saved.signal]));
-    const save = saveSnapshot(own).finally(() => {
-      saved.abort();
-    });
-    await Promise.all([loaded, save]);
+  await measure('growth', fill);
+  await measure('noGrowth', fill);
+  await measure('noSnapshot', () => own.load({ ...LOAD, durationMs: length.durationMs }));
+  await measure('snapshot', () => loadDuring(own.servers.saveSnapshot(), own, stop));
+  if (!stop.aborted) {
+    const newcomer = await startNewcomer(own);
+    await measure('install', () => loadDuring(own.servers.addPeer(newcomer), own, stop));
+  }
+  return { table: tableOf(phases), data: { counters, loopDelays: phases }, failures };
+}
+
+async function loadDuring(
+  job: Promise<void>,
+  { client }: AtomicraftTarget,
+  stop: AbortSignal,
+): Promise<Work> {
+  const done = new AbortController();
+  const [outcome] = await Promise.all([
+    loadBy(client, { ...LOAD, durationMs: SNAPSHOT_MAX_MS }, AbortSignal.any([stop, done.signal])),
+    job.finally(() => {
+      done.abort();
+    }),
+  ]);
+  return outcome;
+}
+
+/** An empty server, to which the leader can only send a snapshot. */
+async function startNewcomer({ servers, client }: AtomicraftTarget): Promise<ServerProcess> {
+  // The log is kept back to the snapshot before the last one.
+  await client.exchange(0n, 1n);
+  await servers.saveSnapshot();
+  const { cluster } = servers;
+  const server = cluster.addServer();
+  await cluster.until('the new server answers', async () => {
+    return (await cluster.http(server, '/healthz'))?.ok === true;
   });
+  return server;
+}
+
+function tableOf(phases: readonly Phase[]): string {
   const head = [
-    ...['event loop of the leader, delay in ms', 'seconds', 'p50', 'p99.9', 'longest'],
+    ...['event loop of the leader, delay in ms', 'seconds', 'ops/s', 'p50', 'p99.9', 'longest'],
     ...['at work: p99.9', 'longest'],
   ];
   const rows = phases.map((phase) => [
-    ...[phase.during, phase.seconds, phase.p50Ms, phase.p999Ms, phase.maxMs],
-    ...[phase.busyP999Ms, phase.busyMaxMs],
+    ...[PHASES[phase.during], phase.seconds, phase.opsPerSecond],
+    ...[phase.p50Ms, phase.p999Ms, phase.maxMs, phase.busyP999Ms, phase.busyMaxMs],
   ]);
-  return { table: table([head, ...rows]), data: { counters, loopDelays: phases }, failures };
-}
-
-async function saveSnapshot({ servers: { cluster } }: AtomicraftTarget): Promise<void> {
-  const { conf } = cluster;
-  await using members = new MembershipClient({ group: 'Atomic', conf, timeoutMs: SNAPSHOT_MAX_MS });
-  await members.snapshot((await cluster.leader()).peer);
+  return table([head, ...rows]);
 }

@@ -1,6 +1,6 @@
 import { table } from '../report/table.ts';
 import { memoryOf, type MemoryUse } from '../systems/process-usage.ts';
-import type { System, Target } from '../systems/target.ts';
+import type { FillableTarget, System, Target } from '../systems/target.ts';
 import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
 
 export type MemoryOptions = ModeOptions & { readonly counters: number };
@@ -13,9 +13,15 @@ type GroupMemory = MemoryUse & {
 
 /** Measures the memory of the servers before and after each counter was written once, and restarted. */
 export async function measureMemory(options: MemoryOptions): Promise<Outcome> {
-  const { counters, stop, print } = options;
   await using running = new AsyncDisposableStack();
-  const targets = await startTargets(running, options);
+  return await fillAndWeigh(await startTargets(running, options), options);
+}
+
+/** The same of groups that run already, and are empty. */
+export async function fillAndWeigh(
+  targets: readonly FillableTarget[],
+  { counters, stop, print }: MemoryOptions,
+): Promise<Outcome<{ counters: number; memory: readonly GroupMemory[] }>> {
   const memory: GroupMemory[] = [];
   const take = async (target: Target, when: GroupMemory['when']): Promise<void> => {
     memory.push({ system: target.system, when, ...(await mostOf(target)) });

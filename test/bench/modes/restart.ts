@@ -1,5 +1,6 @@
-import { spreadTable } from '../report/spread.ts';
-import { NO_SNAPSHOTS, startTargets, type ModeOptions, type Outcome } from './mode.ts';
+import { spreadTable, type Spread } from '../report/spread.ts';
+import type { FillableTarget } from '../systems/target.ts';
+import { startPeers, startWithLog, type ModeOptions, type Outcome } from './mode.ts';
 import { inTurns } from './turns.ts';
 
 const MILLISECONDS = 1_000;
@@ -8,17 +9,28 @@ export type RestartOptions = ModeOptions & { readonly times: number; readonly co
 
 /**
  * Kills all servers of a group at once, starts them again and measures how long it takes until a new
- * client has read linearizably. Before, each counter was written once; of our servers nobody takes a
- * snapshot of that, so they go through the whole log.
+ * client has read linearizably. Before, each counter was written once, by a log entry of its own; of our servers
+ * nobody takes a snapshot of that, so they go through the whole log.
  */
 export async function measureRestart(options: RestartOptions): Promise<Outcome> {
-  const { times, counters, stop, print } = options;
+  const { counters, print } = options;
   await using running = new AsyncDisposableStack();
-  const targets = await startTargets(running, options, NO_SNAPSHOTS);
-  for (const { system, fill } of targets) {
+  const peers = await startPeers(running, options);
+  for (const { system, fill } of peers) {
     print(`${system}: writing ${String(counters)} counters`);
     await fill(counters);
   }
+  return await restartBeside(peers, options);
+}
+
+/** The same beside peers that hold their counters already. */
+export async function restartBeside(
+  peers: readonly FillableTarget[],
+  options: RestartOptions,
+): Promise<Outcome<{ counters: number; absencesSeconds: readonly Spread[] }>> {
+  const { times, counters, stop, print } = options;
+  await using running = new AsyncDisposableStack();
+  const targets = [await startWithLog(running, options, { entries: counters, counters }), ...peers];
   const spreads = await inTurns(targets, { times, stop }, async ({ servers, firstRead }, turn) => {
     await servers.killAll();
     const start = performance.now();

@@ -1,45 +1,112 @@
-import { tenths } from '../report/results.ts';
-import { table } from '../report/table.ts';
-import { fillBy, loadBy } from '../systems/atomicraft-client.ts';
-import { cpuUsOf, failuresOf, measureSlot, type Slot } from '../systems/slot.ts';
-import { atomicraft } from '../systems/targets.ts';
 import type { LoadTarget } from '../../../client/load.ts';
-import { NO_SNAPSHOTS, type ModeOptions, type Outcome } from './mode.ts';
+import { ratioOf, resultOf, type Result } from '../report/results.ts';
+import { table } from '../report/table.ts';
+import { fillBy, loadBy, patientClient } from '../systems/atomicraft-client.ts';
+import { failuresOf, measureSlot, type Slot, type SlotKind } from '../systems/slot.ts';
+import { QUICK_FILL_IN_FLIGHT, type Target } from '../systems/target.ts';
+import { atomicraft } from '../systems/targets.ts';
+import {
+  ENTRY_PER_BATCH,
+  NO_SNAPSHOTS,
+  startWithLog,
+  type ModeOptions,
+  type Outcome,
+} from './mode.ts';
+import { orderIn } from './turns.ts';
 
-const CALLERS = 256;
+/** What may grow: the table, the log, the group, or the writes in one log entry. */
+export const DIMENSIONS = ['counters', 'entries', 'servers', 'batch'] as const;
+export type Dimension = (typeof DIMENSIONS)[number];
 
-export type ScaleOptions = ModeOptions & { readonly sizes: readonly number[] };
+/** Not compare-exchange: on a counter drawn by chance it would find another value, and store nothing. */
+const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
+const SIZE_MAX = { counters: Infinity, entries: Infinity, servers: 7, batch: LOAD.inFlight };
+/** The groups share the hundred ports that come before those of their status pages. */
+const PORTS_PER_GROUP = 10;
+const STEPS_MAX = 10;
+/** Warm-ups of a slot before the first round: a small group has hardly worked yet, unlike a large one. */
+const COLD_WARM_UPS = 4;
 
-type Step = Slot & { readonly counters: number; readonly logEntries: number };
+export type ScaleOptions = ModeOptions & {
+  readonly of: Dimension;
+  readonly sizes: readonly number[];
+};
+
+type Step = Result & {
+  readonly size: number;
+  /** Before the first round. */
+  readonly logEntries: number;
+  /** Throughput divided by that of the first size. */
+  readonly ratio: number;
+};
 
 /**
- * Whether operations cost more as counters and log grow: the same load after each size is reached, over
- * counters drawn from all that exist. There is no snapshot, so the log holds all that was written.
+ * What operations cost as one thing grows: a group for each size, and the same load on them in turns. None takes
+ * a snapshot.
+ *
+ * @throws Error when the sizes are too many or too large.
  */
-export async function measureScale(options: ScaleOptions): Promise<Outcome> {
-  const { sizes, stop, print } = options;
+export async function measureScale(
+  options: ScaleOptions,
+): Promise<Outcome<{ of: Dimension; steps: readonly Step[] }>> {
+  const { of, sizes, rounds, length, stop, print } = options;
+  checkSizes(options);
   await using running = new AsyncDisposableStack();
-  const own = await atomicraft(running, {
-    ...options,
-    flags: NO_SNAPSHOTS,
-  });
-  const steps: Step[] = [];
-  let filled = 0;
-  for (const counters of sizes.toSorted((a, b) => a - b)) {
+  const groups: { size: number; logEntries: number; target: Target; slots: Slot[] }[] = [];
+  for (const [at, size] of sizes.entries()) {
     if (stop.aborted) break;
-    await fillBy(own.client, { first: filled, end: counters, stop });
-    filled = counters;
-    const load = spreadOver(own.client, counters);
-    const slot = await measureSlot(
-      { ...own, load: (plan) => loadBy(load, plan, stop) },
-      { operation: 'exchange', inFlight: CALLERS },
-      options.length,
-    );
-    const logEntries = Math.max(...(await own.servers.metric('raft_num_log_entries')));
-    steps.push({ ...slot, counters, logEntries });
-    print(`${String(counters)} counters: ${String(slot.opsPerSecond)}/s`);
+    const firstPort = options.firstPort + at * PORTS_PER_GROUP;
+    const target = await startOfSize(running, { ...options, firstPort }, size);
+    await target.load({ ...LOAD, durationMs: COLD_WARM_UPS * length.warmUpMs });
+    const { committedIndex: logEntries } = await target.servers.progress();
+    groups.push({ size, logEntries, target, slots: [] });
   }
-  return { table: tableOf(steps), data: { steps }, failures: failuresOf(steps) };
+  for (let round = 1; round <= rounds && !stop.aborted; round++) {
+    for (const { size, target, slots } of orderIn(round, groups)) {
+      const slot = await measureSlot(target, LOAD, length);
+      slots.push(slot);
+      print(`round ${round} of ${rounds}: ${of} ${size}: ${slot.opsPerSecond}/s`);
+    }
+  }
+  const steps = groups.map(({ size, logEntries, slots }) => ({
+    ...{ ...resultOf(LOAD, slots), size, logEntries },
+    ratio: ratioOf(slots, groups[0]?.slots ?? [], ({ opsPerSecond }) => opsPerSecond),
+  }));
+  return { table: tableOf(of, steps), data: { of, steps }, failures: failuresOf(steps) };
+}
+
+function checkSizes({ of, sizes }: ScaleOptions): void {
+  if (sizes.length > STEPS_MAX) throw new Error(`--scale: expected at most ${STEPS_MAX} sizes`);
+  if (Math.max(...sizes) <= SIZE_MAX[of]) return;
+  throw new Error(`--scale: expected sizes from 1 to ${SIZE_MAX[of]} with --of ${of}`);
+}
+
+async function startOfSize(
+  running: AsyncDisposableStack,
+  options: ScaleOptions,
+  size: number,
+): Promise<Target> {
+  const { stop, print } = options;
+  switch (options.of) {
+    case 'counters': {
+      const own = await atomicraft(running, { ...options, flags: NO_SNAPSHOTS });
+      print(`${own.system}: writing ${size} counters`);
+      await fillBy(own.client, { counters: size, inFlight: QUICK_FILL_IN_FLIGHT, stop });
+      const client = spreadOver(own.client, size);
+      return { ...own, load: (plan) => loadBy(client, plan, stop) };
+    }
+    case 'entries':
+      return startWithLog(running, options, { entries: size, counters: LOAD.inFlight });
+    case 'servers':
+      return atomicraft(running, { ...options, servers: size, flags: NO_SNAPSHOTS });
+    case 'batch': {
+      const flags = [...NO_SNAPSHOTS, ENTRY_PER_BATCH];
+      const own = await atomicraft(running, { ...options, flags });
+      const { conf } = own.servers.cluster;
+      const client = running.use(patientClient(conf, { operationsPerBatchMax: size }));
+      return { ...own, load: (plan) => loadBy(client, plan, stop) };
+    }
+  }
 }
 
 /** The counters that a load asks for become ones drawn from all. */
@@ -52,13 +119,11 @@ function spreadOver(client: LoadTarget, counters: number): LoadTarget {
   };
 }
 
-function tableOf(steps: readonly Step[]): string {
-  const head = ['counters', 'entries in the log', 'ops/s', 'p50 us', 'p99 us', 'CPU us/op'];
-  const rows = steps.map((step) => {
-    return [
-      ...[step.counters, step.logEntries, step.opsPerSecond, step.p50Us, step.p99Us],
-      ...[tenths(cpuUsOf(step)), step.leaderMemory],
-    ];
-  });
+function tableOf(of: Dimension, steps: readonly Step[]): string {
+  const head = [of, 'ops/s', 'of the first', 'p50 us', 'p99 us', 'CPU us/op', 'entries/sync'];
+  const rows = steps.map((step) => [
+    ...[step.size, step.opsPerSecond, step.ratio.toFixed(2), step.p50Us, step.p99Us],
+    ...[step.cpuUsPerOp.all, step.entriesPerSync, step.leaderMemory],
+  ]);
   return table([[...head, 'leader MiB'], ...rows]);
 }

@@ -2,6 +2,11 @@ import type { Spread } from '../report/spread.ts';
 import type { FillableTarget } from '../systems/target.ts';
 import type { ModeOptions } from './mode.ts';
 
+/** Forth in one round and back in the next: what one leaves to be cleaned up does not always hit the same other. */
+export function orderIn<Item>(round: number, items: readonly Item[]): readonly Item[] {
+  return round % 2 === 1 ? items : items.toReversed();
+}
+
 /** Takes a figure of each target in its turn, `times` times, so that a slow minute hits all of them. */
 export async function inTurns(
   targets: readonly FillableTarget[],

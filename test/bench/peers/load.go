@@ -151,25 +151,35 @@ func fill(c client, keys int64, inFlight int) error {
 	return all
 }
 
-// firstRead returns when a client has got its answer. Each try has a client of its own, for one that
-// has met a dead server waits before it calls that one again.
-func firstRead(connect func() (client, error), try time.Duration) error {
-	for start := time.Now(); time.Since(start) < hangGuard; {
+// firstRead returns when a client has got its answer. Every so often another one tries, for one that has
+// met a dead server waits a second before it calls that one again; those before it go on waiting.
+func firstRead(connect func() (client, error), every time.Duration) error {
+	var tries sync.WaitGroup
+	defer tries.Wait()
+	all, end := context.WithTimeout(context.Background(), hangGuard)
+	defer end()
+	for all.Err() == nil {
 		c, err := connect()
 		if err != nil {
 			return err
 		}
-		tried, cancel := context.WithTimeout(context.Background(), try)
-		read := c.get(tried, 0)
-		cancel()
-		if err := c.close(); err != nil {
-			return err
-		}
-		if read == nil {
-			return nil
+		tries.Go(func() {
+			one, cancel := context.WithTimeout(all, time.Second)
+			defer cancel()
+			if c.get(one, 0) == nil {
+				end()
+			}
+			_ = c.close()
+		})
+		select {
+		case <-all.Done():
+		case <-time.After(every):
 		}
 	}
-	return fmt.Errorf("nobody could read within %s", hangGuard)
+	if errors.Is(all.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("nobody could read within %s", hangGuard)
+	}
+	return nil
 }
 
 // cpuUs is the CPU time that this process has used, user and system together.

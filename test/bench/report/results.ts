@@ -23,7 +23,7 @@ export type Result = Omit<Slot, 'clientCpuUs' | 'leaderCpuUs' | 'followersCpuUs'
 /** Sums up the slots of one kind. */
 export function resultOf(kind: SlotKind, all: readonly Slot[]): Result {
   const { system, operation, inFlight } = kind;
-  const slots = all.filter((slot) => isSame(slot, kind));
+  const slots = slotsOf(kind, all);
   const middle = (of: (slot: Slot) => number): number => median(slots.map(of));
   const rates = slots.map(({ opsPerSecond }) => opsPerSecond);
   return {
@@ -37,6 +37,7 @@ export function resultOf(kind: SlotKind, all: readonly Slot[]): Result {
     p999Us: middle(({ p999Us }) => p999Us),
     failures: failuresOf(slots),
     syncsPerSecond: middle(({ syncsPerSecond }) => syncsPerSecond),
+    entriesPerSync: tenths(middle(({ entriesPerSync }) => entriesPerSync)),
     leaderMemory: Math.round(middle(({ leaderMemory }) => leaderMemory)),
     elections: slots.filter(({ elected }) => elected).length,
     cpuUsPerOp: {
@@ -61,8 +62,17 @@ export function markdownOf(results: readonly Result[]): string {
   });
   const cost = results.map((result) => {
     const { client, leader, followers, all } = result.cpuUsPerOp;
-    const { syncsPerSecond, leaderMemory } = result;
-    return [...kindOf(result), client, leader, followers, all, syncsPerSecond, leaderMemory];
+    const { syncsPerSecond, entriesPerSync, leaderMemory } = result;
+    return [
+      ...kindOf(result),
+      client,
+      leader,
+      followers,
+      all,
+      syncsPerSecond,
+      entriesPerSync,
+      leaderMemory,
+    ];
   });
   const speeds = [
     'ops/s (lowest to highest)',
@@ -78,6 +88,7 @@ export function markdownOf(results: readonly Result[]): string {
     'followers',
     'all',
     'syncs/s of a server',
+    'entries/sync',
     'leader MiB',
   ];
   return [table([[...kind, ...speeds], ...speed]), table([[...kind, ...costs], ...cost])].join(
@@ -85,25 +96,38 @@ export function markdownOf(results: readonly Result[]): string {
   );
 }
 
+/** The slots of one kind, round by round. */
+export function slotsOf(kind: SlotKind, all: readonly Slot[]): readonly Slot[] {
+  return all.filter((slot) => isSame(slot, kind));
+}
+
 /**
- * How each of our figures stands to that of a peer, as a Markdown table: the median of the ratios in each
- * round, for from one round to the next the machine itself changes more.
+ * A figure of `these` divided by that of `those`: the median of the ratios in each round, for from one round to
+ * the next the machine itself changes more.
  */
+export function ratioOf<Round>(
+  these: readonly Round[],
+  those: readonly Round[],
+  figure: (round: Round) => number,
+): number {
+  return median(
+    these.flatMap((one, round) => {
+      const other = those[round];
+      return other === undefined ? [] : [figure(one) / figure(other)];
+    }),
+  );
+}
+
+/** How each of our figures stands to that of a peer, as a Markdown table. */
 export function comparisonOf(slots: readonly Slot[], peer: System): string {
   const head = ['system', 'operation', 'in flight', `ops/s / ${peer}`, 'p50', 'p99', 'CPU'];
   const kinds = slots.filter((slot, at) => slots.findIndex((one) => isSame(one, slot)) === at);
   const rows = kinds.flatMap((kind) => {
     if (kind.system === peer) return [];
-    const theirs = slots.filter((slot) => isSame(slot, { ...kind, system: peer }));
-    const both = slots
-      .filter((slot) => isSame(slot, kind))
-      .flatMap((own, round) => {
-        const other = theirs[round];
-        return other === undefined ? [] : [{ own, other }];
-      });
-    if (both.length === 0) return [];
+    const theirs = slotsOf({ ...kind, system: peer }, slots);
+    if (theirs.length === 0) return [];
     const ratio = (of: (slot: Slot) => number): string =>
-      median(both.map(({ own, other }) => of(own) / of(other))).toFixed(2);
+      ratioOf(slotsOf(kind, slots), theirs, of).toFixed(2);
     const ratios = [
       ratio(({ opsPerSecond }) => opsPerSecond),
       ratio(({ p50Us }) => p50Us),

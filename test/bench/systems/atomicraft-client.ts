@@ -1,19 +1,15 @@
-import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
-import { AtomicError } from '../../../client/atomic-error.ts';
+import { connect, type AtomicClient, type ConnectOptions } from '../../../client/atomic-client.ts';
 import { runLoad, type LoadTarget } from '../../../client/load.ts';
-import {
-  FILL_IN_FLIGHT,
-  FIRST_READ_TRY_MS,
-  HANG_GUARD_MS,
-  type LoadOutcome,
-  type LoadPlan,
-} from './target.ts';
+import { FILL_IN_FLIGHT, HANG_GUARD_MS, type LoadOutcome, type LoadPlan } from './target.ts';
 
 export const CLIENT_TIMEOUT_MS = 10_000;
 
 /** A client as a program has it that waits for its answers. */
-export function patientClient(servers: string): AtomicClient {
-  return connect({ servers, timeoutMs: CLIENT_TIMEOUT_MS });
+export function patientClient(
+  servers: string,
+  options: Partial<ConnectOptions> = {},
+): AtomicClient {
+  return connect({ servers, timeoutMs: CLIENT_TIMEOUT_MS, ...options });
 }
 
 export async function loadBy(
@@ -37,17 +33,22 @@ export async function loadBy(
   };
 }
 
-/** Writes the counters from `first` up to `end` once each. */
-export async function fillBy(
-  client: LoadTarget,
-  range: { readonly first?: number; readonly end: number; readonly stop: AbortSignal },
-): Promise<void> {
-  const { first = 0, end, stop } = range;
-  let next = first;
+type Fill = {
+  readonly counters: number;
+  /** Default: one for each counter. */
+  readonly writes?: number;
+  readonly inFlight?: number;
+  readonly stop: AbortSignal;
+};
+
+/** Writes the counters from 0 up in turn. */
+export async function fillBy(client: LoadTarget, fill: Fill): Promise<void> {
+  const { counters, writes = counters, inFlight = FILL_IN_FLIGHT, stop } = fill;
+  let next = 0;
   const caller = async (): Promise<void> => {
-    while (next < end && !stop.aborted) await client.exchange(BigInt(next++), 1n);
+    while (next < writes && !stop.aborted) await client.exchange(BigInt(next++ % counters), 1n);
   };
-  await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, caller));
+  await Promise.all(Array.from({ length: inFlight }, caller));
 }
 
 async function failureOf(client: LoadTarget): Promise<string> {
@@ -59,15 +60,8 @@ async function failureOf(client: LoadTarget): Promise<string> {
   }
 }
 
+/** One call is enough: unlike etcd's, our client soon calls a server again that it has found dead. */
 export async function firstReadOf(servers: string, stop: AbortSignal): Promise<void> {
-  const end = performance.now() + HANG_GUARD_MS;
-  while (!stop.aborted) {
-    await using client = connect({ servers, timeoutMs: FIRST_READ_TRY_MS });
-    try {
-      await client.get(0n);
-      return;
-    } catch (error) {
-      if (!(error instanceof AtomicError) || performance.now() > end) throw error;
-    }
-  }
+  await using client = connect({ servers, timeoutMs: HANG_GUARD_MS });
+  await client.get(0n, { signal: stop });
 }

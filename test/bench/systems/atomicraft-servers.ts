@@ -1,7 +1,11 @@
+import { MembershipClient } from '../../../client/membership-client.ts';
 import { bundleProgram } from '../../../scripts/bundle-programs.ts';
 import { ClusterProcess, type ServerProcess } from '../../support/cluster-process.ts';
 import { metricOf } from './metric.ts';
-import type { ServerPids, Servers } from './target.ts';
+import type { Progress, ServerPids, Servers } from './target.ts';
+
+/** Longer than saving or installing any snapshot takes. */
+export const SNAPSHOT_MAX_MS = 600_000;
 
 export type AtomicraftOptions = {
   readonly size: number;
@@ -38,9 +42,25 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
     return { leader: pidOf(leader), followers: followers.map(pidOf) };
   }
 
-  async syncs(): Promise<number> {
-    const all = await this.metric('raft_log_sync_seconds_count');
-    return all.reduce((sum, one) => sum + one, 0);
+  async progress(): Promise<Progress> {
+    const syncs = await this.metric('raft_log_sync_seconds_count');
+    return {
+      syncs: syncs.reduce((sum, one) => sum + one, 0),
+      committedIndex: Math.max(...(await this.metric('raft_committed_index'))),
+      term: Math.max(...(await this.metric('raft_term'))),
+    };
+  }
+
+  /** Resolves when the leader has saved a snapshot. */
+  async saveSnapshot(): Promise<void> {
+    await using members = this.#members();
+    await members.snapshot((await this.cluster.leader()).peer);
+  }
+
+  /** Resolves when a server that was waiting for it has caught up, and votes. */
+  async addPeer({ peer }: ServerProcess): Promise<void> {
+    await using members = this.#members();
+    await members.addPeer(peer);
   }
 
   /** What each server says of a metric. */
@@ -77,6 +97,11 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.cluster.stop();
+  }
+
+  #members(): MembershipClient {
+    const { conf } = this.cluster;
+    return new MembershipClient({ group: 'Atomic', conf, timeoutMs: SNAPSHOT_MAX_MS });
   }
 }
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../cluster/bed/wait.ts';
 import { metricOf } from './metric.ts';
-import type { ServerPids, Servers } from './target.ts';
+import type { Progress, ServerPids, Servers } from './target.ts';
 
 const START_MS = 60_000;
 const ANSWER_MS = 2_000;
@@ -21,7 +21,12 @@ type EtcdServer = {
   child: ChildProcess;
 };
 
-type EtcdStatus = { readonly leader?: string; readonly header?: { readonly member_id?: string } };
+type EtcdStatus = {
+  readonly leader?: string;
+  readonly raftIndex?: string;
+  readonly raftTerm?: string;
+  readonly header?: { readonly member_id?: string };
+};
 
 /** Real etcd processes on loopback, as etcd is by default, with data on the same disk as ours. */
 export class EtcdServers implements Servers, AsyncDisposable {
@@ -70,10 +75,12 @@ export class EtcdServers implements Servers, AsyncDisposable {
     return { leader: pidOf(leader), followers };
   }
 
-  async syncs(): Promise<number> {
+  async progress(): Promise<Progress> {
     const name = 'etcd_disk_wal_fsync_duration_seconds_count';
     const all = await Promise.all(this.#servers.map(({ address }) => metricOf(address, name)));
-    return all.reduce((sum, one) => sum + one, 0);
+    const { raftIndex, raftTerm } = await statusOf(await this.#leader());
+    const syncs = all.reduce((sum, one) => sum + one, 0);
+    return { syncs, committedIndex: Number(raftIndex), term: Number(raftTerm) };
   }
 
   async stopLeader(signal: 'SIGKILL' | 'SIGTERM'): Promise<() => Promise<void>> {
@@ -148,12 +155,15 @@ async function isHealthy({ address }: EtcdServer): Promise<boolean> {
 }
 
 /** @throws Error with what it printed when the server has ended. */
-async function leads({ address, log, child }: EtcdServer): Promise<boolean> {
+async function statusOf({ address, log, child }: EtcdServer): Promise<EtcdStatus> {
   if (child.exitCode !== null) throw new Error(`etcd has ended:\n${readFileSync(log, 'utf8')}`);
   const answer = await fetch(`http://${address}/v3/maintenance/status`, {
     ...{ method: 'POST', body: '{}', signal: AbortSignal.timeout(ANSWER_MS) },
   }).catch(() => undefined);
-  if (answer?.ok !== true) return false;
-  const { leader, header } = (await answer.json()) as EtcdStatus;
+  return answer?.ok === true ? ((await answer.json()) as EtcdStatus) : {};
+}
+
+async function leads(server: EtcdServer): Promise<boolean> {
+  const { leader, header } = await statusOf(server);
   return leader !== undefined && leader !== '0' && leader === header?.member_id;
 }

@@ -20,12 +20,17 @@ export type MemoryUse = {
   readonly anonymous: number;
 };
 
-export function memoryOf(pid: number): MemoryUse {
+/** What a process has now, and the most that it ever had resident. */
+export function memoryOf(pid: number): MemoryUse & { readonly residentPeak: number } {
   const status = readFileSync(`/proc/${String(pid)}/status`, 'utf8');
   const mebibytes = (name: string): number => {
     const found = new RegExp(`^${name}:\\s+(\\d+) kB$`, 'm').exec(status);
     if (found === null) throw new Error(`process ${String(pid)} has ended`);
     return Math.round(Number(found[1]) / KIBIBYTES_PER_MEBIBYTE);
   };
-  return { resident: mebibytes('VmRSS'), anonymous: mebibytes('RssAnon') };
+  return {
+    resident: mebibytes('VmRSS'),
+    anonymous: mebibytes('RssAnon'),
+    residentPeak: mebibytes('VmHWM'),
+  };
 }

@@ -16,7 +16,7 @@ export type Slot = SlotKind & {
   readonly p99Us: number;
   readonly p999Us: number;
   readonly failures: number;
-  /** Whether another server led at the end; the CPU time is then that of the old leader. */
+  /** Whether the term has changed; the CPU time is then that of the old leader. */
   readonly elected: boolean;
   readonly clientCpuUs: number;
   readonly leaderCpuUs: number;
@@ -24,6 +24,7 @@ export type Slot = SlotKind & {
   readonly followersCpuUs: number;
   /** Syncs of the log, for each server. */
   readonly syncsPerSecond: number;
+  readonly entriesPerSync: number;
   /** Memory of the leader in MiB at the end, without mapped files. */
   readonly leaderMemory: number;
 };
@@ -38,21 +39,23 @@ export async function measureSlot(
 ): Promise<Slot> {
   if (warmUpMs > 0) await load({ operation, inFlight, durationMs: warmUpMs });
   const pids = await servers.pids();
-  const syncs = await servers.syncs();
+  const from = await servers.progress();
   const before = serverCpuUs(pids);
   const outcome = await load({ operation, inFlight, durationMs });
   const after = serverCpuUs(pids);
-  const syncsMade = (await servers.syncs()) - syncs;
+  const to = await servers.progress();
+  const syncs = (to.syncs - from.syncs) / (1 + pids.followers.length);
   const { operations, seconds, p50Us, p99Us, p999Us, failures, processCpuUs } = outcome;
   const perOperation = (us: number): number => us / Math.max(1, operations);
   return {
     ...{ system, operation, inFlight, p50Us, p99Us, p999Us, failures },
-    elected: (await servers.pids()).leader !== pids.leader,
+    elected: to.term !== from.term,
     opsPerSecond: Math.round(operations / seconds),
     clientCpuUs: perOperation(processCpuUs),
     leaderCpuUs: perOperation(after.leader - before.leader),
     followersCpuUs: perOperation(after.followers - before.followers),
-    syncsPerSecond: Math.round(syncsMade / seconds / (1 + pids.followers.length)),
+    syncsPerSecond: Math.round(syncs / seconds),
+    entriesPerSync: (to.committedIndex - from.committedIndex) / Math.max(1, syncs),
     leaderMemory: memoryOf(pids.leader).anonymous,
   };
 }

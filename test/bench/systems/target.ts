@@ -29,12 +29,19 @@ export type LoadOutcome = {
 /** Process ids of a group. */
 export type ServerPids = { readonly leader: number; readonly followers: readonly number[] };
 
+/** How far a group has come. */
+export type Progress = {
+  /** How often the servers have synced their logs since they were started, in all. */
+  readonly syncs: number;
+  readonly committedIndex: number;
+  readonly term: number;
+};
+
 /** Real servers of one system, on this machine and its disk. */
 export type Servers = {
   /** Resolves when there is a leader. */
   pids(): Promise<ServerPids>;
-  /** How often the servers have synced their logs since they were started, in all. */
-  syncs(): Promise<number>;
+  progress(): Promise<Progress>;
   /** Ends the leader; resolves with what starts it again and waits until it takes part. */
   stopLeader(signal: 'SIGKILL' | 'SIGTERM'): Promise<() => Promise<void>>;
   killAll(): Promise<void>;
@@ -62,7 +69,9 @@ export type FillableTarget = Target & {
 
 /** Callers that fill a group. */
 export const FILL_IN_FLIGHT = 256;
-/** A client that looks for a group that is coming back gives up after so long, and begins anew. */
+/** The same where nothing is compared that depends on it. */
+export const QUICK_FILL_IN_FLIGHT = 2_048;
+/** While a group is coming back, another Go client begins to look for it after so long. */
 export const FIRST_READ_TRY_MS = 100;
 /** A group that does not serve for so long never will. */
 export const HANG_GUARD_MS = 60_000;

@@ -36,7 +36,7 @@ export async function atomicraft(
     operations: ['cas', 'get', 'exchange'],
     ...{ servers, client },
     load: (plan) => loadBy(client, plan, stop),
-    fill: (end) => fillBy(client, { end, stop }),
+    fill: (counters) => fillBy(client, { counters, stop }),
     firstRead: () => firstReadOf(conf, stop),
   };
 }

@@ -23,6 +23,7 @@ const slot = (part: Partial<Slot>): Slot => ({
   followersCpuUs: 3,
   elected: false,
   syncsPerSecond: 500,
+  entriesPerSync: 1,
   leaderMemory: 90,
   ...part,
 });

@@ -1,0 +1,173 @@
+import { isDeepStrictEqual } from 'node:util';
+import { median } from '../report/median.ts';
+import { ratioOf, resultOf, slotsOf } from '../report/results.ts';
+import type { Spread } from '../report/spread.ts';
+import { holds, verdictTable, type Goal } from '../report/verdict.ts';
+import { failuresOf, type SlotKind } from '../systems/slot.ts';
+import type { System } from '../systems/target.ts';
+import { atomicraft, buildPeers } from '../systems/targets.ts';
+import { measureFailover } from './failover.ts';
+import { measureLoad } from './load.ts';
+import { measureLoopDelay } from './loop-delay.ts';
+import { fillAndWeigh } from './memory.ts';
+import { startPeers, type ModeOptions, type Outcome } from './mode.ts';
+import { measureOverload } from './overload.ts';
+import { restartBeside } from './restart.ts';
+import { measureScale } from './scale.ts';
+
+const MILLION = 1_000_000;
+
+/** Measurements, and the goals that they decide. */
+type Part = { readonly outcomes: readonly Outcome[]; readonly goals: readonly Goal[] };
+
+/** Measures all that a release must reach, beside etcd. Each goal that is missed counts as a failure. */
+export async function measureGoals(options: ModeOptions): Promise<Outcome> {
+  // Whoever lacks Go should hear of it now.
+  await buildPeers(options.print);
+  const outcomes: Outcome[] = [];
+  const goals: Goal[] = [];
+  for (const measure of [memoryAndRestart, speed, loopDelay, growth, overload, failover]) {
+    const part = await attempt(measure, { ...options, peer: 'etcd' });
+    outcomes.push(...part.outcomes);
+    goals.push(...part.goals);
+    options.print(`\n${verdictTable(part.goals)}\n`);
+  }
+  goals.push({ what: 'operations that failed', atMost: 0, measured: failuresOf(outcomes) });
+  const chart = outcomes.find((outcome) => outcome.chart !== undefined)?.chart;
+  return {
+    table: [...outcomes.map(({ table }) => table), verdictTable(goals)].join('\n\n'),
+    data: { goals, measurements: outcomes.map(({ data }) => data) },
+    failures: goals.filter((goal) => !holds(goal)).length,
+    ...(chart && { chart }),
+  };
+}
+
+/** A part that breaks or is stopped is a missed goal; what the others measured is kept. */
+async function attempt(
+  measure: (options: ModeOptions) => Promise<Part>,
+  options: ModeOptions,
+): Promise<Part> {
+  try {
+    options.stop.throwIfAborted();
+    const part = await measure(options);
+    options.stop.throwIfAborted();
+    return part;
+  } catch (error) {
+    options.print(`${measure.name}: ${error instanceof Error ? error.message : String(error)}`);
+    return {
+      outcomes: [],
+      goals: [{ what: `${measure.name} was measured`, atLeast: 1, measured: 0 }],
+    };
+  }
+}
+
+async function speed(options: ModeOptions): Promise<Part> {
+  const cas = (inFlight: number): SlotKind => ({
+    system: 'atomicraft',
+    operation: 'cas',
+    inFlight,
+  });
+  const atEtcd = (kind: SlotKind): SlotKind => ({ ...kind, system: 'etcd' });
+  const unary: SlotKind = { ...cas(64), system: 'atomicraft-unary' };
+  const get: SlotKind = { ...cas(64), operation: 'get' };
+  const compared = [cas(1), cas(64), cas(256), unary, get];
+  const wanted = [...compared, ...compared.map(atEtcd), cas(512)];
+  const outcome = await measureLoad({
+    ...{ ...options, sync: true, inFlight: [1, 64, 256, 512] },
+    operations: ['cas', 'get'],
+    isWanted: (kind) => wanted.some((one) => isDeepStrictEqual(one, kind)),
+  });
+  const { slots } = outcome.data;
+  const ratio = (kind: SlotKind, figure: 'opsPerSecond' | 'p50Us' = 'opsPerSecond'): number =>
+    ratioOf(slotsOf(kind, slots), slotsOf(atEtcd(kind), slots), (slot) => slot[figure]);
+  const thousands = resultOf(cas(512), slots).opsPerSecond / 1_000;
+  const cpuUs = resultOf(cas(64), slots).cpuUsPerOp.all;
+  const goals = [
+    { what: 'cas n=1, p50 / etcd', atMost: 0.7, aim: 0.5, measured: ratio(cas(1), 'p50Us') },
+    { what: 'cas n=64, ops/s / etcd', atLeast: 5, aim: 10, measured: ratio(cas(64)) },
+    { what: 'cas n=256, ops/s / etcd', atLeast: 8, aim: 15, measured: ratio(cas(256)) },
+    { what: 'cas n=512, thousand ops/s', atLeast: 150, aim: 300, measured: thousands },
+    { what: 'cas n=64, CPU us/op', atMost: 30, aim: 15, measured: cpuUs },
+    { what: 'unary cas n=64, ops/s / etcd', atLeast: 1.5, aim: 2, measured: ratio(unary) },
+    { what: 'get n=64, ops/s / etcd', atLeast: 3, aim: 8, measured: ratio(get) },
+    {
+      what: 'slots with an election',
+      atMost: 0,
+      measured: slots.filter(({ system, elected }) => elected && system !== 'etcd').length,
+    },
+  ];
+  return { outcomes: [outcome], goals };
+}
+
+async function failover(options: ModeOptions): Promise<Part> {
+  const outcome = await measureFailover({ ...options, times: 30, signal: 'SIGKILL' });
+  const measured = ratioOfMedians(outcome.data.outagesMs);
+  return { outcomes: [outcome], goals: [{ what: 'failover / etcd', atMost: 1, measured }] };
+}
+
+/** Together, for filling etcd takes minutes. */
+async function memoryAndRestart(modeOptions: ModeOptions): Promise<Part> {
+  const options = { ...modeOptions, counters: MILLION };
+  await using running = new AsyncDisposableStack();
+  const peers = await startPeers(running, options);
+  await using weighed = new AsyncDisposableStack();
+  const memory = await fillAndWeigh([await atomicraft(weighed, options), ...peers], options);
+  await weighed.disposeAsync();
+  const restart = await restartBeside(peers, { ...options, times: options.rounds });
+  const most = (system: System): number =>
+    Math.max(
+      ...memory.data.memory.filter((use) => use.system === system).map((use) => use.resident),
+    );
+  const absence = ratioOfMedians(restart.data.absencesSeconds);
+  const goals = [
+    {
+      what: 'most memory, 1 M counters / etcd',
+      atMost: 0.5,
+      measured: most('atomicraft') / most('etcd'),
+    },
+    { what: 'restart, 1 M entries / etcd', atMost: 0.5, measured: absence },
+  ];
+  return { outcomes: [memory, restart], goals };
+}
+
+async function loopDelay(options: ModeOptions): Promise<Part> {
+  const outcome = await measureLoopDelay({ ...options, counters: 10 * MILLION });
+  const goals = outcome.data.loopDelays
+    .filter(({ during }) => during === 'growth' || during === 'snapshot')
+    .flatMap(({ during, p999Ms, maxMs }) => [
+      { what: `loop delay in ${during}, p99.9 ms`, atMost: 20, aim: 5, measured: p999Ms },
+      { what: `loop delay in ${during}, longest ms`, atMost: 50, aim: 20, measured: maxMs },
+    ]);
+  return { outcomes: [outcome], goals };
+}
+
+async function growth(options: ModeOptions): Promise<Part> {
+  const outcomes = [
+    await measureScale({ ...options, of: 'counters', sizes: [1_000, 10 * MILLION] }),
+    await measureScale({ ...options, of: 'entries', sizes: [10_000, 10 * MILLION] }),
+  ];
+  const goals = outcomes.map(({ data: { of, steps } }) => ({
+    what: `ops/s with 10 M ${of} / with few`,
+    atLeast: 0.7,
+    measured: steps.at(-1)?.ratio ?? NaN,
+  }));
+  return { outcomes, goals };
+}
+
+async function overload(options: ModeOptions): Promise<Part> {
+  const outcome = await measureOverload({ ...options, times: 10 });
+  const { goodput, memory, elections, overloads } = outcome.data;
+  const refusals = median(overloads.map(({ refused }) => refused));
+  const goals = [
+    { what: 'overload 10x, goodput / peak', atLeast: 0.7, measured: goodput },
+    // Otherwise it was no overload.
+    { what: 'overload 10x, refused/s', atLeast: 1, measured: refusals },
+    { what: 'overload 10x, resident MiB', atMost: 512, measured: memory },
+    { what: 'overload 10x, elections', atMost: 0, measured: elections },
+  ];
+  return { outcomes: [outcome], goals };
+}
+
+function ratioOfMedians([own, peer]: readonly Spread[]): number {
+  return median(own?.values ?? []) / median(peer?.values ?? []);
+}

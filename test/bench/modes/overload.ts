@@ -1,0 +1,94 @@
+import { median } from '../report/median.ts';
+import { ratioOf } from '../report/results.ts';
+import { table } from '../report/table.ts';
+import { flood, type FloodOutcome, type FloodPlan } from '../systems/flood.ts';
+import { memoryOf } from '../systems/process-usage.ts';
+import { failuresOf } from '../systems/slot.ts';
+import { atomicraft } from '../systems/targets.ts';
+import type { ModeOptions, Outcome } from './mode.ts';
+
+/** Where the peak is looked for; a server takes all of these. */
+const IN_FLIGHT = [4_096, 32_768, 131_072];
+
+export type OverloadOptions = ModeOptions & { readonly times: number };
+
+/** A flood, and how long a lone caller of our client had to wait beside it. */
+type Flooded = FloodOutcome & { readonly bystanderP99Us: number };
+
+type Overload = {
+  readonly peaks: readonly Flooded[];
+  readonly overloads: readonly Flooded[];
+  /** What is answered under overload, divided by the peak. */
+  readonly goodput: number;
+  /** The most that any server has ever had resident, in MiB. */
+  readonly memory: number;
+  readonly elections: number;
+};
+
+/** In each round: how much a group answers at best, and how much when so many times that is offered. */
+export async function measureOverload(options: OverloadOptions): Promise<Outcome<Overload>> {
+  const { times, rounds, length, stop, print } = options;
+  await using running = new AsyncDisposableStack();
+  const { servers, load } = await atomicraft(running, options);
+  const { term } = await servers.progress();
+  const offer = async (bound: Partial<FloodPlan>): Promise<Flooded> => {
+    const plan = {
+      durationMs: length.durationMs,
+      perSecond: Infinity,
+      inFlight: Infinity,
+      ...bound,
+    };
+    const { port } = await servers.cluster.leader();
+    const [flooded, { p99Us, failures }] = await Promise.all([
+      flood(port, plan, stop),
+      load({ operation: 'exchange', inFlight: 1, durationMs: plan.durationMs }),
+    ]);
+    return { ...flooded, bystanderP99Us: p99Us, failures: flooded.failures + failures };
+  };
+  if (length.warmUpMs > 0)
+    await offer({ inFlight: Math.min(...IN_FLIGHT), durationMs: 3 * length.warmUpMs });
+  let best = { inFlight: 0, answered: 0 };
+  for (const inFlight of IN_FLIGHT) {
+    const { answered } = await offer({ inFlight, durationMs: length.durationMs / 2 });
+    print(`${inFlight} in flight: ${answered}/s`);
+    if (answered > best.answered) best = { inFlight, answered };
+  }
+  const peaks: Flooded[] = [];
+  const overloads: Flooded[] = [];
+  for (let round = 1; round <= rounds && !stop.aborted; round++) {
+    const peak = await offer({ inFlight: best.inFlight });
+    const overload = await offer({ perSecond: times * peak.answered });
+    peaks.push(peak);
+    overloads.push(overload);
+    print(`round ${round} of ${rounds}: ${peak.answered}/s, overloaded ${overload.answered}/s`);
+  }
+  const { leader, followers } = await servers.pids();
+  const data = {
+    ...{ peaks, overloads, goodput: ratioOf(overloads, peaks, ({ answered }) => answered) },
+    memory: Math.max(...[leader, ...followers].map((pid) => memoryOf(pid).residentPeak)),
+    elections: (await servers.progress()).term - term,
+  };
+  return { table: tablesOf(data, times), data, failures: failuresOf([...peaks, ...overloads]) };
+}
+
+function tablesOf(
+  { peaks, overloads, goodput, memory, elections }: Overload,
+  times: number,
+): string {
+  const row = (all: readonly Flooded[]): readonly number[] => [
+    ...(['answered', 'refused', 'p99Us', 'bystanderP99Us'] as const).map((name) =>
+      median(all.map((one) => one[name])),
+    ),
+    failuresOf(all),
+  ];
+  const rates = table([
+    ['offered', 'answered/s', 'refused/s', 'p99 us', 'p99 us of a bystander', 'failures'],
+    ['the peak', ...row(peaks)],
+    [`${times} times that`, ...row(overloads)],
+  ]);
+  const summary = table([
+    ['goodput / peak', 'most resident MiB', 'elections'],
+    [goodput.toFixed(2), memory, elections],
+  ]);
+  return `${rates}\n\n${summary}`;
+}

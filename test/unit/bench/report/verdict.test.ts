@@ -1,0 +1,20 @@
+import { expect, it } from '@jest/globals';
+import { holds, verdictTable } from '../../../bench/report/verdict.ts';
+
+it.each([
+  [{ atLeast: 5, aim: 10, measured: 4.9999 }, 'MISSED'],
+  [{ atLeast: 5, aim: 10, measured: 5 }, 'holds'],
+  [{ atLeast: 5, aim: 10, measured: 10 }, 'aim reached'],
+  [{ atMost: 30, aim: 15, measured: 30.001 }, 'MISSED'],
+  [{ atMost: 30, aim: 15, measured: 30 }, 'holds'],
+  [{ atMost: 30, aim: 15, measured: 14 }, 'aim reached'],
+])('judges %j before it rounds: %s', (bounds, verdict) => {
+  const goal = { what: 'speed', ...bounds };
+  expect(verdictTable([goal]).split('\n').at(-1)).toContain(verdict);
+  expect(holds(goal)).toBe(verdict !== 'MISSED');
+});
+
+it('takes no ratio for good where the peer did nothing', () => {
+  expect(holds({ what: 'speed', atLeast: 5, measured: Infinity })).toBe(false);
+  expect(holds({ what: 'time', atMost: 1, measured: NaN })).toBe(false);
+});
