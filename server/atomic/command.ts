@@ -144,6 +144,13 @@ export function decodeCommand(data: Uint8Array): Command {
   }
 }
 
+/** Where the first id of a batch lies, if the batch is sound; undefined for any other command. */
+export function firstIdAt(data: Uint8Array): number | undefined {
+  if (data[0] !== BATCH) return undefined;
+  const writeId = data[BATCH_HEADER_BYTES + 4] === HAS_WRITE_ID ? WRITE_ID_BYTES : 0;
+  return BATCH_HEADER_BYTES + SECTION_HEADER_BYTES + writeId + readWord(data, BATCH_HEADER_BYTES);
+}
+
 function prefixed(operation: number, message: Uint8Array): Uint8Array {
   const data = new Uint8Array(1 + message.length);
   data[0] = operation;

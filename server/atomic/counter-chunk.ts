@@ -9,6 +9,7 @@ export const CHUNK_SLOTS = 2_048;
 const LOAD_MAX = 0.8;
 const WORDS_PER_SLOT = 4;
 const WORD_BITS = 32;
+const CACHE_LINE_WORDS = 16;
 
 /**
  * The counters whose hashes share their first `depth` bits, by open addressing. A slot is four
@@ -62,6 +63,15 @@ export class CounterChunk {
       slot = (slot + 1) & mask;
     }
     return slot;
+  }
+
+  /** Reads where a search for the hash begins, and a cache line further; the result means nothing. */
+  touch(hash: number): number {
+    const { words, slots } = this;
+    const slot = hash & (slots - 1);
+    const at = slot * WORDS_PER_SLOT;
+    const bits = words[slots * WORDS_PER_SLOT + (slot >>> 5)] ?? 0;
+    return bits ^ (words[at] ?? 0) ^ (words[at + CACHE_LINE_WORDS] ?? 0);
   }
 
   /** Puts an id that is not here into the free slot that `slotOf` found; its value is 0. */

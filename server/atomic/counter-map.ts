@@ -86,6 +86,17 @@ export class CounterMap {
     return present;
   }
 
+  /** Reads the memory that `find` will need for ids of these hashes. Spoils what the last one saw. */
+  touch(hashes: Int32Array): void {
+    let seen = 0;
+    for (let at = 0; at < hashes.length; at++) {
+      const hash = hashes[at] ?? 0;
+      seen ^= this.#chunkOf(hash).touch(hash);
+    }
+    // What is not used would not be read.
+    this.valueLow = seen;
+  }
+
   /** Stores a value for the id of the last `find`, which no other call may have followed. */
   store(valueLow: number, valueHigh: number): void {
     const { low, high } = this.#foundId;

@@ -17,6 +17,7 @@ import { CheckpointLog } from './checkpoint-log.ts';
 import { CommandError, decodeCommand, type Command } from './command.ts';
 import type { FrozenCounters } from './counter-map.ts';
 import { logBatch, logSingle } from './operation-log.ts';
+import { PREFETCH_ENTRIES, prefetch } from './prefetch.ts';
 import type { Proposal } from './proposal.ts';
 import { applySingle } from './single-operation.ts';
 import {
@@ -102,7 +103,8 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   }
 
   onApply(iterator: ApplyIterator<Proposal>): void {
-    while (iterator.valid()) {
+    for (let applied = 0; iterator.valid(); applied++) {
+      if (applied % PREFETCH_ENTRIES === 0) prefetch(iterator, this.#state.counters);
       const problem = this.#apply(iterator);
       if (problem !== undefined) {
         iterator.setErrorAndRollback(1, problem);

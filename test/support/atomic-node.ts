@@ -54,6 +54,10 @@ export class OneEntry implements ApplyIterator<Proposal> {
     return this.#task.data;
   }
 
+  peek(): undefined {
+    return undefined;
+  }
+
   context(): Proposal | undefined {
     return this.#task.context;
   }

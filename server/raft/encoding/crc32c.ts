@@ -41,6 +41,10 @@ function update(previous: number, view: DataView, start: number, end: number): n
       ofWord(tables, 1024, crc ^ view.getInt32(at, true)) ^
       ofWord(tables, 0, view.getInt32(at + 4, true));
   }
+  if (at + 4 <= end) {
+    crc = ofWord(tables, 0, crc ^ view.getInt32(at, true));
+    at += 4;
+  }
   for (; at < end; at++) crc = (tables[(crc ^ view.getUint8(at)) & 0xff] ?? 0) ^ (crc >>> 8);
   return ~crc;
 }

@@ -44,9 +44,14 @@ export function recordBytes(entry: LogEntry): number {
  * The entries of consecutive records, the first of which is entry `firstIndex`. An all-zero header
  * ends them. Entries hold views of `bytes`, which must not change any more.
  *
+ * @param dataOnly - leaves `record` out of DATA entries.
  * @throws RaftError EIO when a record is cut short, damaged or of an unknown kind.
  */
-export function decodeRecords(bytes: Uint8Array, firstIndex: LogIndex): LogEntry[] {
+export function decodeRecords(
+  bytes: Uint8Array,
+  firstIndex: LogIndex,
+  dataOnly = false,
+): LogEntry[] {
   const cursor = new RecordCursor(bytes);
   const entries: LogEntry[] = [];
   for (;;) {
@@ -55,7 +60,7 @@ export function decodeRecords(bytes: Uint8Array, firstIndex: LogIndex): LogEntry
     const index = LogIndex(firstIndex + entries.length);
     if (step !== 'record') throw damaged(index, cursor.problem);
     if (!cursor.payloadIsIntact()) throw damaged(index, 'the payload checksum does not match');
-    entries.push(cursor.entry(index));
+    entries.push(cursor.entry(index, dataOnly));
   }
 }
 
@@ -122,15 +127,16 @@ export class RecordCursor {
    *
    * @throws RaftError EIO when a configuration cannot be read.
    */
-  entry(index: LogIndex): LogEntry {
+  entry(index: LogIndex, dataOnly = false): LogEntry {
     const { kind, start, end } = this;
     const id: LogId = { term: Term(this.term), index };
+    if (dataOnly && kind === 'data') return { kind, id, data: this.#payload() };
     const record = this.#between(start, end);
     switch (kind) {
       case 'noOp':
         return { kind, id, record };
       case 'data':
-        return { kind, id, data: this.#between(start + RECORD_HEADER_BYTES, end), record };
+        return { kind, id, data: this.#payload(), record };
       case 'configuration':
         return { kind, id, configuration: this.configuration(), record };
       default:
@@ -141,6 +147,10 @@ export class RecordCursor {
   /** What a record of this kind holds. @throws RaftError EIO when it cannot be read. */
   configuration(): ConfigurationRecord {
     return decodeConfiguration(this.#bytes.subarray(this.start + RECORD_HEADER_BYTES, this.end));
+  }
+
+  #payload(): Uint8Array {
+    return this.#between(this.start + RECORD_HEADER_BYTES, this.end);
   }
 
   /** As `subarray`, which takes longer. */

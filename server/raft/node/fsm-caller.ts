@@ -272,12 +272,15 @@ export class FsmCaller<Context> {
     const last = run.at(-1);
     if (last === undefined) return true;
     const { pending, stateMachine } = this.#ports;
-    const iterator = new EntryIterator(run, (id) => pending.contextAt(id));
+    const isAwaited = pending.size() > 0;
+    const iterator = new EntryIterator(run, (id) =>
+      isAwaited ? pending.contextAt(id) : undefined,
+    );
     stateMachine.onApply(iterator);
     if (iterator.valid()) iterator.setErrorAndRollback(1, 'onApply returned before the end');
     const rollback = iterator.rollback();
     const end = rollback === undefined ? last.id.index : rollback.first - 1;
-    for (const { id } of run) if (id.index <= end) pending.applied(id);
+    if (isAwaited) for (const { id } of run) if (id.index <= end) pending.applied(id);
     this.#applied = LogIndex(Math.max(this.#applied, end));
     if (rollback === undefined) return true;
     const text = `the state machine gave up at index ${String(rollback.first)}: ${rollback.reason}`;

@@ -11,6 +11,7 @@ import type { Refusal } from '../core/refusal.ts';
 import { createState, type RaftState } from '../core/state.ts';
 import { step } from '../core/step.ts';
 import { asRaftError, RaftError, type RaftErrorCode } from '../error.ts';
+import type { LogRange } from '../storage/log-storage.ts';
 import type { PeerAnnouncement } from '../transport/transport.ts';
 import { closedError, closureOf } from './closed-disk.ts';
 import { coreOptionsOf, resolveLimits, type Limits } from './defaults.ts';
@@ -99,7 +100,7 @@ export class NodeEngine<Context> {
         stateMachine,
         pending: this.pending,
         clock,
-        entries: (from, limits) => this.entries(from, limits),
+        entries: (from, limits) => this.entries(from, { ...limits, dataOnly: true }),
         onApplied: (index) => {
           this.driver.submit({ type: 'applied', index });
           this.reads.applied();
@@ -303,13 +304,13 @@ export class NodeEngine<Context> {
   /** Entries from..to, at least the first, from memory or disk; undefined when they are gone. */
   entries(
     from: LogIndex,
-    limits: { readonly to: LogIndex; readonly bytesMax: number },
+    limits: Omit<LogRange, 'from'>,
   ): readonly LogEntry[] | Promise<readonly LogEntry[] | undefined> {
     const recent = this.state.log.slice(from, limits.to);
     if (recent !== undefined) return recent;
     // Beyond what is known durable the disk may still hold a suffix that is about to be cut.
     const to = LogIndex(Math.min(limits.to, this.state.durableIndex));
-    return this.#options.storage.log.read({ from, to, bytesMax: limits.bytesMax });
+    return this.#options.storage.log.read({ ...limits, from, to });
   }
 
   #carryOut(effect: Exclude<Effect, { type: 'send' }>): void {

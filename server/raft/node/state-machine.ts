@@ -58,6 +58,8 @@ export type ApplyIterator<Context> = {
   index(): LogIndex;
   term(): Term;
   data(): Uint8Array;
+  /** The data of the entry so many after the current one; undefined beyond this run. Not in braft. */
+  peek(ahead: number): Uint8Array | undefined;
   /** What the proposer attached, when this node proposed the entry and still owes an answer. */
   context(): Context | undefined;
   /**

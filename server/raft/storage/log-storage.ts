@@ -2,6 +2,15 @@ import type { LogEntry, LogWrite } from '../core/entry.ts';
 import type { LogIndex } from '../core/ids.ts';
 import type { RecoveredLog } from '../core/recovered.ts';
 
+/** What is to be read of a log. */
+export type LogRange = {
+  readonly from: LogIndex;
+  readonly to: LogIndex;
+  readonly bytesMax: number;
+  /** The entries will not be sent on, so they need not come with their `record`. */
+  readonly dataOnly?: boolean;
+};
+
 /**
  * The durable log (braft LogStorage). All writes go through one FIFO: `write` calls take effect in
  * order, and a promise resolves only when that write and all before it are durable.
@@ -22,11 +31,7 @@ export type LogStorage = AsyncDisposable & {
    *
    * @throws RaftError EIO when a record's checksum does not match.
    */
-  read(range: {
-    readonly from: LogIndex;
-    readonly to: LogIndex;
-    readonly bytesMax: number;
-  }): Promise<readonly LogEntry[] | undefined>;
+  read(range: LogRange): Promise<readonly LogEntry[] | undefined>;
   /** Deletes whole segments below `firstKept` (braft truncate_prefix). In the FIFO. */
   truncatePrefix(firstKept: LogIndex): Promise<void>;
   /** Drops everything; the log continues at `next` (braft reset). In the FIFO. */

@@ -4,6 +4,7 @@ import { LogIndex } from '../core/ids.ts';
 import { decodeRecords, recordOf } from '../encoding/record.ts';
 import { RaftError } from '../error.ts';
 import type { FileHandle } from './file-system.ts';
+import type { LogRange } from './log-storage.ts';
 
 /** braft's name of a closed segment. */
 export function closedName(first: LogIndex, last: LogIndex): string {
@@ -67,15 +68,15 @@ export class Segment {
   }
 
   /** Entries from..to within this segment, about `bytesMax` of them, at least one. */
-  read(from: LogIndex, to: LogIndex, bytesMax: number): LogEntry[] {
+  read({ from, to, bytesMax, dataOnly }: LogRange): LogEntry[] {
     const start = this.#offsetOf(from);
-    let last = from;
+    let last = this.#offsetOf(LogIndex(to + 1)) - start <= bytesMax && to > from ? to : from;
     while (last < to && this.#offsetOf(LogIndex(last + 2)) - start <= bytesMax) {
       last = LogIndex(last + 1);
     }
     const bytes = new Uint8Array(this.#offsetOf(LogIndex(last + 1)) - start);
     const count = this.file.readNow(bytes, start);
-    const entries = decodeRecords(bytes, from);
+    const entries = decodeRecords(bytes, from, dataOnly);
     if (count === bytes.length && entries.length === last - from + 1) return entries;
     const text = `the log does not hold entries ${String(from)} to ${String(last)} where they were written`;
     throw new RaftError('EIO', text);

@@ -7,7 +7,7 @@ import { RaftError } from '../error.ts';
 import { recordBytes } from '../encoding/record.ts';
 import { DurableMark } from './durable-mark.ts';
 import type { FileSystem } from './file-system.ts';
-import type { LogStorage } from './log-storage.ts';
+import type { LogRange, LogStorage } from './log-storage.ts';
 import { saveFirstIndex } from './log-files.ts';
 import { recoverLog } from './log-recovery.ts';
 import { closedName, openName, type Segment } from './segment.ts';
@@ -120,18 +120,14 @@ export class SegmentedLog implements LogStorage {
     return this.#enqueue({ type: 'reset', next });
   }
 
-  async read(range: {
-    readonly from: LogIndex;
-    readonly to: LogIndex;
-    readonly bytesMax: number;
-  }): Promise<readonly LogEntry[] | undefined> {
+  async read(range: LogRange): Promise<readonly LogEntry[] | undefined> {
     // Writes handed in before are in the page cache once the loop has taken them.
     while (range.from > this.#lastIndex && this.#running !== undefined) await this.#running;
     const segment = this.#segments.findLast(({ first }) => first <= range.from);
     const inside = range.from >= this.#firstIndex && range.from <= this.#lastIndex;
     if (segment === undefined || !inside) return undefined;
     const to = LogIndex(Math.min(range.to, segment.lastIndex()));
-    return segment.read(range.from, to, range.bytesMax);
+    return segment.read({ ...range, to });
   }
 
   hasSpace(): boolean {
