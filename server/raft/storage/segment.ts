@@ -70,7 +70,7 @@ export class Segment {
   /** Entries from..to within this segment, about `bytesMax` of them, at least one. */
   read({ from, to, bytesMax, dataOnly }: LogRange): LogEntry[] {
     const start = this.#offsetOf(from);
-    let last = this.#offsetOf(LogIndex(to + 1)) - start <= bytesMax && to > from ? to : from;
+    let last = to > from && this.#offsetOf(LogIndex(to + 1)) - start <= bytesMax ? to : from;
     while (last < to && this.#offsetOf(LogIndex(last + 2)) - start <= bytesMax) {
       last = LogIndex(last + 1);
     }
