@@ -8,7 +8,7 @@ import { atomicraft } from '../systems/targets.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
 
 /** Where the peak is looked for; a server takes all of these. */
-const IN_FLIGHT = [4_096, 32_768, 131_072];
+const IN_FLIGHT = [4_096, 16_384, 65_536];
 
 export type OverloadOptions = ModeOptions & { readonly times: number };
 
