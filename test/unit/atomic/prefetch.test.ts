@@ -1,0 +1,44 @@
+import { expect, it, jest } from '@jest/globals';
+import fc from 'fast-check';
+import { encodeBatch } from '../../../server/atomic/command.ts';
+import { CounterMap } from '../../../server/atomic/counter-map.ts';
+import { PREFETCH_ENTRIES, prefetch } from '../../../server/atomic/prefetch.ts';
+import { hashOfId } from '../../../server/atomic/state-hash.ts';
+import { LogIndex, Term } from '../../../server/raft/index.ts';
+import { EntryIterator } from '../../../server/raft/node/entry-iterator.ts';
+import { writes } from '../../support/atomic-writes.ts';
+
+function runOf(dataOf: (at: number) => Uint8Array): EntryIterator<undefined> {
+  const entries = Array.from({ length: PREFETCH_ENTRIES + 1 }, (_, at) => {
+    const id = { term: Term(1), index: LogIndex(at + 1) };
+    return { kind: 'data', id, data: dataOf(at) } as const;
+  });
+  return new EntryIterator(entries, () => undefined);
+}
+
+it.each([undefined, { sessionId: 1, serial: 1, lowestUnanswered: 1 }])(
+  'fetches the counters of the entries after the current one, with the write id %j',
+  (writeId) => {
+    const counters = new CounterMap();
+    const touch = jest.spyOn(counters, 'touch');
+    const run = runOf((at) =>
+      encodeBatch([{ ...writes([['exchange', BigInt(at), 7n]]), writeId }]),
+    );
+    prefetch(run, counters);
+    const hashes = Int32Array.from({ length: PREFETCH_ENTRIES }, (_, at) => hashOfId(at + 1, 0));
+    expect(touch).toHaveBeenCalledWith(hashes);
+    expect(run.index()).toBe(1);
+  },
+);
+
+it('leaves batches that make no sense to whoever applies them', () => {
+  const [batch = 0] = encodeBatch([]);
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 60, size: 'max' }), (rest) => {
+      const counters = new CounterMap();
+      const run = runOf(() => Uint8Array.of(batch, ...rest));
+      prefetch(run, counters);
+      expect(counters.size).toBe(0);
+    }),
+  );
+});
