@@ -23,7 +23,7 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
   messageBytesMax: 4 * (1 << 20),
   batchOperationsMax: 65_536,
   entryOperationsMax: 8_192,
-  // More only wait longer, and their buffers outlive the quick collections of garbage.
+  // More would only wait longer, and take memory.
   inFlightOperationsMax: 100_000,
   inFlightBytesMax: 64 * (1 << 20),
   mapEntriesMax: 16_777_216,

@@ -44,6 +44,44 @@ describe('syncs that take twenty seconds', () => {
   });
 });
 
+describe('a leader whose own disk falls behind', () => {
+  it('commits by its followers up to a bound, and then waits for it instead of filling its memory', async () => {
+    const nodes = await started('abc');
+    const { node, disk } = await nodes.leader();
+    const synced = Promise.withResolvers<undefined>();
+    disk.delay = ({ type }) => (type === 'sync' ? synced.promise : Promise.resolve());
+    const mebibyte = Buffer.alloc(1_048_576, 'x');
+    const done: number[] = [];
+    const writes: Promise<unknown>[] = [];
+    for (let at = 0; at < 18; at++) {
+      writes.push(node.apply({ data: mebibyte }).then(() => done.push(at)));
+      await nodes.clock.advance(100);
+    }
+    const doneWithout = done.length;
+    synced.resolve(undefined);
+    await nodes.clock.advance(1_000);
+    await Promise.all(writes);
+    expect(doneWithout).toBe(16);
+    expect(done).toEqual(writes.map((_, at) => at));
+  });
+
+  it('hands over when that disk gets no further, and the group goes on', async () => {
+    const nodes = await started('abc');
+    const old = await nodes.leader();
+    const synced = Promise.withResolvers<undefined>();
+    old.disk.delay = ({ type }) => (type === 'sync' ? synced.promise : Promise.resolve());
+    for (let at = 0; at < 16; at++) await nodes.apply(old, 'x'.repeat(1_048_576));
+    const held = old.node.apply({ data: Buffer.from('held') }).catch((error: unknown) => error);
+    await nodes.clock.advance(10_000);
+    await nodes.apply(await nodes.leader(old.letter), 'next');
+    synced.resolve(undefined);
+    await nodes.clock.advance(1_000);
+    expect(await held).toMatchObject({ outcome: 'notProposed' });
+    for (const { machine } of nodes.members.values())
+      expect(machine.texts.slice(16)).toEqual(['next']);
+  });
+});
+
 describe('a quiet group', () => {
   it('leaderShouldNotChange: keeps leader and term', async () => {
     const nodes = await started('abc');

@@ -6,6 +6,7 @@ import { configurationOfState, type RaftState } from '../core/state.ts';
 import type { LogStorage } from '../storage/log-storage.ts';
 import type { Clock } from './clock.ts';
 import type { PendingRequests } from './pending.ts';
+import type { PersistQueue } from './persist-queue.ts';
 
 const LOOK_EVERY_MS = 2_000;
 /** By then the others have looked at their own disks, too, and told of them. */
@@ -14,6 +15,7 @@ const LOOKS_BEFORE_LEAVING = 3;
 export type DiskSpacePorts = {
   readonly clock: Clock;
   readonly log: Pick<LogStorage, 'hasSpace' | 'lookForSpace' | 'noteDurable'>;
+  readonly persist: Pick<PersistQueue, 'isFarBehind'>;
   readonly state: RaftState;
   readonly requests: Pick<PendingRequests, 'open'>;
   readonly submit: (event: Event) => void;
@@ -22,11 +24,13 @@ export type DiskSpacePorts = {
 /**
  * Looks after the disk of a node every now and then: lets the log note how far it is, and finds out whether
  * there is room for more. A leader without any refuses writes: it hands over to a member that has some. Where
- * nobody has, nothing is written at all, and reads go on.
+ * nobody has, nothing is written at all, and reads go on. A leader also hands over when writes wait for its
+ * disk, and that gets no further.
  */
 export class DiskSpace {
   readonly #ports: DiskSpacePorts;
-  #looksWithout = 0;
+  #badLooks = 0;
+  #durableIndex = 0;
   #stopped = false;
   #cancel: () => void = () => undefined;
 
@@ -54,13 +58,15 @@ export class DiskSpace {
   }
 
   #look(): void {
-    const { log, state, submit } = this.#ports;
+    const { log, persist, state, submit } = this.#ports;
     log.noteDurable();
     log.lookForSpace();
     const hasSpace = log.hasSpace();
     if (hasSpace !== state.hasSpace) submit({ type: 'setSpace', hasSpace });
-    this.#looksWithout = hasSpace ? 0 : this.#looksWithout + 1;
-    if (this.#looksWithout >= LOOKS_BEFORE_LEAVING) this.#handOver();
+    const isStuck = persist.isFarBehind() && state.durableIndex === this.#durableIndex;
+    this.#durableIndex = state.durableIndex;
+    this.#badLooks = hasSpace && !isStuck ? 0 : this.#badLooks + 1;
+    if (this.#badLooks >= LOOKS_BEFORE_LEAVING) this.#handOver();
   }
 
   #handOver(): void {

@@ -267,6 +267,7 @@ export class NodeEngine<Context> {
     const { clock, storage } = this.#options;
     return new DiskSpace({
       ...{ clock, log: storage.log, state: this.state, requests: this.requests },
+      persist: this.persist,
       submit: (event) => {
         this.driver.submit(event);
       },

@@ -130,7 +130,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     if (refusal !== undefined) return Promise.reject(refusal);
     const ticket = engine.newTicket();
     const { data, context, expectedTerm } = task;
-    if (this.#proposals.length === 0) queueMicrotask(this.#flushProposals);
+    if (this.#proposals.length === 0) this.#flushSoon(engine);
     const expected = expectedTerm === undefined ? {} : { expectedTerm: Term(expectedTerm) };
     this.#proposals.push({ ticket, data, ...expected });
     return new Promise((resolve, reject) => {
@@ -370,6 +370,16 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     if (engine === undefined || proposals.length === 0) return;
     engine.driver.submit({ type: 'propose', now: engine.now(), proposals });
   };
+
+  /**
+   * Followers commit without their leader's disk. Where that one falls far behind, proposals wait for it, and
+   * count as pending meanwhile: what it has not written would fill the memory.
+   */
+  #flushSoon({ persist, state }: NodeEngine<Context>): void {
+    if (!persist.isFarBehind() || state.role.type !== 'leader')
+      queueMicrotask(this.#flushProposals);
+    else void persist.drain().then(this.#flushProposals);
+  }
 
   #refusalFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
     const closed = refusalOf(engine) ?? readOnlyError(this.#optionsOf().storage.identity.current());

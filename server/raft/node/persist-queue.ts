@@ -1,4 +1,5 @@
 import type { Effect } from '../core/effect.ts';
+import { entryBytes } from '../core/entry.ts';
 import type { HardState } from '../core/event.ts';
 import { LogIndex, type Lineage, type LogId } from '../core/ids.ts';
 import type { Message } from '../core/message.ts';
@@ -7,6 +8,9 @@ import type { LogStorage } from '../storage/log-storage.ts';
 import type { MetaStorage } from '../storage/meta-storage.ts';
 import type { SnapshotStorage } from '../storage/snapshot-storage.ts';
 import type { NodeError } from './state-machine.ts';
+
+/** How far a leader's own disk may be behind what it has proposed. */
+const BACKLOG_BYTES_MAX = 16_777_216;
 
 type Write = Extract<Effect, { type: 'persist' | 'install' }>;
 
@@ -34,10 +38,16 @@ export class PersistQueue {
   readonly #ports: PersistPorts;
   #tail: Promise<void> = Promise.resolve();
   #barriers = 0;
+  #backlogBytes = 0;
   #failed = false;
 
   constructor(ports: PersistPorts) {
     this.#ports = ports;
+  }
+
+  /** Whether so much waits to become durable that no more should be proposed. */
+  isFarBehind(): boolean {
+    return this.#backlogBytes > BACKLOG_BYTES_MAX;
   }
 
   push(write: Write, durable: Durable): void {
@@ -45,6 +55,8 @@ export class PersistQueue {
     const previous = this.#tail;
     const lineage = this.#ports.lineage();
     const isBarrier = write.type === 'install' || write.hardState !== undefined;
+    const bytes = bytesOf(write);
+    this.#backlogBytes += bytes;
     let done: Promise<unknown>;
     if (isBarrier || this.#barriers > 0) {
       this.#barriers++;
@@ -54,6 +66,7 @@ export class PersistQueue {
     }
     this.#tail = done.then(
       () => {
+        this.#backlogBytes -= bytes;
         if (this.#failed) return;
         // A vote or an acknowledgement of one history must not leave as if it were of the next.
         const isOurs = this.#ports.lineage() === lineage;
@@ -104,4 +117,10 @@ export class PersistQueue {
     this.#failed = true;
     this.#ports.onFailure({ type, error: asRaftError(error) });
   }
+}
+
+function bytesOf(write: Write): number {
+  let bytes = 0;
+  if (write.type === 'persist') for (const entry of write.write.entries) bytes += entryBytes(entry);
+  return bytes;
 }
