@@ -74,9 +74,10 @@ describe('a leader whose own disk falls behind', () => {
     const held = old.node.apply({ data: Buffer.from('held') }).catch((error: unknown) => error);
     await nodes.clock.advance(10_000);
     await nodes.apply(await nodes.leader(old.letter), 'next');
+    expect(await held).toMatchObject({ outcome: 'notProposed' });
+    await expect(nodes.apply(old, 'late')).rejects.toMatchObject({ outcome: 'notProposed' });
     synced.resolve(undefined);
     await nodes.clock.advance(1_000);
-    expect(await held).toMatchObject({ outcome: 'notProposed' });
     for (const { machine } of nodes.members.values())
       expect(machine.texts.slice(16)).toEqual(['next']);
   });

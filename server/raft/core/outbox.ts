@@ -88,7 +88,7 @@ export class Outbox {
       const write = { entries: this.#entries, ...cut };
       effects.push({ type: 'persist', write, thenSend: this.#thenSend, ...hardState });
     }
-    effects.push(...this.#effects);
+    for (const effect of this.#effects) effects.push(effect);
     if (this.#configurationChanged) {
       const configuration = state.configurations.latest();
       effects.push({ type: 'configurationChanged', configuration });

@@ -50,6 +50,7 @@ export class NodeEngine<Context> {
   #tickets = 0;
   #becomingVoter: { readonly ticket: Ticket; readonly promise: Promise<unknown> } | undefined;
   #failure: NodeError | undefined;
+  #endWaitForDisk: (() => void) | undefined;
   #stopping = false;
   #logBytesSinceSnapshot = 0;
   #startedAt: MonotonicMs | undefined;
@@ -178,6 +179,14 @@ export class NodeEngine<Context> {
     if (this.#isCommittedVoter()) return;
     this.#becomingVoter ??= this.requests.open<unknown>();
     await this.#becomingVoter.promise;
+  }
+
+  /** Resolves when all that was handed to the disk is durable, or this node leads no more. For one at a time. */
+  waitForDisk(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#endWaitForDisk = resolve;
+      void this.persist.drain().then(resolve);
+    });
   }
 
   #isCommittedVoter(): boolean {
@@ -438,6 +447,7 @@ export class NodeEngine<Context> {
   }
 
   #leadershipLost(): void {
+    this.#endWaitForDisk?.();
     const { leader, commitIndex } = this.state;
     const text = 'leader stepped down';
     this.pending.failAbove(

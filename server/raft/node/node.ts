@@ -375,18 +375,29 @@ export class Node<Context = unknown> implements NodeApi<Context> {
    * Followers commit without their leader's disk. Where that one falls far behind, proposals wait for it, and
    * count as pending meanwhile: what it has not written would fill the memory.
    */
-  #flushSoon({ persist, state }: NodeEngine<Context>): void {
-    if (!persist.isFarBehind() || state.role.type !== 'leader')
+  #flushSoon(engine: NodeEngine<Context>): void {
+    if (!engine.persist.isFarBehind() || engine.state.role.type !== 'leader') {
       queueMicrotask(this.#flushProposals);
-    else void persist.drain().then(this.#flushProposals);
+      return;
+    }
+    void engine.waitForDisk().then(() => {
+      // What was waited for may have taken the last room.
+      const full = this.#spaceError();
+      if (full === undefined) this.#flushProposals();
+      else for (const { ticket } of this.#proposals.splice(0)) engine.pending.refuse(ticket, full);
+    });
+  }
+
+  #spaceError(): RaftError | undefined {
+    if (this.#optionsOf().storage.log.hasSpace()) return undefined;
+    return new RaftError('ENOSPC', 'the disk is almost full: free some space, writes then go on');
   }
 
   #refusalFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
     const closed = refusalOf(engine) ?? readOnlyError(this.#optionsOf().storage.identity.current());
     if (closed !== undefined) return closed;
-    if (!this.#optionsOf().storage.log.hasSpace()) {
-      return new RaftError('ENOSPC', 'the disk is almost full: free some space, writes then go on');
-    }
+    const full = this.#spaceError();
+    if (full !== undefined) return full;
     if (!engine.pending.isFull(task.data.length)) return undefined;
     return new RaftError('EBUSY', 'too many tasks are waiting to be applied; try again later');
   }
