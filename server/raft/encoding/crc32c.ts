@@ -11,14 +11,8 @@ const TABLES = makeTables();
  * which for records below about 100 bytes beats every call out of JavaScript.
  */
 export function crc32c(bytes: Uint8Array, previous = 0): number {
-  return (
-    update(
-      previous,
-      new DataView(bytes.buffer, bytes.byteOffset, bytes.length),
-      0,
-      bytes.length,
-    ) >>> 0
-  );
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return update(previous, view, 0, bytes.length) >>> 0;
 }
 
 /** A checksum as text: eight lower-case hex digits, as snapshots and backups state it. */

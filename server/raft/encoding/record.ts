@@ -146,7 +146,7 @@ export class RecordCursor {
 
   /** What a record of this kind holds. @throws RaftError EIO when it cannot be read. */
   configuration(): ConfigurationRecord {
-    return decodeConfiguration(this.#bytes.subarray(this.start + RECORD_HEADER_BYTES, this.end));
+    return decodeConfiguration(this.#payload());
   }
 
   #payload(): Uint8Array {

@@ -1,6 +1,5 @@
-import { isDeepStrictEqual } from 'node:util';
 import { median } from '../report/median.ts';
-import { ratioOf, resultOf, slotsOf } from '../report/results.ts';
+import { isSame, ratioOf, resultOf, slotsOf } from '../report/results.ts';
 import type { Spread } from '../report/spread.ts';
 import { holds, verdictTable, type Goal } from '../report/verdict.ts';
 import { failuresOf, type SlotKind } from '../systems/slot.ts';
@@ -75,7 +74,7 @@ async function speed(options: ModeOptions): Promise<Part> {
   const outcome = await measureLoad({
     ...{ ...options, sync: true, inFlight: [1, 64, 256, 512] },
     operations: ['cas', 'get'],
-    isWanted: (kind) => wanted.some((one) => isDeepStrictEqual(one, kind)),
+    isWanted: (kind) => wanted.some((one) => isSame(one, kind)),
   });
   const { slots } = outcome.data;
   const ratio = (kind: SlotKind, figure: 'opsPerSecond' | 'p50Us' = 'opsPerSecond'): number =>

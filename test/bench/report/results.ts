@@ -158,7 +158,7 @@ export function throughputChart(results: readonly Result[]): Chart {
 
 const nameOf = ({ system, operation }: Result): string => `${system} ${operation}`;
 
-const isSame = (a: SlotKind, b: SlotKind): boolean =>
+export const isSame = (a: SlotKind, b: SlotKind): boolean =>
   a.system === b.system && a.operation === b.operation && a.inFlight === b.inFlight;
 
 const kindOf = ({ system, operation, inFlight }: SlotKind) => [system, operation, inFlight];
