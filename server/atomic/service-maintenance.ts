@@ -6,6 +6,7 @@ import {
   type StatusObject,
   type sendUnaryData,
 } from '@grpc/grpc-js';
+import { setTimeout } from 'node:timers/promises';
 import type {
   BackupRequest,
   BackupResponse,
@@ -28,6 +29,7 @@ export type MaintainedGroup = {
 type BackupCall = ServerWritableStream<BackupRequest, BackupResponse>;
 
 const CHUNK_BYTES = 256 * 1024;
+const BUSY_RETRY_MS = 20;
 
 /** The handlers of atomic.v1.MaintenanceService. */
 export function createMaintenanceService(
@@ -62,11 +64,10 @@ export function createMaintenanceService(
 
 /** Saves what is new, then streams the newest snapshot's files. */
 async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
-  try {
-    await group.node.snapshot();
-  } catch (error) {
-    // Another snapshot is being saved: the one before it will do.
-    if (!(error instanceof RaftError && error.code === 'EBUSY')) throw error;
+  // One that is being saved already may lack writes that were acknowledged before this call.
+  while (!(await trySnapshot(group))) {
+    await setTimeout(BUSY_RETRY_MS);
+    if (call.cancelled) return;
   }
   const reader = await group.openSnapshot();
   if (reader === undefined) throw new RaftError('ENODATA', 'there is nothing to back up yet');
@@ -76,6 +77,17 @@ async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
     await reader.close();
   }
   call.end();
+}
+
+/** False while another snapshot is saved or installed. */
+async function trySnapshot({ node }: MaintainedGroup): Promise<boolean> {
+  try {
+    await node.snapshot();
+    return true;
+  } catch (error) {
+    if (error instanceof RaftError && error.code === 'EBUSY') return false;
+    throw error;
+  }
 }
 
 async function streamFiles(reader: SnapshotReader, call: BackupCall): Promise<void> {
@@ -111,7 +123,7 @@ async function streamFiles(reader: SnapshotReader, call: BackupCall): Promise<vo
 
 /** Waits while the client takes nothing; ends also when it is gone. */
 function send(call: BackupCall, chunk: BackupResponse): Promise<void> {
-  if (call.write(chunk)) return Promise.resolve();
+  if (call.cancelled || call.write(chunk)) return Promise.resolve();
   return new Promise((resolve) => {
     const events = ['drain', 'cancelled', 'close'] as const;
     const goOn = () => {

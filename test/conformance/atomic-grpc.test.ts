@@ -14,6 +14,7 @@ import {
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { HashClient } from '../../server/atomic/service-hash-client.ts';
 import { sessionRequestFrom } from '../../server/atomic/session-request.ts';
+import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { RaftError } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
 import { OTHER, peer } from '../support/atomic-node.ts';
@@ -361,5 +362,27 @@ describe('atomic.v1.MaintenanceService', () => {
     expect(ofFile('b.bin')).toHaveLength(1);
     expect(chunks.map(({ last }) => last).lastIndexOf(true)).toBe(chunks.length - 1);
     expect(chunks.filter(({ last }) => last)).toHaveLength(1);
+  });
+
+  it('backs up what was written until the call, also while an older snapshot is being saved', async () => {
+    await using folder = await SnapshotFolder.create();
+    await writeFile(join(folder.path, 'a.bin'), 'x');
+    let refusals = 2;
+    let savedIndex = 7;
+    const snapshot = (): Promise<void> => {
+      if (refusals-- > 0)
+        return Promise.reject(new RaftError('EBUSY', 'Is saving another snapshot'));
+      savedIndex = 9;
+      return Promise.resolve();
+    };
+    await using rig = await AtomicGrpc.start(22_041, {
+      node: { snapshot },
+      stateMachine: new AtomicStateMachine(),
+      openSnapshot: () => folder.reader(savedIndex),
+    });
+    const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());
+    const chunks: unknown[] = await maintenance.backup({ group: 'Atomic' }).toArray();
+    maintenance.close();
+    expect(chunks).toMatchObject([{ lastIncludedIndex: 9, last: true }]);
   });
 });
