@@ -1,5 +1,5 @@
 import type { LogEntry } from '../core/entry.ts';
-import { LogIndex, next, type Term } from '../core/ids.ts';
+import { LogIndex, next, type LogId, type Term } from '../core/ids.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import { asRaftError, RaftError } from '../error.ts';
 import type { SnapshotReader } from '../storage/snapshot-storage.ts';
@@ -33,6 +33,7 @@ export type FsmPorts<Context> = {
 export class FsmCaller<Context> {
   readonly #ports: FsmPorts<Context>;
   readonly #tasks = new Fifo<() => void | Promise<void>>();
+  readonly #contextAt = (id: LogId): Context | undefined => this.#ports.pending.contextAt(id);
   /** The commit at the very end of the queue: a later one joins it; nothing may overtake. */
   #lastCommit: { to: LogIndex } | undefined;
   #busy = false;
@@ -272,15 +273,12 @@ export class FsmCaller<Context> {
     const last = run.at(-1);
     if (last === undefined) return true;
     const { pending, stateMachine } = this.#ports;
-    const isAwaited = pending.size() > 0;
-    const iterator = new EntryIterator(run, (id) =>
-      isAwaited ? pending.contextAt(id) : undefined,
-    );
+    const iterator = new EntryIterator(run, this.#contextAt);
     stateMachine.onApply(iterator);
     if (iterator.valid()) iterator.setErrorAndRollback(1, 'onApply returned before the end');
     const rollback = iterator.rollback();
     const end = rollback === undefined ? last.id.index : rollback.first - 1;
-    if (isAwaited) for (const { id } of run) if (id.index <= end) pending.applied(id);
+    for (const { id } of run) if (id.index <= end) pending.applied(id);
     this.#applied = LogIndex(Math.max(this.#applied, end));
     if (rollback === undefined) return true;
     const text = `the state machine gave up at index ${String(rollback.first)}: ${rollback.reason}`;

@@ -9,13 +9,15 @@ type PendingTask<Context> = {
   readonly reject: (error: RaftError) => void;
 };
 
+type ProposedTask<Context> = PendingTask<Context> & { readonly id: LogId };
+
 /**
  * Tasks between their proposal and their answer (braft ClosureQueue): by ticket until they have an
  * index, then by index. Every task is answered exactly once.
  */
 export class PendingTasks<Context> {
   readonly #byTicket = new Map<Ticket, PendingTask<Context>>();
-  readonly #byIndex = new Map<number, PendingTask<Context> & { readonly id: LogId }>();
+  readonly #byIndex = new Map<number, ProposedTask<Context>>();
   readonly #limits: { readonly tasksMax: number; readonly bytesMax: number };
   #bytes = 0;
 
@@ -62,7 +64,7 @@ export class PendingTasks<Context> {
 
   /** The context of an entry proposed here in that very term. */
   contextAt(id: LogId): Context | undefined {
-    const task = this.#byIndex.get(id.index);
+    const task = this.#at(id.index);
     return task?.id.term === id.term ? task.context : undefined;
   }
 
@@ -96,8 +98,13 @@ export class PendingTasks<Context> {
     for (const index of [...this.#byIndex.keys()]) this.#take(index)?.reject(errorOf('unknown'));
   }
 
-  #take(index: number): (PendingTask<Context> & { readonly id: LogId }) | undefined {
-    const task = this.#byIndex.get(index);
+  /** Followers, and whoever applies its log at a start, ask for every entry and have no tasks. */
+  #at(index: number): ProposedTask<Context> | undefined {
+    return this.#byIndex.size === 0 ? undefined : this.#byIndex.get(index);
+  }
+
+  #take(index: number): ProposedTask<Context> | undefined {
+    const task = this.#at(index);
     if (task === undefined) return undefined;
     this.#byIndex.delete(index);
     this.#bytes -= task.bytes;
