@@ -82,6 +82,8 @@ const MODES = [
 ] as const;
 /** Those without a counterpart in etcd. */
 const OWN_MODES: readonly string[] = ['snapshot', 'scale', 'groups', 'overload', 'soak'];
+/** Flags that only one of them reads. */
+const MODE_OF_FLAG = { of: 'scale', signal: 'failover', counters: 'restart' } as const;
 
 function modeOptions(): readonly Option[] {
   const counters = wholeNumber(1, COUNTERS_MAX);
@@ -131,7 +133,7 @@ function modeOptions(): readonly Option[] {
 
 function commandLine(): Command {
   const command = new Command('npm run bench --').description(
-    'Measure real servers on this machine, each write synced to disk: throughput, latency and CPU time, as medians over rounds in which all kinds of load take turns; or what one of --goals to --soak says.',
+    'Measure real servers on this machine, each write synced to disk: throughput, latency and CPU time, as medians over rounds in which all kinds of load take turns. Each flag from --goals to --soak measures something else instead.',
   );
   for (const option of modeOptions()) command.addOption(option);
   return command
@@ -157,7 +159,10 @@ function commandLine(): Command {
         .default('SIGKILL'),
     )
     .addOption(
-      new Option('--of <what>', 'what grows with --scale; batch: writes in a log entry')
+      new Option(
+        '--of <what>',
+        'what grows with --scale; snapshots: counters, with snapshots taken; batch: writes in a log entry',
+      )
         .choices(DIMENSIONS)
         .default('counters'),
     )
@@ -182,6 +187,16 @@ function commandLine(): Command {
     );
 }
 
+function readFlags(): Flags {
+  const command = commandLine().parse();
+  const flags = command.opts<Flags>();
+  for (const [flag, mode] of Object.entries(MODE_OF_FLAG)) {
+    if (command.getOptionValueSource(flag) !== 'cli' || flags[mode] !== undefined) continue;
+    command.error(`error: --${flag} means nothing without --${mode}: add that, or leave it out`);
+  }
+  return flags;
+}
+
 function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
   const { failover, restart, memory, snapshot, scale, groups, overload, soak, counters } = flags;
   if (flags.goals === true) return measureGoals(options);
@@ -197,7 +212,7 @@ function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
 }
 
 async function main(): Promise<void> {
-  const flags = commandLine().parse().opts<Flags>();
+  const flags = readFlags();
   const folder = requireRealDisk();
   const machine = machineLine();
   const stop = new AbortController();

@@ -34,7 +34,10 @@ it('measures real servers and writes a flat list of results', async () => {
 
 /** Each mode in its smallest form: what it writes, and a figure that must be there. */
 it.each([
-  ['--restart=1', { absencesSeconds: [{ system: 'atomicraft', values: [expect.any(Number)] }] }],
+  [
+    '--restart=1 --counters=1000',
+    { absencesSeconds: [{ system: 'atomicraft', values: [expect.any(Number)] }] },
+  ],
   ['--memory=1000', { memory: [{ when: 'empty' }, { when: 'written' }, { when: 'restarted' }] }],
   ['--snapshot=1000', { loopDelays: [{}, {}, {}, { during: 'snapshot' }, { during: 'install' }] }],
   [
@@ -56,7 +59,7 @@ it.each([
   const json = join(folder, 'mode.json');
   const { code, stderr } = await runProgram('test/bench/main.ts', [
     ...mode.split(' '),
-    ...['--rounds=1', '--counters=1000', '--port=25200', '--slot-seconds=1', '--warm-up-seconds=0'],
+    ...['--rounds=1', '--port=25200', '--slot-seconds=1', '--warm-up-seconds=0'],
     `--json=${json}`,
   ]);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
@@ -67,6 +70,12 @@ it('measures one thing at a time', async () => {
   const { code, stderr } = await runProgram('test/bench/main.ts', ['--restart=1', '--soak=1']);
   expect(code).toBe(1);
   expect(stderr).toContain('cannot be used with');
+});
+
+it('refuses a flag that only another measurement reads', async () => {
+  const { code, stderr } = await runProgram('test/bench/main.ts', ['--of=entries']);
+  expect(code).toBe(1);
+  expect(stderr).toContain('--of means nothing without --scale');
 });
 
 it('refuses a size that cannot be', async () => {

@@ -14,13 +14,19 @@ import {
 } from './mode.ts';
 import { orderIn } from './turns.ts';
 
-/** What may grow: the table, the log, the group, or the writes in one log entry. */
-export const DIMENSIONS = ['counters', 'entries', 'servers', 'batch'] as const;
+/** What may grow: the table, the same with its snapshots, the log, the group, or the writes in one log entry. */
+export const DIMENSIONS = ['counters', 'snapshots', 'entries', 'servers', 'batch'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
 /** Not compare-exchange: on a counter drawn by chance it would find another value, and store nothing. */
 const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
-const SIZE_MAX = { counters: Infinity, entries: Infinity, servers: 7, batch: LOAD.inFlight };
+const SIZE_MAX = {
+  counters: Infinity,
+  snapshots: Infinity,
+  entries: Infinity,
+  servers: 7,
+  batch: LOAD.inFlight,
+};
 /** The groups share the hundred ports that come before those of their status pages. */
 const PORTS_PER_GROUP = 10;
 const STEPS_MAX = 10;
@@ -41,8 +47,8 @@ type Step = Result & {
 };
 
 /**
- * What operations cost as one thing grows: a group for each size, and the same load on them in turns. None takes
- * a snapshot.
+ * What operations cost as one thing grows: a group for each size, and the same load on them in turns. Only with
+ * `snapshots` do they take any, as they do by default: slots then need to be long enough for several.
  *
  * @throws Error when the sizes are too many or too large.
  */
@@ -88,8 +94,10 @@ async function startOfSize(
 ): Promise<Target> {
   const { stop, print } = options;
   switch (options.of) {
-    case 'counters': {
-      const own = await atomicraft(running, { ...options, flags: NO_SNAPSHOTS });
+    case 'counters':
+    case 'snapshots': {
+      const flags = options.of === 'snapshots' ? [] : NO_SNAPSHOTS;
+      const own = await atomicraft(running, { ...options, flags });
       print(`${own.system}: writing ${size} counters`);
       await fillBy(own.client, { counters: size, inFlight: QUICK_FILL_IN_FLIGHT, stop });
       const client = spreadOver(own.client, size);
