@@ -18,9 +18,11 @@ import { openStorage } from './raft/storage/open-storage.ts';
 import { newCopyId } from './raft/transport/copy-id.ts';
 import { restoreIfOrdered } from './restore.ts';
 import { fetchSnapshot } from './raft/transport/snapshot-copier.ts';
+import { throttled } from './raft/transport/snapshot-throttle.ts';
 import type { Transport } from './raft/transport/transport.ts';
 
 const MILLISECONDS = 1_000;
+const MIB = 1_048_576;
 
 /** One Raft group on this server: its node, its counters and how busy it is. */
 export type GroupServer = {
@@ -89,7 +91,7 @@ export async function startGroup(
       seed: Math.floor(Math.random() * 2 ** 32),
       initialVoters: options.conf,
       initialState: options.initialState,
-      copySnapshot: fetchSnapshot,
+      copySnapshot: throttled(fetchSnapshot, options.snapshotFetchMibPerSecond * MIB),
       newCopyId,
       electionTimeoutMs: options.electionTimeoutMs,
       catchUpTimeoutMs: options.catchUpTimeoutMs,

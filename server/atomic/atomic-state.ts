@@ -2,6 +2,7 @@ import { DONE, MISMATCH, Answers } from './answers.ts';
 import { EXCHANGE, type Section } from './command.ts';
 import { CounterMap } from './counter-map.ts';
 import { INT64_BYTES, readWord } from './int64.ts';
+import { PREFETCH_COUNTERS, prefetchOperations } from './prefetch.ts';
 import { Sessions, blockAt, type Session } from './sessions.ts';
 import { StateHash } from './state-hash.ts';
 
@@ -92,6 +93,7 @@ export class AtomicState {
     const { counters } = this;
     const end = run.first + run.count;
     for (let at = run.first, answer = run.answersAt; at < end; at++, answer++) {
+      if (at % PREFETCH_COUNTERS === 0) prefetchOperations(section, at, counters);
       const offset = at * INT64_BYTES;
       counters.find(readWord(data, idsAt + offset), readWord(data, idsAt + offset + 4));
       const oldLow = counters.valueLow;

@@ -8,13 +8,14 @@ export const CHUNK_SLOTS = 2_048;
 /** A chunk with more counters than this is split. */
 const LOAD_MAX = 0.8;
 const WORDS_PER_SLOT = 4;
-const WORD_BITS = 32;
 const CACHE_LINE_WORDS = 16;
+/** Bits of a hash by which counters are sorted first: about one counter for each of their values. */
+const BUCKET_BITS = 11;
 
 /**
  * The counters whose hashes share their first `depth` bits, by open addressing. A slot is four
- * 32-bit words: the halves of the id and of the value, lower one first. Behind the slots follows a bit
- * for each, set where it holds a counter.
+ * 32-bit words: the halves of the id and of the value, lower one first. A free slot is all zero, so that
+ * a search reads one place in memory.
  */
 export class CounterChunk {
   readonly depth: number;
@@ -22,22 +23,22 @@ export class CounterChunk {
   readonly version: number;
   readonly words: Int32Array;
   readonly slots: number;
-  count: number;
+  count = 0;
+  /** Where the id 0 is, whose slot may look free; -1: not in this chunk. */
+  #slotOfZero = -1;
 
-  /** Empty and in new memory, unless given `words` that hold `count` counters. */
+  /** Empty; in new memory unless given `words`. */
   constructor(shape: {
     readonly depth: number;
     readonly version: number;
     readonly slots?: number;
     readonly words?: Int32Array | undefined;
-    readonly count?: number;
   }) {
-    const { depth, version, words, count = 0, slots = CHUNK_SLOTS } = shape;
+    const { depth, version, words, slots = CHUNK_SLOTS } = shape;
     this.depth = depth;
     this.version = version;
     this.slots = slots;
-    this.words = words ?? new Int32Array(slots * WORDS_PER_SLOT + slots / WORD_BITS);
-    this.count = count;
+    this.words = words ?? new Int32Array(slots * WORDS_PER_SLOT);
   }
 
   /** Whether one more counter would make searches long. */
@@ -47,9 +48,8 @@ export class CounterChunk {
 
   /** Whether there is a counter in the slot. */
   holds(slot: number): boolean {
-    const bits = this.words[this.slots * WORDS_PER_SLOT + (slot >>> 5)] ?? 0;
-    // A shift takes the lower five bits of what it shifts by.
-    return ((bits >>> slot) & 1) !== 0;
+    const at = slot * WORDS_PER_SLOT;
+    return ((this.words[at] ?? 0) | (this.words[at + 1] ?? 0)) !== 0 || slot === this.#slotOfZero;
   }
 
   /** The slot that holds the id, or the free one where it belongs. */
@@ -68,18 +68,16 @@ export class CounterChunk {
   /** Reads where a search for the hash begins, and a cache line further; the result means nothing. */
   touch(hash: number): number {
     const { words, slots } = this;
-    const slot = hash & (slots - 1);
-    const at = slot * WORDS_PER_SLOT;
-    const bits = words[slots * WORDS_PER_SLOT + (slot >>> 5)] ?? 0;
-    return bits ^ (words[at] ?? 0) ^ (words[at + CACHE_LINE_WORDS] ?? 0);
+    const last = slots * WORDS_PER_SLOT - 1;
+    const at = (hash & (slots - 1)) * WORDS_PER_SLOT;
+    return (words[at] ?? 0) ^ (words[(at + CACHE_LINE_WORDS) & last] ?? 0);
   }
 
   /** Puts an id that is not here into the free slot that `slotOf` found; its value is 0. */
   occupy(slot: number, idLow: number, idHigh: number): void {
     const at = slot * WORDS_PER_SLOT;
     const { words } = this;
-    const bitsAt = this.slots * WORDS_PER_SLOT + (slot >>> 5);
-    words[bitsAt] = (words[bitsAt] ?? 0) | (1 << slot);
+    if ((idLow | idHigh) === 0) this.#slotOfZero = slot;
     words[at] = idLow;
     words[at + 1] = idHigh;
     this.count++;
@@ -87,8 +85,11 @@ export class CounterChunk {
 
   /** The same counters in memory of their own. */
   copy(version: number): CounterChunk {
-    const { depth, slots, count } = this;
-    return new CounterChunk({ depth, version, slots, count, words: this.words.slice() });
+    const { depth, slots } = this;
+    const copy = new CounterChunk({ depth, version, slots, words: this.words.slice() });
+    copy.count = this.count;
+    copy.#slotOfZero = this.#slotOfZero;
+    return copy;
   }
 
   /** The same counters in twice the slots. */
@@ -115,35 +116,48 @@ export class CounterChunk {
    * The occupied slots in the order of (hash, id): the same for the same counters, whatever
    * happened before. Ids order as unsigned halves, upper one first.
    */
-  sortedSlots(): Float64Array {
-    const { slots } = this;
-    const order = new Float64Array(this.count);
-    let filled = 0;
-    for (let slot = 0; slot < slots; slot++) {
-      if (this.holds(slot)) order[filled++] = this.#hashAt(slot) * slots + slot;
-    }
-    order.sort();
-    this.#orderEqualHashes(order);
-    for (let at = 0; at < order.length; at++) order[at] = (order[at] ?? 0) % slots;
-    return order;
-  }
-
-  #orderEqualHashes(order: Float64Array): void {
-    const { slots } = this;
+  sortedSlots(): Int32Array {
+    const order = this.#slotsByBucket();
+    // By insertion, for only those of one bucket are out of order.
     for (let end = 1; end < order.length; end++) {
       const moving = order[end] ?? 0;
       let at = end;
-      for (; at > 0; at--) {
-        const before = order[at - 1] ?? 0;
-        if (Math.floor(before / slots) !== Math.floor(moving / slots)) break;
-        if (!this.#idIsBelow(moving % slots, before % slots)) break;
-        order[at] = before;
+      for (; at > 0 && this.#isBefore(moving, order[at - 1] ?? 0); at--) {
+        order[at] = order[at - 1] ?? 0;
       }
       order[at] = moving;
     }
+    return order;
   }
 
-  #idIsBelow(slot: number, other: number): boolean {
+  /** A counting sort by the bits that follow the prefix. */
+  #slotsByBucket(): Int32Array {
+    const ends = new Int32Array(2 ** BUCKET_BITS);
+    for (let slot = 0; slot < this.slots; slot++) {
+      if (!this.holds(slot)) continue;
+      const bucket = this.#bucketAt(slot);
+      ends[bucket] = (ends[bucket] ?? 0) + 1;
+    }
+    for (let at = 1; at < ends.length; at++) ends[at] = (ends[at] ?? 0) + (ends[at - 1] ?? 0);
+    const order = new Int32Array(this.count);
+    for (let slot = this.slots - 1; slot >= 0; slot--) {
+      if (!this.holds(slot)) continue;
+      const bucket = this.#bucketAt(slot);
+      const at = (ends[bucket] ?? 0) - 1;
+      ends[bucket] = at;
+      order[at] = slot;
+    }
+    return order;
+  }
+
+  #bucketAt(slot: number): number {
+    return (this.#hashAt(slot) << this.depth) >>> (32 - BUCKET_BITS);
+  }
+
+  #isBefore(slot: number, other: number): boolean {
+    const hash = this.#hashAt(slot);
+    const otherHash = this.#hashAt(other);
+    if (hash !== otherHash) return hash < otherHash;
     const { words } = this;
     const high = (words[slot * WORDS_PER_SLOT + 1] ?? 0) >>> 0;
     const otherHigh = (words[other * WORDS_PER_SLOT + 1] ?? 0) >>> 0;

@@ -86,10 +86,10 @@ export class CounterMap {
     return present;
   }
 
-  /** Reads the memory that `find` will need for ids of these hashes. Spoils what the last one saw. */
-  touch(hashes: Int32Array): void {
+  /** Reads the memory that `find` will need for the first `count` hashes. Spoils what the last one saw. */
+  touch(hashes: Int32Array, count: number): void {
     let seen = 0;
-    for (let at = 0; at < hashes.length; at++) {
+    for (let at = 0; at < count; at++) {
       const hash = hashes[at] ?? 0;
       seen ^= this.#chunkOf(hash).touch(hash);
     }

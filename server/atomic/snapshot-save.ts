@@ -1,7 +1,7 @@
 import type { AtomicState } from './atomic-state.ts';
 import type { CounterChunk } from './counter-chunk.ts';
 import type { FrozenCounters } from './counter-map.ts';
-import { fromHalves, writeWord } from './int64.ts';
+import { fromHalves } from './int64.ts';
 import {
   BLOCK_HEADER_BYTES,
   COUNTERS_BLOCK,
@@ -46,21 +46,21 @@ export async function* snapshotBlocks(
     yield encodeSession(session);
     if (budget.spent) await budget.pause();
   }
-  const { size, chunks } = frozen.counters;
-  const payloadBytes = COUNTERS_PER_BLOCK * COUNTER_BYTES;
-  let left = size;
+  let left = frozen.counters.size;
   let block = newCountersBlock(left);
-  let filled = 0;
-  for (const chunk of chunks) {
-    for (const slot of chunk.sortedSlots()) {
-      writeCounter(block, BLOCK_HEADER_BYTES + filled, { chunk, slot });
-      filled += COUNTER_BYTES;
-      left--;
-      if (filled < payloadBytes && left > 0) continue;
+  let filled = BLOCK_HEADER_BYTES;
+  for (const chunk of frozen.counters.chunks) {
+    for (let slots = chunk.sortedSlots(); slots.length > 0;) {
+      const fitting = slots.subarray(0, (block.length - filled) / COUNTER_BYTES);
+      writeCounters(new DataView(block.buffer, filled), chunk, fitting);
+      slots = slots.subarray(fitting.length);
+      filled += fitting.length * COUNTER_BYTES;
+      left -= fitting.length;
+      if (filled < block.length) continue;
       sealBlock(block, COUNTERS_BLOCK);
       yield block;
       block = newCountersBlock(left);
-      filled = 0;
+      filled = BLOCK_HEADER_BYTES;
     }
     if (budget.spent) await budget.pause();
   }
@@ -87,13 +87,12 @@ function newCountersBlock(left: number): Uint8Array {
   return new Uint8Array(BLOCK_HEADER_BYTES + Math.min(left, COUNTERS_PER_BLOCK) * COUNTER_BYTES);
 }
 
-function writeCounter(
-  block: Uint8Array,
-  start: number,
-  { chunk, slot }: { readonly chunk: CounterChunk; readonly slot: number },
-): void {
-  for (let word = 0; word < 4; word++) {
-    writeWord(block, start + word * 4, chunk.words[slot * 4 + word] ?? 0);
+function writeCounters(target: DataView, { words }: CounterChunk, slots: Int32Array): void {
+  for (let at = 0; at < slots.length; at++) {
+    const first = (slots[at] ?? 0) * 4;
+    for (let word = 0; word < 4; word++) {
+      target.setInt32(at * COUNTER_BYTES + word * 4, words[first + word] ?? 0, true);
+    }
   }
 }
 

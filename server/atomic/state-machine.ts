@@ -17,7 +17,7 @@ import { CheckpointLog } from './checkpoint-log.ts';
 import { CommandError, decodeCommand, type Command } from './command.ts';
 import type { FrozenCounters } from './counter-map.ts';
 import { logBatch, logSingle } from './operation-log.ts';
-import { PREFETCH_ENTRIES, prefetch } from './prefetch.ts';
+import { PREFETCH_COUNTERS, prefetchEntries } from './prefetch.ts';
 import type { Proposal } from './proposal.ts';
 import { applySingle } from './single-operation.ts';
 import {
@@ -26,6 +26,7 @@ import {
   writeSnapshotFile,
   type CreateFile,
 } from './snapshot-files.ts';
+import { COUNTER_BYTES } from './snapshot-format.ts';
 import { freezeState } from './snapshot-save.ts';
 import { TurnBudget } from './turn-budget.ts';
 
@@ -104,7 +105,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   onApply(iterator: ApplyIterator<Proposal>): void {
     for (let applied = 0; iterator.valid(); applied++) {
-      if (applied % PREFETCH_ENTRIES === 0) prefetch(iterator, this.#state.counters);
+      if (applied % PREFETCH_COUNTERS === 0) prefetchEntries(iterator, this.#state.counters);
       const problem = this.#apply(iterator);
       if (problem !== undefined) {
         iterator.setErrorAndRollback(1, problem);
@@ -118,11 +119,15 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   async onSnapshotSave(writer: SnapshotWriter): Promise<void> {
     const frozen = freezeState(this.#state);
     try {
-      const budget = new TurnBudget(this.#clock);
+      const budget = new TurnBudget(this.#clock, () => this.#appliedOperations);
       await writeSnapshotFile(writer, frozen, { budget, createFile: this.#createFile });
     } finally {
       frozen.counters.release();
     }
+  }
+
+  snapshotBytes(): number {
+    return this.#state.counters.size * COUNTER_BYTES;
   }
 
   async onSnapshotLoad(reader: SnapshotReader): Promise<void> {

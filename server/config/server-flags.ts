@@ -144,7 +144,14 @@ const STORAGE_FLAGS = {
     { min: 0, max: 1024 * GIB, fallback: 64 * MIB },
     {
       section: storage,
-      help: 'Take a snapshot when the log has grown by this many bytes; 0: never.',
+      help: 'Take a snapshot when the log has grown by this many bytes, or by the size of the snapshot if that is more; 0: never.',
+    },
+  ),
+  snapshotFetchMibPerSecond: integer(
+    { min: 0, max: 100_000, fallback: 32 },
+    {
+      section: storage,
+      help: "How fast a group fetches its leader's snapshot, unless it needs another within a minute; 0: no limit.",
     },
   ),
 };

@@ -25,7 +25,7 @@ import { PendingRequests, PendingTasks } from './pending.ts';
 import { PersistQueue } from './persist-queue.ts';
 import { ReadRequests } from './read-requests.ts';
 import { SnapshotExecutor } from './snapshot-executor.ts';
-import { SnapshotTimer } from './snapshot-timer.ts';
+import { SnapshotSchedule } from './snapshot-schedule.ts';
 import type { NodeError } from './state-machine.ts';
 
 /**
@@ -41,7 +41,7 @@ export class NodeEngine<Context> {
   readonly requests = new PendingRequests(() => this.newTicket());
   readonly reads: ReadRequests;
   readonly snapshots: SnapshotExecutor<Context>;
-  readonly snapshotTimer: SnapshotTimer;
+  readonly snapshotSchedule: SnapshotSchedule;
   readonly #space: DiskSpace;
   readonly messages: PeerMessages;
   readonly limits: Limits;
@@ -52,7 +52,6 @@ export class NodeEngine<Context> {
   #failure: NodeError | undefined;
   #endWaitForDisk: (() => void) | undefined;
   #stopping = false;
-  #logBytesSinceSnapshot = 0;
   #startedAt: MonotonicMs | undefined;
   /** The term of the last known leader, which may be older than the current one. */
   #followedTerm = Term(0);
@@ -123,9 +122,7 @@ export class NodeEngine<Context> {
     });
     this.snapshots = this.#createSnapshots();
     this.#space = this.#createSpace();
-    this.snapshotTimer = new SnapshotTimer(clock, this.limits.snapshotIntervalMs, () => {
-      this.saveSnapshotQuietly();
-    });
+    this.snapshotSchedule = this.#createSchedule();
   }
 
   /** Starts timers; a lone voter need not wait for anybody. A disk that is closed for good stays still. */
@@ -136,7 +133,7 @@ export class NodeEngine<Context> {
     }
     this.#startedAt = this.now();
     this.driver.start();
-    this.snapshotTimer.start(createPrng(this.#options.seed));
+    this.snapshotSchedule.start(createPrng(this.#options.seed));
     this.#space.start();
   }
 
@@ -155,7 +152,7 @@ export class NodeEngine<Context> {
   /** Neither leads nor votes nor serves from here on; only a restart can open it again. */
   close(): void {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: false });
-    this.snapshotTimer.stop();
+    this.snapshotSchedule.stop();
     this.#space.stop();
     const closure = closureOf(this.#options.storage.identity.current());
     if (closure === undefined) return;
@@ -216,7 +213,7 @@ export class NodeEngine<Context> {
     const { logger } = this.#options;
     logger.error('the node failed and stops', { type: error.type, message: error.error.message });
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
-    this.snapshotTimer.stop();
+    this.snapshotSchedule.stop();
     this.#space.stop();
     this.#answerEverything(`the node failed: ${error.error.message}`, 'EBADNODE');
     this.fsm.fail(error);
@@ -226,7 +223,7 @@ export class NodeEngine<Context> {
   async stop(): Promise<void> {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
     this.#stopping = true;
-    this.snapshotTimer.stop();
+    this.snapshotSchedule.stop();
     this.#space.stop();
     this.#answerEverything('Node is down', 'EPERM');
     await this.persist.drain();
@@ -268,6 +265,19 @@ export class NodeEngine<Context> {
       },
       onFailure: (error) => {
         this.fail({ type: 'stable', error: asRaftError(error) });
+      },
+    });
+  }
+
+  #createSchedule(): SnapshotSchedule {
+    const { clock, stateMachine } = this.#options;
+    return new SnapshotSchedule({
+      clock,
+      limits: this.limits,
+      snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
+      canSave: () => this.snapshots.activity() === 'idle',
+      save: () => {
+        this.saveSnapshotQuietly();
       },
     });
   }
@@ -382,13 +392,9 @@ export class NodeEngine<Context> {
   }
 
   #countLogBytes(entries: readonly LogEntry[]): void {
-    for (const entry of entries) {
-      if (entry.kind === 'data') this.#logBytesSinceSnapshot += entry.data.length;
-    }
-    const { snapshotLogBytes } = this.limits;
-    if (snapshotLogBytes === 0 || this.#logBytesSinceSnapshot < snapshotLogBytes) return;
-    this.#logBytesSinceSnapshot = 0;
-    this.saveSnapshotQuietly();
+    let bytes = 0;
+    for (const entry of entries) if (entry.kind === 'data') bytes += entry.data.length;
+    this.snapshotSchedule.logged(bytes);
   }
 
   #fetch({ peer, from, to, bytesMax }: Extract<Effect, { type: 'fetch' }>): void {

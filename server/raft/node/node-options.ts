@@ -61,7 +61,7 @@ export type NodeOptions<Context> = {
   readonly catchUpMarginEntries?: number; // 1000
   /** Saves a snapshot this often, when something was applied; 0: never by time. */
   readonly snapshotIntervalMs?: number; // 3_600_000
-  /** Saves a snapshot when the log since the last one reaches this many bytes; 0: never by size. */
+  /** Saves a snapshot when the log since the last one reaches this many bytes, and `snapshotBytes`; 0: never by size. */
   readonly snapshotLogBytes?: number; // 64 MiB
   /** Tasks proposed but not yet applied, above which `apply` fails with EBUSY. */
   readonly pendingTasksMax?: number; // 100_000

@@ -286,7 +286,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       pendingTasks: engine.pending.size(),
       diskIndex: storage.log.durableIndex(),
       snapshotActivity: engine.snapshots.activity(),
-      snapshotTimerMs: engine.snapshotTimer.remainingMs(),
+      snapshotTimerMs: engine.snapshotSchedule.remainingMs(),
       refusedMessages: engine.messages.refusals,
     });
   }

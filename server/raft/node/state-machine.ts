@@ -18,6 +18,11 @@ export type StateMachine<Context> = {
    * await is atomic with respect to onApply; the rest runs beside later calls of onApply.
    */
   onSnapshotSave?(writer: SnapshotWriter): Promise<void>;
+  /**
+   * About how large a snapshot would be now: the log causes none before it has grown by as much (dissertation
+   * §5.1.2). Asked often and at any time, also while a snapshot is loaded; must not throw. Not in braft.
+   */
+  snapshotBytes?(): number;
   /** Replaces the state by a snapshot (braft on_snapshot_load); never while leader. */
   onSnapshotLoad?(reader: SnapshotReader): Promise<void>;
   /** This node leads `term` and has applied everything of older terms (braft on_leader_start). */

@@ -8,6 +8,7 @@ import type {
   SnapshotReceiver,
   SnapshotStorage,
 } from '../storage/snapshot-storage.ts';
+import { pause } from './pause.ts';
 import type { SnapshotCopyClient } from './transport.ts';
 
 /** Bounds and pace of a copy. */
@@ -210,22 +211,14 @@ class Retries {
     }
   }
 
-  async #pause(): Promise<void> {
+  #pause(): Promise<void> {
     const { signal, clock } = this.#tools;
     const { retryDelayMinMs, retryDelayMaxMs } = this.#limits;
     const delayMs = Math.min(
       retryDelayMinMs * 2 ** Math.min(this.#failures - 1, 20),
       retryDelayMaxMs,
     );
-    const over = Promise.withResolvers<undefined>();
-    const wake = (): void => {
-      over.resolve(undefined);
-    };
-    const cancel = clock.after(delayMs, wake);
-    signal.addEventListener('abort', wake, { once: true });
-    await over.promise;
-    signal.removeEventListener('abort', wake);
-    cancel();
+    return pause(clock, delayMs, signal);
   }
 }
 

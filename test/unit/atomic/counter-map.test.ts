@@ -1,7 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { CounterMap, type FrozenCounters } from '../../../server/atomic/counter-map.ts';
-import { INT64_MAX, INT64_MIN, fromHalves } from '../../../server/atomic/int64.ts';
+import {
+  INT64_MAX,
+  INT64_MIN,
+  fromHalves,
+  highHalf,
+  lowHalf,
+} from '../../../server/atomic/int64.ts';
+import { hashOfId } from '../../../server/atomic/state-hash.ts';
 
 const int64 = fc.oneof(
   fc.bigInt({ min: INT64_MIN, max: INT64_MAX }),
@@ -52,6 +59,38 @@ describe('CounterMap', () => {
     map.set(7n, 0n);
     expect(map.get(7n)).toBe(0n);
     expect(map.size).toBe(1);
+  });
+
+  it.each([0n, undefined])(
+    'tells the id 0 from a free slot through copies and splits: %s',
+    (value) => {
+      const map = new CounterMap();
+      if (value !== undefined) map.set(0n, value);
+      for (let id = 1n; id <= 8_000n; id++) {
+        if (id % 500n === 1n) map.freeze();
+        map.set(id, 1n);
+      }
+      expect(map.get(0n)).toBe(value);
+      const pairs = contents(map.freeze());
+      expect(pairs).toHaveLength(map.size);
+      expect(new Map(pairs).get(0n)).toBe(value);
+    },
+  );
+
+  it('lists its contents by hash, and those of one hash by id', () => {
+    const hashOf = (id: bigint): number => hashOfId(lowHalf(id), highHalf(id));
+    const rank = (id: bigint): bigint => (BigInt(hashOf(id)) << 64n) | BigInt.asUintN(64, id);
+    // The upper half undoes what the hash has made of the lower one. More than a chunk takes.
+    const colliding = Array.from({ length: 2_000 }, (_, low) => {
+      const mixed = Math.imul(low ^ 0x9e3779b9, 0x85ebca6b);
+      return fromHalves(low, mixed ^ (mixed >>> 15));
+    });
+    expect(new Set(colliding.map(hashOf)).size).toBe(1);
+    const ids = [...manyIds(5_000, 0x2545f4914f6cdd1dn), ...colliding];
+    const map = new CounterMap();
+    for (const id of ids) map.set(id, 1n);
+    const expected = ids.toSorted((a, b) => Number(rank(a) - rank(b)));
+    expect(contents(map.freeze()).map(([id]) => id)).toEqual(expected);
   });
 
   it('holds everything while chunks split, whatever the initial capacity', () => {

@@ -7,7 +7,7 @@ import { braftText } from '../../../server/atomic/snapshot-save.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { TurnBudget } from '../../../server/atomic/turn-budget.ts';
 import { MonotonicMs } from '../../../server/raft/core/ids.ts';
-import { systemClock } from '../../../server/raft/index.ts';
+import { systemClock, type Clock } from '../../../server/raft/index.ts';
 import { applyData } from '../../support/atomic-node.ts';
 import { writes, type Write } from '../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../support/snapshot-folder.ts';
@@ -93,6 +93,40 @@ describe('snapshots', () => {
     apply(reference, entries, 300);
     expect(machine.state.hash()).toBe(reference.state.hash());
   });
+
+  it.each([0, 3])('rest while writes are applied, and no longer: %i times', async (busyTurns) => {
+    const entries = history(400);
+    let now = 0;
+    let rests = 0;
+    const write = (): void => {
+      if (rests < busyTurns) apply(machine, entries.slice(0, 301 + rests), 300 + rests);
+    };
+    const clock: Clock = {
+      ...systemClock,
+      now: () => MonotonicMs((now += 10)),
+      after(_delayMs, callback) {
+        rests++;
+        write();
+        return systemClock.after(0, callback);
+      },
+    };
+    const machine = new AtomicStateMachine({ clock });
+    apply(machine, entries.slice(0, 300));
+    await using folder = await SnapshotFolder.create();
+    const saving = machine.onSnapshotSave(folder);
+    write();
+    await saving;
+    expect(rests).toBe(busyTurns);
+  });
+
+  it.each([4_095, 4_096, 4_097, 8_192])(
+    'hold %i counters, at the end of a block',
+    async (count) => {
+      const machine = new AtomicStateMachine();
+      for (let id = 0n; id < count; id++) machine.state.counters.set(id, -id);
+      expect((await loadedFrom(machine, 1)).state.hash()).toBe(machine.state.hash());
+    },
+  );
 
   it('of nothing load as nothing', async () => {
     const loaded = await loadedFrom(new AtomicStateMachine(), 1);
