@@ -1,165 +1,190 @@
-// Who may import whom. ARCHITECTURE.md shows the same rules as a picture.
+// The import rules between the layers. ARCHITECTURE.md summarizes them.
 
 const CORE = '^server/raft/core/';
 const ENCODING = '^server/raft/encoding/';
-const ERROR = '^server/raft/error\\.ts$';
 const GENERATED = '^proto/gen/';
+const MODEL = '^proto/model/';
+const SECURITY = '^proto/security/';
 const RAFT = '^server/raft/';
 const RAFT_API = '^server/raft/index\\.ts$';
 
-/** Files of interfaces and rules, which the parts of the library may see of one another. */
-const NODE_PORTS =
+/** The interfaces through which the parts of the Raft library use one another. */
+const NODE_INTERFACES =
   '^server/raft/node/(clock|logger|node-api|node-options|node-status|state-machine)\\.ts$';
-const STORAGE_PORTS =
-  '^server/raft/storage/(disk-content|file-system|identity-storage|log-storage|meta-storage|snapshot-file-name|snapshot-storage)\\.ts$';
-const TRANSPORT_PORTS = '^server/raft/transport/transport\\.ts$';
+const STORAGE_INTERFACES =
+  '^server/raft/storage/[a-z/]*(disk-content|file-system|identity-storage|log-storage|meta-storage|file-name|snapshot-storage)\\.ts$';
+const TRANSPORT_INTERFACES = '^server/raft/transport/transport\\.ts$';
 
 const NODE_BUILTIN = ['core'];
 const MAIN = '(^|/)main\\.ts$';
-/** The files beside main.ts that put the parts together. */
-const COMPOSITION = '^(server|client|operator)/[^/]+\\.ts$';
+/** The files that assemble a program from the layers. */
+const COMPOSITION = [
+  '^(server|client|operator)/[^/]+\\.ts$',
+  '^server/(config|data-dir|observability)/',
+];
 
-/** What other programs use of the client. */
-const CLIENT = '^client/(index|process-output)\\.ts$';
+/** The parts of the client that the operator and the plugin use. */
+const CLIENT = '^client/(index|cli/process-output)\\.ts$';
+const GRPC_PACKAGES = ['@grpc/grpc-js', '@bufbuild/protobuf'];
 
-/** A rule that lets `from` import its own folder and `allowed`; of packages, only `packages`. */
-function layer({ name, comment, from, except = [], allowed, packages = [] }) {
+/** Allows `from` to import only its own folder, `allowed`, `packages` and Node's modules. */
+function layer({ name, comment, from, allowed, packages = [] }) {
   const modules = packages.map((name) => `node_modules/${name}/`);
   return {
     name,
     comment,
     severity: 'error',
-    from: { path: from, pathNot: [MAIN, ...except] },
+    from: { path: from, pathNot: MAIN },
     to: { pathNot: [from, ...allowed, ...modules], dependencyTypesNot: NODE_BUILTIN },
   };
 }
 
-/** A rule that keeps a package out of everything but `users`. */
+/** Allows only `users` to import a package. */
 function onlyIn(pattern, users) {
   return {
     name: `package-${pattern.replaceAll(/[^a-z-]/g, '')}`,
-    comment: `Only ${users.join(', ')} may know ${pattern}.`,
+    comment: `Only ${users.join(', ')} may import ${pattern}.`,
     severity: 'error',
     from: { pathNot: [MAIN, '^test/', '^scripts/', '^proto/gen/', ...users] },
     to: { path: `node_modules/${pattern}/` },
   };
 }
 
+function forbid(name, comment, from, to) {
+  return { name, comment, severity: 'error', from, to };
+}
+
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
   forbidden: [
-    {
-      name: 'no-cycles',
-      comment: 'Two files that need each other are one subject, or hide a third.',
-      severity: 'error',
-      from: {},
-      to: { circular: true },
-    },
-    {
-      name: 'nobody-imports-main',
-      comment: 'main.ts puts the parts together; it is not a part.',
-      severity: 'error',
-      from: {},
-      to: { path: MAIN },
-    },
-    {
-      name: 'only-tests-import-tests',
-      comment: 'What product code needs from test/ belongs into the product.',
-      severity: 'error',
-      from: { pathNot: '^test/' },
-      to: { path: '^test/' },
-    },
-    {
-      name: 'nobody-imports-scripts',
-      comment: 'scripts/ is tooling; only tests of the tooling look into it.',
-      severity: 'error',
-      from: { pathNot: ['^scripts/', '^test/', '\\.config\\.js$'] },
-      to: { path: '^scripts/' },
-    },
-    {
-      name: 'resolvable',
-      comment: 'Every import leads to a file or to a package of package.json.',
-      severity: 'error',
-      from: {},
-      to: { couldNotResolve: true },
-    },
-    {
-      name: 'no-development-packages-in-the-product',
-      comment: 'Whoever installs the package does not get these.',
-      severity: 'error',
-      from: { path: '^(client|operator|proto|server)/' },
-      to: { dependencyTypes: ['npm-dev'], dependencyTypesNot: ['type-only'] },
-    },
-    {
-      name: 'core-is-pure',
-      comment: 'The core imports the core: no disk, no network, no clock, no packages.',
-      severity: 'error',
-      from: { path: CORE },
-      to: { pathNot: CORE },
-    },
+    forbid('no-cycles', 'Merge the files, or extract what both need.', {}, { circular: true }),
+    forbid('main-is-not-imported', 'main.ts is an entry point.', {}, { path: MAIN }),
+    forbid(
+      'only-tests-import-tests',
+      'Move code that the product needs out of test/.',
+      { pathNot: '^test/' },
+      { path: '^test/' },
+    ),
+    forbid(
+      'scripts-are-not-imported',
+      'scripts/ is development tooling.',
+      { pathNot: ['^scripts/', '^test/', '\\.config\\.js$'] },
+      { path: '^scripts/' },
+    ),
+    forbid(
+      'resolvable',
+      'Every import resolves to a file or to a package in package.json.',
+      {},
+      { couldNotResolve: true },
+    ),
+    forbid(
+      'no-development-packages-in-the-product',
+      'Development dependencies are not installed with the package.',
+      { path: '^(client|operator|proto|server)/' },
+      { dependencyTypes: ['npm-dev'], dependencyTypesNot: ['type-only'] },
+    ),
+    forbid(
+      'model-is-pure',
+      'The model has no dependencies, so that the Raft core and the client can share it.',
+      { path: MODEL },
+      { pathNot: MODEL },
+    ),
+    forbid(
+      'core-is-pure',
+      'The Raft core uses no disk, network, clock or package.',
+      { path: CORE },
+      { pathNot: [CORE, MODEL] },
+    ),
+    layer({
+      name: 'security',
+      comment: 'TLS and secret handling is shared by clients and servers and depends on neither.',
+      from: SECURITY,
+      allowed: [MODEL],
+      packages: ['@grpc/grpc-js'],
+    }),
     layer({
       name: 'encoding',
-      comment: 'Bytes to values and back.',
+      comment: 'Encoding converts between values and bytes.',
       from: ENCODING,
-      allowed: [CORE, ERROR, GENERATED],
+      allowed: [CORE, MODEL, GENERATED],
       packages: ['@bufbuild/protobuf'],
     }),
     layer({
       name: 'storage',
-      comment: 'Storage knows values and bytes, not who asks for them.',
+      comment: 'Storage does not depend on the transport or on the node implementation.',
       from: '^server/raft/storage/',
-      allowed: [CORE, ENCODING, ERROR, NODE_PORTS, '^proto/gen/braft/'],
+      allowed: [CORE, ENCODING, MODEL, NODE_INTERFACES, '^proto/gen/braft/'],
+      packages: ['zod'],
     }),
     layer({
       name: 'transport',
-      comment: 'Transport carries messages; it reaches storage and node only by their interfaces.',
+      comment: 'The transport uses storage and the node only through their interfaces.',
       from: '^server/raft/transport/',
-      allowed: [CORE, ENCODING, ERROR, GENERATED, NODE_PORTS, STORAGE_PORTS],
-      packages: ['@grpc/grpc-js', '@bufbuild/protobuf'],
+      allowed: [CORE, ENCODING, MODEL, SECURITY, GENERATED, NODE_INTERFACES, STORAGE_INTERFACES],
+      packages: GRPC_PACKAGES,
+    }),
+    layer({
+      name: 'admin',
+      comment: 'The administration service uses the node only through its interface.',
+      from: '^server/raft/admin/',
+      allowed: [
+        CORE,
+        MODEL,
+        SECURITY,
+        GENERATED,
+        NODE_INTERFACES,
+        STORAGE_INTERFACES,
+        '^server/raft/transport/',
+      ],
+      packages: GRPC_PACKAGES,
     }),
     layer({
       name: 'node',
-      comment: 'A node gets its storage and transport handed in and sees only their interfaces.',
+      comment: 'A node receives its storage and transport and sees only their interfaces.',
       from: '^server/raft/node/',
-      allowed: [CORE, ENCODING, ERROR, STORAGE_PORTS, TRANSPORT_PORTS],
+      allowed: [CORE, ENCODING, MODEL, STORAGE_INTERFACES, TRANSPORT_INTERFACES],
     }),
-    {
-      name: 'raft-is-a-library',
-      comment: 'The library knows nothing of what is built on it.',
-      severity: 'error',
-      from: { path: RAFT },
-      to: { path: ['^server/(?!raft/)', '^client/', '^operator/', 'node_modules/winston/'] },
-    },
+    layer({
+      name: 'grpc-listener',
+      comment: 'The listener serves any gRPC service and does not depend on the counters.',
+      from: '^server/grpc/',
+      allowed: [CORE, MODEL, SECURITY, GENERATED, NODE_INTERFACES, '^server/raft/transport/'],
+      packages: GRPC_PACKAGES,
+    }),
+    forbid(
+      'raft-is-a-library',
+      'The Raft library does not depend on the programs built on it.',
+      { path: RAFT },
+      { path: ['^server/(?!raft/)', '^client/', '^operator/', 'node_modules/winston/'] },
+    ),
     layer({
       name: 'atomic',
-      comment: 'The counters use the library by its public entry alone.',
+      comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
       allowed: [RAFT_API, GENERATED],
-      packages: ['@grpc/grpc-js', '@bufbuild/protobuf'],
+      packages: GRPC_PACKAGES,
     }),
-    {
-      name: 'server-uses-the-public-raft-api',
-      comment: 'What the server needs and index.ts lacks belongs into index.ts.',
-      severity: 'error',
-      from: { path: '^server/(?!raft/)', pathNot: [MAIN, COMPOSITION] },
-      to: { path: RAFT, pathNot: RAFT_API },
-    },
+    forbid(
+      'server-uses-the-public-raft-api',
+      'Export what the server needs from server/raft/index.ts.',
+      { path: '^server/(?!raft/|grpc/)', pathNot: [MAIN, ...COMPOSITION] },
+      { path: RAFT, pathNot: RAFT_API },
+    ),
     layer({
       name: 'client',
-      comment:
-        'A client is no server: it shares the text of a peer, the path of a lineage, the checksum of files, the secret, TLS, the frames of direct calls.',
+      comment: 'The client shares only proto/ with the server.',
       from: '^client/',
       allowed: [
         GENERATED,
-        '^server/raft/core/(peer-id|ids|assert|lineage-path)\\.ts$',
-        '^server/raft/encoding/(crc32c|sealed-json)\\.ts$',
-        '^server/raft/transport/(call-frames|name-rule|secret-file|tls-credentials|tls-dialing|tls-identity)\\.ts$',
+        MODEL,
+        SECURITY,
+        '^server/raft/transport/call-frames\\.ts$',
         'node_modules/',
       ],
     }),
     layer({
       name: 'controller-runtime',
-      comment: 'What any operator needs; it knows nothing of the objects of this one.',
+      comment: 'The controller runtime does not depend on the resources of this operator.',
       from: '^operator/controller/',
       allowed: [],
       packages: ['@kubernetes/client-node', 'prom-client'],
@@ -170,44 +195,48 @@ module.exports = {
       from: '^operator/',
       allowed: [GENERATED, '^server/version\\.ts$', CLIENT, 'node_modules/'],
     }),
+    forbid(
+      'cluster-and-recovery-are-independent',
+      'operator/reconciler combines the two; shared types belong in operator/observation.',
+      { path: '^operator/(cluster|recovery|observation)/' },
+      { path: '^operator/(cluster|recovery|reconciler)/', pathNot: '^operator/$1/' },
+    ),
     layer({
       name: 'plugin',
-      comment:
-        'The plugin looks with the eyes of the operator and decides by its plan; it runs none.',
+      comment: "The plugin reuses the operator's observation and planner but executes no action.",
       from: '^operator/plugin/',
       allowed: [
         GENERATED,
         CLIENT,
-        '^operator/(api|resources)/',
-        '^operator/cluster/(action|action-note|evidence|group-view|kubernetes-objects|observe|observed|pod-tls|replicas|status)\\.ts$',
-        '^operator/cluster/plan/',
-        '^operator/recovery/(cheaper|recovery-object|step-of)\\.ts$',
+        '^operator/(api|resources|observation)/',
+        '^operator/cluster/(plan/|execute/action-event\\.ts$|status/status\\.ts$)',
+        '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',
         '^operator/controller/(api-client|api-error|clock|event-recorder|kubernetes-object)\\.ts$',
       ],
       packages: ['@kubernetes/client-node', 'commander', 'zod'],
     }),
-    {
-      name: 'nobody-imports-the-plugin',
-      comment: 'It runs on the machines of people, not in the cluster.',
-      severity: 'error',
-      from: { pathNot: ['^operator/plugin/', '^test/'] },
-      to: { path: '^operator/plugin/' },
-    },
-    {
-      name: 'what-if-is-pure',
-      comment: 'It plays with values: nothing in it can touch a cluster.',
-      severity: 'error',
-      from: { path: '^operator/plugin/what-if/' },
-      to: { pathNot: ['^operator/plugin/what-if/', '^operator/(api|cluster)/'] },
-    },
+    forbid(
+      'plugin-is-not-imported',
+      "The plugin runs on an administrator's machine, not in the cluster.",
+      { pathNot: ['^operator/plugin/', '^test/'] },
+      { path: '^operator/plugin/' },
+    ),
+    forbid(
+      'what-if-is-pure',
+      'A what-if simulation must not be able to modify a cluster.',
+      { path: '^operator/plugin/what-if/' },
+      { pathNot: ['^operator/plugin/what-if/', '^operator/(api|cluster|observation)/'] },
+    ),
     onlyIn('@grpc/grpc-js', [
-      '^server/raft/transport/',
-      '^server/atomic/service',
+      SECURITY,
+      '^server/grpc/',
+      '^server/raft/(transport|admin)/',
+      '^server/atomic/grpc/',
       '^client/',
-      COMPOSITION,
+      ...COMPOSITION,
     ]),
-    onlyIn('winston', [COMPOSITION]),
-    onlyIn('prom-client', ['^server/http/', '^operator/', COMPOSITION]),
+    onlyIn('winston', COMPOSITION),
+    onlyIn('prom-client', ['^server/http/', '^operator/', ...COMPOSITION]),
     onlyIn('@kubernetes/client-node', ['^operator/']),
   ],
   options: {

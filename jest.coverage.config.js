@@ -11,12 +11,12 @@ import base from './jest.config.js';
 export default {
   ...base,
   testMatch: [
-    '<rootDir>/test/unit/raft/{core,node}/*.test.ts',
+    '<rootDir>/test/unit/raft/{core,node}/**/*.test.ts',
     '<rootDir>/test/{paper,interaction,storage,conformance}/*.test.ts',
   ],
   collectCoverage: true,
   coverageProvider: 'babel',
-  collectCoverageFrom: ['server/raft/{core,storage}/*.ts'],
+  collectCoverageFrom: ['server/raft/{core,storage}/**/*.ts'],
   coverageReporters: [['text', { skipFull: true }], 'html'],
   coverageThreshold: {
     './server/raft/core/': { branches: 95 },

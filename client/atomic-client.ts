@@ -1,10 +1,10 @@
 import { performance } from 'node:perf_hooks';
-import { AtomicError } from './atomic-error.ts';
-import { ConnectionPool } from './connection-pool.ts';
-import { Dispatcher } from './dispatcher.ts';
-import { LeaderFinder } from './leader-finder.ts';
-import { LineageGuard } from './lineage-guard.ts';
-import { MemberFinder } from './member-finder.ts';
+import { AtomicError } from './errors/atomic-error.ts';
+import { ConnectionPool } from './connection/connection-pool.ts';
+import { Dispatcher } from './pipeline/dispatcher.ts';
+import { LeaderFinder } from './routing/leader-finder.ts';
+import { LineageGuard } from './routing/lineage-guard.ts';
+import { MemberFinder } from './routing/member-finder.ts';
 import {
   checkInt64,
   COMPARE_EXCHANGE,
@@ -16,9 +16,9 @@ import {
   Operation,
   type ReadConsistency,
   type Request,
-} from './operation.ts';
-import { RouteTable } from './route-table.ts';
-import { dialingFrom, type ClientTls } from './tls.ts';
+} from './pipeline/operation.ts';
+import { RouteTable } from './routing/route-table.ts';
+import { dialingFrom, type ClientTls } from './connection/tls.ts';
 
 export type ConnectOptions = {
   /** Servers of the group, `host:port[:index[:role]]`, comma separated; some of them are enough. */

@@ -9,7 +9,7 @@ import {
   messageFrame,
   SIGN_OF_LIFE,
 } from '../server/raft/transport/call-frames.ts';
-import type { CallEnd } from './failure.ts';
+import type { CallEnd } from './errors/failure.ts';
 
 type Events<Response> = {
   metadata: [metadata: Metadata];

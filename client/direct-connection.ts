@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import type { PeerFields } from '../server/raft/core/peer-id.ts';
+import type { PeerFields } from '../proto/model/peer-id.ts';
 import { CALL_PROTOCOL, greet } from '../server/raft/transport/call-frames.ts';
-import { secured, type DialingTls } from '../server/raft/transport/tls-dialing.ts';
+import { secured, type DialingTls } from '../proto/security/tls-dialing.ts';
 
 /** For the whole of it: a way that takes longer is made better by HTTP/2, which goes on trying. */
 const TIMEOUT_MS = 1_000;

@@ -6,7 +6,7 @@ export {
   type ConnectOptions,
   type GetOptions,
 } from './atomic-client.ts';
-export { AtomicError, type AtomicErrorCode, type Outcome } from './atomic-error.ts';
+export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
 export {
   historyFromJson,
   HistoryRecorder,
@@ -16,7 +16,7 @@ export {
   type HistoryOperation,
   type HistoryResult,
   type OpenCall,
-} from './history.ts';
+} from './testing/history.ts';
 export {
   MembershipClient,
   type Guard,
@@ -24,17 +24,22 @@ export {
   type MembershipChange,
   type MembershipClientOptions,
   type MemberStatus,
-} from './membership-client.ts';
-export { MembershipError } from './membership-error.ts';
-export type { CompareExchangeResult, ReadConsistency } from './operation.ts';
+} from './admin/membership-client.ts';
+export { MembershipError } from './errors/membership-error.ts';
+export type { CompareExchangeResult, ReadConsistency } from './pipeline/operation.ts';
 export {
   ReplicaClient,
   type ReplicaClientOptions,
   type ReplicaGuard,
   type ReplicaStatus,
-} from './replica-client.ts';
-export { RouteTable, type LeaderSelection, type RouteUpdate } from './route-table.ts';
+} from './admin/replica-client.ts';
+export { RouteTable, type LeaderSelection, type RouteUpdate } from './routing/route-table.ts';
 export { ShardedClient, type ShardedOptions } from './sharded-client.ts';
-export { identityFrom, type ClientTls, type ReplicaTls, type TlsIdentity } from './tls.ts';
-export { judge, operationText, type Verdict, type Violation } from './verdict.ts';
-export { afterPlan, descendsFrom, resetsOf, supersedes } from '../server/raft/core/lineage-path.ts';
+export {
+  identityFrom,
+  type ClientTls,
+  type ReplicaTls,
+  type TlsIdentity,
+} from './connection/tls.ts';
+export { judge, operationText, type Verdict, type Violation } from './testing/verdict.ts';
+export { afterPlan, descendsFrom, resetsOf, supersedes } from '../proto/model/lineage-path.ts';

@@ -7,12 +7,12 @@ if (major < 22 || (major === 22 && minor < 19)) {
   exit(2);
 }
 // Imported late: older versions of Node cannot even load what follows.
-const { runCommandLine } = await import('./command-line.ts');
+const { runCommandLine } = await import('./cli/command-line.ts');
 const { packageVersion } = await import('../server/version.ts');
 await runCommandLine(argv.slice(2), packageVersion(), {
   // The one command that knows what a server writes: the rest of the client need not.
   inspect: async (dataPath) =>
-    (await import('../server/inspect-disk.ts')).inspectDataPath(dataPath),
+    (await import('../server/data-dir/inspect-disk.ts')).inspectDataPath(dataPath),
 });
 
 // An attempt to connect to a server that is gone would keep the process for minutes.

@@ -5,8 +5,8 @@ import {
   type ConnectOptions,
   type GetOptions,
 } from './atomic-client.ts';
-import { AtomicError } from './atomic-error.ts';
-import type { CompareExchangeResult } from './operation.ts';
+import { AtomicError } from './errors/atomic-error.ts';
+import type { CompareExchangeResult } from './pipeline/operation.ts';
 
 export type ShardedOptions = Omit<ConnectOptions, 'group' | 'lineage'> & {
   /** The groups of these servers. Their number and order decide where a counter is: they never change. */

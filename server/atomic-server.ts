@@ -5,28 +5,33 @@ import { setTimeout } from 'node:timers/promises';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService } from '../proto/gen/raft/v1/raft.ts';
-import type { ServerOptions } from './flags.ts';
-import { orderFreshStart, quarantineIfOrdered } from './fresh-start.ts';
-import { openGroupDisk, type GroupDisk } from './group-disk.ts';
+import type { ServerOptions } from './config/server-options.ts';
+import { orderFreshStart, quarantineIfOrdered } from './data-dir/fresh-start.ts';
+import { openGroupDisk, type GroupDisk } from './data-dir/group-disk.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
 import { addCounterServices } from './counter-services.ts';
-import { HealthPort } from './health-port.ts';
+import { HealthPort } from './observability/health-port.ts';
 import { openHttpPort } from './http-port.ts';
 import type { MonitoringHttpServer } from './http/http-server.ts';
 import { monitoringRoutes } from './http/routes.ts';
 import { createServerMetrics, type ServerMetrics } from './http/metrics.ts';
-import { measurements, monitoringService, monitoringSource, notReady } from './monitoring.ts';
-import { PeerObserver } from './peer-observer.ts';
+import {
+  measurements,
+  monitoringService,
+  monitoringSource,
+  notReady,
+} from './observability/monitoring.ts';
+import { PeerObserver } from './observability/peer-observer.ts';
 import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
-import { cliService } from './raft/transport/cli-service.ts';
-import { GrpcPort } from './raft/transport/grpc-port.ts';
-import { NetworkTransport } from './raft/transport/network-transport.ts';
-import { PEER_MESSAGE_BYTES_MAX } from './raft/transport/peer-channel-options.ts';
+import { cliService } from './raft/admin/cli-service.ts';
+import { GrpcPort } from './grpc/grpc-port.ts';
+import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
+import { PEER_MESSAGE_BYTES_MAX } from './raft/transport/peer/peer-channel-options.ts';
 import { raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
-import { openSecret } from './secret.ts';
-import { LAST_PLANE } from './service-planes.ts';
-import { dialingTls, serverTls } from './tls.ts';
+import { openSecret } from './config/secret.ts';
+import { LAST_PLANE } from './grpc/service-roles.ts';
+import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
 const HEALTH_INTERVAL_MS = 250;

@@ -1,13 +1,13 @@
 import { MaintenanceServiceService } from '../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
-import { createBraftService } from './atomic/service-braft.ts';
-import { ServedGroups } from './atomic/service-groups.ts';
-import { createMaintenanceService } from './atomic/service-maintenance.ts';
-import { createAtomicCalls, createAtomicStreams } from './atomic/service.ts';
-import { ATOMIC_SERVICE } from './atomic/session-request.ts';
+import { createBraftService } from './atomic/grpc/braft.ts';
+import { ServedGroups } from './atomic/grpc/groups.ts';
+import { createMaintenanceService } from './atomic/grpc/maintenance.ts';
+import { createAtomicCalls, createAtomicStreams } from './atomic/grpc/service.ts';
+import { ATOMIC_SERVICE } from './atomic/service/session-request.ts';
 import type { GroupServer } from './group-server.ts';
-import type { GrpcPort } from './raft/transport/grpc-port.ts';
-import { LAST_PLANE } from './service-planes.ts';
+import type { GrpcPort } from './grpc/grpc-port.ts';
+import { LAST_PLANE } from './grpc/service-roles.ts';
 
 /** Adds the services of the counters: ours and braft's over the same handlers. */
 export function addCounterServices(port: GrpcPort, groups: readonly GroupServer[]): void {

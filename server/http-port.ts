@@ -1,4 +1,4 @@
-import type { ServerOptions } from './flags.ts';
+import type { ServerOptions } from './config/server-options.ts';
 import { MonitoringHttpServer, type HttpRoutes } from './http/http-server.ts';
 import { RaftError, type Logger } from './raft/index.ts';
 

@@ -6,24 +6,24 @@ import { AtomicServiceService as BraftServiceService } from '../proto/gen/exampl
 import type { GetReplicaRequest, JoinFreshRequest } from '../proto/gen/raft/v1/cli.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService } from '../proto/gen/raft/v1/raft.ts';
-import { grpcErrorOf as counterErrorOf, notProposed } from './atomic/service-failure.ts';
-import { ATOMIC_SERVICE } from './atomic/session-request.ts';
-import type { ServerOptions } from './flags.ts';
-import { orderFreshStart } from './fresh-start.ts';
-import { HealthPort } from './health-port.ts';
+import { grpcErrorOf as counterErrorOf, notProposed } from './atomic/grpc/failure.ts';
+import { ATOMIC_SERVICE } from './atomic/service/session-request.ts';
+import type { ServerOptions } from './config/server-options.ts';
+import { orderFreshStart } from './data-dir/fresh-start.ts';
+import { HealthPort } from './observability/health-port.ts';
 import { openHttpPort } from './http-port.ts';
 import { plain, type HttpRoutes, type MonitoringHttpServer } from './http/http-server.ts';
-import { inspectDirectory, type InspectedDirectory } from './inspect-disk.ts';
+import { inspectDirectory, type InspectedDirectory } from './data-dir/inspect-disk.ts';
 import { Incarnation, RaftError, systemClock, type Logger } from './raft/index.ts';
-import { checkMayLeave, guardedBy } from './raft/transport/cli-service.ts';
-import { GrpcPort } from './raft/transport/grpc-port.ts';
+import { checkMayLeave, guardedBy } from './raft/admin/cli-service.ts';
+import { GrpcPort } from './grpc/grpc-port.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
-import type { Caller } from './raft/transport/incoming-connection.ts';
-import { refusingService } from './raft/transport/refusing-service.ts';
-import { turnAway } from './raft/transport/turn-away.ts';
-import { openSecret } from './secret.ts';
-import { LAST_PLANE } from './service-planes.ts';
-import { serverTls } from './tls.ts';
+import type { Caller } from './raft/transport/peer/incoming-connection.ts';
+import { refusingService } from './grpc/rejecting-service.ts';
+import { turnAway } from './grpc/reject-connection.ts';
+import { openSecret } from './config/secret.ts';
+import { LAST_PLANE } from './grpc/service-roles.ts';
+import { serverTls } from './config/tls.ts';
 
 /**
  * What runs in place of a server that cannot start from its disk: it lives, is never ready, and tells

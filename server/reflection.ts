@@ -1,7 +1,7 @@
 import { loadSync } from '@grpc/proto-loader';
 import { ReflectionService } from '@grpc/reflection';
 import { fileURLToPath } from 'node:url';
-import type { GrpcPort } from './raft/transport/grpc-port.ts';
+import type { GrpcPort } from './grpc/grpc-port.ts';
 
 const FILES = ['atomic/v1/atomic.proto', 'example/atomic.proto', 'raft/v1/cli.proto'];
 

@@ -1,16 +1,16 @@
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { REPLICAS_MAX } from '../api/atomic-cluster.ts';
 import { durationMs } from '../api/duration.ts';
-import type { ConnectionFlags } from './connection.ts';
-import { explain, type ExplainFlags } from './explain-command.ts';
-import { endOf, UsageError } from './failure.ts';
-import { showPlan, type PlanFlags } from './plan-command.ts';
-import type { PluginPorts } from './ports.ts';
+import type { ConnectionFlags } from './kube/connection.ts';
+import { explain, type ExplainFlags } from './commands/explain.ts';
+import { endOf, UsageError } from './io/failure.ts';
+import { showPlan, type PlanFlags } from './commands/plan.ts';
+import type { PluginPorts } from './dependencies.ts';
 import { recoverCommand } from './recover/recover-commands.ts';
-import { showStatus, type StatusFlags } from './status-command.ts';
-import { setSwitch, SWITCHES, type SwitchName } from './switch-commands.ts';
-import type { Terminal } from './terminal.ts';
-import { transferLeader } from './transfer-command.ts';
+import { showStatus, type StatusFlags } from './commands/status.ts';
+import { setSwitch, SWITCHES, type SwitchName } from './commands/switches.ts';
+import type { Terminal } from './io/terminal.ts';
+import { transferLeader } from './commands/transfer.ts';
 
 /** What the commands are given by main, or by a test. */
 export type Surroundings = {

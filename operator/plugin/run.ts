@@ -1,7 +1,7 @@
 import { argv, exit, stderr, stdout } from 'node:process';
 import { runPlugin } from './command-line.ts';
-import { connectTo } from './connection.ts';
-import { processTerminal } from './terminal.ts';
+import { connectTo } from './kube/connection.ts';
+import { processTerminal } from './io/terminal.ts';
 
 /** The whole program: ends the process when it is done. */
 export async function run(version: string): Promise<never> {

@@ -9,17 +9,17 @@ import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { writeStatus } from '../controller/status-writer.ts';
-import { StaleObservation } from '../cluster/execute.ts';
-import type { ClusterObjects } from '../cluster/kubernetes-objects.ts';
-import type { Observation } from '../cluster/observe.ts';
-import type { Fact, RecoveryView } from '../cluster/observed.ts';
-import type { Replicas } from '../cluster/replicas.ts';
+import { StaleObservation } from '../observation/stale-observation.ts';
+import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
+import type { Observation } from '../observation/observe.ts';
+import type { Fact, RecoveryView } from '../observation/observed.ts';
+import type { Replicas } from '../observation/replicas.ts';
 import { OPERATOR } from '../resources/names.ts';
-import { approvalRefusal } from './approval.ts';
-import { assess } from './assess.ts';
-import { collectInventory } from './collect-inventory.ts';
-import { DiskReader } from './disk-reader.ts';
-import type { DiskReport, Inventory } from './inventory.ts';
+import { approvalRefusal } from './plan/approval.ts';
+import { assess } from './plan/assess.ts';
+import { collectInventory } from './inventory/collect-inventory.ts';
+import { DiskReader } from './inventory/disk-reader.ts';
+import type { DiskReport, Inventory } from './inventory/inventory.ts';
 import { carryOut } from './recovery-actions.ts';
 import { recoveryConditions } from './recovery-conditions.ts';
 import type {
@@ -28,7 +28,7 @@ import type {
   RecoveryLook,
   RecoveryStep,
   ResetCall,
-} from './recovery-look.ts';
+} from './recovery-observation.ts';
 import {
   byAge,
   isFinished,
@@ -38,10 +38,10 @@ import {
   viewOf,
   type RecoveryObject,
 } from './recovery-object.ts';
-import { recoveryStep } from './recovery-step.ts';
-import { isBegun } from './step-of.ts';
-import { turnedAwayCall } from './turned-away.ts';
-import { VolumeReaders, type ReaderImages, type ReadersPass } from './volume-readers.ts';
+import { recoveryStep } from './phases/recovery-step.ts';
+import { isBegun } from './phases/step-of.ts';
+import { turnedAwayCall } from './phases/superseded-members.ts';
+import { VolumeReaders, type ReaderImages, type ReadersPass } from './inventory/volume-readers.ts';
 
 const LOOK_SOON_MS = 500;
 

@@ -1,8 +1,8 @@
 import { MembershipError } from '../../client/index.ts';
-import type { Observation } from '../cluster/observe.ts';
-import type { Replica } from '../cluster/replicas.ts';
+import type { Observation } from '../observation/observe.ts';
+import type { Replica } from '../observation/replicas.ts';
 import { peerId, podName } from '../resources/names.ts';
-import type { CallFailure, ResetCall } from './recovery-look.ts';
+import type { CallFailure, ResetCall } from './recovery-observation.ts';
 
 /** A safety copy may have to be written; what takes longer is asked for again. */
 const CALL_TIMEOUT_MS = 20_000;

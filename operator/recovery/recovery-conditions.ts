@@ -1,7 +1,7 @@
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { RECOVERY_CONDITIONS } from '../api/condition-reasons.ts';
 import { mergeConditions, type Condition } from '../controller/status-writer.ts';
-import type { RecoveryStep } from './recovery-look.ts';
+import type { RecoveryStep } from './recovery-observation.ts';
 import type { RecoveryObject } from './recovery-object.ts';
 
 type Reasons = typeof RECOVERY_CONDITIONS;

@@ -1,14 +1,14 @@
 import type { z } from 'zod';
 import type { recoverySpecSchema, RecoveryStatus } from '../api/atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
-import type { RecoveryView } from '../cluster/observed.ts';
+import type { RecoveryView } from '../observation/observed.ts';
 import {
   apiVersionOf,
   type KubernetesObject,
   type OwnerReference,
 } from '../controller/kubernetes-object.ts';
 import { commonLabels } from '../resources/names.ts';
-import { isFinal } from './step-of.ts';
+import { isFinal } from './phases/step-of.ts';
 
 /** An AtomicClusterRecovery as the API server has it. */
 export type RecoveryObject = KubernetesObject & {

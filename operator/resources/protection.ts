@@ -1,4 +1,4 @@
-import { quorumOf } from '../cluster/plan/membership.ts';
+import { quorumOf } from '../observation/membership.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { commonLabels, LABELS, PORTS, selectorLabels, type ClusterName } from './names.ts';
 

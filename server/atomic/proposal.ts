@@ -1,4 +1,4 @@
-import type { Answers } from './answers.ts';
+import type { Answers } from './state/results.ts';
 
 /**
  * What the service attaches to an entry that it proposes: the state machine of the same process

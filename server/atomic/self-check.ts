@@ -1,5 +1,5 @@
 import type { Clock, Logger, NodeApi, PeerId } from '../raft/index.ts';
-import { encodeCheckpoint, encodeVerdict } from './command.ts';
+import { encodeCheckpoint, encodeVerdict } from './state/command.ts';
 import type { Proposal } from './proposal.ts';
 import type { AtomicStateMachine } from './state-machine.ts';
 

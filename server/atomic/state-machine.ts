@@ -11,23 +11,23 @@ import {
   type StateMachine,
   type Term,
 } from '../raft/index.ts';
-import { Answers } from './answers.ts';
-import { AtomicState } from './atomic-state.ts';
+import { Answers } from './state/results.ts';
+import { AtomicState } from './state/atomic-state.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
-import { CommandError, decodeCommand, type Command } from './command.ts';
-import type { FrozenCounters } from './counter-map.ts';
-import { logBatch, logSingle } from './operation-log.ts';
-import { PREFETCH_COUNTERS, prefetchEntries } from './prefetch.ts';
+import { CommandError, decodeCommand, type Command } from './state/command.ts';
+import type { FrozenCounters } from './state/counter-map.ts';
+import { logBatch, logSingle } from './service/operation-log.ts';
+import { PREFETCH_COUNTERS, prefetchEntries } from './state/prefetch.ts';
 import type { Proposal } from './proposal.ts';
-import { applySingle } from './single-operation.ts';
+import { applySingle } from './service/single-operation.ts';
 import {
   createOnDisk,
   readSnapshotFiles,
   writeSnapshotFile,
   type CreateFile,
-} from './snapshot-files.ts';
-import { COUNTER_BYTES } from './snapshot-format.ts';
-import { freezeState } from './snapshot-save.ts';
+} from './snapshot/files.ts';
+import { COUNTER_BYTES } from './snapshot/format.ts';
+import { freezeState } from './snapshot/save.ts';
 import { TurnBudget } from './turn-budget.ts';
 
 export type AtomicStateMachineOptions = {

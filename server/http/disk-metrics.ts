@@ -1,7 +1,7 @@
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { Gauge, type Registry } from 'prom-client';
-import type { ServerGroup } from '../flags.ts';
+import type { ServerGroup } from '../config/server-options.ts';
 
 /** The space on the disk of each group; none of a disk that does not answer. */
 export function addDiskMetrics(registry: Registry, groups: readonly ServerGroup[]): void {

@@ -1,5 +1,5 @@
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import type { ServerGroup } from '../flags.ts';
+import type { ServerGroup } from '../config/server-options.ts';
 import { addDiskMetrics } from './disk-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
 import { addStatusMetrics, type GroupMeasurements } from './status-metrics.ts';

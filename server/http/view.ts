@@ -1,4 +1,4 @@
-import type { ActivitySample } from '../activity/activity-log.ts';
+import type { ActivitySample } from '../observability/activity-log.ts';
 
 /** A group as one server sees it: the answer to /status.json and what the status page draws. */
 export type ClusterView = {

@@ -1,5 +1,5 @@
 // The Raft library's public entry: all that a program built on it needs.
-export { RaftError, type RaftErrorCode } from './error.ts';
+export { RaftError, type RaftErrorCode } from '../../proto/model/error.ts';
 export type { ReadConsistency } from './core/event.ts';
 export {
   Incarnation,
@@ -9,8 +9,8 @@ export {
   type LogId,
   type MonotonicMs,
   type PeerId,
-} from './core/ids.ts';
-export { continues, type Origin } from './core/lineage-path.ts';
+} from '../../proto/model/ids.ts';
+export { continues, type Origin } from '../../proto/model/lineage-path.ts';
 export type {
   Configuration,
   ConfigurationRecord,
@@ -25,8 +25,8 @@ export {
   peersText,
   type ParsedPeerId,
   type PeerFields,
-} from './core/peer-id.ts';
-export { crc32c } from './encoding/crc32c.ts';
+} from '../../proto/model/peer-id.ts';
+export { crc32c } from '../../proto/model/crc32c.ts';
 export { systemClock, type Clock } from './node/clock.ts';
 export { silentLogger, type LogFields, type Logger } from './node/logger.ts';
 export { Node } from './node/node.ts';
@@ -40,4 +40,4 @@ export type {
   NodeError,
   StateMachine,
 } from './node/state-machine.ts';
-export type { SnapshotReader, SnapshotWriter } from './storage/snapshot-storage.ts';
+export type { SnapshotReader, SnapshotWriter } from './storage/snapshot/snapshot-storage.ts';

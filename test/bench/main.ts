@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { writeFile } from 'node:fs/promises';
-import { wholeNumber } from '../../client/commands/arguments.ts';
-import type { LoadKind } from '../../client/load.ts';
+import { wholeNumber } from '../../client/cli/commands/arguments.ts';
+import type { LoadKind } from '../../client/testing/load.ts';
 import { measureFailover } from './modes/failover.ts';
 import { measureGoals } from './modes/goals.ts';
 import { GROUPS_MAX, measureGroups } from './modes/groups.ts';

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { wholeNumber } from '../../client/commands/arguments.ts';
+import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { CONTROL_PLANE_NAMESPACE } from './bed/addresses.ts';
 import { runningPrograms, startBed, stopBed } from './bed/bed.ts';
 import { inNamespace } from './bed/network.ts';

@@ -12,8 +12,8 @@ import {
   type OperationBatch,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import { HashClient } from '../../server/atomic/service-hash-client.ts';
-import { sessionRequestFrom } from '../../server/atomic/session-request.ts';
+import { HashClient } from '../../server/atomic/grpc/hash-client.ts';
+import { sessionRequestFrom } from '../../server/atomic/service/session-request.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { RaftError } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { configurationOf, initialRecord } from '../../server/raft/core/configuration.ts';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { LogIndex, Term } from '../../server/raft/core/ids.ts';
+import { LogIndex, Term } from '../../proto/model/ids.ts';
 import type { Configuration, ConfigurationRecord } from '../../server/raft/core/membership.ts';
-import { SegmentedLog } from '../../server/raft/storage/segmented-log.ts';
+import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { peer } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { RaftError } from '../../server/raft/error.ts';
+import { RaftError } from '../../proto/model/error.ts';
 import { peer } from '../support/core-cluster.ts';
 import { nodeGroups } from '../support/node-groups.ts';
 

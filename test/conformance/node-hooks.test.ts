@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { RaftError } from '../../server/raft/error.ts';
+import { RaftError } from '../../proto/model/error.ts';
 import { peer } from '../support/core-cluster.ts';
 import type { Member } from '../support/node-group.ts';
 import { nodeGroups } from '../support/node-groups.ts';

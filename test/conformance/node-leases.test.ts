@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import { peer } from '../support/core-cluster.ts';
 import type { Member, NodeGroup } from '../support/node-group.ts';
 import { nodeGroups } from '../support/node-groups.ts';

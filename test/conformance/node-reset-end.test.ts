@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { Term } from '../../server/raft/core/ids.ts';
-import { afterPlan } from '../../server/raft/core/lineage-path.ts';
+import { Term } from '../../proto/model/ids.ts';
+import { afterPlan } from '../../proto/model/lineage-path.ts';
 import { peer } from '../support/core-cluster.ts';
 import type { Member, NodeGroup } from '../support/node-group.ts';
 import { nodeGroups } from '../support/node-groups.ts';

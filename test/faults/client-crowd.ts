@@ -1,6 +1,6 @@
 import { connect, type AtomicClient } from '../../client/atomic-client.ts';
-import type { ReadConsistency } from '../../client/operation.ts';
-import type { LoadTarget } from '../../client/load.ts';
+import type { ReadConsistency } from '../../client/pipeline/operation.ts';
+import type { LoadTarget } from '../../client/testing/load.ts';
 
 const CLIENTS = 4;
 const TIMEOUT_MS = 1_000;

@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type AtomicClient } from '../../client/atomic-client.ts';
-import type { ReadConsistency } from '../../client/operation.ts';
-import { AtomicError } from '../../client/atomic-error.ts';
-import { historyToJson, type History } from '../../client/history.ts';
-import { runLoad, type LoadOptions, type LoadReport } from '../../client/load.ts';
-import { MembershipClient } from '../../client/membership-client.ts';
-import { pauseFor } from '../../client/terminal.ts';
+import type { ReadConsistency } from '../../client/pipeline/operation.ts';
+import { AtomicError } from '../../client/errors/atomic-error.ts';
+import { historyToJson, type History } from '../../client/testing/history.ts';
+import { runLoad, type LoadOptions, type LoadReport } from '../../client/testing/load.ts';
+import { MembershipClient } from '../../client/admin/membership-client.ts';
+import { pauseFor } from '../../client/cli/terminal.ts';
 import { eventually } from '../cluster/bed/wait.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';

@@ -1,5 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { HistoryRecorder, type HistoryCall, type HistoryResult } from '../../client/history.ts';
+import {
+  HistoryRecorder,
+  type HistoryCall,
+  type HistoryResult,
+} from '../../client/testing/history.ts';
 import { Judgement } from './judgement.ts';
 
 /** Registers in memory that can be made to lie, and a record of what was asked of them. */

@@ -1,6 +1,10 @@
 import type { AtomicClient } from '../../client/atomic-client.ts';
-import { HistoryRecorder, type History, type HistoryOperation } from '../../client/history.ts';
-import { judge } from '../../client/verdict.ts';
+import {
+  HistoryRecorder,
+  type History,
+  type HistoryOperation,
+} from '../../client/testing/history.ts';
+import { judge } from '../../client/testing/verdict.ts';
 
 /** How long a read of a healthy group may take before it counts as dead. */
 const PATIENCE_MS = 60_000;

@@ -1,7 +1,7 @@
 // Real servers under real faults. What happens to them takes place on a private machine, in a
 // process of its own: when that one ends, however it ends, everything it made is gone.
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { wholeNumber } from '../../client/commands/arguments.ts';
+import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { requireRealDisk } from '../bench/report/machine.ts';
 import { commit } from '../simulation/record.ts';
 import { writeJestReport } from './jest-report.ts';

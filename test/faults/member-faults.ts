@@ -1,5 +1,5 @@
 import { rmSync } from 'node:fs';
-import { MembershipError } from '../../client/membership-error.ts';
+import { MembershipError } from '../../client/errors/membership-error.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { namesOf } from './process-faults.ts';

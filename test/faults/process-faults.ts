@@ -1,4 +1,4 @@
-import { pauseFor } from '../../client/terminal.ts';
+import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import type { Scene } from './scene.ts';

@@ -1,4 +1,4 @@
-import type { ReadConsistency } from '../../client/operation.ts';
+import type { ReadConsistency } from '../../client/pipeline/operation.ts';
 import { updateTable } from '../simulation/proof-page.ts';
 import type { Column } from '../support/markdown-table.ts';
 import { commit } from '../simulation/record.ts';

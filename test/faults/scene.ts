@@ -1,4 +1,4 @@
-import type { MembershipClient } from '../../client/membership-client.ts';
+import type { MembershipClient } from '../../client/admin/membership-client.ts';
 import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerNetwork } from './server-network.ts';

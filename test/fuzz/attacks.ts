@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { ATOMIC_SERVICE } from '../../server/atomic/session-request.ts';
+import { ATOMIC_SERVICE } from '../../server/atomic/service/session-request.ts';
 import { METHODS } from './methods.ts';
 import { framesTo, sessionRequests } from './strangers.ts';
 import {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { LogIndex, Term } from '../../server/raft/core/ids.ts';
-import { afterPlan } from '../../server/raft/core/lineage-path.ts';
-import { RaftError } from '../../server/raft/error.ts';
+import { LogIndex, Term } from '../../proto/model/ids.ts';
+import { afterPlan } from '../../proto/model/lineage-path.ts';
+import { RaftError } from '../../proto/model/error.ts';
 import { entryAt, peer } from '../support/core-cluster.ts';
 import { CounterMember, openMemberStorage, type ServedState } from '../support/counter-member.ts';
 import type { SimulatedDisk } from '../support/simulated-disk.ts';

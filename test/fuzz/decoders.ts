@@ -6,15 +6,15 @@ import {
   encodeBraftCommand,
   encodeRegisterSession,
   encodeVerdict,
-} from '../../server/atomic/command.ts';
-import { LogIndex } from '../../server/raft/core/ids.ts';
+} from '../../server/atomic/state/command.ts';
+import { LogIndex } from '../../proto/model/ids.ts';
 import {
   decodeConfiguration,
   encodeConfiguration,
 } from '../../server/raft/encoding/configuration-payload.ts';
 import { decodeRecords, recordOf } from '../../server/raft/encoding/record.ts';
-import { RaftError } from '../../server/raft/error.ts';
-import { FrameDecoder } from '../../server/raft/transport/frame-decoder.ts';
+import { RaftError } from '../../proto/model/error.ts';
+import { FrameDecoder } from '../../server/raft/transport/codec/frame-decoder.ts';
 import { entryAt, peer } from '../support/core-cluster.ts';
 import { configuration } from '../support/message-arbitraries.ts';
 import type { Decoder } from './decoder.ts';

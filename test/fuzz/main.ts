@@ -1,6 +1,6 @@
 import { SingleBar } from 'cli-progress';
 import { Command } from 'commander';
-import { wholeNumber } from '../../client/commands/arguments.ts';
+import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { commit } from '../simulation/record.ts';
 import { flipBits } from './bit-flips.ts';
 import { fuzzDecoder, type Tally } from './decoder.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { RaftError } from '../../server/raft/error.ts';
-import { openIdentity } from '../../server/raft/storage/identity-file.ts';
+import { RaftError } from '../../proto/model/error.ts';
+import { openIdentity } from '../../server/raft/storage/meta/identity-file.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import { makeSafetyCopy, restoreSafetyCopy } from '../../server/raft/storage/safety-copy.ts';
 import { peer } from '../support/core-cluster.ts';

@@ -1,11 +1,11 @@
-import { AtomicState } from '../../server/atomic/atomic-state.ts';
+import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import {
   BLOCK_HEADER_BYTES,
   encodeBlock,
   SnapshotFormatError,
-} from '../../server/atomic/snapshot-format.ts';
-import { loadBraftText, loadSnapshot } from '../../server/atomic/snapshot-load.ts';
-import { freezeState, snapshotBlocks } from '../../server/atomic/snapshot-save.ts';
+} from '../../server/atomic/snapshot/format.ts';
+import { loadBraftText, loadSnapshot } from '../../server/atomic/snapshot/load.ts';
+import { freezeState, snapshotBlocks } from '../../server/atomic/snapshot/save.ts';
 import { TurnBudget } from '../../server/atomic/turn-budget.ts';
 import { systemClock } from '../../server/raft/node/clock.ts';
 import type { Decoder } from './decoder.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { SessionRequest } from '../../proto/gen/atomic/v1/atomic.ts';
-import type { PeerId } from '../../server/raft/core/ids.ts';
-import { FrameEncoder } from '../../server/raft/transport/frame-encoder.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
+import { FrameEncoder } from '../../server/raft/transport/codec/frame-encoder.ts';
 import { anyAddressed } from '../support/message-arbitraries.ts';
 
 const GROUP = 'Atomic';

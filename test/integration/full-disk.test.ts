@@ -2,7 +2,7 @@ import { afterEach, describe, expect } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../client/index.ts';
-import { MembershipClient } from '../../client/membership-client.ts';
+import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { SmallDisk } from '../support/small-disk.ts';

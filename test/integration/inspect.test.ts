@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { MembershipClient } from '../../client/membership-client.ts';
+import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { ClusterProcess, runProgram, type ServerProcess } from '../support/cluster-process.ts';
 import { HealthClient } from '../support/health-client.ts';
 

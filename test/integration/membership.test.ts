@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { MembershipClient } from '../../client/membership-client.ts';
+import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 
 const FIRST_PORT = 26_600;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MembershipClient } from '../../client/membership-client.ts';
+import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { HealthClient } from '../support/health-client.ts';
 import { ClusterProcess, runProgram, type ServerProcess } from '../support/cluster-process.ts';
 

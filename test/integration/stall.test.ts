@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type AtomicClient } from '../../client/index.ts';
-import { MembershipClient } from '../../client/membership-client.ts';
+import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 
 const STALL_MS = 3_000;

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
 import { RaftServiceClient } from '../../proto/gen/raft/v1/raft.ts';
-import { MembershipClient } from '../../client/membership-client.ts';
-import { dialingFrom } from '../../client/tls.ts';
-import { TlsCredentials } from '../../server/raft/transport/tls-credentials.ts';
+import { MembershipClient } from '../../client/admin/membership-client.ts';
+import { dialingFrom } from '../../client/connection/tls.ts';
+import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
 import { TestAuthority, writeTlsFolder } from '../support/certificates.ts';
 import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
 

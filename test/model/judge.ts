@@ -1,6 +1,6 @@
 import { quantityBytes } from '../../operator/api/quantity.ts';
-import type { Action } from '../../operator/cluster/action.ts';
-import { quorumOf, SPARE_VOTERS_MIN } from '../../operator/cluster/plan/membership.ts';
+import type { Action } from '../../operator/cluster/plan/action.ts';
+import { quorumOf, SPARE_VOTERS_MIN } from '../../operator/observation/membership.ts';
 import type { Disk } from './raft-group.ts';
 import { holds } from './raft-group.ts';
 import type { ClaimObject, ClusterObject, PodObject, SetObject, World } from './kubernetes.ts';

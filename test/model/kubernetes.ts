@@ -3,7 +3,7 @@ import {
   type AtomicClusterStatus,
 } from '../../operator/api/atomic-cluster.ts';
 import { quantityBytes } from '../../operator/api/quantity.ts';
-import type { Observed } from '../../operator/cluster/observed.ts';
+import type { Observed } from '../../operator/observation/observed.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import { RaftGroup, type Disk, type Server } from './raft-group.ts';
 

@@ -1,15 +1,15 @@
 import { quantityBytes } from '../../operator/api/quantity.ts';
-import type { Action, Plan } from '../../operator/cluster/action.ts';
-import { FactMemory, factsSeen } from '../../operator/cluster/evidence.ts';
+import type { Action, Plan } from '../../operator/cluster/plan/action.ts';
+import { FactMemory, factsSeen } from '../../operator/observation/evidence.ts';
 import type {
   ClaimView,
   GroupView,
   MemberReport,
   Observed,
   PodView,
-} from '../../operator/cluster/observed.ts';
+} from '../../operator/observation/observed.ts';
 import { disruptionBudget } from '../../operator/resources/protection.ts';
-import { statusOf } from '../../operator/cluster/status.ts';
+import { statusOf } from '../../operator/cluster/status/status.ts';
 import type { Judge } from './judge.ts';
 import { hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
 import { Refused, wipe, type Server } from './raft-group.ts';

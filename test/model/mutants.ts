@@ -1,6 +1,6 @@
 import { quantityBytes } from '../../operator/api/quantity.ts';
-import type { Action, Plan } from '../../operator/cluster/action.ts';
-import type { Observed } from '../../operator/cluster/observed.ts';
+import type { Action, Plan } from '../../operator/cluster/plan/action.ts';
+import type { Observed } from '../../operator/observation/observed.ts';
 import { plan } from '../../operator/cluster/plan/plan.ts';
 
 /** A plan with a bug planted in it, to prove that the model finds it. */

@@ -1,5 +1,5 @@
-import type { Plan } from '../../operator/cluster/action.ts';
-import type { Observed } from '../../operator/cluster/observed.ts';
+import type { Plan } from '../../operator/cluster/plan/action.ts';
+import type { Observed } from '../../operator/observation/observed.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import { calmDown, strikeDisaster, strikeOnce } from './faults.ts';
 import { Schedule, type Outcome } from './schedule.ts';

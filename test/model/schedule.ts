@@ -1,6 +1,6 @@
-import type { Plan } from '../../operator/cluster/action.ts';
+import type { Plan } from '../../operator/cluster/plan/action.ts';
 import { quantityBytes } from '../../operator/api/quantity.ts';
-import type { Observed } from '../../operator/cluster/observed.ts';
+import type { Observed } from '../../operator/observation/observed.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import { Judge } from './judge.ts';
 import { hashOf, revisionOf, World, type Objects, type WorldOptions } from './kubernetes.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, MonotonicMs, Term } from '../../server/raft/core/ids.ts';
+import { LogIndex, MonotonicMs, Term } from '../../proto/model/ids.ts';
 import type { Message } from '../../server/raft/core/message.ts';
 import { CoreCluster, diskOf, NOTHING_TO_TELL, peer } from '../support/core-cluster.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, MonotonicMs } from '../../server/raft/core/ids.ts';
+import { LogIndex, MonotonicMs } from '../../proto/model/ids.ts';
 import { CoreCluster, letterOf, peer } from '../support/core-cluster.ts';
 
 const peersOf = (letters: string): ReadonlySet<ReturnType<typeof peer>> =>

@@ -1,4 +1,4 @@
-import { LogIndex } from '../../server/raft/core/ids.ts';
+import { LogIndex } from '../../proto/model/ids.ts';
 import type { CounterNode } from './counter-node.ts';
 import type { GroupObserver } from './group-observer.ts';
 import type { Histories } from './histories.ts';

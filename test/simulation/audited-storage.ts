@@ -1,9 +1,9 @@
 import type { NodeStorage } from '../../server/raft/node/node-options.ts';
-import type { LogStorage } from '../../server/raft/storage/log-storage.ts';
-import type { MetaStorage } from '../../server/raft/storage/meta-storage.ts';
-import type { SnapshotStorage } from '../../server/raft/storage/snapshot-storage.ts';
-import type { IdentityStorage } from '../../server/raft/storage/identity-storage.ts';
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { LogStorage } from '../../server/raft/storage/log/log-storage.ts';
+import type { MetaStorage } from '../../server/raft/storage/meta/meta-storage.ts';
+import type { SnapshotStorage } from '../../server/raft/storage/snapshot/snapshot-storage.ts';
+import type { IdentityStorage } from '../../server/raft/storage/meta/identity-storage.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import type { Jury } from './jury.ts';
 import type { Standing } from './standing.ts';
 

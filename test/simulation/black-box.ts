@@ -1,5 +1,5 @@
-import type { HistoryOperation } from '../../client/history.ts';
-import { judge, operationText } from '../../client/verdict.ts';
+import type { HistoryOperation } from '../../client/testing/history.ts';
+import { judge, operationText } from '../../client/testing/verdict.ts';
 import { check } from './checkers/violation.ts';
 import { operationOf, type ClientRecord } from './client-record.ts';
 

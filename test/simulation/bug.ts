@@ -1,10 +1,10 @@
-import type { decide } from '../../client/retry.ts';
+import type { decide } from '../../client/routing/retry.ts';
 import type { Proposal } from '../../server/atomic/proposal.ts';
-import type { UnaryOperations } from '../../server/atomic/service-unary.ts';
-import type { Lineage } from '../../server/raft/core/ids.ts';
+import type { UnaryOperations } from '../../server/atomic/grpc/unary.ts';
+import type { Lineage } from '../../proto/model/ids.ts';
 import type { step } from '../../server/raft/core/step.ts';
 import type { StateMachine } from '../../server/raft/node/state-machine.ts';
-import type { FileSystem } from '../../server/raft/storage/file-system.ts';
+import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';
 import type { OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import type { AddressedMessage, Transport } from '../../server/raft/transport/transport.ts';
 import type { flipSomeBit } from './damage.ts';

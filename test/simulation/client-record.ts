@@ -1,4 +1,4 @@
-import type { HistoryCall, HistoryOperation, HistoryResult } from '../../client/history.ts';
+import type { HistoryCall, HistoryOperation, HistoryResult } from '../../client/testing/history.ts';
 import type { CounterOperation, CounterResult } from './counter-service.ts';
 
 /** How a client sees it end. `refused`: certainly not done; `unknown`: perhaps done, perhaps later. */

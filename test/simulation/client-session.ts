@@ -1,6 +1,6 @@
-import type { WriteNumbers } from '../../client/batch.ts';
-import { WriteNumbering } from '../../client/write-numbering.ts';
-import type { WriteId } from '../../server/atomic/write-id.ts';
+import type { WriteNumbers } from '../../client/pipeline/batch.ts';
+import { WriteNumbering } from '../../client/pipeline/write-numbering.ts';
+import type { WriteId } from '../../server/atomic/state/write-id.ts';
 
 /** The exactly-once session of a client that has one write under way at a time. */
 export class ClientSession {

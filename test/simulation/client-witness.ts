@@ -1,4 +1,4 @@
-import { callText } from '../../client/verdict.ts';
+import { callText } from '../../client/testing/verdict.ts';
 import { ClientHistory } from './checkers/client-history.ts';
 import { operationOf, type ClientRecord, type Seen } from './client-record.ts';
 import type { CounterOperation } from './counter-service.ts';

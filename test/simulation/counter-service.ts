@@ -1,9 +1,9 @@
 import type { Metadata } from '@grpc/grpc-js';
 import type { OutcomeDetail } from '../../proto/gen/atomic/v1/atomic.ts';
-import { STOPPING, detailOf } from '../../server/atomic/service-failure.ts';
-import type { WriteId } from '../../server/atomic/write-id.ts';
+import { STOPPING, detailOf } from '../../server/atomic/grpc/failure.ts';
+import type { WriteId } from '../../server/atomic/state/write-id.ts';
 import type { ReadConsistency } from '../../server/raft/core/event.ts';
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import type { Write, WriteResult } from './checkers/counter-history.ts';
 import type { GroupObserver } from './group-observer.ts';
 import type { SimulationRandom } from './random.ts';

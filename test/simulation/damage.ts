@@ -1,6 +1,6 @@
-import { crc32c } from '../../server/raft/encoding/crc32c.ts';
+import { crc32c } from '../../proto/model/crc32c.ts';
 import { RECORD_HEADER_BYTES, RecordCursor } from '../../server/raft/encoding/record.ts';
-import { decodeDurableMark } from '../../server/raft/storage/durable-mark.ts';
+import { decodeDurableMark } from '../../server/raft/storage/log/durable-mark.ts';
 import { journalPath } from '../../server/raft/storage/journal-recovery.ts';
 import type { SimulatedDisk } from '../support/simulated-disk.ts';
 import type { SimulationRandom } from './random.ts';

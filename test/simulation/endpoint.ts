@@ -1,7 +1,7 @@
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import type { PeerAnnouncement, Receiver } from '../../server/raft/transport/transport.ts';
-import type { FrameDecoder } from '../../server/raft/transport/frame-decoder.ts';
-import type { FrameEncoder } from '../../server/raft/transport/frame-encoder.ts';
+import type { FrameDecoder } from '../../server/raft/transport/codec/frame-decoder.ts';
+import type { FrameEncoder } from '../../server/raft/transport/codec/frame-encoder.ts';
 import type { ProcessGate } from './process-gate.ts';
 
 /** One process on the network. */

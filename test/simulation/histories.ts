@@ -1,4 +1,4 @@
-import type { Incarnation, Lineage, PeerId } from '../../server/raft/core/ids.ts';
+import type { Incarnation, Lineage, PeerId } from '../../proto/model/ids.ts';
 import type { DiskPromises } from './checkers/disk-promises.ts';
 import type { KeptLog } from './checkers/kept-log.ts';
 import { GroupObserver, type Beginning } from './group-observer.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import { messageText } from '../../server/raft/core/text.ts';
 import type {
   AddressedMessage,
@@ -6,8 +6,8 @@ import type {
   SnapshotCopyClient,
   Transport,
 } from '../../server/raft/transport/transport.ts';
-import { FrameDecoder } from '../../server/raft/transport/frame-decoder.ts';
-import { FrameEncoder } from '../../server/raft/transport/frame-encoder.ts';
+import { FrameDecoder } from '../../server/raft/transport/codec/frame-decoder.ts';
+import { FrameEncoder } from '../../server/raft/transport/codec/frame-encoder.ts';
 import type { ProcessGate } from './process-gate.ts';
 import type { SimulationRandom } from './random.ts';
 import type { Scheduler } from './scheduler.ts';

@@ -1,10 +1,10 @@
 import { Metadata, status } from '@grpc/grpc-js';
-import { callMetadata, toldBy } from '../../client/call-metadata.ts';
-import { failureOfCall, failureOfDetail } from '../../client/failure.ts';
-import { LineageGuard } from '../../client/lineage-guard.ts';
-import type { Attempt, decide, Decision, Failure } from '../../client/retry.ts';
-import { RouteTable } from '../../client/route-table.ts';
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import { callMetadata, toldBy } from '../../client/connection/call-metadata.ts';
+import { failureOfCall, failureOfDetail } from '../../client/errors/failure.ts';
+import { LineageGuard } from '../../client/routing/lineage-guard.ts';
+import type { Attempt, decide, Decision, Failure } from '../../client/routing/retry.ts';
+import { RouteTable } from '../../client/routing/route-table.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import type { Seen } from './client-record.ts';
 import { ClientSession } from './client-session.ts';
 import { ClientWitness, type Begun, type WitnessSurroundings } from './client-witness.ts';

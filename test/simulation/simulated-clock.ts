@@ -1,4 +1,4 @@
-import { MonotonicMs } from '../../server/raft/core/ids.ts';
+import { MonotonicMs } from '../../proto/model/ids.ts';
 import type { Clock } from '../../server/raft/node/clock.ts';
 import type { ProcessGate } from './process-gate.ts';
 import type { Scheduler } from './scheduler.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import type { NodeApi } from '../../server/raft/node/node-api.ts';
 import type { Histories } from './histories.ts';
 import type { SimulationRandom } from './random.ts';

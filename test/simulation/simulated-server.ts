@@ -1,4 +1,4 @@
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import { SimulatedDisk, type DiskOperation } from '../support/simulated-disk.ts';
 import { NOBODY, type Asked, type Told } from './counter-service.ts';
 import { ProcessGate } from './process-gate.ts';

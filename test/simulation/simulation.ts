@@ -1,6 +1,6 @@
-import { decide } from '../../client/retry.ts';
-import type { PeerId } from '../../server/raft/core/ids.ts';
-import { parsePeerId } from '../../server/raft/core/peer-id.ts';
+import { decide } from '../../client/routing/retry.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
+import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { disagreement } from './agreement.ts';
 import { BlackBox } from './black-box.ts';
 import type { StepListener } from './branches.ts';

@@ -1,6 +1,6 @@
-import type { Incarnation, Lineage, PeerId } from '../../server/raft/core/ids.ts';
-import { descendsFrom } from '../../server/raft/core/lineage-path.ts';
-import type { Identity } from '../../server/raft/storage/identity-storage.ts';
+import type { Incarnation, Lineage, PeerId } from '../../proto/model/ids.ts';
+import { descendsFrom } from '../../proto/model/lineage-path.ts';
+import type { Identity } from '../../server/raft/storage/meta/identity-storage.ts';
 import { DiskPromises } from './checkers/disk-promises.ts';
 import { checkTakenBack } from './checkers/taken-back.ts';
 import type { GroupObserver } from './group-observer.ts';

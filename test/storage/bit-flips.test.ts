@@ -10,24 +10,24 @@ const ONE_IN = 7;
  * a disk of fuzz/bit-flips.ts, unless no member starts from it.
  */
 const WRITERS = [
-  'server/atomic/snapshot-files.ts',
+  'server/atomic/snapshot/files.ts',
   // Orders that a start carries out before it reads any data.
-  'server/fresh-start.ts',
-  'server/restore.ts',
-  'server/raft/storage/directory-lock.ts',
-  'server/raft/storage/durable-mark.ts',
-  'server/raft/storage/identity-file.ts',
+  'server/data-dir/fresh-start.ts',
+  'server/data-dir/restore.ts',
+  'server/raft/storage/fs/directory-lock.ts',
+  'server/raft/storage/log/durable-mark.ts',
+  'server/raft/storage/meta/identity-file.ts',
   // What several groups share: journal.test.ts damages it.
   'server/raft/storage/journal.ts',
   'server/raft/storage/journaled-file-system.ts',
-  'server/raft/storage/log-files.ts',
-  'server/raft/storage/meta-file.ts',
-  'server/raft/storage/raft-meta-file.ts',
+  'server/raft/storage/log/log-files.ts',
+  'server/raft/storage/meta/meta-file.ts',
+  'server/raft/storage/meta/raft-meta-file.ts',
   'server/raft/storage/safety-copy.ts',
-  'server/raft/storage/segment-factory.ts',
-  'server/raft/storage/snapshot-content.ts',
+  'server/raft/storage/log/segment-factory.ts',
+  'server/raft/storage/snapshot/content.ts',
   // What arrives is checked before it counts.
-  'server/raft/storage/snapshot-intake.ts',
+  'server/raft/storage/snapshot/intake.ts',
 ];
 const WRITING =
   /\b(replaceFile|saveMetaFile|writeFile|appendFile|copyFile)\(|open\(.*'w'|\? 'create'|, 'create'/;

@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
-import { lockDirectory, lockHolder } from '../../server/raft/storage/directory-lock.ts';
+import { lockDirectory, lockHolder } from '../../server/raft/storage/fs/directory-lock.ts';
 
 type Starter = {
   readonly child: ChildProcessByStdio<Writable, Readable, null>;

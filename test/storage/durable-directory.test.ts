@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { makeDurableDirectory } from '../../server/raft/storage/durable-directory.ts';
-import { nodeFileSystem } from '../../server/raft/storage/node-file-system.ts';
+import { makeDurableDirectory } from '../../server/raft/storage/fs/durable-directory.ts';
+import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 
 let folder: string;
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openGroupDisk, type GroupDisk } from '../../server/group-disk.ts';
+import { openGroupDisk, type GroupDisk } from '../../server/data-dir/group-disk.ts';
 import { silentLogger } from '../../server/raft/index.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
 import { entryAt, peer } from '../support/core-cluster.ts';

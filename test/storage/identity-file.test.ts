@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { Incarnation, Lineage, LogIndex, Term } from '../../server/raft/core/ids.ts';
-import { RaftError } from '../../server/raft/error.ts';
-import { openIdentity } from '../../server/raft/storage/identity-file.ts';
-import type { Identity } from '../../server/raft/storage/identity-storage.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
+import { RaftError } from '../../proto/model/error.ts';
+import { openIdentity } from '../../server/raft/storage/meta/identity-file.ts';
+import type { Identity } from '../../server/raft/storage/meta/identity-storage.ts';
 import { peer } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 

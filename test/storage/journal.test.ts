@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { LogIndex } from '../../server/raft/core/ids.ts';
+import { LogIndex } from '../../proto/model/ids.ts';
 import { encodeJournalRecord, JOURNAL_ID_BYTES } from '../../server/raft/encoding/journal-frame.ts';
-import type { FileHandle } from '../../server/raft/storage/file-system.ts';
+import type { FileHandle } from '../../server/raft/storage/fs/file-system.ts';
 import { Journal } from '../../server/raft/storage/journal.ts';
 import { journalPath, settleJournal } from '../../server/raft/storage/journal-recovery.ts';
 import { journaledFileSystem } from '../../server/raft/storage/journaled-file-system.ts';
-import { SegmentedLog } from '../../server/raft/storage/segmented-log.ts';
+import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { entryAt } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 

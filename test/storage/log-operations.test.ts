@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { LogIndex } from '../../server/raft/core/ids.ts';
-import { SegmentedLog } from '../../server/raft/storage/segmented-log.ts';
+import { LogIndex } from '../../proto/model/ids.ts';
+import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { entryAt } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { StablePBMeta } from '../../proto/gen/braft/storage.ts';
-import { RaftError } from '../../server/raft/error.ts';
-import { Term } from '../../server/raft/core/ids.ts';
-import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta-file.ts';
-import { openRaftMeta } from '../../server/raft/storage/raft-meta-file.ts';
+import { RaftError } from '../../proto/model/error.ts';
+import { Term } from '../../proto/model/ids.ts';
+import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
+import { openRaftMeta } from '../../server/raft/storage/meta/raft-meta-file.ts';
 import { peer } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 

@@ -2,9 +2,9 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SegmentedLog } from '../../server/raft/storage/segmented-log.ts';
+import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
-import { nodeFileSystem } from '../../server/raft/storage/node-file-system.ts';
+import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-files-'));
 

@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { Lineage, LogIndex, Term } from '../../server/raft/core/ids.ts';
+import { Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
 import type { ConfigurationRecord } from '../../server/raft/core/membership.ts';
 import { createPrng } from '../../server/raft/core/prng.ts';
-import { RaftError } from '../../server/raft/error.ts';
+import { RaftError } from '../../proto/model/error.ts';
 import type { DiskContent } from '../../server/raft/storage/disk-content.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { readDisk } from '../../server/raft/storage/read-disk.ts';

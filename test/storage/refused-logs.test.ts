@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import { LogPBMeta } from '../../proto/gen/braft/storage.ts';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { crc32c } from '../../server/raft/encoding/crc32c.ts';
-import { saveMetaFile } from '../../server/raft/storage/meta-file.ts';
-import { SegmentedLog } from '../../server/raft/storage/segmented-log.ts';
+import { crc32c } from '../../proto/model/crc32c.ts';
+import { saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
+import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { entryAt } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 

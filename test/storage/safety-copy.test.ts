@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { LogIndex, Term } from '../../server/raft/core/ids.ts';
-import { afterPlan } from '../../server/raft/core/lineage-path.ts';
+import { LogIndex, Term } from '../../proto/model/ids.ts';
+import { afterPlan } from '../../proto/model/lineage-path.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { peer } from '../support/core-cluster.ts';
 import { crashes } from '../support/crash-points.ts';

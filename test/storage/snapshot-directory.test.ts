@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../server/raft/core/ids.ts';
+import { LogIndex, Term } from '../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../server/raft/core/message.ts';
-import { checksumText, crc32c } from '../../server/raft/encoding/crc32c.ts';
-import { SnapshotDirectory } from '../../server/raft/storage/snapshot-directory.ts';
-import type { SnapshotFile } from '../../server/raft/storage/snapshot-storage.ts';
+import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
+import { SnapshotDirectory } from '../../server/raft/storage/snapshot/snapshot-directory.ts';
+import type { SnapshotFile } from '../../server/raft/storage/snapshot/snapshot-storage.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const CONTENT = Uint8Array.from({ length: 600_000 }, (_, at) => at % 251);

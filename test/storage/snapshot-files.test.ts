@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { LocalSnapshotPbMeta } from '../../proto/gen/braft/storage.ts';
 import { assert } from '../../server/raft/core/assert.ts';
-import { LogIndex, Term } from '../../server/raft/core/ids.ts';
-import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta-file.ts';
-import { SnapshotDirectory } from '../../server/raft/storage/snapshot-directory.ts';
+import { LogIndex, Term } from '../../proto/model/ids.ts';
+import { loadMetaFile, saveMetaFile } from '../../server/raft/storage/meta/meta-file.ts';
+import { SnapshotDirectory } from '../../server/raft/storage/snapshot/snapshot-directory.ts';
 import { CoreCluster } from '../support/core-cluster.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 

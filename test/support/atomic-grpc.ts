@@ -5,16 +5,16 @@ import {
   OutcomeDetail,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceClient as BraftServiceClient } from '../../proto/gen/example/atomic.ts';
-import { AtomicServiceCore } from '../../server/atomic/service-core.ts';
-import { ServedGroups } from '../../server/atomic/service-groups.ts';
+import { AtomicServiceCore } from '../../server/atomic/service/service-core.ts';
+import { ServedGroups } from '../../server/atomic/grpc/groups.ts';
 import {
   createMaintenanceService,
   type MaintainedGroup,
-} from '../../server/atomic/service-maintenance.ts';
+} from '../../server/atomic/grpc/maintenance.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { addServedGroups } from '../../server/counter-services.ts';
 import { systemClock } from '../../server/raft/node/clock.ts';
-import { GrpcPort } from '../../server/raft/transport/grpc-port.ts';
+import { GrpcPort } from '../../server/grpc/grpc-port.ts';
 import { FakeAtomicNode, SteerableClock } from './atomic-node.ts';
 
 /** The counters' services on a loopback port over a group of one that commits at once. */

@@ -1,4 +1,4 @@
-import type { WriteColumns } from '../../server/atomic/command.ts';
+import type { WriteColumns } from '../../server/atomic/state/command.ts';
 
 /** `['exchange', id, new]` or `['cas', id, expected, new]`. */
 export type Write = readonly [kind: 'exchange' | 'cas', id: bigint, first: bigint, second?: bigint];

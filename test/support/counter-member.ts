@@ -1,13 +1,13 @@
-import { encodeBraftCommand, encodeRegisterSession } from '../../server/atomic/command.ts';
+import { encodeBraftCommand, encodeRegisterSession } from '../../server/atomic/state/command.ts';
 import type { Proposal } from '../../server/atomic/proposal.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import type { HardState } from '../../server/raft/core/event.ts';
-import type { Term } from '../../server/raft/core/ids.ts';
+import type { Term } from '../../proto/model/ids.ts';
 import { silentLogger } from '../../server/raft/node/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import type { NodeError } from '../../server/raft/node/state-machine.ts';
-import type { FileSystem } from '../../server/raft/storage/file-system.ts';
-import type { Identity } from '../../server/raft/storage/identity-storage.ts';
+import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';
+import type { Identity } from '../../server/raft/storage/meta/identity-storage.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { peer } from './core-cluster.ts';
 import { ManualClock } from './manual-clock.ts';

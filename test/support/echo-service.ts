@@ -7,8 +7,8 @@ import {
   type ServiceError,
   type sendUnaryData,
 } from '@grpc/grpc-js';
-import type { GrpcPort } from '../../server/raft/transport/grpc-port.ts';
-import type { Plane } from '../../server/raft/transport/plane.ts';
+import type { GrpcPort } from '../../server/grpc/grpc-port.ts';
+import type { Plane } from '../../server/grpc/caller-role.ts';
 
 const DEADLINE_MS = 20_000;
 

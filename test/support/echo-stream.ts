@@ -2,10 +2,10 @@ import { Socket } from 'node:net';
 import { Metadata, type MethodDefinition } from '@grpc/grpc-js';
 import { connectDirectly } from '../../client/direct-connection.ts';
 import { DirectCall } from '../../client/direct-call.ts';
-import type { CallEnd } from '../../client/failure.ts';
-import type { ServedCall } from '../../server/raft/transport/served-call.ts';
-import type { GrpcPort } from '../../server/raft/transport/grpc-port.ts';
-import type { DialingTls } from '../../server/raft/transport/tls-dialing.ts';
+import type { CallEnd } from '../../client/errors/failure.ts';
+import type { ServedCall } from '../../server/grpc/served-call.ts';
+import type { GrpcPort } from '../../server/grpc/grpc-port.ts';
+import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 
 const same = (bytes: Buffer): Buffer => bytes;
 

@@ -6,7 +6,7 @@ import type {
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
-import type { Told } from '../../client/call-metadata.ts';
+import type { Told } from '../../client/connection/call-metadata.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService,
@@ -19,8 +19,8 @@ import {
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf } from '../../server/atomic/service-failure.ts';
-import { OriginMetadata } from '../../server/atomic/service-origin.ts';
+import { grpcErrorOf } from '../../server/atomic/grpc/failure.ts';
+import { OriginMetadata } from '../../server/atomic/grpc/origin.ts';
 
 /** What the server does with one batch. */
 export type Reply =

@@ -1,5 +1,5 @@
 import { JOURNAL_ID_BYTES } from '../../server/raft/encoding/journal-frame.ts';
-import type { FileSystem } from '../../server/raft/storage/file-system.ts';
+import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';
 import { Journal } from '../../server/raft/storage/journal.ts';
 import { checkSettled } from '../../server/raft/storage/journal-recovery.ts';
 import { journaledFileSystem } from '../../server/raft/storage/journaled-file-system.ts';

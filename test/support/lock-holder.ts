@@ -1,5 +1,5 @@
 // Takes the lock of the directory named on the command line and says so; holds it until told to end.
-import { lockDirectory } from '../../server/raft/storage/directory-lock.ts';
+import { lockDirectory } from '../../server/raft/storage/fs/directory-lock.ts';
 
 const [, , directory = ''] = process.argv;
 try {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
-import { Incarnation, Lineage, LogIndex, Term } from '../../server/raft/core/ids.ts';
-import type { LogId, PeerId } from '../../server/raft/core/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
+import type { LogId, PeerId } from '../../proto/model/ids.ts';
 import type { ConfigurationRecord } from '../../server/raft/core/membership.ts';
 import type { AppendRequest, Message, SnapshotMeta } from '../../server/raft/core/message.ts';
 import type { AddressedMessage } from '../../server/raft/transport/transport.ts';

@@ -1,10 +1,10 @@
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import type { Clock } from '../../server/raft/node/clock.ts';
 import { silentLogger } from '../../server/raft/node/logger.ts';
 import { Node } from '../../server/raft/node/node.ts';
 import type { NodeOptions } from '../../server/raft/node/node-options.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
-import { fetchSnapshot } from '../../server/raft/transport/snapshot-copier.ts';
+import { fetchSnapshot } from '../../server/raft/transport/snapshot/copier.ts';
 import { peer } from './core-cluster.ts';
 import { ManualClock, settled } from './manual-clock.ts';
 import { MemoryNetwork } from './memory-transport.ts';

@@ -4,8 +4,11 @@ import type {
   NodeError,
   StateMachine,
 } from '../../server/raft/node/state-machine.ts';
-import type { SnapshotReader, SnapshotWriter } from '../../server/raft/storage/snapshot-storage.ts';
-import type { FileSystem } from '../../server/raft/storage/file-system.ts';
+import type {
+  SnapshotReader,
+  SnapshotWriter,
+} from '../../server/raft/storage/snapshot/snapshot-storage.ts';
+import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';
 
 /** A state machine that keeps every text it was given, and writes down every call. */
 export class RegisterMachine implements StateMachine<string> {

@@ -1,4 +1,4 @@
-import type { FileHandle, FileSystem } from '../../server/raft/storage/file-system.ts';
+import type { FileHandle, FileSystem } from '../../server/raft/storage/fs/file-system.ts';
 import { SimulatedFile } from './simulated-file.ts';
 import type { Random } from './simulated-file.ts';
 

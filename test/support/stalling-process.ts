@@ -1,4 +1,4 @@
-import type { MonotonicMs } from '../../server/raft/core/ids.ts';
+import type { MonotonicMs } from '../../proto/model/ids.ts';
 import type { Clock } from '../../server/raft/node/clock.ts';
 import type { AddressedMessage } from '../../server/raft/transport/transport.ts';
 import { letterOf } from './core-cluster.ts';

@@ -1,16 +1,16 @@
 import { RaftServiceService } from '../../proto/gen/raft/v1/raft.ts';
-import { Incarnation, Lineage, LogIndex, Term } from '../../server/raft/core/ids.ts';
-import type { PeerId } from '../../server/raft/core/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
 import type { Message } from '../../server/raft/core/message.ts';
-import { parsePeerId } from '../../server/raft/core/peer-id.ts';
+import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { systemClock, type Clock } from '../../server/raft/node/clock.ts';
 import type { Logger } from '../../server/raft/node/logger.ts';
-import { GrpcPort } from '../../server/raft/transport/grpc-port.ts';
-import { NetworkTransport } from '../../server/raft/transport/network-transport.ts';
+import { GrpcPort } from '../../server/grpc/grpc-port.ts';
+import { NetworkTransport } from '../../server/raft/transport/peer/network-transport.ts';
 import { raftService } from '../../server/raft/transport/raft-service.ts';
 import type { SharedSecret } from '../../server/raft/transport/shared-secret.ts';
-import type { ServerTls } from '../../server/raft/transport/tls-entrance.ts';
-import type { TransportLimits } from '../../server/raft/transport/transport-limits.ts';
+import type { ServerTls } from '../../server/grpc/tls-acceptor.ts';
+import type { TransportLimits } from '../../server/raft/transport/peer/transport-limits.ts';
 import type {
   AddressedMessage,
   PeerAnnouncement,
@@ -19,7 +19,7 @@ import type {
   Receiver,
   SnapshotCopySource,
 } from '../../server/raft/transport/transport.ts';
-import { dialingTls } from '../../server/tls.ts';
+import { dialingTls } from '../../server/config/tls.ts';
 import { NOTHING_TO_TELL } from './core-cluster.ts';
 
 const HANG_GUARD_MS = 20_000;

@@ -1,7 +1,7 @@
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeFileSystem } from '../../server/raft/storage/node-file-system.ts';
+import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 import { CounterMember } from './counter-member.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 

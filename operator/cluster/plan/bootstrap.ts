@@ -1,6 +1,6 @@
-import type { Plan } from '../action.ts';
-import type { MemberReport, Observed } from '../observed.ts';
-import { podOf, podsOfClaims } from './membership.ts';
+import type { Plan } from './action.ts';
+import type { MemberReport, Observed } from '../../observation/observed.ts';
+import { podOf, podsOfClaims } from '../../observation/membership.ts';
 import { planCure } from './presence.ts';
 import { LOOK_SOON_MS, waiting } from './waiting.ts';
 

@@ -1,7 +1,7 @@
 import { durationMs } from '../../api/duration.ts';
-import type { Plan } from '../action.ts';
-import type { ClaimView, Observed } from '../observed.ts';
-import { isForeignClaim, podOf, voterOf } from './membership.ts';
+import type { Plan } from './action.ts';
+import type { ClaimView, Observed } from '../../observation/observed.ts';
+import { isForeignClaim, podOf, voterOf } from '../../observation/membership.ts';
 import { LOOK_SOON_MS } from './waiting.ts';
 
 /**

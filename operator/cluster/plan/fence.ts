@@ -1,5 +1,5 @@
-import type { Plan } from '../action.ts';
-import type { Observed } from '../observed.ts';
+import type { Plan } from './action.ts';
+import type { Observed } from '../../observation/observed.ts';
 import { LOOK_SOON_MS } from './waiting.ts';
 
 /** How long another operator's claim is respected before it is taken over. */

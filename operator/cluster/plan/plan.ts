@@ -1,5 +1,5 @@
-import type { Plan } from '../action.ts';
-import type { Observed } from '../observed.ts';
+import type { Plan } from './action.ts';
+import type { Observed } from '../../observation/observed.ts';
 import { planBootstrap } from './bootstrap.ts';
 import { planClaims } from './claims.ts';
 import { planChangeInFlight, planFence } from './fence.ts';

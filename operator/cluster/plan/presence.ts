@@ -1,9 +1,9 @@
 import { durationMs } from '../../api/duration.ts';
-import type { Plan } from '../action.ts';
+import type { Plan } from './action.ts';
 import { supersedes } from '../../../client/index.ts';
-import { lineageBegun, lineageOf } from '../lineage.ts';
-import type { Observed, PodView } from '../observed.ts';
-import { afterLast, podsNeeded } from './membership.ts';
+import { lineageBegun, lineageOf } from '../../observation/lineage.ts';
+import type { Observed, PodView } from '../../observation/observed.ts';
+import { afterLast, podsNeeded } from '../../observation/membership.ts';
 import { planRoom } from './volumes.ts';
 import { LOOK_IDLE_MS, LOOK_LATER_MS, LOOK_SOON_MS } from './waiting.ts';
 

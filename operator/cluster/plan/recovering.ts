@@ -1,6 +1,6 @@
 import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
-import type { Plan } from '../action.ts';
-import type { Observed } from '../observed.ts';
+import type { Plan } from './action.ts';
+import type { Observed } from '../../observation/observed.ts';
 import { LOOK_SOON_MS } from './waiting.ts';
 
 /** From a person's word until writes are taken again, only the recovery acts on the group. */

@@ -1,8 +1,8 @@
 import { durationMs } from '../../api/duration.ts';
-import type { Plan } from '../action.ts';
-import { absentFact, diskDamagedFact, diskLostFact } from '../evidence.ts';
-import type { GroupView, Observed, VoterView } from '../observed.ts';
-import { decidesWithout, hasLostDisk, podOf } from './membership.ts';
+import type { Plan } from './action.ts';
+import { absentFact, diskDamagedFact, diskLostFact } from '../../observation/evidence.ts';
+import type { GroupView, Observed, VoterView } from '../../observation/observed.ts';
+import { decidesWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
 import { gate, LOOK_SOON_MS } from './waiting.ts';
 
 /** A disk that is not what a voter had must have been seen this long, and more than once. */

@@ -1,7 +1,7 @@
 import { durationMs } from '../../api/duration.ts';
-import type { Action, Plan } from '../action.ts';
-import { canaryFact, participatesFact } from '../evidence.ts';
-import type { GroupView, Observed, PodView, StatefulSetView } from '../observed.ts';
+import type { Action, Plan } from './action.ts';
+import { canaryFact, participatesFact } from '../../observation/evidence.ts';
+import type { GroupView, Observed, PodView, StatefulSetView } from '../../observation/observed.ts';
 import {
   bestOf,
   decidesWithout,
@@ -10,7 +10,7 @@ import {
   podOf,
   SPARE_VOTERS_MIN,
   voterOf,
-} from './membership.ts';
+} from '../../observation/membership.ts';
 import { isBroken } from './presence.ts';
 import { gate, LOOK_LATER_MS, LOOK_SOON_MS } from './waiting.ts';
 

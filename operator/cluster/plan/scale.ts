@@ -1,7 +1,7 @@
 import { durationMs } from '../../api/duration.ts';
-import type { Action, Plan } from '../action.ts';
-import { claimLostFact } from '../evidence.ts';
-import type { DiskDamage, GroupView, Observed, PodView } from '../observed.ts';
+import type { Action, Plan } from './action.ts';
+import { claimLostFact } from '../../observation/evidence.ts';
+import type { DiskDamage, GroupView, Observed, PodView } from '../../observation/observed.ts';
 import {
   afterLast,
   bestOf,
@@ -11,7 +11,7 @@ import {
   podOf,
   quorumOf,
   SPARE_VOTERS_MIN,
-} from './membership.ts';
+} from '../../observation/membership.ts';
 import { gate, LOOK_SOON_MS, waiting } from './waiting.ts';
 
 /** One step towards the wanted number of voters, or one member back that was removed. */

@@ -1,7 +1,7 @@
 import { bytesOf, quantityBytes } from '../../api/quantity.ts';
 import { claimName } from '../../resources/names.ts';
-import type { Plan } from '../action.ts';
-import type { ClaimView, Observed } from '../observed.ts';
+import type { Plan } from './action.ts';
+import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { LOOK_IDLE_MS, LOOK_SOON_MS } from './waiting.ts';
 
 /**

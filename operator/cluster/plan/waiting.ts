@@ -1,5 +1,5 @@
-import type { OperationType, Plan } from '../action.ts';
-import type { PodView } from '../observed.ts';
+import type { OperationType, Plan } from './action.ts';
+import type { PodView } from '../../observation/observed.ts';
 
 /** While something is under way. */
 export const LOOK_SOON_MS = 500;

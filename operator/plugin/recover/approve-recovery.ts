@@ -1,9 +1,9 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import { PluginError } from '../failure.ts';
+import { PluginError } from '../io/failure.ts';
 import { findActive, recoveryToAct, stateOf } from './find-recovery.ts';
 import { follow, tellEnd, type Tools } from './follow.ts';
-import { judgeApproval } from './judge-approval.ts';
+import { judgeApproval } from './check-approval.ts';
 import { lossText, survivorsText } from './plan-text.ts';
 import { untilReachable } from './reachable.ts';
 import { requireApprover, say } from './say.ts';

@@ -1,12 +1,12 @@
 import { ATOMIC_CLUSTER_RECOVERY, type RecoveryStatus } from '../../api/atomic-cluster-recovery.ts';
-import type { AtomicClusterObject } from '../../cluster/kubernetes-objects.ts';
+import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { byAge, isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
 import type { ClusterName } from '../../resources/names.ts';
-import { findCluster } from '../clusters.ts';
-import { PluginError } from '../failure.ts';
-import type { PluginPorts } from '../ports.ts';
-import { withRight, type Right } from '../rights.ts';
+import { findCluster } from '../kube/clusters.ts';
+import { PluginError } from '../io/failure.ts';
+import type { PluginPorts } from '../dependencies.ts';
+import { withRight, type Right } from '../kube/permissions.ts';
 
 const { plural, group } = ATOMIC_CLUSTER_RECOVERY;
 

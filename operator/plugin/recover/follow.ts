@@ -1,11 +1,11 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
 import { delay } from '../../controller/clock.ts';
 import { isFinished, type RecoveryObject } from '../../recovery/recovery-object.ts';
-import { OPERATOR_PODS } from '../advice.ts';
-import { endOf, PluginError } from '../failure.ts';
-import type { PluginPorts } from '../ports.ts';
-import type { Terminal } from '../terminal.ts';
-import { durationText } from '../text.ts';
+import { OPERATOR_PODS } from '../render/advice.ts';
+import { endOf, PluginError } from '../io/failure.ts';
+import type { PluginPorts } from '../dependencies.ts';
+import type { Terminal } from '../io/terminal.ts';
+import { durationText } from '../render/text.ts';
 import { commandText, isUnguarded, lineOf, stateOf, type RecoveryState } from './find-recovery.ts';
 import { stepLines } from './recovery-text.ts';
 

@@ -1,7 +1,7 @@
 import type { RecoveryPlan, RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import { OPERATOR_PODS } from '../advice.ts';
-import type { PluginPorts } from '../ports.ts';
+import { OPERATOR_PODS } from '../render/advice.ts';
+import type { PluginPorts } from '../dependencies.ts';
 import {
   commandText,
   isApproved,

@@ -1,13 +1,13 @@
 import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
-import type { AtomicClusterObject } from '../../cluster/kubernetes-objects.ts';
+import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { newRecovery, nextName, type RecoveryObject } from '../../recovery/recovery-object.ts';
-import { isBegun } from '../../recovery/step-of.ts';
+import { isBegun } from '../../recovery/phases/step-of.ts';
 import { ordinalOf } from '../../resources/names.ts';
-import { PluginError } from '../failure.ts';
-import { readPages } from '../page.ts';
-import type { PluginPorts } from '../ports.ts';
-import { Rights, withRight } from '../rights.ts';
+import { PluginError } from '../io/failure.ts';
+import { readPages } from '../kube/status-page.ts';
+import type { PluginPorts } from '../dependencies.ts';
+import { Rights, withRight } from '../kube/permissions.ts';
 import {
   commandText,
   findActive,
@@ -19,7 +19,7 @@ import {
 } from './find-recovery.ts';
 import { follow, type Tools } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
-import { refusal } from './refusal.ts';
+import { refusal } from './rejection.ts';
 import { requireApprover, say } from './say.ts';
 
 export type PlanRecoveryFlags = {

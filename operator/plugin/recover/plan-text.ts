@@ -1,5 +1,5 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
-import { durationText } from '../text.ts';
+import { durationText } from '../render/text.ts';
 
 type Row = readonly [name: string, text: string];
 

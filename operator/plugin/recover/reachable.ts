@@ -1,9 +1,9 @@
-import { isReady, type PodObject } from '../../cluster/kubernetes-objects.ts';
+import { isReady, type PodObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { delay } from '../../controller/clock.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PODS } from '../../resources/resource-types.ts';
-import type { PluginPorts } from '../ports.ts';
+import type { PluginPorts } from '../dependencies.ts';
 import type { Tools } from './follow.ts';
 
 const LOOK_AGAIN_MS = 250;

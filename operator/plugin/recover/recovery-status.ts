@@ -1,6 +1,6 @@
-import { findCluster } from '../clusters.ts';
-import { PluginError } from '../failure.ts';
-import { showView, type View } from '../view.ts';
+import { findCluster } from '../kube/clusters.ts';
+import { PluginError } from '../io/failure.ts';
+import { showView, type View } from '../render/view.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { lineOf, recoveriesOf, stateOf, underWay } from './find-recovery.ts';
 import type { Tools } from './follow.ts';

@@ -1,10 +1,10 @@
 import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 import { conditionOf } from '../../api/condition.ts';
-import type { AtomicClusterObject } from '../../cluster/kubernetes-objects.ts';
-import { cheaperWays } from '../../recovery/cheaper.ts';
+import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
+import { cheaperWays } from '../../recovery/plan/lossless-alternatives.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import { isBegun, isFinal } from '../../recovery/step-of.ts';
-import { durationText, pairsText, tableText, wrapped, type Column } from '../text.ts';
+import { isBegun, isFinal } from '../../recovery/phases/step-of.ts';
+import { durationText, pairsText, tableText, wrapped, type Column } from '../render/text.ts';
 import { isApproved, messageOf, stateOf } from './find-recovery.ts';
 import { nextSteps, type Place } from './next-steps.ts';
 import { offerRows, planRows } from './plan-text.ts';

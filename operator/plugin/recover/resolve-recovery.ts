@@ -1,6 +1,6 @@
 import type { RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import type { PluginPorts } from '../ports.ts';
+import type { PluginPorts } from '../dependencies.ts';
 import {
   commandText,
   findActive,
@@ -9,7 +9,7 @@ import {
   type RecoveryState,
 } from './find-recovery.ts';
 import { follow, tellEnd, type Tools } from './follow.ts';
-import { refusal } from './refusal.ts';
+import { refusal } from './rejection.ts';
 import { requireApprover, say } from './say.ts';
 
 type Resolution = {

@@ -4,9 +4,9 @@ import { ApiError } from '../../controller/api-error.ts';
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { SUBJECT_ACCESS_REVIEWS } from '../../resources/resource-types.ts';
-import { PluginError } from '../failure.ts';
-import type { PluginPorts } from '../ports.ts';
-import { canI, withRight } from '../rights.ts';
+import { PluginError } from '../io/failure.ts';
+import type { PluginPorts } from '../dependencies.ts';
+import { canI, withRight } from '../kube/permissions.ts';
 import { recoveryRight, recoveryToAct } from './find-recovery.ts';
 
 /** The operator may write its status between a look and a word. */

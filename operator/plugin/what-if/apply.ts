@@ -1,5 +1,5 @@
 import { quantityBytes } from '../../api/quantity.ts';
-import type { Action } from '../../cluster/action.ts';
+import type { Action } from '../../cluster/plan/action.ts';
 import type {
   ClaimView,
   GroupView,
@@ -7,7 +7,7 @@ import type {
   Observed,
   PodView,
   VoterView,
-} from '../../cluster/observed.ts';
+} from '../../observation/observed.ts';
 
 /** Stands for what nobody can know before it is made: a revision, a node, a disk. */
 const PLANNED = 'planned';

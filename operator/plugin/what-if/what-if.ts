@@ -1,8 +1,8 @@
-import type { Action, OperationType, Plan } from '../../cluster/action.ts';
-import { noteOf } from '../../cluster/action-note.ts';
-import { factsSeen } from '../../cluster/evidence.ts';
-import type { Fact, Observed } from '../../cluster/observed.ts';
-import { faultTolerance, voterOf } from '../../cluster/plan/membership.ts';
+import type { Action, OperationType, Plan } from '../../cluster/plan/action.ts';
+import { noteOf } from '../../cluster/execute/action-event.ts';
+import { factsSeen } from '../../observation/evidence.ts';
+import type { Fact, Observed } from '../../observation/observed.ts';
+import { faultTolerance, voterOf } from '../../observation/membership.ts';
 import { plan } from '../../cluster/plan/plan.ts';
 import { apply } from './apply.ts';
 

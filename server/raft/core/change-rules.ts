@@ -1,13 +1,13 @@
 import { isVoter } from './configuration.ts';
 import { unreachable } from './assert.ts';
-import type { PeerId } from './ids.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
 import type {
   Configuration,
   ConfigurationOperation,
   IndexedConfiguration,
   MembershipChange,
 } from './membership.ts';
-import type { RaftErrorCode, Refusal } from './refusal.ts';
+import type { RaftErrorCode, Refusal } from '../../../proto/model/rejection.ts';
 import type { Change, Leader, RaftState } from './state.ts';
 
 /** What to do with a request to change the membership (braft: the checks before its stages). */

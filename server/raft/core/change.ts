@@ -1,6 +1,6 @@
 import { bindMembers, membersOf, votersChanged } from './configuration.ts';
 import type { Ticket } from './event.ts';
-import { next, type Incarnation, type PeerId } from './ids.ts';
+import { next, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { CONFIGURATION_OPERATIONS_MAX } from './membership.ts';
 import type { Configuration, ConfigurationRecord, MembershipChange } from './membership.ts';
 import { checkChange, sameSet, targetOf } from './change-rules.ts';

@@ -1,4 +1,4 @@
-import type { Incarnation, LogId, LogIndex, PeerId, Term } from './ids.ts';
+import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Configuration, ConfigurationRecord, IndexedConfiguration } from './membership.ts';
 
 /** A stable configuration of voters alone, nobody bound to a disk yet (§6). */

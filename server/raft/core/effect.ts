@@ -1,9 +1,9 @@
 import type { LogWrite } from './entry.ts';
 import type { HardState, Ticket } from './event.ts';
-import type { Incarnation, LogId, LogIndex, PeerId, Term } from './ids.ts';
+import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { IndexedConfiguration } from './membership.ts';
 import type { Message, SnapshotMeta } from './message.ts';
-import type { Refusal } from './refusal.ts';
+import type { Refusal } from '../../../proto/model/rejection.ts';
 
 /**
  * What the driver must do, in order; but what is to be sent may leave before the rest. The core itself never

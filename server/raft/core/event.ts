@@ -1,5 +1,12 @@
 import type { LogEntry } from './entry.ts';
-import type { Incarnation, LogId, LogIndex, MonotonicMs, PeerId, Term } from './ids.ts';
+import type {
+  Incarnation,
+  LogId,
+  LogIndex,
+  MonotonicMs,
+  PeerId,
+  Term,
+} from '../../../proto/model/ids.ts';
 import type { MembershipChange } from './membership.ts';
 import type { Message, SnapshotMeta } from './message.ts';
 

@@ -1,7 +1,7 @@
 import { commitTo } from './commit.ts';
 import type { LogEntry, LogWrite } from './entry.ts';
 import type { OfferedSnapshot } from './event.ts';
-import { LogIndex, type LogId } from './ids.ts';
+import { LogIndex, type LogId } from '../../../proto/model/ids.ts';
 import type {
   AppendOutcome,
   AppendRequest,

@@ -33,12 +33,19 @@ export {
   messageText,
   statusText,
 } from './text.ts';
-export { parsePeerId } from './peer-id.ts';
-export { Incarnation, LogIndex, MonotonicMs, Term, type LogId, type PeerId } from './ids.ts';
+export { parsePeerId } from '../../../proto/model/peer-id.ts';
+export {
+  Incarnation,
+  LogIndex,
+  MonotonicMs,
+  Term,
+  type LogId,
+  type PeerId,
+} from '../../../proto/model/ids.ts';
 export type { Effect } from './effect.ts';
 export type { LogEntry } from './entry.ts';
 export type { Event, HardState, Proposal, ReadConsistency, Ticket } from './event.ts';
 export type { Configuration, ConfigurationRecord, MembershipChange } from './membership.ts';
 export type { Message, SnapshotMeta } from './message.ts';
 export type { Recovered } from './recovered.ts';
-export type { Refusal } from './refusal.ts';
+export type { Refusal } from '../../../proto/model/rejection.ts';

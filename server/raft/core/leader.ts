@@ -2,7 +2,7 @@ import { advanceCatchUp, keepHouse } from './change.ts';
 import { advanceCommitAsLeader } from './commit.ts';
 import type { LogEntry } from './entry.ts';
 import type { Proposal } from './event.ts';
-import { LogIndex, next, MonotonicMs, type PeerId } from './ids.ts';
+import { LogIndex, next, MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
 import type {
   AppendResponse,
   HeartbeatResponse,
@@ -12,7 +12,7 @@ import type {
 import type { Outbox } from './outbox.ts';
 import { becomeProbe, becomeReplicate, type Progress } from './progress.ts';
 import { confirmRounds, heardQuorum, startRound } from './reads.ts';
-import type { RaftErrorCode, Refusal } from './refusal.ts';
+import type { RaftErrorCode, Refusal } from '../../../proto/model/rejection.ts';
 import {
   acceptsAnswerFrom,
   appendAsLeader,

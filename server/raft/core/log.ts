@@ -1,6 +1,6 @@
 import { assert } from './assert.ts';
 import { entryBytes, type LogEntry } from './entry.ts';
-import { LogIndex, next, Term, type LogId } from './ids.ts';
+import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
 import type { RecoveredLog, TermRun } from './recovered.ts';
 
 /** What a recovered log knows of the entry before its first. */

@@ -1,8 +1,8 @@
 import type { Ticket } from './event.ts';
-import { MonotonicMs, type PeerId } from './ids.ts';
+import { MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
 import type { ReadIndexResponse } from './message.ts';
 import { envelope, type Outbox } from './outbox.ts';
-import type { Refusal } from './refusal.ts';
+import type { Refusal } from '../../../proto/model/rejection.ts';
 import { heartbeatIntervalMs, type RaftState } from './state.ts';
 
 /** Heartbeat intervals after which a question that is not answered is taken for lost. */

@@ -1,4 +1,4 @@
-import type { Incarnation, LogIndex, PeerId } from './ids.ts';
+import type { Incarnation, LogIndex, PeerId } from '../../../proto/model/ids.ts';
 
 /**
  * Who belongs to the group, as written in one CONFIGURATION entry (§6; dissertation §4).

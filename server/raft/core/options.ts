@@ -1,4 +1,4 @@
-import type { Incarnation, PeerId } from './ids.ts';
+import type { Incarnation, PeerId } from '../../../proto/model/ids.ts';
 
 /** How a node behaves. Durations are milliseconds. */
 export type CoreOptions = {

@@ -2,9 +2,9 @@ import { assert } from './assert.ts';
 import type { Effect } from './effect.ts';
 import type { LogEntry } from './entry.ts';
 import type { Ticket } from './event.ts';
-import type { Incarnation, LogIndex, PeerId } from './ids.ts';
+import type { Incarnation, LogIndex, PeerId } from '../../../proto/model/ids.ts';
 import type { Message, SnapshotMeta } from './message.ts';
-import type { Refusal } from './refusal.ts';
+import type { Refusal } from '../../../proto/model/rejection.ts';
 import { configurationOfState, type RaftState } from './state.ts';
 
 /**

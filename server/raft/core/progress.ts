@@ -1,4 +1,10 @@
-import { LogIndex, next, type Incarnation, type MonotonicMs, type PeerId } from './ids.ts';
+import {
+  LogIndex,
+  next,
+  type Incarnation,
+  type MonotonicMs,
+  type PeerId,
+} from '../../../proto/model/ids.ts';
 
 /**
  * What a leader knows of one follower (figure 2: nextIndex, matchIndex) and how it sends to it

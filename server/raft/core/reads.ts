@@ -1,5 +1,5 @@
 import { assert } from './assert.ts';
-import { LogIndex, MonotonicMs } from './ids.ts';
+import { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
 import type { ReadConsistency, Ticket } from './event.ts';
 import { askLeaderForRead } from './member-reads.ts';
 import type { ReadIndexRequest } from './message.ts';

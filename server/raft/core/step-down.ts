@@ -1,7 +1,7 @@
 import type { Role } from './effect.ts';
-import type { MonotonicMs, PeerId, Term } from './ids.ts';
+import type { MonotonicMs, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Outbox } from './outbox.ts';
-import type { Refusal, RaftErrorCode } from './refusal.ts';
+import type { Refusal, RaftErrorCode } from '../../../proto/model/rejection.ts';
 import { resetElectionDeadline, type Leader, type RaftState, type RoleState } from './state.ts';
 
 /** A reason for a role change, as a value. */

@@ -2,10 +2,10 @@ import { unreachable } from './assert.ts';
 import type { Effect, RoleChanged } from './effect.ts';
 import type { LogEntry } from './entry.ts';
 import type { HardState } from './event.ts';
-import type { LogId, PeerId } from './ids.ts';
+import type { LogId, PeerId } from '../../../proto/model/ids.ts';
 import type { Configuration } from './membership.ts';
 import type { DisruptedLeader, HeartbeatResponse, Message } from './message.ts';
-import type { Refusal } from './refusal.ts';
+import type { Refusal } from '../../../proto/model/rejection.ts';
 import type { RaftState } from './state.ts';
 import { roleName } from './step-down.ts';
 

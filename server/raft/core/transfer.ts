@@ -1,9 +1,9 @@
 import { isVoter } from './configuration.ts';
 import type { Ticket } from './event.ts';
-import { MonotonicMs, type PeerId } from './ids.ts';
+import { MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
 import { envelope, type Outbox } from './outbox.ts';
 import type { Progress } from './progress.ts';
-import type { RaftErrorCode, Refusal } from './refusal.ts';
+import type { RaftErrorCode, Refusal } from '../../../proto/model/rejection.ts';
 import { configurationOfState, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf, setTransfer } from './step-down.ts';
 

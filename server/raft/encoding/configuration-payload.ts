@@ -1,10 +1,10 @@
 import * as braft from '../../../proto/gen/braft/storage.ts';
-import { Incarnation, LogIndex, Term } from '../core/ids.ts';
-import type { PeerId } from '../core/ids.ts';
+import { Incarnation, LogIndex, Term } from '../../../proto/model/ids.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
 import type { ConfigurationOperation, ConfigurationRecord } from '../core/membership.ts';
 import type { SnapshotMeta } from '../core/message.ts';
-import { parsePeerId } from '../core/peer-id.ts';
-import { RaftError } from '../error.ts';
+import { parsePeerId } from '../../../proto/model/peer-id.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 
 /** The part of a configuration that braft knows, and ours beside it. */
 type ConfigurationFields = Pick<braft.ConfigurationPBMeta, 'peers' | 'oldPeers' | 'extension'>;

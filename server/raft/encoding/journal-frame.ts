@@ -1,5 +1,5 @@
 import { JournalRecord } from '../../../proto/gen/raft/v1/journal.ts';
-import { crc32c } from './crc32c.ts';
+import { crc32c } from '../../../proto/model/crc32c.ts';
 
 export type { JournaledWrite, JournalRecord } from '../../../proto/gen/raft/v1/journal.ts';
 

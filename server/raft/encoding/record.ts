@@ -1,11 +1,11 @@
 import { unreachable } from '../core/assert.ts';
 import type { LogEntry } from '../core/entry.ts';
-import type { LogId } from '../core/ids.ts';
-import { LogIndex, Term } from '../core/ids.ts';
+import type { LogId } from '../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../proto/model/ids.ts';
 import type { ConfigurationRecord } from '../core/membership.ts';
-import { RaftError } from '../error.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration-payload.ts';
-import { crc32cBetween } from './crc32c.ts';
+import { crc32cBetween } from '../../../proto/model/crc32c.ts';
 import { murmurHash3 } from './murmur-hash3.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { Term } from '../core/ids.ts';
-import { RaftError } from '../error.ts';
-import type { Identity, IdentityStorage } from '../storage/identity-storage.ts';
+import { Term } from '../../../proto/model/ids.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import type { Identity, IdentityStorage } from '../storage/meta/identity-storage.ts';
 import { firstLineage } from './lineage.ts';
 import type { NodeEngine } from './node-engine.ts';
 

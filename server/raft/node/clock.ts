@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import { MonotonicMs } from '../core/ids.ts';
+import { MonotonicMs } from '../../../proto/model/ids.ts';
 
 /** Time and timers as the node sees them; the simulator has its own. Wall time never appears. */
 export type Clock = {

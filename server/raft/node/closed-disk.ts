@@ -1,6 +1,6 @@
-import type { Lineage } from '../core/ids.ts';
-import { RaftError } from '../error.ts';
-import type { Identity } from '../storage/identity-storage.ts';
+import type { Lineage } from '../../../proto/model/ids.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import type { Identity } from '../storage/meta/identity-storage.ts';
 
 /** Why a node talks to nobody and serves nobody, although nothing has failed. */
 export type Closure =

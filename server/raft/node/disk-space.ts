@@ -3,7 +3,7 @@ import type { Event } from '../core/event.ts';
 import { followersOf } from '../core/observe.ts';
 import type { Progress } from '../core/progress.ts';
 import { configurationOfState, type RaftState } from '../core/state.ts';
-import type { LogStorage } from '../storage/log-storage.ts';
+import type { LogStorage } from '../storage/log/log-storage.ts';
 import type { Clock } from './clock.ts';
 import type { PendingRequests } from './pending.ts';
 import type { PersistQueue } from './persist-queue.ts';

@@ -1,6 +1,6 @@
 import type { Effect } from '../core/effect.ts';
 import type { Event } from '../core/event.ts';
-import type { MonotonicMs } from '../core/ids.ts';
+import type { MonotonicMs } from '../../../proto/model/ids.ts';
 import type { Message } from '../core/message.ts';
 import { heartbeatIntervalMs, type RaftState } from '../core/state.ts';
 import type { step } from '../core/step.ts';

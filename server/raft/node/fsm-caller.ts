@@ -1,8 +1,8 @@
 import type { LogEntry } from '../core/entry.ts';
-import { LogIndex, next, type LogId, type Term } from '../core/ids.ts';
+import { LogIndex, next, type LogId, type Term } from '../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../core/message.ts';
-import { asRaftError, RaftError } from '../error.ts';
-import type { SnapshotReader } from '../storage/snapshot-storage.ts';
+import { asRaftError, RaftError } from '../../../proto/model/error.ts';
+import type { SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { Clock } from './clock.ts';
 import { EntryIterator } from './entry-iterator.ts';
 import { Fifo } from './fifo.ts';

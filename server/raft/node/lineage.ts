@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { Lineage, type PeerId } from '../core/ids.ts';
-import { afterPlainReset, LINEAGE_LENGTH_MAX } from '../core/lineage-path.ts';
-import { peersText } from '../core/peer-id.ts';
-import { RaftError } from '../error.ts';
+import { Lineage, type PeerId } from '../../../proto/model/ids.ts';
+import { afterPlainReset, LINEAGE_LENGTH_MAX } from '../../../proto/model/lineage-path.ts';
+import { peersText } from '../../../proto/model/peer-id.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 
 /** The history that begins when a group first starts: the same on every member given `voters`. */
 export function firstLineage(group: string, voters: ReadonlySet<PeerId>): Lineage {

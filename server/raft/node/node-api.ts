@@ -1,8 +1,15 @@
 import type { ReadConsistency } from '../core/event.ts';
-import type { Incarnation, Lineage, LogId, LogIndex, PeerId, Term } from '../core/ids.ts';
-import type { Origin } from '../core/lineage-path.ts';
+import type {
+  Incarnation,
+  Lineage,
+  LogId,
+  LogIndex,
+  PeerId,
+  Term,
+} from '../../../proto/model/ids.ts';
+import type { Origin } from '../../../proto/model/lineage-path.ts';
 import type { MembershipChange } from '../core/membership.ts';
-import type { ResetOrder } from '../storage/identity-storage.ts';
+import type { ResetOrder } from '../storage/meta/identity-storage.ts';
 import type { Task } from './node-options.ts';
 import type { LeaderLeaseStatus, NodeStatus } from './node-status.ts';
 

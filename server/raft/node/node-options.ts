@@ -1,9 +1,9 @@
-import type { PeerId } from '../core/ids.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
 import type { step } from '../core/step.ts';
-import type { IdentityStorage } from '../storage/identity-storage.ts';
-import type { LogStorage } from '../storage/log-storage.ts';
-import type { MetaStorage } from '../storage/meta-storage.ts';
-import type { SnapshotStorage } from '../storage/snapshot-storage.ts';
+import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
+import type { LogStorage } from '../storage/log/log-storage.ts';
+import type { MetaStorage } from '../storage/meta/meta-storage.ts';
+import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 import type { Logger } from './logger.ts';

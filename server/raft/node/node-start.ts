@@ -1,14 +1,14 @@
 import { initialRecord } from '../core/configuration.ts';
 import type { HardState } from '../core/event.ts';
-import { LogIndex, type PeerId } from '../core/ids.ts';
-import { peerFields } from '../core/peer-id.ts';
+import { LogIndex, type PeerId } from '../../../proto/model/ids.ts';
+import { peerFields } from '../../../proto/model/peer-id.ts';
 import type { Recovered } from '../core/recovered.ts';
-import { RaftError } from '../error.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 import type { Clock } from './clock.ts';
 import { FORMAT_VERSION_MAX } from './defaults.ts';
 import type { NodeOptions, NodeStorage } from './node-options.ts';
 import { firstLineage } from './lineage.ts';
-import { loyaltyToKeep, type LoyaltyOptions } from './loyalty.ts';
+import { loyaltyToKeep, type LoyaltyOptions } from './follower-lease.ts';
 
 /** What of the storage a start needs. */
 type StartStorage = Pick<NodeStorage, 'meta' | 'identity'> & {

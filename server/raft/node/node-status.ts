@@ -1,6 +1,6 @@
-import type { Incarnation, Lineage, LogIndex, PeerId, Term } from '../core/ids.ts';
+import type { Incarnation, Lineage, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { IndexedConfiguration } from '../core/membership.ts';
-import type { ResetPhase } from '../storage/identity-storage.ts';
+import type { ResetPhase } from '../storage/meta/identity-storage.ts';
 
 /**
  * braft State; the order matters to its users: below `error` means active. Ours: superseded and

@@ -1,9 +1,9 @@
 import { changeStage, deadlines, followersOf, isReadonly, leaseState } from '../core/observe.ts';
-import { LogIndex, Term } from '../core/ids.ts';
+import { LogIndex, Term } from '../../../proto/model/ids.ts';
 import type { Progress } from '../core/progress.ts';
 import type { RaftState } from '../core/state.ts';
 import { roleName } from '../core/step-down.ts';
-import type { Identity } from '../storage/identity-storage.ts';
+import type { Identity } from '../storage/meta/identity-storage.ts';
 import type {
   LeaderLeaseStatus,
   NodeState,

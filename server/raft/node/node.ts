@@ -1,9 +1,9 @@
 import { isLeaseValid, isReadonly } from '../core/observe.ts';
-import { LogIndex, Term, type LogId, type PeerId } from '../core/ids.ts';
-import type { Origin } from '../core/lineage-path.ts';
+import { LogIndex, Term, type LogId, type PeerId } from '../../../proto/model/ids.ts';
+import type { Origin } from '../../../proto/model/lineage-path.ts';
 import type { MembershipChange } from '../core/membership.ts';
 import type { Proposal, ReadConsistency } from '../core/event.ts';
-import { RaftError } from '../error.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
 import { FORMAT_VERSION_MAX } from './defaults.ts';

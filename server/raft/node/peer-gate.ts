@@ -1,7 +1,7 @@
-import type { Lineage } from '../core/ids.ts';
-import { supersedes } from '../core/lineage-path.ts';
+import type { Lineage } from '../../../proto/model/ids.ts';
+import { supersedes } from '../../../proto/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
-import type { Identity } from '../storage/identity-storage.ts';
+import type { Identity } from '../storage/meta/identity-storage.ts';
 import type { AddressedMessage, ReceiveRefusal } from '../transport/transport.ts';
 import { closureOf } from './closed-disk.ts';
 

@@ -1,8 +1,8 @@
-import type { Incarnation, Lineage, PeerId } from '../core/ids.ts';
-import { supersedes } from '../core/lineage-path.ts';
+import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
+import { supersedes } from '../../../proto/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
-import { RaftError } from '../error.ts';
-import type { IdentityStorage } from '../storage/identity-storage.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import type {
   AddressedMessage,
   ReceiveRefusal,

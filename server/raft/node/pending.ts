@@ -1,6 +1,6 @@
 import type { Ticket } from '../core/event.ts';
-import type { LogId, LogIndex } from '../core/ids.ts';
-import { RaftError } from '../error.ts';
+import type { LogId, LogIndex } from '../../../proto/model/ids.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 
 type PendingTask<Context> = {
   readonly context: Context | undefined;

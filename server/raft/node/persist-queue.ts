@@ -1,12 +1,12 @@
 import type { Effect } from '../core/effect.ts';
 import { entryBytes } from '../core/entry.ts';
 import type { HardState } from '../core/event.ts';
-import { LogIndex, type Lineage, type LogId } from '../core/ids.ts';
+import { LogIndex, type Lineage, type LogId } from '../../../proto/model/ids.ts';
 import type { Message } from '../core/message.ts';
-import { asRaftError, RaftError } from '../error.ts';
-import type { LogStorage } from '../storage/log-storage.ts';
-import type { MetaStorage } from '../storage/meta-storage.ts';
-import type { SnapshotStorage } from '../storage/snapshot-storage.ts';
+import { asRaftError, RaftError } from '../../../proto/model/error.ts';
+import type { LogStorage } from '../storage/log/log-storage.ts';
+import type { MetaStorage } from '../storage/meta/meta-storage.ts';
+import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
 import type { NodeError } from './state-machine.ts';
 
 /** How far a leader's own disk may be behind what it has proposed. */

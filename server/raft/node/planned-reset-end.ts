@@ -1,5 +1,5 @@
-import { RaftError } from '../error.ts';
-import type { Identity, IdentityStorage, ResetPhase } from '../storage/identity-storage.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import type { Identity, IdentityStorage, ResetPhase } from '../storage/meta/identity-storage.ts';
 import type { NodeEngine } from './node-engine.ts';
 
 /**

@@ -1,9 +1,13 @@
-import { compareLogIds, type Lineage, type LogId } from '../core/ids.ts';
-import { peersText } from '../core/peer-id.ts';
+import { compareLogIds, type Lineage, type LogId } from '../../../proto/model/ids.ts';
+import { peersText } from '../../../proto/model/peer-id.ts';
 import type { RaftState } from '../core/state.ts';
-import { afterPlan, LINEAGE_LENGTH_MAX, PLAN_HASH_PATTERN } from '../core/lineage-path.ts';
-import { RaftError } from '../error.ts';
-import type { Identity, IdentityStorage } from '../storage/identity-storage.ts';
+import {
+  afterPlan,
+  LINEAGE_LENGTH_MAX,
+  PLAN_HASH_PATTERN,
+} from '../../../proto/model/lineage-path.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import type { Identity, IdentityStorage } from '../storage/meta/identity-storage.ts';
 import { closedError, closureOf } from './closed-disk.ts';
 import type { ResetPlan } from './node-api.ts';
 import type { NodeEngine } from './node-engine.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../core/ids.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
 import type { NodeStatus, PeerStatus } from './node-status.ts';
 
 /** One group of one server in the text form of braft's /raft_stat page, lines ended by "\n". */

@@ -1,6 +1,6 @@
 import type { Event, ReadConsistency, Ticket } from '../core/event.ts';
-import type { LogIndex, MonotonicMs } from '../core/ids.ts';
-import type { RaftError } from '../error.ts';
+import type { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
+import type { RaftError } from '../../../proto/model/error.ts';
 
 type Waiter = {
   readonly resolve: (index: LogIndex) => void;

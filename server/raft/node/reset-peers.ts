@@ -1,7 +1,7 @@
-import { Term, type Lineage, type PeerId } from '../core/ids.ts';
-import { peersText } from '../core/peer-id.ts';
+import { Term, type Lineage, type PeerId } from '../../../proto/model/ids.ts';
+import { peersText } from '../../../proto/model/peer-id.ts';
 import type { RaftState } from '../core/state.ts';
-import type { IdentityStorage } from '../storage/identity-storage.ts';
+import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import { beganWithReset, lineageAfterReset } from './lineage.ts';
 import { closedError, closureOf, readOnlyError } from './closed-disk.ts';
 import type { NodeEngine } from './node-engine.ts';

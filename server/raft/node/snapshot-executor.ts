@@ -1,9 +1,9 @@
 import type { Event } from '../core/event.ts';
-import type { LogIndex, PeerId } from '../core/ids.ts';
+import type { LogIndex, PeerId } from '../../../proto/model/ids.ts';
 import type { ConfigurationRecord, IndexedConfiguration } from '../core/membership.ts';
 import type { InstallSnapshotRequest, SnapshotMeta } from '../core/message.ts';
-import { asRaftError, RaftError } from '../error.ts';
-import type { SnapshotStorage } from '../storage/snapshot-storage.ts';
+import { asRaftError, RaftError } from '../../../proto/model/error.ts';
+import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource, SnapshotCopyClient } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 import type { FsmCaller } from './fsm-caller.ts';

@@ -1,5 +1,5 @@
-import type { PeerId } from '../core/ids.ts';
-import type { SnapshotReader } from '../storage/snapshot-storage.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
+import type { SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 

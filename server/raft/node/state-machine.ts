@@ -1,7 +1,7 @@
-import type { LogIndex, PeerId, Term } from '../core/ids.ts';
+import type { LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Configuration } from '../core/membership.ts';
-import type { RaftError } from '../error.ts';
-import type { SnapshotReader, SnapshotWriter } from '../storage/snapshot-storage.ts';
+import type { RaftError } from '../../../proto/model/error.ts';
+import type { SnapshotReader, SnapshotWriter } from '../storage/snapshot/snapshot-storage.ts';
 
 /**
  * What a user of the library implements (braft StateMachine). All calls of one node come one after

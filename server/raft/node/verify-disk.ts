@@ -1,7 +1,7 @@
-import { LogIndex } from '../core/ids.ts';
-import { checksumText, crc32c } from '../encoding/crc32c.ts';
-import { asRaftError } from '../error.ts';
-import type { SnapshotFile, SnapshotReader } from '../storage/snapshot-storage.ts';
+import { LogIndex } from '../../../proto/model/ids.ts';
+import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
+import { asRaftError } from '../../../proto/model/error.ts';
+import type { SnapshotFile, SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { NodeStorage } from './node-options.ts';
 
 /** Read and checked at once; between two pieces others have their turn. */

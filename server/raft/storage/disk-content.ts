@@ -1,7 +1,7 @@
 import type { HardState } from '../core/event.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import type { RecoveredLog } from '../core/recovered.ts';
-import type { Identity } from './identity-storage.ts';
+import type { Identity } from './meta/identity-storage.ts';
 
 /** What the disk of a member holds, as it was read without changing anything. */
 export type DiskContent = {

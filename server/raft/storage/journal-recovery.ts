@@ -4,9 +4,9 @@ import {
   type JournaledWrite,
   type JournalRecord,
 } from '../encoding/journal-frame.ts';
-import { RaftError } from '../error.ts';
-import type { FileHandle, FileSystem } from './file-system.ts';
-import { forwardingFile, forwardingFileSystem } from './forwarding.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import type { FileHandle, FileSystem } from './fs/file-system.ts';
+import { forwardingFile, forwardingFileSystem } from './fs/forwarding.ts';
 import { damagedFile, REPLACE_MEMBER } from './storage-error.ts';
 
 /** Where the journal of all groups below a data path is. No group's name begins with a dot. */

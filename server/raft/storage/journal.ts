@@ -3,12 +3,12 @@ import {
   JOURNAL_ID_BYTES,
   type JournaledWrite,
 } from '../encoding/journal-frame.ts';
-import type { RaftError } from '../error.ts';
-import { makeDurableDirectory } from './durable-directory.ts';
-import type { FileHandle, FileSystem } from './file-system.ts';
+import type { RaftError } from '../../../proto/model/error.ts';
+import { makeDurableDirectory } from './fs/durable-directory.ts';
+import type { FileHandle, FileSystem } from './fs/file-system.ts';
 import { journalDirectory, journalPath, settleJournal } from './journal-recovery.ts';
 import { storageError } from './storage-error.ts';
-import { fillWithZeros } from './zeros.ts';
+import { fillWithZeros } from './fs/zeros.ts';
 
 /** A file whose writes the journal makes durable. */
 export type Journaled = {

@@ -1,10 +1,10 @@
-import type { FileSystem } from './file-system.ts';
-import { forwardingFileSystem } from './forwarding.ts';
+import type { FileSystem } from './fs/file-system.ts';
+import { forwardingFileSystem } from './fs/forwarding.ts';
 import type { Journal } from './journal.ts';
 import { JOURNAL_ID_FILE } from './journal-recovery.ts';
 import { JournaledFile } from './journaled-file.ts';
-import { replaceFile } from './meta-file.ts';
-import { parseSegmentName } from './segment.ts';
+import { replaceFile } from './meta/meta-file.ts';
+import { parseSegmentName } from './log/segment.ts';
 
 /** The same file system, where the segments of all logs below `dataPath` share the syncs of `journal`. */
 export function journaledFileSystem(

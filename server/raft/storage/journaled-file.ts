@@ -1,5 +1,5 @@
 import type { JournaledWrite } from '../encoding/journal-frame.ts';
-import type { FileHandle } from './file-system.ts';
+import type { FileHandle } from './fs/file-system.ts';
 import { WRITE_OVERHEAD_BYTES, type Journal, type Journaled } from './journal.ts';
 
 /** A file that is written as ever, and whose syncs are one record of the journal each. */

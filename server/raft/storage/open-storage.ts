@@ -1,14 +1,14 @@
-import { makeDurableDirectory } from './durable-directory.ts';
-import type { FileSystem } from './file-system.ts';
-import { openIdentity } from './identity-file.ts';
-import type { IdentityStorage } from './identity-storage.ts';
-import type { LogStorage } from './log-storage.ts';
-import type { MetaStorage } from './meta-storage.ts';
-import { openRaftMeta } from './raft-meta-file.ts';
+import { makeDurableDirectory } from './fs/durable-directory.ts';
+import type { FileSystem } from './fs/file-system.ts';
+import { openIdentity } from './meta/identity-file.ts';
+import type { IdentityStorage } from './meta/identity-storage.ts';
+import type { LogStorage } from './log/log-storage.ts';
+import type { MetaStorage } from './meta/meta-storage.ts';
+import { openRaftMeta } from './meta/raft-meta-file.ts';
 import { makeSafetyCopy, removeSafetyCopy, restoreSafetyCopy } from './safety-copy.ts';
-import { SegmentedLog } from './segmented-log.ts';
-import { SnapshotDirectory } from './snapshot-directory.ts';
-import type { SnapshotStorage } from './snapshot-storage.ts';
+import { SegmentedLog } from './log/segmented-log.ts';
+import { SnapshotDirectory } from './snapshot/snapshot-directory.ts';
+import type { SnapshotStorage } from './snapshot/snapshot-storage.ts';
 
 export type StorageOptions = {
   /** Holds log/, raft_meta/, snapshot/ (as braft's example lays them out) and identity.json. */

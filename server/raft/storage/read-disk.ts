@@ -1,11 +1,11 @@
-import { Term } from '../core/ids.ts';
-import { asRaftError } from '../error.ts';
+import { Term } from '../../../proto/model/ids.ts';
+import { asRaftError } from '../../../proto/model/error.ts';
 import type { DiskContent } from './disk-content.ts';
-import type { FileSystem } from './file-system.ts';
-import { firstIdentity, readIdentity } from './identity-file.ts';
-import { readLog } from './log-recovery.ts';
-import { readRaftMeta } from './raft-meta-file.ts';
-import { readSnapshot } from './snapshot-content.ts';
+import type { FileSystem } from './fs/file-system.ts';
+import { firstIdentity, readIdentity } from './meta/identity-file.ts';
+import { readLog } from './log/log-recovery.ts';
+import { readRaftMeta } from './meta/raft-meta-file.ts';
+import { readSnapshot } from './snapshot/content.ts';
 
 const NOBODY = { group: '', peer: '', clusterId: '', drawIncarnation: () => '' };
 

@@ -1,9 +1,9 @@
-import { sealedJson, unsealedJson } from '../encoding/sealed-json.ts';
-import { RaftError } from '../error.ts';
-import { makeDurableDirectory } from './durable-directory.ts';
-import type { FileHandle, FileSystem } from './file-system.ts';
-import type { IdentityStorage } from './identity-storage.ts';
-import { replaceFile } from './meta-file.ts';
+import { sealedJson, unsealedJson } from '../../../proto/model/sealed-json.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import { makeDurableDirectory } from './fs/durable-directory.ts';
+import type { FileHandle, FileSystem } from './fs/file-system.ts';
+import type { IdentityStorage } from './meta/identity-storage.ts';
+import { replaceFile } from './meta/meta-file.ts';
 import { storageError } from './storage-error.ts';
 
 const FOLDER = 'safety';

@@ -1,4 +1,4 @@
-import { RaftError } from '../error.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 
 /** What a disk operation failed with, as the library's error: ENOSPC stays, all else is EIO. */
 export function storageError(what: string, cause: unknown): RaftError {

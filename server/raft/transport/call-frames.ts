@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import type { Metadata } from '@grpc/grpc-js';
 import { CallEnvelope } from '../../../proto/gen/raft/v1/call.ts';
-import { FRAME_BYTES_MAX, FrameReader, LENGTH_BYTES } from './frame-reader.ts';
+import { FRAME_BYTES_MAX, FrameReader, LENGTH_BYTES } from './codec/frame-reader.ts';
 
 /** What TLS calls direct calls (ALPN); see proto/raft/v1/call.proto. */
 export const CALL_PROTOCOL = 'atomicraft-call';

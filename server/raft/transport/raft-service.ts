@@ -5,12 +5,12 @@ import type {
   ReadSnapshotFileRequest,
   ReadSnapshotFileResponse,
 } from '../../../proto/gen/raft/v1/raft.ts';
-import { parsePeerId } from '../core/peer-id.ts';
-import { crc32c } from '../encoding/crc32c.ts';
-import { RaftError } from '../error.ts';
+import { parsePeerId } from '../../../proto/model/peer-id.ts';
+import { crc32c } from '../../../proto/model/crc32c.ts';
+import { RaftError } from '../../../proto/model/error.ts';
 import { callerAddress } from './caller-address.ts';
 import { grpcErrorOf } from './grpc-status.ts';
-import type { NetworkTransport } from './network-transport.ts';
+import type { NetworkTransport } from './peer/network-transport.ts';
 import { missingSecret, type SharedSecret } from './shared-secret.ts';
 import type { SnapshotCopySource } from './transport.ts';
 

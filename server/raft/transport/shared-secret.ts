@@ -1,6 +1,6 @@
 import { Metadata } from '@grpc/grpc-js';
-import { RaftError } from '../error.ts';
-import { SECRET_METADATA } from './secret-file.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import { SECRET_METADATA } from '../../../proto/security/secret-file.ts';
 
 /** What the servers of a cluster and those who administer them have in common. */
 export type SharedSecret = {

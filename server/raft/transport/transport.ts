@@ -1,6 +1,6 @@
-import type { Incarnation, Lineage, PeerId } from '../core/ids.ts';
+import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
 import type { Message } from '../core/message.ts';
-import type { SnapshotFile } from '../storage/snapshot-storage.ts';
+import type { SnapshotFile } from '../storage/snapshot/snapshot-storage.ts';
 
 /** A message on its way, with what the receiver checks before its core sees it. */
 export type AddressedMessage = {

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { wholeNumber } from '../../../client/commands/arguments.ts';
-import { Latencies } from '../../../client/latencies.ts';
-import { connectReplica } from '../../../operator/cluster/replicas.ts';
+import { wholeNumber } from '../../../client/cli/commands/arguments.ts';
+import { Latencies } from '../../../client/testing/latencies.ts';
+import { connectReplica } from '../../../operator/observation/replicas.ts';
 import { systemClock } from '../../../operator/controller/clock.ts';
 import type { Logger } from '../../../operator/controller/logger.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';

@@ -1,4 +1,4 @@
-import { MembershipClient } from '../../../client/membership-client.ts';
+import { MembershipClient } from '../../../client/admin/membership-client.ts';
 import { bundleProgram } from '../../../scripts/bundle-programs.ts';
 import { ClusterProcess, type ServerProcess } from '../../support/cluster-process.ts';
 import { metricOf } from './metric.ts';

@@ -2,8 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Metadata, status } from '@grpc/grpc-js';
 import { DirectCall } from '../../../client/direct-call.ts';
 import { connectDirectly } from '../../../client/direct-connection.ts';
-import { Latencies } from '../../../client/latencies.ts';
-import { EXCHANGE } from '../../../client/operation.ts';
+import { Latencies } from '../../../client/testing/latencies.ts';
+import { EXCHANGE } from '../../../client/pipeline/operation.ts';
 import {
   AtomicServiceService,
   OperationBatch,

@@ -1,4 +1,4 @@
-import type { LoadKind } from '../../../client/load.ts';
+import type { LoadKind } from '../../../client/testing/load.ts';
 import { cpuTimeUs, memoryOf } from './process-usage.ts';
 import type { ServerPids, System, Target } from './target.ts';
 

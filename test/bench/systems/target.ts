@@ -1,4 +1,4 @@
-import type { LoadKind } from '../../../client/load.ts';
+import type { LoadKind } from '../../../client/testing/load.ts';
 
 /** What is measured: `unary` is our servers under a stock gRPC client, one call an operation. */
 export type System = 'atomicraft' | 'atomicraft-unary' | 'etcd';

@@ -4,7 +4,7 @@ import type {
   ClaimObject,
   PodObject,
   StatefulSetObject,
-} from '../../../operator/cluster/kubernetes-objects.ts';
+} from '../../../operator/observation/kubernetes-objects.ts';
 import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
 import type { Clock } from '../../../operator/controller/clock.ts';
 import type {

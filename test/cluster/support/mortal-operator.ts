@@ -1,8 +1,8 @@
 import { Registry } from 'prom-client';
 import type { ReplicaGuard } from '../../../client/index.ts';
 import { assembleOperator } from '../../../operator/atomic-operator.ts';
-import type { Action } from '../../../operator/cluster/action.ts';
-import type { Replica } from '../../../operator/cluster/replicas.ts';
+import type { Action } from '../../../operator/cluster/plan/action.ts';
+import type { Replica } from '../../../operator/observation/replicas.ts';
 import type { KubernetesApi, WatchEvent } from '../../../operator/controller/api-client.ts';
 import { EVENTS } from '../../../operator/controller/event-recorder.ts';
 import type { ObjectKey, ResourceType } from '../../../operator/controller/kubernetes-object.ts';

@@ -1,4 +1,4 @@
-import type { ClaimObject, PodObject } from '../../../operator/cluster/kubernetes-objects.ts';
+import type { ClaimObject, PodObject } from '../../../operator/observation/kubernetes-objects.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import { keyText, pathOf } from '../../../operator/controller/kubernetes-object.ts';

@@ -1,4 +1,4 @@
-import type { Identity } from '../../../server/raft/storage/identity-storage.ts';
+import type { Identity } from '../../../server/raft/storage/meta/identity-storage.ts';
 import { check } from './violation.ts';
 
 /**

@@ -1,5 +1,5 @@
 import type { LogEntry } from '../../../server/raft/core/entry.ts';
-import { peersText } from '../../../server/raft/core/peer-id.ts';
+import { peersText } from '../../../proto/model/peer-id.ts';
 import { textHash } from '../random.ts';
 
 /** What an entry says, as 32 bits: equal entries have equal hashes. */

@@ -1,5 +1,5 @@
-import { decodeCommand, EXCHANGE, type Section } from '../../../server/atomic/command.ts';
-import type { WriteId } from '../../../server/atomic/write-id.ts';
+import { decodeCommand, EXCHANGE, type Section } from '../../../server/atomic/state/command.ts';
+import type { WriteId } from '../../../server/atomic/state/write-id.ts';
 import type { Write } from './counter-history.ts';
 
 type Session = { lowestUnanswered: number; readonly executed: Set<number> };

@@ -1,5 +1,5 @@
-import { decide } from '../../../client/retry.ts';
-import type { UnaryResult } from '../../../server/atomic/service-unary.ts';
+import { decide } from '../../../client/routing/retry.ts';
+import type { UnaryResult } from '../../../server/atomic/grpc/unary.ts';
 import { replaced } from '../bug.ts';
 import type { Mutant } from './mutant.ts';
 

@@ -1,6 +1,6 @@
 import { RecordCursor } from '../../../server/raft/encoding/record.ts';
-import { RaftError } from '../../../server/raft/error.ts';
-import type { FileHandle, FileSystem } from '../../../server/raft/storage/file-system.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import type { FileHandle, FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
 import { journalPath } from '../../../server/raft/storage/journal-recovery.ts';
 import { replaced } from '../bug.ts';
 import { forgeSomeRecord } from '../damage.ts';

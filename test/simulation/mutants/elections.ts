@@ -1,4 +1,4 @@
-import { Term } from '../../../server/raft/core/ids.ts';
+import { Term } from '../../../proto/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from '../bug.ts';
 import { unsynced } from './disks.ts';

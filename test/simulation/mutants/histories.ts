@@ -1,6 +1,6 @@
-import type { Lineage } from '../../../server/raft/core/ids.ts';
+import type { Lineage } from '../../../proto/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
-import type { IdentityStorage } from '../../../server/raft/storage/identity-storage.ts';
+import type { IdentityStorage } from '../../../server/raft/storage/meta/identity-storage.ts';
 import type { AddressedMessage } from '../../../server/raft/transport/transport.ts';
 import { replaced } from '../bug.ts';
 import type { Settings } from '../settings.ts';

@@ -1,4 +1,4 @@
-import { next } from '../../../server/raft/core/ids.ts';
+import { next } from '../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../../server/raft/core/message.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from '../bug.ts';

@@ -1,6 +1,6 @@
 import { supersedes } from '../../../client/index.ts';
-import type { GroupView } from '../../../operator/cluster/observed.ts';
-import type { Inventory } from '../../../operator/recovery/inventory.ts';
+import type { GroupView } from '../../../operator/observation/observed.ts';
+import type { Inventory } from '../../../operator/recovery/inventory/inventory.ts';
 
 const WATERMARK_INTERVAL_MS = 5_000;
 

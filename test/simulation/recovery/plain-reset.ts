@@ -1,4 +1,4 @@
-import { compareLogIds, type PeerId } from '../../../server/raft/core/ids.ts';
+import { compareLogIds, type PeerId } from '../../../proto/model/ids.ts';
 import type { Histories } from '../histories.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';

@@ -1,12 +1,16 @@
 import { supersedes, type ReplicaStatus } from '../../../client/index.ts';
 import type { RecoveryStatus } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { recoverySpecSchema } from '../../../operator/api/atomic-cluster-recovery.ts';
-import { groupView } from '../../../operator/cluster/group-view.ts';
-import type { GroupView } from '../../../operator/cluster/observed.ts';
-import { approvalRefusal } from '../../../operator/recovery/approval.ts';
-import { assess } from '../../../operator/recovery/assess.ts';
-import { DiskReader } from '../../../operator/recovery/disk-reader.ts';
-import type { DiskReport, Inventory, SeenMember } from '../../../operator/recovery/inventory.ts';
+import { groupView } from '../../../operator/observation/group-view.ts';
+import type { GroupView } from '../../../operator/observation/observed.ts';
+import { approvalRefusal } from '../../../operator/recovery/plan/approval.ts';
+import { assess } from '../../../operator/recovery/plan/assess.ts';
+import { DiskReader } from '../../../operator/recovery/inventory/disk-reader.ts';
+import type {
+  DiskReport,
+  Inventory,
+  SeenMember,
+} from '../../../operator/recovery/inventory/inventory.ts';
 import { carryOut } from '../../../operator/recovery/recovery-actions.ts';
 import type {
   CallFailure,
@@ -14,10 +18,10 @@ import type {
   RecoveryLook,
   RecoveryStep,
   ResetCall,
-} from '../../../operator/recovery/recovery-look.ts';
-import { recoveryStep } from '../../../operator/recovery/recovery-step.ts';
-import { isBegun, wasReopened } from '../../../operator/recovery/step-of.ts';
-import { turnedAwayCall } from '../../../operator/recovery/turned-away.ts';
+} from '../../../operator/recovery/recovery-observation.ts';
+import { recoveryStep } from '../../../operator/recovery/phases/recovery-step.ts';
+import { isBegun, wasReopened } from '../../../operator/recovery/phases/step-of.ts';
+import { turnedAwayCall } from '../../../operator/recovery/phases/superseded-members.ts';
 import { podName } from '../../../operator/resources/names.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';

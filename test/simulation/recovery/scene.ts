@@ -5,7 +5,7 @@ import type { Scheduler } from '../scheduler.ts';
 import type { SimulatedOperator } from '../simulated-operator.ts';
 import type { SimulatedServer } from '../simulated-server.ts';
 import type { Trace } from '../trace.ts';
-import { Lineage, LogIndex, Term } from '../../../server/raft/core/ids.ts';
+import { Lineage, LogIndex, Term } from '../../../proto/model/ids.ts';
 import { KeptLog } from '../checkers/kept-log.ts';
 import { Aftermath } from './aftermath.ts';
 import { LostMajority } from './lost-majority.ts';

@@ -1,11 +1,11 @@
 import { MembershipError, type ReplicaStatus } from '../../../client/index.ts';
-import type { Replica } from '../../../operator/cluster/replicas.ts';
+import type { Replica } from '../../../operator/observation/replicas.ts';
 import { ordinalOfPeer, peerId, type ClusterName } from '../../../operator/resources/names.ts';
-import type { PeerId } from '../../../server/raft/core/ids.ts';
-import { RaftError } from '../../../server/raft/error.ts';
-import { replicaToWire } from '../../../server/raft/transport/cli-replica.ts';
-import { planFrom } from '../../../server/raft/transport/cli-reset-service.ts';
-import { statusToWire } from '../../../server/raft/transport/cli-status.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
+import { RaftError } from '../../../proto/model/error.ts';
+import { replicaToWire } from '../../../server/raft/admin/replica-status.ts';
+import { planFrom } from '../../../server/raft/admin/reset-service.ts';
+import { statusToWire } from '../../../server/raft/admin/node-status.ts';
 import type { CounterNode } from '../counter-node.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';

@@ -3,7 +3,7 @@ import { ATOMIC_CLUSTER_RECOVERY } from '../../../operator/api/atomic-cluster-re
 import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import { conditionOf } from '../../../operator/api/condition.ts';
 import type { ConditionType } from '../../../operator/api/condition-reasons.ts';
-import type { AtomicClusterObject } from '../../../operator/cluster/kubernetes-objects.ts';
+import type { AtomicClusterObject } from '../../../operator/observation/kubernetes-objects.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type { Clock } from '../../../operator/controller/clock.ts';
 import { EVENTS, type EventObject } from '../../../operator/controller/event-recorder.ts';

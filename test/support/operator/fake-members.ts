@@ -1,6 +1,6 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import type { ConnectReplica, Replica } from '../../../operator/cluster/replicas.ts';
+import type { ConnectReplica, Replica } from '../../../operator/observation/replicas.ts';
 import { PORTS, peerId, podName, type ClusterName } from '../../../operator/resources/names.ts';
 import { diskHistory, hasVoter, type FakeDisk, type FakeHistory } from './fake-history.ts';
 import { FakeResets } from './fake-resets.ts';

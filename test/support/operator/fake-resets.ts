@@ -1,6 +1,6 @@
 import { MembershipError } from '../../../client/index.ts';
 import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import type { Replica } from '../../../operator/cluster/replicas.ts';
+import type { Replica } from '../../../operator/observation/replicas.ts';
 import { hasVoter, type FakeDisk, type FakeHistory } from './fake-history.ts';
 
 type ResetPlan = Parameters<Replica['prepareReset']>[0];

@@ -1,7 +1,7 @@
 import type {
   ClaimObject,
   StatefulSetObject,
-} from '../../../operator/cluster/kubernetes-objects.ts';
+} from '../../../operator/observation/kubernetes-objects.ts';
 import type {
   KubernetesObject,
   ObjectKey,

@@ -1,4 +1,4 @@
-import type { Replica } from '../../../operator/cluster/replicas.ts';
+import type { Replica } from '../../../operator/observation/replicas.ts';
 
 const refuse = (): Promise<never> =>
   Promise.reject(new Error('no disk is looked at or reset here'));

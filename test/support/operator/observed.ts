@@ -8,7 +8,7 @@ import type {
   PodView,
   StatefulSetView,
   VoterView,
-} from '../../../operator/cluster/observed.ts';
+} from '../../../operator/observation/observed.ts';
 
 /** The revision and the hash of the template that everything below has unless told otherwise. */
 export const REVISION = 'rev-1';

@@ -3,15 +3,15 @@ import { ATOMIC_CLUSTER } from '../../../operator/api/atomic-cluster.ts';
 import type {
   AtomicClusterObject,
   PodObject,
-} from '../../../operator/cluster/kubernetes-objects.ts';
-import { addressOf } from '../../../operator/cluster/replicas.ts';
+} from '../../../operator/observation/kubernetes-objects.ts';
+import { addressOf } from '../../../operator/observation/replicas.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
 import type {
   KubernetesObject,
   ResourceType,
 } from '../../../operator/controller/kubernetes-object.ts';
 import { runPlugin } from '../../../operator/plugin/command-line.ts';
-import type { PluginPorts, PodKey } from '../../../operator/plugin/ports.ts';
+import type { PluginPorts, PodKey } from '../../../operator/plugin/dependencies.ts';
 import { PODS, SUBJECT_ACCESS_REVIEWS } from '../../../operator/resources/resource-types.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';

@@ -1,6 +1,6 @@
 import type { RecoveryState } from '../../../operator/api/atomic-cluster-recovery.ts';
-import { recoveryStep } from '../../../operator/recovery/recovery-step.ts';
-import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-look.ts';
+import { recoveryStep } from '../../../operator/recovery/phases/recovery-step.ts';
+import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-observation.ts';
 import { HASH, planOf } from './recovery-looks.ts';
 import { broken, impossible } from './recovery-rules.ts';
 import {

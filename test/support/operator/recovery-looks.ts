@@ -3,13 +3,17 @@ import {
   type RecoveryPlan,
   type RecoveryReplica,
 } from '../../../operator/api/atomic-cluster-recovery.ts';
-import type { DiskReport, Inventory, SeenMember } from '../../../operator/recovery/inventory.ts';
+import type {
+  DiskReport,
+  Inventory,
+  SeenMember,
+} from '../../../operator/recovery/inventory/inventory.ts';
 import type {
   Assessment,
   ClusterSeen,
   GroupSeen,
   RecoveryLook,
-} from '../../../operator/recovery/recovery-look.ts';
+} from '../../../operator/recovery/recovery-observation.ts';
 
 /** A cluster `c` of one history, whose survivors are its first members. */
 export const HASH = '0123456789abcdef';

@@ -1,5 +1,5 @@
 import type { RecoveryState } from '../../../operator/api/atomic-cluster-recovery.ts';
-import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-look.ts';
+import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-observation.ts';
 import { HASH } from './recovery-looks.ts';
 import { ORDER, type Disk, type DiskPhase, type World } from './recovery-world.ts';
 

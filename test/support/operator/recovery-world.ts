@@ -5,14 +5,14 @@ import {
   type RecoverySpec,
   type RecoveryState,
 } from '../../../operator/api/atomic-cluster-recovery.ts';
-import type { DiskReport } from '../../../operator/recovery/inventory.ts';
+import type { DiskReport } from '../../../operator/recovery/inventory/inventory.ts';
 import type {
   Assessment,
   GroupSeen,
   LastCall,
   RecoveryLook,
   ResetCall,
-} from '../../../operator/recovery/recovery-look.ts';
+} from '../../../operator/recovery/recovery-observation.ts';
 import {
   clusterSeen,
   diskReport,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { encodeBatch } from '../../../server/atomic/command.ts';
+import { encodeBatch } from '../../../server/atomic/state/command.ts';
 import { SelfCheck, type StateCheckResult } from '../../../server/atomic/self-check.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { silentLogger, systemClock, type PeerId } from '../../../server/raft/index.ts';

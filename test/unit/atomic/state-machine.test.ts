@@ -5,9 +5,9 @@ import {
   encodeBraftCommand,
   encodeRegisterSession,
   type Command,
-} from '../../../server/atomic/command.ts';
-import { Answers } from '../../../server/atomic/answers.ts';
-import { INT64_MAX, INT64_MIN } from '../../../server/atomic/int64.ts';
+} from '../../../server/atomic/state/command.ts';
+import { Answers } from '../../../server/atomic/state/results.ts';
+import { INT64_MAX, INT64_MIN } from '../../../server/atomic/state/int64.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { silentLogger } from '../../../server/raft/index.ts';
 import { OneEntry, applyData } from '../../support/atomic-node.ts';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { connect, type AtomicClient, type ConnectOptions } from '../../../client/atomic-client.ts';
-import { AtomicError } from '../../../client/atomic-error.ts';
+import { AtomicError } from '../../../client/errors/atomic-error.ts';
 import {
   FakeAtomicServer,
   FakeState,

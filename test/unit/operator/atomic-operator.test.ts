@@ -12,7 +12,7 @@ import {
 import type {
   ClaimObject,
   StatefulSetObject,
-} from '../../../operator/cluster/kubernetes-objects.ts';
+} from '../../../operator/observation/kubernetes-objects.ts';
 import { EVENTS, type EventObject } from '../../../operator/controller/event-recorder.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';

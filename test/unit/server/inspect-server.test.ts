@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ReplicaClient } from '../../../client/index.ts';
-import { parseServerFlags } from '../../../server/flags.ts';
+import { parseServerFlags } from '../../../server/config/server-options.ts';
 import { InspectServer } from '../../../server/inspect-server.ts';
 import { RaftError, silentLogger } from '../../../server/raft/index.ts';
 

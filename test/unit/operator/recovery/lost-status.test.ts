@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import type { RecoveryLook } from '../../../../operator/recovery/recovery-look.ts';
-import { recoveryStep } from '../../../../operator/recovery/recovery-step.ts';
+import type { RecoveryLook } from '../../../../operator/recovery/recovery-observation.ts';
+import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
 import {
   clusterSeen,
   diskReport,

@@ -1,6 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import type { RecoveryLook, RecoveryStep } from '../../../../operator/recovery/recovery-look.ts';
-import { recoveryStep } from '../../../../operator/recovery/recovery-step.ts';
+import type {
+  RecoveryLook,
+  RecoveryStep,
+} from '../../../../operator/recovery/recovery-observation.ts';
+import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
 import { explore, type Misfortune } from '../../../support/operator/recovery-explorer.ts';
 import { diskReport, HASH, inReset } from '../../../support/operator/recovery-looks.ts';
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import type { PodObject } from '../../../../operator/cluster/kubernetes-objects.ts';
+import type { PodObject } from '../../../../operator/observation/kubernetes-objects.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import { GROUP } from '../../../../operator/resources/names.ts';
 import { JOBS, PODS } from '../../../../operator/resources/resource-types.ts';

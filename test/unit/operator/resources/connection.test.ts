@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import { describe, expect, it } from '@jest/globals';
-import { withCounterFlags } from '../../../../client/commands/counter-flags.ts';
+import { withCounterFlags } from '../../../../client/cli/commands/counter-flags.ts';
 import type { RecoveryState } from '../../../../operator/api/atomic-cluster-recovery.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
-import { wantedObjects } from '../../../../operator/cluster/upkeep.ts';
+import { wantedObjects } from '../../../../operator/cluster/objects/desired-objects.ts';
 import { group, nothingYet, observed } from '../../../support/operator/observed.ts';
 
 const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name: 'c', uid: 'u' };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
-import type { PodSpec } from '../../../../operator/cluster/kubernetes-objects.ts';
+import type { PodSpec } from '../../../../operator/observation/kubernetes-objects.ts';
 import { ordinalOf, ordinalOfPeer, peerId } from '../../../../operator/resources/names.ts';
 import { disruptionBudget } from '../../../../operator/resources/protection.ts';
 import {
@@ -8,7 +8,7 @@ import {
   statefulSet,
   templateHash,
 } from '../../../../operator/resources/stateful-set.ts';
-import { parseServerFlags } from '../../../../server/flags.ts';
+import { parseServerFlags } from '../../../../server/config/server-options.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'counters' };
 const OWNER = { apiVersion: 'v1', kind: 'x', name: 'counters', uid: 'u' };

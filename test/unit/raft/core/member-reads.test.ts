@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Term } from '../../../../server/raft/core/ids.ts';
+import { Term } from '../../../../proto/model/ids.ts';
 import { CoreCluster, diskOf, letterOf, peer } from '../../../support/core-cluster.ts';
 
 function led(): CoreCluster {

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { setTimeout } from 'node:timers/promises';
 import type { Effect } from '../../../../server/raft/core/effect.ts';
 import type { Event } from '../../../../server/raft/core/event.ts';
-import { LogIndex, MonotonicMs, Term } from '../../../../server/raft/core/ids.ts';
+import { LogIndex, MonotonicMs, Term } from '../../../../proto/model/ids.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';
 import { CORE_DEFAULTS } from '../../../../server/raft/core/options.ts';
 import { createState, type RaftState } from '../../../../server/raft/core/state.ts';

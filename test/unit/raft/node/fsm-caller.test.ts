@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { configurationOf, initialRecord } from '../../../../server/raft/core/configuration.ts';
 import type { LogEntry } from '../../../../server/raft/core/entry.ts';
-import { LogIndex, Term } from '../../../../server/raft/core/ids.ts';
+import { LogIndex, Term } from '../../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../../../server/raft/core/message.ts';
-import { RaftError } from '../../../../server/raft/error.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
 import { FsmCaller, type FsmPorts } from '../../../../server/raft/node/fsm-caller.ts';
 import { PendingTasks } from '../../../../server/raft/node/pending.ts';
 import type { NodeError, StateMachine } from '../../../../server/raft/node/state-machine.ts';
-import type { SnapshotReader } from '../../../../server/raft/storage/snapshot-storage.ts';
+import type { SnapshotReader } from '../../../../server/raft/storage/snapshot/snapshot-storage.ts';
 import { peer } from '../../../support/core-cluster.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { Incarnation, Lineage, LogIndex, Term } from '../../../../server/raft/core/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';
 import { checkMessage } from '../../../../server/raft/node/peer-gate.ts';
-import type { Identity } from '../../../../server/raft/storage/identity-storage.ts';
+import type { Identity } from '../../../../server/raft/storage/meta/identity-storage.ts';
 import type { AddressedMessage } from '../../../../server/raft/transport/transport.ts';
 import { peer } from '../../../support/core-cluster.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { HardState } from '../../../../server/raft/core/event.ts';
 import { initialRecord } from '../../../../server/raft/core/configuration.ts';
-import { Incarnation, Lineage, LogIndex, Term } from '../../../../server/raft/core/ids.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import type { Message, SnapshotMeta } from '../../../../server/raft/core/message.ts';
-import { RaftError } from '../../../../server/raft/error.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
 import { PersistQueue, type PersistPorts } from '../../../../server/raft/node/persist-queue.ts';
 import { peer } from '../../../support/core-cluster.ts';
 import { settled } from '../../../support/manual-clock.ts';

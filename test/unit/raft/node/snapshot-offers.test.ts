@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { LogIndex, Term } from '../../../../server/raft/core/ids.ts';
+import { LogIndex, Term } from '../../../../proto/model/ids.ts';
 import { SnapshotOffers } from '../../../../server/raft/node/snapshot-offers.ts';
-import type { SnapshotReader } from '../../../../server/raft/storage/snapshot-storage.ts';
+import type { SnapshotReader } from '../../../../server/raft/storage/snapshot/snapshot-storage.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { peerId } from '../../../support/transport-host.ts';
 

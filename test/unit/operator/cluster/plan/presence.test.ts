@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { factsSeen } from '../../../../../operator/cluster/evidence.ts';
-import type { Observed } from '../../../../../operator/cluster/observed.ts';
+import { factsSeen } from '../../../../../operator/observation/evidence.ts';
+import type { Observed } from '../../../../../operator/observation/observed.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import {
   brokenPod,

@@ -3,7 +3,7 @@ import {
   absentFact,
   diskDamagedFact,
   diskLostFact,
-} from '../../../../../operator/cluster/evidence.ts';
+} from '../../../../../operator/observation/evidence.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import {
   claim,

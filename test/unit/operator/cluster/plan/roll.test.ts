@@ -3,10 +3,10 @@ import {
   canaryFact,
   factsSeen,
   participatesFact,
-} from '../../../../../operator/cluster/evidence.ts';
-import type { Observed } from '../../../../../operator/cluster/observed.ts';
+} from '../../../../../operator/observation/evidence.ts';
+import type { Observed } from '../../../../../operator/observation/observed.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
-import { statusOf } from '../../../../../operator/cluster/status.ts';
+import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import {
   brokenPod,
   emptyReport,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { conditionsOf } from '../../../../../operator/cluster/conditions.ts';
-import type { Observed } from '../../../../../operator/cluster/observed.ts';
+import { conditionsOf } from '../../../../../operator/cluster/status/conditions.ts';
+import type { Observed } from '../../../../../operator/observation/observed.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import {
   claim,

@@ -1,0 +1,30 @@
+import { Option, type Command } from 'commander';
+import type { ConnectOptions } from '../../atomic-client.ts';
+import { tlsOf, withGroupFlags, type GroupFlags } from './arguments.ts';
+
+/** The flags of every command that reads or writes counters. */
+export type CounterFlags = GroupFlags & {
+  readonly lineage: string;
+  readonly clusterId: string;
+  readonly exactlyOnce?: boolean;
+};
+
+/** Declares the flags of the group, and what is known of its history. */
+export function withCounterFlags(command: Command, timeoutMs: number): Command {
+  const lineage = new Option(
+    '--lineage <path>',
+    'newest lineage known of the group; servers of an older or of another one are refused',
+  );
+  const cluster = new Option('--cluster-id <id>', 'cluster that the servers must belong to');
+  return withGroupFlags(command, timeoutMs)
+    .addOption(lineage.env('ATOMIC_LINEAGE').default('', 'that of the first server that answers'))
+    .addOption(cluster.env('ATOMIC_CLUSTER_ID').default('', 'any'));
+}
+
+/** How a command reaches its counters. */
+export function connectOptionsOf(flags: CounterFlags): ConnectOptions {
+  const { conf: servers, group, timeoutMs, lineage, clusterId, exactlyOnce = false } = flags;
+  const tls = tlsOf(flags);
+  const options = { servers, group, timeoutMs, lineage, clusterId, exactlyOnce };
+  return { ...options, ...(tls !== undefined && { tls }) };
+}

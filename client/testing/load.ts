@@ -1,0 +1,267 @@
+import { performance } from 'node:perf_hooks';
+import type { AtomicClient } from '../atomic-client.ts';
+import { AtomicError } from '../errors/atomic-error.ts';
+import type { History, HistoryCall, HistoryResult } from './history.ts';
+import { HistoryRecorder } from './history.ts';
+import { Latencies, type LatencySummary } from './latencies.ts';
+import type { CompareExchangeResult } from '../pipeline/operation.ts';
+
+export type LoadKind = 'get' | 'exchange' | 'cas';
+
+/** What is loaded: one client, or several that share the work. */
+export type LoadTarget = Pick<AtomicClient, 'get' | 'exchange' | 'compareExchange'>;
+
+/** A closed loop: each of `inFlight` workers has one operation under way at any time. */
+export type LoadOptions = {
+  readonly inFlight: number;
+  readonly keys: number;
+  /** The first id; the others follow on. */
+  readonly firstId: bigint;
+  readonly durationMs: number;
+  readonly warmUpMs: number;
+  /** How long a worker rests after each operation; 0: not at all. */
+  readonly paceMs: number;
+  /** Shares of the kinds of operation. */
+  readonly mix: Readonly<Record<LoadKind, number>>;
+  /** Records every operation; the load ends early when the record is full. */
+  readonly record: boolean;
+  readonly stop: AbortSignal;
+};
+
+export type LoadReport = {
+  readonly operations: number;
+  readonly seconds: number;
+  readonly operationsPerSecond: number;
+  /** Compare-exchanges that found another value. */
+  readonly mismatches: number;
+  readonly failures: number;
+  /** Failures whose outcome is unknown. */
+  readonly unknown: number;
+  /** The longest time in which no operation succeeded. */
+  readonly longestGapMs: number;
+  /** CPU time of this process. */
+  readonly clientCpuUsPerOperation: number;
+  readonly latency: LatencySummary;
+};
+
+/** Operations that are recorded at most: some gigabyte of memory. */
+const RECORDED_MAX = 4_000_000;
+/** A worker rests after a failure, lest it spins while there is no leader. */
+const FAILURE_REST_MS = 20;
+/** The worker number under which the first and last reads are recorded. */
+const OBSERVER = -1;
+
+/** Loads a group and measures it; `history` is there if it was to be recorded. */
+export async function runLoad(
+  client: LoadTarget,
+  options: LoadOptions,
+): Promise<{ report: LoadReport; history?: History }> {
+  const load = new Load(client, options);
+  const report = await load.run();
+  return options.record ? { report, history: load.history() } : { report };
+}
+
+class Load {
+  readonly #client: LoadTarget;
+  readonly #options: LoadOptions;
+  readonly #latencies = new Latencies();
+  readonly #recorder: HistoryRecorder | undefined;
+  /** What each register, in their order, was last seen to hold: a guess for the next compare-exchange. */
+  readonly #seen: bigint[] = [];
+  /** Written values are unique, so that a read tells whose write it saw. */
+  #nextValue = 0n;
+  #ended = false;
+  #operations = 0;
+  #mismatches = 0;
+  #failures = 0;
+  #unknown = 0;
+  #lastSuccess = 0;
+  #longestGapMs = 0;
+
+  constructor(client: LoadTarget, options: LoadOptions) {
+    this.#client = client;
+    this.#options = options;
+    this.#recorder = options.record ? new HistoryRecorder() : undefined;
+  }
+
+  async run(): Promise<LoadReport> {
+    const { stop } = this.#options;
+    const end = (): void => {
+      this.#ended = true;
+    };
+    if (stop.aborted) end();
+    // The signal itself is too slow to be asked before each operation.
+    stop.addEventListener('abort', end);
+    try {
+      return await this.#measure();
+    } finally {
+      stop.removeEventListener('abort', end);
+    }
+  }
+
+  history(): History {
+    return this.#recorder?.history() ?? { initialValues: new Map(), operations: [] };
+  }
+
+  async #measure(): Promise<LoadReport> {
+    const { inFlight, durationMs, warmUpMs, stop } = this.#options;
+    await this.#readAll('first');
+    const workers = Array.from({ length: inFlight }, (_, at) => this.#work(at));
+    await restFor(warmUpMs, stop);
+    this.#startMeasuring();
+    const cpuBefore = process.cpuUsage();
+    const start = performance.now();
+    await restFor(durationMs, stop, () => this.#ended);
+    const elapsedMs = performance.now() - start;
+    const cpu = process.cpuUsage(cpuBefore);
+    this.#noteGap(performance.now());
+    const report = this.#report(elapsedMs, cpu.user + cpu.system);
+    this.#ended = true;
+    await Promise.all(workers);
+    if (this.#recorder !== undefined) await this.#readAll('last');
+    return report;
+  }
+
+  #startMeasuring(): void {
+    this.#latencies.reset();
+    this.#operations = 0;
+    this.#mismatches = 0;
+    this.#failures = 0;
+    this.#unknown = 0;
+    this.#lastSuccess = performance.now();
+    this.#longestGapMs = 0;
+  }
+
+  #report(elapsedMs: number, cpuUs: number): LoadReport {
+    const operations = this.#operations;
+    return {
+      operations,
+      seconds: Number((elapsedMs / 1_000).toFixed(3)),
+      operationsPerSecond: Math.round((operations / elapsedMs) * 1_000),
+      mismatches: this.#mismatches,
+      failures: this.#failures,
+      unknown: this.#unknown,
+      longestGapMs: Math.round(this.#longestGapMs),
+      clientCpuUsPerOperation: Number((cpuUs / Math.max(1, operations)).toFixed(2)),
+      latency: this.#latencies.summary(),
+    };
+  }
+
+  async #work(worker: number): Promise<void> {
+    const { keys, firstId, paceMs, stop } = this.#options;
+    const register = worker % keys;
+    const id = firstId + BigInt(register);
+    while (!this.#ended) {
+      if ((this.#recorder?.size ?? 0) >= RECORDED_MAX) this.#ended = true;
+      const call = this.#nextCall(register);
+      const start = performance.now();
+      const open = this.#recorder?.invoke(worker, id, call);
+      let result: HistoryResult;
+      try {
+        // Not through another async function: with many callers it would show in what is measured.
+        result = resultOf(await this.#begin(id, call));
+      } catch (error) {
+        result = resultOfError(error);
+      }
+      if (open !== undefined) this.#recorder?.return(open, result);
+      if (result.outcome === 'ok') this.#noteAnswer(register, call, result, start);
+      else await this.#noteFailure(result);
+      if (paceMs > 0) await restFor(paceMs, stop);
+    }
+  }
+
+  #noteAnswer(
+    register: number,
+    call: HistoryCall,
+    result: Extract<HistoryResult, { outcome: 'ok' }>,
+    start: number,
+  ): void {
+    const now = performance.now();
+    this.#operations += 1;
+    this.#noteGap(now);
+    this.#latencies.record(now - start);
+    if (!result.exchanged) this.#mismatches += 1;
+    const written = call.kind !== 'get' && result.exchanged;
+    this.#seen[register] = written ? call.newValue : result.oldValue;
+  }
+
+  #noteGap(now: number): void {
+    this.#longestGapMs = Math.max(this.#longestGapMs, now - this.#lastSuccess);
+    this.#lastSuccess = now;
+  }
+
+  async #noteFailure(result: HistoryResult): Promise<void> {
+    this.#failures += 1;
+    if (result.outcome === 'ambiguous') this.#unknown += 1;
+    await restFor(FAILURE_REST_MS, this.#options.stop);
+  }
+
+  #nextCall(register: number): HistoryCall {
+    const { mix } = this.#options;
+    const total = mix.get + mix.exchange + mix.cas;
+    // A pure mix needs no dice, which would cost more than the rest of this function.
+    const dice = mix.cas === total ? total : Math.random() * total;
+    if (dice < mix.get) return { kind: 'get' };
+    const newValue = this.#value();
+    if (dice < mix.get + mix.exchange) return { kind: 'exchange', newValue };
+    return { kind: 'compareExchange', expectedValue: this.#seen[register] ?? 0n, newValue };
+  }
+
+  #value(): bigint {
+    this.#nextValue += 1n;
+    return this.#nextValue;
+  }
+
+  #begin(id: bigint, call: HistoryCall): Promise<bigint | CompareExchangeResult> {
+    if (call.kind === 'compareExchange') return this.#client.compareExchange(id, call);
+    return call.kind === 'get' ? this.#client.get(id) : this.#client.exchange(id, call.newValue);
+  }
+
+  /** Reads every register before and after: what they held, and that nothing was lost at the end. */
+  async #readAll(when: 'first' | 'last'): Promise<void> {
+    const { keys } = this.#options;
+    await Promise.all(Array.from({ length: keys }, (_, register) => this.#readOne(register, when)));
+  }
+
+  async #readOne(register: number, when: 'first' | 'last'): Promise<void> {
+    const id = this.#options.firstId + BigInt(register);
+    const open = this.#recorder?.invoke(OBSERVER, id, { kind: 'get' });
+    const result = await this.#begin(id, { kind: 'get' }).then(resultOf, resultOfError);
+    if (open !== undefined) this.#recorder?.return(open, result);
+    if (when === 'last') return;
+    // What a counter holds at first must be known: nobody in the history has written it.
+    if (result.outcome !== 'ok') {
+      await restFor(FAILURE_REST_MS, this.#options.stop);
+      return this.#options.stop.aborted ? undefined : this.#readOne(register, when);
+    }
+    this.#seen[register] = result.oldValue;
+    this.#recorder?.startsWith(id, result.oldValue);
+    if (result.oldValue > this.#nextValue) this.#nextValue = result.oldValue;
+  }
+}
+
+function resultOf(answer: bigint | CompareExchangeResult): HistoryResult {
+  if (typeof answer === 'bigint') return { outcome: 'ok', oldValue: answer, exchanged: true };
+  return { outcome: 'ok', oldValue: answer.oldValue, exchanged: answer.exchanged };
+}
+
+/** @throws whatever is no failure of a call. */
+function resultOfError(error: unknown): HistoryResult {
+  if (!(error instanceof AtomicError)) throw error;
+  return { outcome: error.outcome === 'unknown' ? 'ambiguous' : 'failed' };
+}
+
+/** Looks every so often whether it is over early. */
+const LOOK_EVERY_MS = 50;
+
+function restFor(ms: number, stop: AbortSignal, over: () => boolean = () => false): Promise<void> {
+  const end = performance.now() + ms;
+  return new Promise((resolve) => {
+    const look = (): void => {
+      const leftMs = end - performance.now();
+      if (leftMs <= 0 || stop.aborted || over()) resolve();
+      else setTimeout(look, Math.min(LOOK_EVERY_MS, leftMs));
+    };
+    look();
+  });
+}

@@ -1,0 +1,194 @@
+import { resetsOf } from '../../../client/index.ts';
+import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.ts';
+import { PORTS, podName, selectorLabels } from '../../resources/names.ts';
+import type { Plan } from '../plan/action.ts';
+import { conditionsOf, type ConditionState } from './conditions.ts';
+import { clusterIdOf, lineageOf } from '../../observation/lineage.ts';
+import type { Observed, PodView } from '../../observation/observed.ts';
+import {
+  faultTolerance,
+  hasLostDisk,
+  participating,
+  quorumOf,
+  voterOf,
+} from '../../observation/membership.ts';
+
+const WATERMARK_INTERVAL_MS = 30_000;
+
+/** The status without the times of its conditions, which depend on what was there before. */
+export type ComputedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
+  readonly conditions: readonly ConditionState[];
+};
+
+/**
+ * What is told of a cluster. It changes only when something happened: values that always move, such
+ * as indexes, belong to the metrics.
+ */
+export function statusOf(observed: Observed, plan: Plan): ComputedStatus {
+  const { name, namespace, status, group, pods, statefulSet } = observed;
+  const clusterID = clusterIdOf(observed);
+  return {
+    observedGeneration: observed.generation,
+    ...(clusterID !== undefined && { clusterID }),
+    ...lineageStatus(observed),
+    replicas: pods.length,
+    readyReplicas: group === undefined ? 0 : participating(group).length,
+    updatedReplicas: pods.filter(({ revision }) => revision === statefulSet?.updateRevision).length,
+    ...groupStatus(observed),
+    ...(status.version !== undefined && { version: status.version }),
+    selector: Object.entries(selectorLabels(name))
+      .map(([label, value]) => `${label}=${value}`)
+      .join(','),
+    endpoint: `${name}.${namespace}.svc:${String(PORTS.grpc)}`,
+    ...watermarkOf(observed),
+    ...revisionsOf(observed),
+    members: membersOf(observed),
+    ...operationOf(observed, plan),
+    conditions: conditionsOf(observed, plan),
+  };
+}
+
+function lineageStatus(observed: Observed): Pick<AtomicClusterStatus, 'lineage'> {
+  const id = lineageOf(observed);
+  if (id === undefined || id === '') return {};
+  return { lineage: { id, sequence: resetsOf(id) } };
+}
+
+function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
+  const { group, name, status } = observed;
+  const noted = status.configurationIndex;
+  // Another history has indexes of its own.
+  const isKept = noted !== undefined && status.lineage?.id === lineageOf(observed);
+  const kept = isKept ? { configurationIndex: noted } : {};
+  if (group === undefined) {
+    // What the group in force was last seen to be; who leads is not known.
+    const voters = notedVoters(observed).length;
+    return { ...(voters > 0 && { voters, quorum: quorumOf(voters) }), ...kept };
+  }
+  const voters = group.voters.length;
+  return {
+    voters,
+    ...(group.leader !== undefined && { leader: podName(name, group.leader) }),
+    term: group.term,
+    quorum: quorumOf(voters),
+    faultTolerance: faultTolerance(group),
+    ...(isInForce(observed) ? { configurationIndex: group.configurationIndex } : kept),
+  };
+}
+
+/**
+ * Whether the group that is seen is that of the cluster. As long as a recovery may still go back, who
+ * belonged to the group before stays noted: another plan would be made of it.
+ */
+function isInForce(observed: Observed): boolean {
+  const { group } = observed;
+  return group !== undefined && group.lineage === lineageOf(observed);
+}
+
+/**
+ * How far the group was known to be committed, for whoever must judge a disaster. Another history has
+ * indexes of its own; one that is not in force yet may still be rolled back, and is not noted.
+ */
+function watermarkOf({ group, status, now }: Observed): Pick<AtomicClusterStatus, 'watermark'> {
+  const { watermark } = status;
+  const kept = watermark === undefined ? {} : { watermark };
+  if (group === undefined || group.lineage !== (status.lineage?.id ?? group.lineage)) return kept;
+  const { term, commitIndex, lineage } = group;
+  const next = { term, commitIndex, lineage, observedAt: `${now.slice(0, 19)}Z` };
+  if (watermark?.lineage !== lineage) return { watermark: next };
+  const ageMs = Date.parse(now) - Date.parse(watermark.observedAt);
+  const isDue = commitIndex > watermark.commitIndex && ageMs >= WATERMARK_INTERVAL_MS;
+  return isDue ? { watermark: next } : kept;
+}
+
+function revisionsOf(observed: Observed): Partial<AtomicClusterStatus> {
+  const { status, statefulSet, templateHash } = observed;
+  const { failedTemplate } = status;
+  const good = runsWell(observed) ? statefulSet?.updateRevision : status.lastGoodRevision;
+  return {
+    ...(good !== undefined && { lastGoodRevision: good }),
+    ...(failedTemplate === templateHash && { failedTemplate }),
+  };
+}
+
+/** Every voter takes part, on a pod of the current revision. */
+function runsWell({ group, pods, statefulSet }: Observed): boolean {
+  const revision = statefulSet?.updateRevision;
+  if (group === undefined || revision === undefined) return false;
+  return group.voters.every(
+    ({ ordinal, participating }) =>
+      participating && pods.some((pod) => pod.ordinal === ordinal && pod.revision === revision),
+  );
+}
+
+function membersOf(observed: Observed): MemberState[] {
+  const voters = observed.group?.voters.map(({ ordinal }) => ordinal) ?? [];
+  const before = isInForce(observed) ? [] : notedVoters(observed);
+  const pods = observed.pods.map(({ ordinal }) => ordinal);
+  const ordinals = new Set([...voters, ...before, ...pods]);
+  return [...ordinals].sort((a, b) => a - b).map((ordinal) => memberOf(observed, ordinal));
+}
+
+/** A voter whose pod is gone still is one as long as no leader says otherwise. */
+function notedVoters({ name, status }: Observed): readonly number[] {
+  const voters = (status.members ?? []).filter(({ votes }) => votes);
+  return voters.map((member) => Number(member.name.slice(name.length + 1)));
+}
+
+function memberOf(observed: Observed, ordinal: number): MemberState {
+  const pod = observed.pods.find((one) => one.ordinal === ordinal);
+  const name = podName(observed.name, ordinal);
+  const before = observed.status.members?.find((one) => one.name === name);
+  const voted = before?.votes ?? false;
+  const isVoter = observed.group === undefined ? voted : voterOf(observed, ordinal) !== undefined;
+  const incarnation = pod?.report?.incarnation ?? before?.incarnation;
+  return {
+    name,
+    ...(incarnation !== undefined && { incarnation }),
+    role: roleOf(observed, ordinal, isVoter),
+    state: stateOf(observed, ordinal, pod),
+    votes: isInForce(observed) ? isVoter : voted,
+    ...whereabouts(pod),
+  };
+}
+
+function whereabouts(pod: PodView | undefined): Pick<MemberState, 'node' | 'version'> {
+  const { node, report } = pod ?? {};
+  return {
+    ...(report !== undefined && report.version !== '' && { version: report.version }),
+    ...(node !== undefined && { node }),
+  };
+}
+
+function roleOf({ group }: Observed, ordinal: number, isVoter: boolean): MemberState['role'] {
+  if (!isVoter) return 'None';
+  return group?.leader === ordinal ? 'Leader' : 'Follower';
+}
+
+function stateOf(
+  observed: Observed,
+  ordinal: number,
+  pod: PodView | undefined,
+): MemberState['state'] {
+  const voter = voterOf(observed, ordinal);
+  if (voter?.participating === true) return 'Participating';
+  if (pod?.damage !== undefined) return 'DiskDamaged';
+  if (pod?.report === undefined) return 'Unreachable';
+  if (voter === undefined) {
+    if (!pod.report.joined) return 'Joining';
+    // Only a leader knows who has been removed.
+    return observed.group === undefined ? 'Lagging' : 'Removed';
+  }
+  return hasLostDisk(voter, pod) ? 'DiskLost' : 'Lagging';
+}
+
+function operationOf(
+  { status, now }: Observed,
+  { operation }: Plan,
+): Pick<AtomicClusterStatus, 'operation'> {
+  if (operation === undefined) return {};
+  const { type, message } = operation;
+  const before = status.operation;
+  const startedAt = before?.type === type ? before.startedAt : `${now.slice(0, 19)}Z`;
+  return { operation: { type, message: message.slice(0, 1_024), startedAt } };
+}

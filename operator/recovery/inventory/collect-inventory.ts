@@ -1,0 +1,103 @@
+import {
+  isReady,
+  type ClusterObjects,
+  type NodeObject,
+  type PodObject,
+} from '../../observation/kubernetes-objects.ts';
+import type { ClaimView, Observed, PodView } from '../../observation/observed.ts';
+import { podName } from '../../resources/names.ts';
+import type { DiskReport, Inventory, SeenClaim, SeenMember, SeenPod } from './inventory.ts';
+
+const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';
+
+/** What a pass has seen before anything is made of it. */
+type Looked = Omit<Observed, 'facts' | 'recovery'>;
+
+/** Puts together what Kubernetes shows of the members and what their disks hold. */
+export function collectInventory(
+  observed: Looked,
+  objects: Pick<ClusterObjects, 'pods' | 'nodesByName'>,
+  reports: ReadonlyMap<number, DiskReport>,
+): Inventory {
+  const { namespace, name, status, now } = observed;
+  const lineage = status.lineage?.id ?? '';
+  const noted = notedVoters(observed);
+  const ordinals = new Set([
+    ...noted,
+    ...reportedVoters(observed, reports),
+    ...observed.pods.map(({ ordinal }) => ordinal),
+    ...observed.claims.map(({ ordinal }) => ordinal),
+  ]);
+  const member = (ordinal: number): SeenMember => {
+    const pod = observed.pods.find((one) => one.ordinal === ordinal);
+    const claim = observed.claims.find((one) => one.ordinal === ordinal);
+    const report = reports.get(ordinal);
+    return {
+      ...{ ordinal, name: podName(name, ordinal), votes: noted.has(ordinal), report },
+      pod: pod && seenPod(pod, objects, podName(name, ordinal)),
+      ...{ claim: claim && seenClaim(claim), volume: undefined },
+    };
+  };
+  return {
+    ...{ namespace, name, now },
+    clusterID: status.clusterID ?? '',
+    lineage,
+    configurationIndex: status.configurationIndex ?? 0,
+    replicas: observed.spec.replicas,
+    // What was committed in an older history is not all in this one.
+    watermark: status.watermark?.lineage === lineage ? status.watermark : undefined,
+    members: [...ordinals].sort((a, b) => a - b).map(member),
+  };
+}
+
+/** Those that voted when the cluster was last well. */
+function notedVoters({ name, status }: Looked): ReadonlySet<number> {
+  const voters = (status.members ?? []).filter(({ votes }) => votes);
+  return new Set(voters.map((member) => Number(member.name.slice(name.length + 1))));
+}
+
+/** Those that a disk of the history that was lost knows as voters. */
+function reportedVoters(
+  { status }: Looked,
+  reports: ReadonlyMap<number, DiskReport>,
+): readonly number[] {
+  return [...reports.values()]
+    .filter((report) => report.lineage === status.lineage?.id)
+    .flatMap(({ voters, outgoing }) => [...voters, ...outgoing]);
+}
+
+function seenPod(
+  view: PodView,
+  { pods, nodesByName }: Pick<ClusterObjects, 'pods' | 'nodesByName'>,
+  name: string,
+): SeenPod {
+  const { uid, node, deleting, trouble } = view;
+  const live = pods.find(({ metadata }) => metadata.name === name);
+  const known = node === undefined ? undefined : nodesByName?.get(node);
+  return {
+    ...{ uid, node, deleting, trouble },
+    nodeGone: nodesByName !== undefined && node !== undefined && isGone(known),
+    nodeReady: isReady(known),
+    running: live !== undefined && runs(live),
+    hasRun: live === undefined || hasRun(live),
+  };
+}
+
+function isGone(node: NodeObject | undefined): boolean {
+  return node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE) ?? node === undefined;
+}
+
+function runs({ status }: PodObject): boolean {
+  return status?.containerStatuses?.[0]?.state?.running !== undefined;
+}
+
+function hasRun({ status }: PodObject): boolean {
+  const { state, lastState } = status?.containerStatuses?.[0] ?? {};
+  return [state?.running, state?.terminated, lastState?.terminated].some(
+    (one) => one !== undefined,
+  );
+}
+
+function seenClaim({ uid, bound, lost, deleting, quarantinedAt }: ClaimView): SeenClaim {
+  return { uid, bound, lost, deleting, quarantined: quarantinedAt !== undefined };
+}

@@ -1,0 +1,45 @@
+import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
+import { ordinalOfPeer, type ClusterName } from '../../resources/names.ts';
+import type { DiskReport, SeenReset } from './inventory.ts';
+
+const SERVING = new Set(['LEADER', 'FOLLOWER', 'CANDIDATE', 'TRANSFERRING']);
+const PHASES: readonly SeenReset['phase'][] = ['PREPARED', 'COMMITTED', 'CLOSED'];
+
+/** What a server said of its disk, in the terms of the plan: peers as ordinals of this cluster. */
+export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): DiskReport {
+  const { lastLog, snapshot, stateHash, state } = replica;
+  const none = { term: 0, index: 0 };
+  return {
+    incarnation: replica.incarnation,
+    clusterId: replica.clusterId,
+    lineage: replica.lineage,
+    joined: replica.joined,
+    supersededBy: replica.supersededBy,
+    term: replica.term,
+    votedFor: replica.votedFor,
+    lastLog: lastLog ?? none,
+    snapshot: snapshot ?? none,
+    commitIndex: replica.committedIndex,
+    voters: ordinals(cluster, replica.peers),
+    outgoing: ordinals(cluster, replica.outgoingPeers),
+    configurationIndex: replica.configurationIndex,
+    fence: replica.fence,
+    reset: seenReset(replica),
+    damage: replica.damage,
+    verified: replica.verified,
+    // A disk that is prepared serves nobody, whatever its node would be.
+    serving: SERVING.has(state) && replica.reset?.phase !== 'PREPARED',
+    leader: state === 'LEADER',
+    version: replica.version,
+    stateHash: stateHash === '' ? undefined : { hash: stateHash, index: replica.knownAppliedIndex },
+  };
+}
+
+function seenReset({ reset }: GetReplicaResponse): SeenReset | undefined {
+  const phase = PHASES.find((one) => one === reset?.phase);
+  return reset === undefined || phase === undefined ? undefined : { ...reset, phase };
+}
+
+function ordinals(cluster: ClusterName, peers: readonly string[]): readonly number[] {
+  return peers.flatMap((peer) => ordinalOfPeer(cluster, peer) ?? []);
+}

@@ -1,0 +1,43 @@
+import type { DiskReport, Inventory } from './inventory.ts';
+import type { Voters } from '../plan/quorums.ts';
+import type { Readable } from './readable.ts';
+
+export type KnownVoters = Voters & {
+  /** It certainly was in force: whatever was committed since has a quorum of it. */
+  readonly isCommitted: boolean;
+};
+
+/**
+ * Who votes: the newest configuration on a disk, unless a newer one was noted when the cluster was last
+ * well. An old leader that was cut off may have written one that the others never heard of; those that
+ * were noted then have a say as well, as the old half of a joint configuration has.
+ */
+export function knownVoters(inventory: Inventory, read: readonly Readable[]): KnownVoters {
+  const noted = inventory.members.filter(({ votes }) => votes).map(({ ordinal }) => ordinal);
+  const reports = read.map(({ report }) => report);
+  const newest = reports.reduce<DiskReport | undefined>(
+    (best, one) => (one.configurationIndex > (best?.configurationIndex ?? -1) ? one : best),
+    undefined,
+  );
+  if (
+    newest === undefined ||
+    newest.voters.length === 0 ||
+    newest.configurationIndex < inventory.configurationIndex
+  ) {
+    return { voters: noted, outgoing: [], isCommitted: false };
+  }
+  const { voters, outgoing, configurationIndex } = newest;
+  const isNoted =
+    configurationIndex === inventory.configurationIndex &&
+    outgoing.length === 0 &&
+    isSame(voters, noted);
+  if (isNoted || newest.commitIndex >= configurationIndex) {
+    return { voters, outgoing, isCommitted: true };
+  }
+  const before = isSame(voters, noted) ? [] : noted;
+  return { voters, outgoing: outgoing.length > 0 ? outgoing : before, isCommitted: false };
+}
+
+function isSame(some: readonly number[], others: readonly number[]): boolean {
+  return some.length === others.length && some.every((one) => others.includes(one));
+}

@@ -1,0 +1,52 @@
+import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
+import { peerId } from '../../resources/names.ts';
+import type { PrepareRequest, RecoveryLook, ResetCall } from '../recovery-observation.ts';
+import { inPhase, survivorsOf, type Survivor } from '../plan/survivors.ts';
+
+/**
+ * Asks survivors to hold still as the plan found them: those that do already, too, for they answer
+ * only when their safety copy is whole. Facts that were noted with the plan win over what is seen now.
+ */
+export function prepareCall(
+  look: RecoveryLook,
+  plan: RecoveryPlan,
+  survivors: readonly Survivor[],
+): ResetCall {
+  const { inventory } = look;
+  const newPeers = survivorsOf(look, plan).map(({ ordinal }) => peerId(inventory, ordinal));
+  const requests = inPhase(survivors, 'untouched', 'prepared').flatMap((survivor) => {
+    const expected = expectedOf(look, survivor);
+    if (expected === undefined) return [];
+    const { ordinal } = survivor;
+    return {
+      ...{ ordinal, newPeers, planHash: plan.hash, peerId: peerId(inventory, ordinal) },
+      ...{ lineage: plan.newLineage, term: plan.term, expectedLineage: plan.lineage },
+      lastLog: plan.lastLog,
+      ...expected,
+    };
+  });
+  const members = requests.map(({ ordinal }) => ordinal);
+  return { type: 'prepare', planHash: plan.hash, members, requests };
+}
+
+type Expected = Pick<PrepareRequest, 'expectedIncarnation' | 'expectedLastLog'>;
+
+function expectedOf({ status }: RecoveryLook, { name, report }: Survivor): Expected | undefined {
+  if (report === undefined) return undefined;
+  const { incarnation, lastLog } = report;
+  const noted = status.replicas?.find((one) => one.name === name);
+  return {
+    expectedIncarnation: noted?.incarnation ?? incarnation,
+    expectedLastLog: noted?.lastLog ?? lastLog,
+  };
+}
+
+/** One call to some members; undefined when there are none. */
+export function callTo(
+  type: Exclude<ResetCall['type'], 'prepare'>,
+  { hash }: Pick<RecoveryPlan, 'hash'>,
+  members: readonly { readonly ordinal: number }[],
+): ResetCall | undefined {
+  const ordinals = members.map(({ ordinal }) => ordinal);
+  return ordinals.length === 0 ? undefined : { type, planHash: hash, members: ordinals };
+}

@@ -1,0 +1,191 @@
+import { afterPlan } from '../../../client/index.ts';
+import type { RecoveryReplica, RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
+import { cheaperWays } from './lossless-alternatives.ts';
+import { classify, readOffline } from '../inventory/classify.ts';
+import type { Inventory, SeenMember } from '../inventory/inventory.ts';
+import { knownVoters, type KnownVoters } from '../inventory/known-voters.ts';
+import { leftBehind } from './left-behind.ts';
+import { lossOf, type LossBound } from './loss.ts';
+import { planHash } from './plan-hash.ts';
+import { canDecide, holdCommitted, mayDecide, mayDecideShrunk, type Voters } from './quorums.ts';
+import { isBeyond, longest, type Readable } from '../inventory/readable.ts';
+import type { Assessment, ProposedPlan } from '../recovery-observation.ts';
+
+/** Judges an inventory. Pure: the same facts and wishes lead to the same plan under the same hash. */
+export function assess(inventory: Inventory, spec: RecoverySpec): Assessment {
+  const replicas = inventory.members.map((member) => classify(inventory, member));
+  return { replicas, outcome: outcomeOf(inventory, replicas, spec) };
+}
+
+function outcomeOf(
+  inventory: Inventory,
+  replicas: readonly RecoveryReplica[],
+  spec: RecoverySpec,
+): Assessment['outcome'] {
+  const stateOf = new Map(replicas.map(({ name, state }) => [name, state]));
+  const read = inventory.members.filter(
+    (member): member is Readable =>
+      member.report !== undefined && stateOf.get(member.name) === 'Read',
+  );
+  // Volumes without a server tell what there is; nobody can go on from them.
+  const known = [...read, ...inventory.members.flatMap((member) => offline(inventory, member))];
+  const configuration = knownVoters(inventory, known);
+  const isVoter = ({ ordinal }: { readonly ordinal: number }): boolean =>
+    [...configuration.voters, ...configuration.outgoing].includes(ordinal);
+  const voters = inventory.members.filter(isVoter);
+  const readable = read.filter(isVoter);
+  const cheaper = cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
+  if (canDecide(configuration, ordinalsOf(readable))) {
+    return {
+      type: 'notNeeded',
+      message: 'a majority of the members is there and can elect a leader',
+    };
+  }
+  const refusal = refusalOf(spec, { voters, readable, replicas });
+  if (refusal !== undefined) return { type: 'refused', message: refusal };
+  const survivors =
+    spec.survivors.length === 0
+      ? readable
+      : readable.filter(({ name }) => spec.survivors.includes(name));
+  const leader = longest(survivors);
+  if (leader === undefined) {
+    const names = voters.map(({ name }) => name);
+    const message = `no disk of a member could be read whole: ${statesText(names, replicas)}`;
+    return { type: 'incomplete', message, cheaper };
+  }
+  const others = replicas.filter(({ name }) => !survivors.some((one) => one.name === name));
+  const leaving = inventory.members.filter(({ name }) => others.some((one) => one.name === name));
+  const left = { voters: leaving.filter(isVoter), others: leaving.filter((one) => !isVoter(one)) };
+  const disks = [...known, ...inventory.members.flatMap((one) => turnedAway(inventory, one))];
+  const seen = { leader, known: disks, replicas };
+  const { needsAccept, facts: ofLogs, excess } = leftBehind(left, seen);
+  const unaccepted = needsAccept.filter((name) => !spec.acceptMissing.includes(name));
+  if (unaccepted.length > 0) {
+    const message = unreadMessage(unaccepted, replicas, ofLogs);
+    return { type: 'incomplete', message, cheaper };
+  }
+  const facts = {
+    ...{ clusterID: inventory.clusterID, lineage: inventory.lineage },
+    term: Math.max(...read.map(({ report }) => report.term)) + 1,
+    ...{ survivors, leader: leader.name, others, needsAcceptMissing: needsAccept },
+    needsAcceptUnfenced: unfencedOf(configuration, inventory.replicas, {
+      voters: left.voters,
+      others,
+    }),
+  };
+  const bound = lossOf(leader.report.lastLog, {
+    watermark: inventory.watermark,
+    holdsAll: holdsAll(configuration, known.filter(isVoter), leader),
+    excess,
+  });
+  return { type: 'planned', plan: planOf(facts, bound, { cheaper, read }) };
+}
+
+/** As if it had been read by its server, for what it tells. */
+function offline(inventory: Inventory, member: SeenMember): readonly Readable[] {
+  const report = readOffline(inventory, member);
+  return report === undefined ? [] : [{ ...member, report }];
+}
+
+/** By a history that is not in force. Nobody can go on from it, and it holds what it held. */
+function turnedAway({ lineage }: Inventory, member: SeenMember): readonly Readable[] {
+  const { volume } = member;
+  const report = member.report ?? (volume?.type === 'read' ? volume.report : undefined);
+  const isAway = report?.lineage === lineage && report.supersededBy !== '' && report.damage === '';
+  return isAway ? [{ ...member, report }] : [];
+}
+
+type Facts = Omit<Parameters<typeof planHash>[0], 'kept'>;
+
+function planOf(
+  facts: Facts,
+  bound: LossBound,
+  { cheaper, read }: { readonly cheaper: string[]; readonly read: readonly Readable[] },
+): ProposedPlan {
+  const { clusterID, lineage, term, survivors, leader } = facts;
+  const hash = planHash({ ...facts, kept: bound.kept });
+  const lastLog = survivors.find(({ name }) => name === leader)?.report.lastLog;
+  const committed = Math.max(...read.map(({ report }) => report.commitIndex));
+  const index = lastLog?.index ?? 0;
+  return {
+    ...{ hash, clusterID, lineage, term, leader },
+    newLineage: afterPlan(lineage, hash),
+    survivors: survivors.map(({ name }) => name),
+    lastLog: { term: lastLog?.term ?? 0, index },
+    uncommitted: Math.max(0, index - committed),
+    ...{ loss: bound.sentence, kept: bound.kept },
+    needsAcceptMissing: [...facts.needsAcceptMissing],
+    needsAcceptUnfenced: [...facts.needsAcceptUnfenced],
+    cheaper,
+  };
+}
+
+/** Whether all that was ever committed is on the disk of `leader`: it has the longest of enough logs. */
+function holdsAll(
+  configuration: KnownVoters,
+  readable: readonly Readable[],
+  leader: Readable,
+): boolean {
+  const covered = readable.filter(({ report }) => !isBeyond(report.lastLog, leader.report.lastLog));
+  return configuration.isCommitted && holdCommitted(configuration, ordinalsOf(covered));
+}
+
+/** Survivors that a person named must be voters whose disk was read whole. */
+function refusalOf(
+  { survivors }: RecoverySpec,
+  seen: {
+    readonly voters: Inventory['members'];
+    readonly readable: readonly Readable[];
+    readonly replicas: readonly RecoveryReplica[];
+  },
+): string | undefined {
+  for (const name of survivors) {
+    if (seen.readable.some((one) => one.name === name)) continue;
+    const replica = seen.replicas.find((one) => one.name === name);
+    const why =
+      replica === undefined
+        ? 'there is no such member'
+        : replica.state === 'Read'
+          ? 'it is no voter of the group'
+          : `it is ${replica.state}: ${replica.reason}`;
+    return `${name} cannot be a survivor: ${why}; name others, or none`;
+  }
+  return undefined;
+}
+
+/** Left-out members that together could still elect a leader of the old group. */
+function unfencedOf(
+  configuration: Voters,
+  replicas: number,
+  left: { readonly voters: Inventory['members']; readonly others: readonly RecoveryReplica[] },
+): readonly string[] {
+  const free = left.voters.filter(({ name }) =>
+    left.others.some((one) => one.name === name && !one.fenced),
+  );
+  const ordinals = ordinalsOf(free);
+  const votes = new Set([...configuration.voters, ...configuration.outgoing]);
+  const may = mayDecide(configuration, ordinals) || mayDecideShrunk(votes, replicas, ordinals);
+  return may ? free.map(({ name }) => name) : [];
+}
+
+function ordinalsOf(members: readonly { readonly ordinal: number }[]): ReadonlySet<number> {
+  return new Set(members.map(({ ordinal }) => ordinal));
+}
+
+function unreadMessage(
+  unaccepted: readonly string[],
+  replicas: readonly RecoveryReplica[],
+  ofLogs: readonly string[],
+): string {
+  const advice = 'bring it back, or name it in acceptMissing to give up what only it holds';
+  const why = [statesText(unaccepted, replicas), ...ofLogs].join('; ');
+  return `not all that may come back is there: ${why}: ${advice}`;
+}
+
+function statesText(names: readonly string[], replicas: readonly RecoveryReplica[]): string {
+  const states = names.map((name) => {
+    const { state = 'Silent', reason = '' } = replicas.find((one) => one.name === name) ?? {};
+    return `${name} is ${state}${reason === '' ? '' : ` (${reason})`}`;
+  });
+  return states.join('; ');
+}

@@ -1,0 +1,70 @@
+import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
+import { podName } from '../../resources/names.ts';
+import type { DiskReport, LogPosition, SeenMember } from '../inventory/inventory.ts';
+import type { RecoveryLook } from '../recovery-observation.ts';
+
+const REBUILT = 'not known: the text of the plan was lost after its approval';
+
+type Reported = SeenMember & { readonly report: DiskReport };
+
+/**
+ * The approved plan as the disks know it that went over to it, for when the status has lost it. Its
+ * hash was approved by a person and every survivor was prepared for it, or none would have gone over:
+ * going on from there takes nothing that was not agreed to. A plan that no disk has gone over to is
+ * not made up again: its time limit is unknown.
+ */
+export function planOnDisks({ inventory, spec, now }: RecoveryLook): RecoveryPlan | undefined {
+  const hash = spec.approvedPlanHash;
+  if (hash === '') return undefined;
+  const gone = inventory.members.flatMap((member): readonly Found[] => {
+    const { report } = member;
+    const newLineage = report && lineageBegunBy(hash, report.lineage);
+    if (report === undefined || newLineage === undefined) return [];
+    return [{ member: { ...member, report }, newLineage }];
+  });
+  const [first] = gone;
+  if (first === undefined) return undefined;
+  const { newLineage } = first;
+  const survivors = survivorNames(inventory.name, gone);
+  const lastLog = longest(gone.map(({ member }) => member.report.lastLog));
+  const leader = gone.find(({ member }) => member.report.lastLog === lastLog) ?? first;
+  return {
+    ...{ hash, newLineage, survivors, lastLog, leader: leader.member.name },
+    lineage: newLineage.slice(0, -(hash.length + 1)),
+    clusterID: inventory.clusterID,
+    term: Math.max(...gone.map(({ member }) => member.report.term)),
+    ...{ uncommitted: 0, needsAcceptMissing: [], needsAcceptUnfenced: [], cheaper: [] },
+    ...{ loss: REBUILT, kept: { what: 'Unknown' }, expiresAt: `${now.slice(0, 19)}Z` },
+  };
+}
+
+/** Whether a plan was put together by planOnDisks: how far it had come is then not known for sure. */
+export function isRebuilt({ loss }: Pick<RecoveryPlan, 'loss'>): boolean {
+  return loss === REBUILT;
+}
+
+type Found = { readonly member: Reported; readonly newLineage: string };
+
+/** Who votes in the new history: the survivors, and after a reopening whoever has joined them since. */
+function survivorNames(cluster: string, gone: readonly Found[]): string[] {
+  const unopened = gone.find(({ member }) => member.report.reset !== undefined);
+  const { voters = [] } = (unopened ?? gone[0])?.member.report ?? {};
+  if (voters.length > 0) return voters.map((ordinal) => podName(cluster, ordinal));
+  return gone.map(({ member }) => member.name);
+}
+
+/** The part of a path that ends with the segment of a planned reset. */
+function lineageBegunBy(hash: string, path: string): string | undefined {
+  const segment = `.${hash}`;
+  const at = path.indexOf(segment);
+  const end = at + segment.length;
+  const next = path[end];
+  const isWhole = next === undefined || next === '.' || next === '~';
+  return at > 0 && isWhole ? path.slice(0, end) : undefined;
+}
+
+function longest(ends: readonly LogPosition[]): LogPosition {
+  return ends.reduce((a, b) =>
+    b.term > a.term || (b.term === a.term && b.index > a.index) ? b : a,
+  );
+}

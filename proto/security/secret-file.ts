@@ -1,0 +1,67 @@
+import { createHash, timingSafeEqual } from 'node:crypto';
+import { RaftError } from '../model/error.ts';
+import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
+
+/** The metadata in which a caller of raft.v1 shows the secret of the cluster. */
+export const SECRET_METADATA = 'atomic-auth';
+
+const SECRETS_MAX = 2;
+const PRINTABLE = /^[\x21-\x7e](?:[\x20-\x7e]{14,1022})[\x21-\x7e]$/;
+
+type KnownSecret = { readonly text: string; readonly digest: Buffer };
+
+/**
+ * The secret that the servers of a cluster and those who administer them share. Its file holds one
+ * line, or two while it is exchanged: the first is sent, each is accepted. A changed file is read
+ * again when a call comes, without a restart.
+ */
+export class SecretFile {
+  readonly #secrets: FileValue<readonly KnownSecret[]>;
+
+  /** @throws RaftError EINVAL when the file cannot be read or holds no secret. */
+  constructor(path: string, options: FileValueOptions) {
+    const read = () => readSecrets(path).map((text) => ({ text, digest: digestOf(text) }));
+    this.#secrets = new FileValue([path], read, options);
+  }
+
+  /** The one to send. */
+  current(): string {
+    return this.#secrets.current()[0]?.text ?? '';
+  }
+
+  /** Whether `given` is one of the secrets; takes as long for each answer. */
+  accepts(given: string): boolean {
+    const digest = digestOf(given);
+    // All are compared, whichever fits.
+    const fitting = this.#secrets
+      .current()
+      .filter((known) => timingSafeEqual(known.digest, digest));
+    return fitting.length > 0;
+  }
+}
+
+function readSecrets(path: string): readonly string[] {
+  let text: string;
+  try {
+    text = textOf(path);
+  } catch (error) {
+    throw unusable(path, error instanceof Error ? error.message : String(error), error);
+  }
+  const lines = text.split('\n').map((line) => line.trim());
+  const secrets = lines.filter((line) => line !== '');
+  if (secrets.length === 0) throw unusable(path, 'it is empty');
+  if (secrets.length > SECRETS_MAX) throw unusable(path, `it has more than ${SECRETS_MAX} lines`);
+  if (secrets.every((secret) => PRINTABLE.test(secret))) return secrets;
+  throw unusable(path, 'a secret has 16 to 1024 printable ASCII characters');
+}
+
+function unusable(path: string, reason: string, cause?: unknown): RaftError {
+  const advice = 'give a file with one secret, or with the new and the old one on two lines';
+  return new RaftError('EINVAL', `cannot use the secret file ${path}: ${reason}; ${advice}`, {
+    cause,
+  });
+}
+
+function digestOf(secret: string): Buffer {
+  return createHash('sha256').update(secret).digest();
+}

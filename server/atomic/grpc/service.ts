@@ -1,0 +1,98 @@
+import type {
+  AtomicServiceServer,
+  CompareExchangeRequest,
+  CompareExchangeResponse,
+  ExchangeRequest,
+  ExchangeResponse,
+  GetRequest,
+  GetResponse,
+  RegisterSessionRequest,
+  RegisterSessionResponse,
+} from '../../../proto/gen/atomic/v1/atomic.ts';
+import type { ServedGroups, ServedStream } from './groups.ts';
+import { deadlineOf, type Answer, type UnaryCall } from './call.ts';
+import { grpcErrorOf, invalid } from './failure.ts';
+import { SessionStream, consistencyOf, type SessionCall } from './session.ts';
+import { UnaryOperations, type UnaryResult } from './unary.ts';
+
+/** The handler of atomic.v1.AtomicService for streams of batches. */
+export function createAtomicStreams(groups: ServedGroups) {
+  return {
+    session: (call: SessionCall & ServedStream) => {
+      groups.open(call, (core) => new SessionStream(call, core));
+    },
+  };
+}
+
+/** Those that answer one request each. */
+export function createAtomicCalls(groups: ServedGroups) {
+  return {
+    get: (call: UnaryCall<GetRequest>, done: Answer<GetResponse>) => {
+      const { id } = call.request;
+      if (id === undefined) {
+        refuse(done, 'id: required');
+        return;
+      }
+      groups.serve(call, done, (core, reply) => {
+        const consistency = consistencyOf(call.request.consistency);
+        const options = { deadline: deadlineOf(call, core), consistency };
+        const reading = new UnaryOperations(core).get(id, options);
+        answer(reading, reply, ({ oldValue: value }) => ({ value }));
+      });
+    },
+    exchange: (call: UnaryCall<ExchangeRequest>, done: Answer<ExchangeResponse>) => {
+      const { id, value, writeId } = call.request;
+      if (id === undefined || value === undefined) {
+        refuse(done, 'id and value: required');
+        return;
+      }
+      groups.serve(call, done, (core, reply) => {
+        const options = { deadline: deadlineOf(call, core), writeId };
+        const writing = new UnaryOperations(core).exchange(id, value, options);
+        answer(writing, reply, ({ oldValue }) => ({ oldValue }));
+      });
+    },
+    compareExchange: (
+      call: UnaryCall<CompareExchangeRequest>,
+      done: Answer<CompareExchangeResponse>,
+    ) => {
+      const { id, expectedValue, newValue, writeId } = call.request;
+      if (id === undefined || expectedValue === undefined || newValue === undefined) {
+        refuse(done, 'id, expected_value and new_value: required');
+        return;
+      }
+      groups.serve(call, done, (core, reply) => {
+        const options = { deadline: deadlineOf(call, core), writeId };
+        const request = { id, expectedValue, newValue };
+        const writing = new UnaryOperations(core).compareExchange(request, options);
+        answer(writing, reply, (result) => ({ exchanged: result.done, oldValue: result.oldValue }));
+      });
+    },
+    registerSession: (
+      call: UnaryCall<RegisterSessionRequest>,
+      done: Answer<RegisterSessionResponse>,
+    ) => {
+      groups.serve(call, done, (core, reply) => {
+        void core.registerSession().then((registered) => {
+          if (typeof registered === 'number') reply(null, { sessionId: registered });
+          else reply(grpcErrorOf(registered));
+        });
+      });
+    },
+  } satisfies Partial<AtomicServiceServer>;
+}
+
+function answer<Response>(
+  operation: Promise<UnaryResult>,
+  done: Answer<Response>,
+  responseOf: (result: Extract<UnaryResult, { ok: true }>) => Response,
+): void {
+  void operation.then((result) => {
+    if (result.ok) done(null, responseOf(result));
+    else done(grpcErrorOf(result.failure));
+  });
+}
+
+function refuse(done: Answer<never>, message: string): void {
+  done(grpcErrorOf(invalid(message)));
+}

@@ -1,0 +1,101 @@
+import type { AtomicState } from '../state/atomic-state.ts';
+import type { CounterChunk } from '../state/counter-chunk.ts';
+import type { FrozenCounters } from '../state/counter-map.ts';
+import { fromHalves } from '../state/int64.ts';
+import {
+  BLOCK_HEADER_BYTES,
+  COUNTERS_BLOCK,
+  COUNTERS_PER_BLOCK,
+  COUNTER_BYTES,
+  END_BLOCK,
+  encodeBlock,
+  encodeHeader,
+  encodeSession,
+  sealBlock,
+} from './format.ts';
+import type { Session } from '../state/sessions.ts';
+import type { TurnBudget } from '../turn-budget.ts';
+
+/** The state as of one moment; release it when it is written. */
+export type FrozenState = {
+  readonly counters: FrozenCounters;
+  /** The header, encoded. */
+  readonly header: Uint8Array;
+  readonly sessions: readonly Session[];
+};
+
+/** Fixes what a snapshot will hold. Writes that come later do not show. */
+export function freezeState(state: AtomicState): FrozenState {
+  const { counters, sessions } = state;
+  const header = encodeHeader({
+    counters: counters.size,
+    sessions: sessions.size,
+    limits: sessions.limits,
+    hash: state.hash(),
+  });
+  return { counters: counters.freeze(), header, sessions: sessions.freeze() };
+}
+
+/** The bytes of a snapshot file, block by block; gives way to others when the budget is spent. */
+export async function* snapshotBlocks(
+  frozen: FrozenState,
+  budget: TurnBudget,
+): AsyncGenerator<Uint8Array> {
+  yield frozen.header;
+  for (const session of frozen.sessions) {
+    yield encodeSession(session);
+    if (budget.spent) await budget.pause();
+  }
+  let left = frozen.counters.size;
+  let block = newCountersBlock(left);
+  let filled = BLOCK_HEADER_BYTES;
+  for (const chunk of frozen.counters.chunks) {
+    for (let slots = chunk.sortedSlots(); slots.length > 0;) {
+      const fitting = slots.subarray(0, (block.length - filled) / COUNTER_BYTES);
+      writeCounters(new DataView(block.buffer, filled), chunk, fitting);
+      slots = slots.subarray(fitting.length);
+      filled += fitting.length * COUNTER_BYTES;
+      left -= fitting.length;
+      if (filled < block.length) continue;
+      sealBlock(block, COUNTERS_BLOCK);
+      yield block;
+      block = newCountersBlock(left);
+      filled = BLOCK_HEADER_BYTES;
+    }
+    if (budget.spent) await budget.pause();
+  }
+  yield encodeBlock(END_BLOCK, new Uint8Array(0));
+}
+
+/** The counters as braft's example writes them into a snapshot: `<id> <value>` lines. */
+export async function* braftText(
+  frozen: FrozenCounters,
+  budget: TurnBudget,
+): AsyncGenerator<string> {
+  for (const chunk of frozen.chunks) {
+    let lines = '';
+    for (const slot of chunk.sortedSlots()) {
+      const [idLow = 0, idHigh = 0, low = 0, high = 0] = wordsAt(chunk, slot);
+      lines += `${String(fromHalves(idLow, idHigh))} ${String(fromHalves(low, high))}\n`;
+    }
+    if (lines !== '') yield lines;
+    if (budget.spent) await budget.pause();
+  }
+}
+
+function newCountersBlock(left: number): Uint8Array {
+  return new Uint8Array(BLOCK_HEADER_BYTES + Math.min(left, COUNTERS_PER_BLOCK) * COUNTER_BYTES);
+}
+
+function writeCounters(target: DataView, { words }: CounterChunk, slots: Int32Array): void {
+  for (let at = 0; at < slots.length; at++) {
+    const first = (slots[at] ?? 0) * 4;
+    for (let word = 0; word < 4; word++) {
+      target.setInt32(at * COUNTER_BYTES + word * 4, words[first + word] ?? 0, true);
+    }
+  }
+}
+
+function wordsAt(chunk: CounterChunk, slot: number): Int32Array {
+  return chunk.words.subarray(slot * 4, slot * 4 + 4);
+}

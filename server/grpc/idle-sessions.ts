@@ -1,0 +1,42 @@
+import type { Http2Session, ServerHttp2Stream } from 'node:http2';
+import type { Clock } from '../raft/node/clock.ts';
+
+type Use = { openCalls: number; lastAt: number };
+
+/** Closes connections that nobody uses. grpc-js could do so, but does not see all calls. */
+export class IdleSessions {
+  readonly #clock: Clock;
+  readonly #idleMaxMs: number;
+  readonly #uses = new WeakMap<Http2Session, Use>();
+
+  constructor(clock: Clock, idleMaxMs: number) {
+    this.#clock = clock;
+    this.#idleMaxMs = idleMaxMs;
+  }
+
+  /** Closes a new connection once it has had no call for too long. */
+  watch(session: Http2Session): void {
+    const use = { openCalls: 0, lastAt: this.#clock.now() };
+    this.#uses.set(session, use);
+    const look = (): void => {
+      const idleMs = use.openCalls > 0 ? 0 : this.#clock.now() - use.lastAt;
+      if (idleMs >= this.#idleMaxMs) session.close();
+      else cancel = this.#clock.after(this.#idleMaxMs - idleMs, look);
+    };
+    let cancel = this.#clock.after(this.#idleMaxMs, look);
+    session.once('close', () => {
+      cancel();
+    });
+  }
+
+  /** A call begins. */
+  called(stream: ServerHttp2Stream): void {
+    const use = stream.session && this.#uses.get(stream.session);
+    if (use === undefined) return;
+    use.openCalls++;
+    stream.once('close', () => {
+      use.openCalls--;
+      use.lastAt = this.#clock.now();
+    });
+  }
+}

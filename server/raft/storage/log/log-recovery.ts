@@ -1,0 +1,165 @@
+import { LogIndex } from '../../../../proto/model/ids.ts';
+import type { RecoveredLog } from '../../core/recovered.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
+import { readDurableMark, type DurableMark } from './durable-mark.ts';
+import type { FileSystem } from '../fs/file-system.ts';
+import {
+  checkSequence,
+  isCompacted,
+  loadFirstIndex,
+  saveFirstIndex,
+  segmentsAmong,
+  type SegmentName,
+} from './log-files.ts';
+import { recoverSegment, scanSegment, type Scan, type SegmentFile } from './segment-recovery.ts';
+import { openName, type Segment } from './segment.ts';
+import { REPLACE_MEMBER, storageError } from '../storage-error.ts';
+
+/** Closed segments, oldest first, then the open one if there is one. */
+type OpenedLog = {
+  readonly segments: Segment[];
+  readonly open: Segment | undefined;
+  readonly recovered: RecoveredLog;
+};
+
+/**
+ * Opens the segments of a log, removes what a crash has left half done, and makes durable what is
+ * there.
+ *
+ * @throws RaftError EIO when something that was durable is missing or damaged; no entry is changed
+ *   then.
+ */
+export async function recoverLog(
+  fileSystem: FileSystem,
+  directory: string,
+  mark: DurableMark,
+  mustExist: boolean,
+): Promise<OpenedLog> {
+  const names = await fileSystem.list(directory);
+  for (const name of names) {
+    if (name.endsWith('.tmp')) await fileSystem.remove(`${directory}/${name}`);
+  }
+  const found = segmentsAmong(names, directory);
+  const noted = await loadFirstIndex(fileSystem, directory, found, mustExist);
+  const firstIndex = noted ?? LogIndex(1);
+  if (noted === undefined) await saveFirstIndex(fileSystem, directory, firstIndex);
+  const used = found.filter((segment) => !isCompacted(segment, firstIndex));
+  checkSequence(used, firstIndex);
+  for (const segment of found) {
+    if (isCompacted(segment, firstIndex)) await fileSystem.remove(segment.path);
+  }
+  const files: SegmentFile[] = [];
+  try {
+    for (const segment of used) {
+      files.push({ ...segment, file: await fileSystem.open(segment.path, 'write') });
+    }
+    return await recoverFiles(files, { fileSystem, directory, mark, firstIndex });
+  } catch (error) {
+    // Whoever cannot start from this disk may live on to tell why.
+    for (const { file } of files) await file.close();
+    throw error;
+  }
+}
+
+async function recoverFiles(
+  files: readonly SegmentFile[],
+  log: {
+    readonly fileSystem: FileSystem;
+    readonly directory: string;
+    readonly mark: DurableMark;
+    readonly firstIndex: LogIndex;
+  },
+): Promise<OpenedLog> {
+  const { fileSystem, directory, mark, firstIndex } = log;
+  const scan = emptyScan();
+  const segments: Segment[] = [];
+  let open: Segment | undefined;
+  for (const file of files) {
+    const segment = await recoverSegment(file, mark.index(), scan);
+    segments.push(segment);
+    if (file.last === undefined) open = segment;
+  }
+  const recovered = recoveredLog(scan, firstIndex);
+  const { lastIndex } = recovered;
+  if (open !== undefined && open.lastIndex() < firstIndex - 1) {
+    // Compaction took all of it and was cut short by a crash before it removed the file.
+    await fileSystem.remove(`${directory}/${openName(open.first)}`);
+    await open.file.close();
+    segments.pop();
+    open = undefined;
+  }
+  checkDurable(directory, lastIndex, mark.index());
+  // Recovery has made durable all it accepts: from now on none of it can pass for a torn tail.
+  await mark.save(LogIndex(Math.max(lastIndex, mark.index())));
+  return { segments, open, recovered };
+}
+
+/**
+ * What a log holds, read through without changing anything. `damage` says why a server would not
+ * start from it; the log is then what can be read in front of that. A folder that is not there holds
+ * nothing, which is damage too when the log was in use.
+ */
+export async function readLog(
+  fileSystem: FileSystem,
+  directory: string,
+  mustExist: boolean,
+): Promise<{ readonly log: RecoveredLog; readonly damage: string }> {
+  const scan = emptyScan();
+  let firstIndex = LogIndex(1);
+  try {
+    const isThere = (await fileSystem.stat(directory)) !== undefined;
+    const found = segmentsAmong(isThere ? await fileSystem.list(directory) : [], directory);
+    const [noted] = await Promise.allSettled([
+      loadFirstIndex(fileSystem, directory, found, mustExist),
+    ]);
+    const known = noted.status === 'fulfilled' ? noted.value : undefined;
+    firstIndex = known ?? found[0]?.first ?? firstIndex;
+    const used = found.filter((segment) => !isCompacted(segment, firstIndex));
+    const durableIndex = await readDurableMark(fileSystem, directory);
+    for (const segment of used) await scanFile(fileSystem, segment, { durableIndex, scan });
+    // How far the log goes is known by now, whatever else is wrong with it.
+    if (noted.status === 'rejected') throw noted.reason;
+    checkSequence(used, firstIndex);
+    const log = recoveredLog(scan, firstIndex);
+    checkDurable(directory, log.lastIndex, durableIndex);
+    return { log, damage: '' };
+  } catch (error) {
+    const { message } = storageError(`cannot read the log in ${directory}`, error);
+    return { log: recoveredLog(scan, firstIndex), damage: message };
+  }
+}
+
+async function scanFile(
+  fileSystem: FileSystem,
+  segment: SegmentName,
+  { durableIndex, scan }: { readonly durableIndex: LogIndex; readonly scan: Scan },
+): Promise<void> {
+  const file = await fileSystem.open(segment.path, 'read');
+  try {
+    await scanSegment({ ...segment, file }, durableIndex, scan);
+  } finally {
+    await file.close();
+  }
+}
+
+/** @throws RaftError EIO when the log ends before an entry that was on disk. */
+function checkDurable(directory: string, lastIndex: LogIndex, durableIndex: LogIndex): void {
+  if (lastIndex >= durableIndex) return;
+  const text = `${directory} ends at entry ${String(lastIndex)}, but ${String(durableIndex)} was durable`;
+  throw new RaftError('EIO', `${text}; ${REPLACE_MEMBER}`);
+}
+
+function emptyScan(): Scan {
+  return { termRuns: [], configurations: [], lastIndex: LogIndex(0), memory: new Uint8Array(0) };
+}
+
+/** What was scanned, from `firstIndex` on. */
+function recoveredLog(scan: Scan, firstIndex: LogIndex): RecoveredLog {
+  const covering = scan.termRuns.findLastIndex(({ first }) => first <= firstIndex);
+  const termRuns = scan.termRuns
+    .slice(Math.max(0, covering))
+    .map(({ first, term }) => ({ first: LogIndex(Math.max(first, firstIndex)), term }));
+  const configurations = scan.configurations.filter(({ index }) => index >= firstIndex);
+  const lastIndex = LogIndex(Math.max(firstIndex - 1, scan.lastIndex));
+  return { firstIndex, lastIndex, termRuns, configurations };
+}

@@ -1,0 +1,97 @@
+import { crc32c } from '../../../../proto/model/crc32c.ts';
+import type { FileSystem } from '../fs/file-system.ts';
+import { damagedFile, storageError } from '../storage-error.ts';
+
+/**
+ * Replaces a small file atomically (braft ProtoBufFile: a big-endian length, then the message):
+ * written beside it, synced, renamed, and the folder synced, so that a crash leaves the old one or
+ * the new one. A field of our own behind the message carries its CRC32C.
+ *
+ * @throws RaftError EIO or ENOSPC; the old file is untouched then.
+ */
+export async function saveMetaFile(
+  fileSystem: FileSystem,
+  path: string,
+  message: Uint8Array,
+): Promise<void> {
+  const bytes = new Uint8Array(LENGTH_BYTES + message.length + SEAL_BYTES);
+  const view = new DataView(bytes.buffer);
+  view.setUint32(0, message.length + SEAL_BYTES);
+  bytes.set(message, LENGTH_BYTES);
+  bytes.set(SEAL_TAG, LENGTH_BYTES + message.length);
+  view.setUint32(bytes.length - CHECKSUM_BYTES, crc32c(message), true);
+  await replaceFile(fileSystem, path, bytes);
+}
+
+/** Replaces any small file atomically and durably. @throws RaftError EIO or ENOSPC. */
+export async function replaceFile(
+  fileSystem: FileSystem,
+  path: string,
+  bytes: Uint8Array,
+): Promise<void> {
+  const temporary = `${path}.tmp`;
+  try {
+    const file = await fileSystem.open(temporary, 'create');
+    try {
+      file.writeNow(bytes, 0);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await fileSystem.rename(temporary, path);
+    await fileSystem.syncDirectory(path.slice(0, path.lastIndexOf('/')));
+  } catch (error) {
+    throw storageError(`cannot save ${path}`, error);
+  }
+}
+
+/** The generated code of a message. */
+export type MessageForm<Message> = {
+  readonly decode: (bytes: Uint8Array) => Message;
+  readonly encode: (message: Message) => { readonly finish: () => Uint8Array };
+};
+
+/**
+ * The message in such a file; undefined when there is no file.
+ *
+ * @throws RaftError EIO when it is not whole.
+ */
+export async function loadMetaFile<Message>(
+  fileSystem: FileSystem,
+  path: string,
+  form: MessageForm<Message>,
+): Promise<Message | undefined> {
+  if ((await fileSystem.stat(path)) === undefined) return undefined;
+  const bytes = await fileSystem.readFile(path);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  if (bytes.length < LENGTH_BYTES || view.getUint32(0) !== bytes.length - LENGTH_BYTES) {
+    throw damagedFile(path, 'its length does not match');
+  }
+  const sealAt = bytes.length - SEAL_BYTES;
+  const isSealed =
+    sealAt >= LENGTH_BYTES && SEAL_TAG.every((byte, at) => bytes[sealAt + at] === byte);
+  const encoded = bytes.subarray(LENGTH_BYTES, isSealed ? sealAt : undefined);
+  if (isSealed && view.getUint32(bytes.length - CHECKSUM_BYTES, true) !== crc32c(encoded)) {
+    throw damagedFile(path, 'its checksum does not match');
+  }
+  const message = decoded(path, encoded, form);
+  // braft's own files carry no checksum, but nothing else either: what is over may be a damaged one.
+  if (!isSealed && Buffer.compare(form.encode(message).finish(), encoded) !== 0) {
+    throw damagedFile(path, 'it has fields that are not known here, or a damaged checksum');
+  }
+  return message;
+}
+
+function decoded<Message>(path: string, bytes: Uint8Array, form: MessageForm<Message>): Message {
+  try {
+    return form.decode(bytes);
+  } catch (cause) {
+    throw damagedFile(path, 'it cannot be decoded', cause);
+  }
+}
+
+const LENGTH_BYTES = 4;
+const CHECKSUM_BYTES = 4;
+/** Key of field 1000, fixed32: one that braft does not know and skips. */
+const SEAL_TAG = [0xc5, 0x3e];
+const SEAL_BYTES = SEAL_TAG.length + CHECKSUM_BYTES;

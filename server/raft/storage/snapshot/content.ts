@@ -1,0 +1,115 @@
+import { FileSource, LocalSnapshotPbMeta } from '../../../../proto/gen/braft/storage.ts';
+import type { SnapshotMeta } from '../../core/message.ts';
+import {
+  snapshotMetaFromMessage,
+  snapshotMetaToMessage,
+} from '../../encoding/configuration-payload.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
+import type { FileSystem } from '../fs/file-system.ts';
+import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
+import { snapshotChecksum } from './checksum.ts';
+import { checkFileName } from './file-name.ts';
+import type { SnapshotFile } from './snapshot-storage.ts';
+import { damagedFile, storageError } from '../storage-error.ts';
+
+const META_NAME = '__raft_snapshot_meta';
+
+/** Names of finished snapshots, the newest last. */
+export function snapshotsAmong(names: readonly string[]): string[] {
+  return names.filter((name) => /^snapshot_\d{20}$/.test(name)).sort();
+}
+
+/**
+ * The newest snapshot, read through without changing anything. `damage` says why a server would not
+ * start from it; `meta` is undefined when there is none, or none can be read.
+ */
+export async function readSnapshot(
+  fileSystem: FileSystem,
+  directory: string,
+): Promise<{ readonly meta: SnapshotMeta | undefined; readonly damage: string }> {
+  let meta: SnapshotMeta | undefined;
+  try {
+    const isThere = (await fileSystem.stat(directory)) !== undefined;
+    const name = isThere ? snapshotsAmong(await fileSystem.list(directory)).pop() : undefined;
+    if (name === undefined) return { meta, damage: '' };
+    const path = `${directory}/${name}`;
+    const content = await loadMeta(fileSystem, path);
+    ({ meta } = content);
+    await checkFiles(fileSystem, path, content.files);
+    return { meta, damage: '' };
+  } catch (error) {
+    const { message } = storageError(`cannot read the snapshots in ${directory}`, error);
+    return { meta, damage: message };
+  }
+}
+
+/** What the meta of a snapshot says of it. */
+type Content = {
+  readonly meta: SnapshotMeta;
+  readonly files: readonly { name: string; size: number | undefined; checksum: string }[];
+};
+
+/** Reads the meta of the snapshot in the folder `path`. @throws RaftError EIO. */
+export async function loadMeta(fileSystem: FileSystem, path: string): Promise<Content> {
+  const message = await loadMetaFile(fileSystem, `${path}/${META_NAME}`, LocalSnapshotPbMeta);
+  if (message === undefined) throw new RaftError('EIO', `${path}/${META_NAME} is missing`);
+  return contentFrom(path, message);
+}
+
+/** The files as they are found. @throws RaftError EIO unless they are as they were recorded. */
+export async function checkFiles(
+  fileSystem: FileSystem,
+  path: string,
+  files: Content['files'],
+): Promise<readonly SnapshotFile[]> {
+  const listed: SnapshotFile[] = [];
+  for (const { name, size, checksum } of files) {
+    checkFileName(name);
+    const found = await fileSystem.stat(`${path}/${name}`);
+    if (found === undefined) throw new RaftError('EIO', `${path}/${name} is missing`);
+    if (size !== undefined && size !== found.size) {
+      throw damagedFile(`${path}/${name}`, 'its size is not as recorded');
+    }
+    if (checksum !== '') await verify(fileSystem, `${path}/${name}`, checksum);
+    listed.push({ name, size: found.size, checksum });
+  }
+  return listed;
+}
+
+async function verify(fileSystem: FileSystem, path: string, checksum: string): Promise<void> {
+  const file = await fileSystem.open(path, 'read');
+  try {
+    if ((await snapshotChecksum(file)).checksum === checksum) return;
+  } finally {
+    await file.close();
+  }
+  throw damagedFile(path, 'its checksum does not match');
+}
+
+/** Writes the meta of a snapshot, durably. @throws RaftError EIO or ENOSPC. */
+export function saveMeta(
+  fileSystem: FileSystem,
+  path: string,
+  { meta, files }: { readonly meta: SnapshotMeta; readonly files: readonly SnapshotFile[] },
+): Promise<void> {
+  const message = LocalSnapshotPbMeta.encode({
+    meta: snapshotMetaToMessage(meta),
+    files: files.map(({ name, size, checksum }) => ({
+      name,
+      meta: { source: FileSource.FILE_SOURCE_LOCAL, checksum, size, userMeta: undefined },
+    })),
+  }).finish();
+  return saveMetaFile(fileSystem, `${path}/${META_NAME}`, message);
+}
+
+function contentFrom(path: string, message: LocalSnapshotPbMeta): Content {
+  if (message.meta === undefined) {
+    throw damagedFile(`${path}/${META_NAME}`, 'the meta is missing');
+  }
+  const files = message.files.map(({ name = '', meta }) => ({
+    name,
+    size: meta?.size,
+    checksum: meta?.checksum ?? '',
+  }));
+  return { meta: snapshotMetaFromMessage(message.meta), files };
+}

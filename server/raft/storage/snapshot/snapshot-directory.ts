@@ -1,0 +1,220 @@
+import { makeDurableDirectory } from '../fs/durable-directory.ts';
+import { LogIndex } from '../../../../proto/model/ids.ts';
+import type { SnapshotMeta } from '../../core/message.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
+import type { FileSystem } from '../fs/file-system.ts';
+import { snapshotChecksum } from './checksum.ts';
+import { checkFiles, loadMeta, saveMeta, snapshotsAmong } from './content.ts';
+import { checkFileName } from './file-name.ts';
+import { SnapshotIntake } from './intake.ts';
+import type {
+  SnapshotFile,
+  SnapshotReader,
+  SnapshotReceiver,
+  SnapshotStorage,
+  SnapshotWriter,
+} from './snapshot-storage.ts';
+import { storageError } from '../storage-error.ts';
+
+type Saved = {
+  readonly meta: SnapshotMeta;
+  readonly path: string;
+  readonly files: readonly SnapshotFile[];
+  /** One for being the newest, one for each open reader. */
+  references: number;
+};
+
+/**
+ * Snapshots in DIR/snapshot_<index> with braft's layout; the newest is kept, an older one until its
+ * last reader closes (braft LocalSnapshotStorage). Files, meta and names are synced in that order.
+ */
+export class SnapshotDirectory implements SnapshotStorage {
+  readonly recovered: SnapshotMeta | undefined;
+  readonly #fileSystem: FileSystem;
+  readonly #directory: string;
+  #newest: Saved | undefined;
+  /** Settles when the last one is published: an older one would take the place of a newer otherwise. */
+  #publishing: Promise<void> = Promise.resolve();
+  /** The latest one; what it has sealed is what may be installed. */
+  #intake: SnapshotIntake | undefined;
+
+  private constructor(fileSystem: FileSystem, directory: string, newest: Saved | undefined) {
+    this.#fileSystem = fileSystem;
+    this.#directory = directory;
+    this.#newest = newest;
+    this.recovered = newest?.meta;
+  }
+
+  /** Opens or creates the folder; older snapshots and unfinished ones go. @throws RaftError EIO. */
+  static async open(fileSystem: FileSystem, directory: string): Promise<SnapshotDirectory> {
+    try {
+      await makeDurableDirectory(fileSystem, directory);
+      const found = snapshotsAmong(await fileSystem.list(directory));
+      const name = found.pop();
+      for (const older of found) await fileSystem.remove(`${directory}/${older}`);
+      await fileSystem.remove(`${directory}/temp`);
+      const saved = name === undefined ? undefined : await load(fileSystem, `${directory}/${name}`);
+      // Whether what has arrived of another is on the disk nobody knows: a sync of it may have failed.
+      for (const path of await intakes(fileSystem, directory)) await fileSystem.remove(path);
+      return new SnapshotDirectory(fileSystem, directory, saved);
+    } catch (error) {
+      throw storageError(`cannot open the snapshots in ${directory}`, error);
+    }
+  }
+
+  lastIndex(): LogIndex {
+    return this.#newest?.meta.lastIncluded.index ?? LogIndex(0);
+  }
+
+  open(): Promise<SnapshotReader | undefined> {
+    const saved = this.#newest;
+    if (saved === undefined) return Promise.resolve(undefined);
+    saved.references++;
+    let open = true;
+    return Promise.resolve({
+      meta: saved.meta,
+      path: saved.path,
+      files: saved.files,
+      read: (name, offset, bytesMax) => this.#readFile(saved, name, { offset, bytesMax }),
+      close: async () => {
+        if (open) await this.#release(saved);
+        open = false;
+      },
+    });
+  }
+
+  async save(meta: SnapshotMeta, fill: (writer: SnapshotWriter) => Promise<void>): Promise<void> {
+    const path = `${this.#directory}/temp`;
+    const names = new Set<string>();
+    try {
+      await this.#fileSystem.remove(path);
+      await this.#fileSystem.makeDirectory(path);
+      await fill({
+        path,
+        addFile: (name) => {
+          checkFileName(name);
+          if (names.has(name)) throw new RaftError('EEXIST', `${name} was added before`);
+          names.add(name);
+        },
+      });
+      const files: SnapshotFile[] = [];
+      for (const name of [...names].sort()) files.push(await this.#sealFile(path, name));
+      await this.#publish(path, meta, files);
+    } catch (error) {
+      await this.#fileSystem.remove(path).catch(() => undefined);
+      throw storageError('cannot save a snapshot', error);
+    }
+  }
+
+  async receive(meta: SnapshotMeta, files: readonly SnapshotFile[]): Promise<SnapshotReceiver> {
+    const path = this.#intakePath(meta);
+    this.#intake = undefined;
+    try {
+      for (const other of await intakes(this.#fileSystem, this.#directory)) {
+        if (other !== path) await this.#fileSystem.remove(other);
+      }
+    } catch (error) {
+      throw storageError(`cannot receive a snapshot in ${path}`, error);
+    }
+    this.#intake = await SnapshotIntake.open(this.#fileSystem, { path, files });
+    return this.#intake;
+  }
+
+  receivingFailure(): RaftError | undefined {
+    return this.#intake?.failure();
+  }
+
+  async commitReceived(meta: SnapshotMeta): Promise<void> {
+    const path = this.#intakePath(meta);
+    const files = this.#intake?.path === path ? this.#intake.sealed() : undefined;
+    try {
+      if (files === undefined) throw new RaftError('EIO', `${path} was not received completely`);
+      await this.#publish(path, meta, files);
+    } catch (error) {
+      throw storageError('cannot install a snapshot', error);
+    }
+  }
+
+  #intakePath({ lastIncluded }: SnapshotMeta): string {
+    return `${this.#directory}/incoming_${String(lastIncluded.index)}_${String(lastIncluded.term)}`;
+  }
+
+  async #sealFile(path: string, name: string): Promise<SnapshotFile> {
+    const file = await this.#fileSystem.open(`${path}/${name}`, 'write');
+    try {
+      const found = await snapshotChecksum(file);
+      await file.sync();
+      return { name, ...found };
+    } finally {
+      await file.close();
+    }
+  }
+
+  #publish(from: string, meta: SnapshotMeta, files: readonly SnapshotFile[]): Promise<void> {
+    const published = this.#publishing.then(() => this.#replaceNewest(from, meta, files));
+    this.#publishing = published.catch(() => undefined);
+    return published;
+  }
+
+  async #replaceNewest(
+    from: string,
+    meta: SnapshotMeta,
+    files: readonly SnapshotFile[],
+  ): Promise<void> {
+    const { index } = meta.lastIncluded;
+    if (index <= this.lastIndex()) {
+      await this.#fileSystem.remove(from);
+      throw new RaftError('ESTALE', `a snapshot at ${String(this.lastIndex())} is here already`);
+    }
+    await saveMeta(this.#fileSystem, from, { meta, files });
+    const path = `${this.#directory}/snapshot_${String(index).padStart(20, '0')}`;
+    await this.#fileSystem.remove(path);
+    await this.#fileSystem.syncDirectory(from);
+    await this.#fileSystem.rename(from, path);
+    await this.#fileSystem.syncDirectory(this.#directory);
+    const before = this.#newest;
+    this.#newest = { meta, path, files, references: 1 };
+    if (before !== undefined) await this.#release(before);
+  }
+
+  async #release(saved: Saved): Promise<void> {
+    saved.references--;
+    if (saved.references === 0) await this.#fileSystem.remove(saved.path);
+  }
+
+  async #readFile(
+    saved: Saved,
+    name: string,
+    range: { readonly offset: number; readonly bytesMax: number },
+  ): Promise<Uint8Array> {
+    if (!saved.files.some((file) => file.name === name)) {
+      throw new RaftError('EPERM', `${name} is no file of this snapshot`);
+    }
+    try {
+      const file = await this.#fileSystem.open(`${saved.path}/${name}`, 'read');
+      try {
+        const left = Math.max(0, (await file.size()) - range.offset);
+        const bytes = new Uint8Array(Math.min(left, range.bytesMax));
+        const count = await file.read(bytes, range.offset);
+        return bytes.subarray(0, count);
+      } finally {
+        await file.close();
+      }
+    } catch (error) {
+      throw storageError(`cannot read ${saved.path}/${name}`, error);
+    }
+  }
+}
+
+/** Folders of downloads that were not installed. */
+async function intakes(fileSystem: FileSystem, directory: string): Promise<readonly string[]> {
+  const names = await fileSystem.list(directory);
+  return names
+    .filter((name) => /^incoming_\d+_\d+$/.test(name))
+    .map((name) => `${directory}/${name}`);
+}
+
+async function load(fileSystem: FileSystem, path: string): Promise<Saved> {
+  const { meta, files } = await loadMeta(fileSystem, path);
+  return { meta, path, files: await checkFiles(fileSystem, path, files), references: 1 };
+}

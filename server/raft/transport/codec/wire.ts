@@ -1,0 +1,309 @@
+import type { SnapshotMeta as WireSnapshotMeta } from '../../../../proto/gen/braft/storage.ts';
+import type * as wire from '../../../../proto/gen/raft/v1/raft.ts';
+import { unreachable } from '../../core/assert.ts';
+import type { LogEntry } from '../../core/entry.ts';
+import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
+import type { LogId, PeerId } from '../../../../proto/model/ids.ts';
+import type {
+  AppendOutcome,
+  AppendRequest,
+  AppendResponse,
+  DisruptedLeader,
+  HeartbeatRequest,
+  HeartbeatResponse,
+  Message,
+} from '../../core/message.ts';
+import { parsePeerId } from '../../../../proto/model/peer-id.ts';
+import {
+  snapshotMetaFromMessage,
+  snapshotMetaToMessage,
+} from '../../encoding/configuration-payload.ts';
+import { decodeRecords, RECORD_HEADER_BYTES } from '../../encoding/record.ts';
+import type { AddressedMessage } from '../transport.ts';
+import { WireError } from './wire-error.ts';
+
+/** Kinds that go back over the stream their request came on. */
+export type Response = Extract<Message, { readonly type: `${string}Response` }>;
+
+/** Kinds sent all the time; wire-frame.ts assembles their bytes itself. */
+type FrequentMessage = AppendRequest | AppendResponse | HeartbeatRequest | HeartbeatResponse;
+
+/** What all messages of a batch have in common. */
+export type BatchEnvelope = Pick<AddressedMessage, 'group' | 'clusterId' | 'lineage'> &
+  Pick<Message, 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'>;
+
+/** Longest group name, cluster id, lineage and incarnation taken from the network. */
+const NAME_LENGTH_MAX = 256;
+const COPY_ID_LENGTH_MAX = 64;
+
+export function isResponse(message: Message): message is Response {
+  switch (message.type) {
+    case 'voteResponse':
+    case 'appendResponse':
+    case 'heartbeatResponse':
+    case 'installSnapshotResponse':
+    case 'readIndexResponse':
+      return true;
+    case 'voteRequest':
+    case 'appendRequest':
+    case 'heartbeatRequest':
+    case 'installSnapshotRequest':
+    case 'timeoutNow':
+    case 'readIndexRequest':
+      return false;
+    default:
+      return unreachable(message);
+  }
+}
+
+/** A seldom message in its generated form. */
+export function messageToWire(message: Exclude<Message, FrequentMessage>): wire.PeerMessage {
+  return { term: message.term, body: bodyToWire(message) };
+}
+
+function bodyToWire(message: Exclude<Message, FrequentMessage>): wire.PeerMessage['body'] {
+  const { type } = message;
+  switch (type) {
+    case 'voteRequest': {
+      const { preVote, lastLog, triggered, disrupted } = message;
+      return { $case: type, voteRequest: { preVote, lastLog, triggered, disrupted } };
+    }
+    case 'voteResponse': {
+      const { preVote, requestTerm, granted, rejectedByLease, disrupted } = message;
+      const voteResponse = { preVote, requestTerm, granted, rejectedByLease, disrupted };
+      return { $case: type, voteResponse };
+    }
+    case 'installSnapshotRequest': {
+      const meta = snapshotMetaToMessage(message.meta);
+      return { $case: type, installSnapshotRequest: { meta, copyId: message.copyId } };
+    }
+    case 'installSnapshotResponse': {
+      const { accepted, matchIndex } = message;
+      return { $case: type, installSnapshotResponse: { accepted, matchIndex } };
+    }
+    case 'timeoutNow':
+      return { $case: type, timeoutNow: { transferId: message.transferId } };
+    case 'readIndexRequest': {
+      const { ticket, epoch } = message;
+      return { $case: type, readIndexRequest: { ticket, epoch } };
+    }
+    case 'readIndexResponse': {
+      const { ticket, epoch, index } = message;
+      return { $case: type, readIndexResponse: { ticket, epoch, index } };
+    }
+    default:
+      return unreachable(message);
+  }
+}
+
+/** @throws WireError when a field is missing, too long or no peer id. */
+export function envelopeFromWire(batch: wire.PeerBatch): BatchEnvelope {
+  const { lineage, toIncarnation } = batch;
+  return {
+    group: name(batch.group, 'group'),
+    clusterId: shortText(batch.clusterId, 'cluster id'),
+    lineage: lineage === undefined ? undefined : Lineage(name(lineage, 'lineage')),
+    from: peer(batch.from),
+    fromIncarnation: Incarnation(name(batch.fromIncarnation, 'sender incarnation')),
+    to: peer(batch.to),
+    toIncarnation:
+      toIncarnation === undefined
+        ? undefined
+        : Incarnation(name(toIncarnation, 'receiver incarnation')),
+  };
+}
+
+/**
+ * A message as the core knows it, everything in it checked.
+ *
+ * @throws WireError (or RangeError, or RaftError EIO for damaged records) when it is not valid.
+ */
+export function messageFromWire(envelope: BatchEnvelope, message: wire.PeerMessage): Message {
+  const { from, fromIncarnation, to, toIncarnation } = envelope;
+  const ends = { term: Term(message.term), from, fromIncarnation, to, toIncarnation };
+  const { body } = message;
+  if (body === undefined) throw new WireError('a message of no known kind');
+  switch (body.$case) {
+    case 'appendRequest':
+      return appendRequest(ends, body.appendRequest);
+    case 'appendResponse':
+      return appendResponse(ends, body.appendResponse);
+    case 'heartbeatRequest':
+      return heartbeatRequest(ends, body.heartbeatRequest);
+    case 'heartbeatResponse':
+      return heartbeatResponse(ends, body.heartbeatResponse);
+    case 'readIndexRequest':
+      return { ...ends, type: body.$case, ...readIndexQuestion(body.readIndexRequest) };
+    case 'readIndexResponse': {
+      const index = LogIndex(body.readIndexResponse.index);
+      return { ...ends, type: body.$case, ...readIndexQuestion(body.readIndexResponse), index };
+    }
+    default:
+      return seldomFromWire(ends, body);
+  }
+}
+
+/** What all messages say. */
+type Ends = Pick<Message, 'term' | 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'>;
+
+type SeldomBody = Extract<
+  wire.PeerMessage['body'],
+  {
+    $case:
+      | 'voteRequest'
+      | 'voteResponse'
+      | 'installSnapshotRequest'
+      | 'installSnapshotResponse'
+      | 'timeoutNow';
+  }
+>;
+
+function seldomFromWire(ends: Ends, body: SeldomBody): Message {
+  switch (body.$case) {
+    case 'voteRequest':
+      return { type: body.$case, ...ends, ...voteRequest(body.voteRequest) };
+    case 'voteResponse':
+      return { type: body.$case, ...ends, ...voteResponse(body.voteResponse) };
+    case 'installSnapshotRequest':
+      return { type: body.$case, ...ends, ...installSnapshot(body.installSnapshotRequest) };
+    case 'installSnapshotResponse': {
+      const { accepted, matchIndex } = body.installSnapshotResponse;
+      return { type: body.$case, ...ends, accepted, matchIndex: LogIndex(matchIndex) };
+    }
+    case 'timeoutNow':
+      return { type: body.$case, ...ends, transferId: counter(body.timeoutNow.transferId) };
+    default:
+      return unreachable(body);
+  }
+}
+
+function appendRequest(ends: Ends, request: wire.AppendRequest): AppendRequest {
+  const previous = logId(request.previous, 'previous entry');
+  const entries = decodeRecords(request.records, LogIndex(previous.index + 1));
+  checkEntries(entries, { previous, term: ends.term, recordsBytes: request.records.length });
+  const commitIndex = LogIndex(request.commitIndex);
+  return { ...ends, type: 'appendRequest', previous, entries, commitIndex };
+}
+
+/** What every log guarantees: terms do not fall along it, nor go beyond the leader's (§5.3). */
+function checkEntries(
+  entries: readonly LogEntry[],
+  expected: { readonly previous: LogId; readonly term: Term; readonly recordsBytes: number },
+): void {
+  let term = expected.previous.term;
+  let bytes = 0;
+  for (const { id, record } of entries) {
+    if (id.term < term) throw new WireError(`the term falls at entry ${id.index}`);
+    term = id.term;
+    bytes += record?.length ?? RECORD_HEADER_BYTES;
+  }
+  if (term > expected.term) throw new WireError('an entry of a term above its leader');
+  if (bytes !== expected.recordsBytes) throw new WireError('bytes after the last record');
+}
+
+function appendResponse(ends: Ends, response: wire.AppendResponse): AppendResponse {
+  const outcome = appendOutcome(response);
+  return { ...ends, type: 'appendResponse', outcome, readonly: response.readonly };
+}
+
+function appendOutcome({ matchIndex, previousIndex, hint }: wire.AppendResponse): AppendOutcome {
+  if (matchIndex !== undefined) return { accepted: true, matchIndex: LogIndex(matchIndex) };
+  if (previousIndex === undefined) throw new WireError('an append response without an outcome');
+  return {
+    accepted: false,
+    previousIndex: LogIndex(previousIndex),
+    hint: logId(hint, 'hint'),
+  };
+}
+
+function heartbeatRequest(ends: Ends, request: wire.HeartbeatRequest): HeartbeatRequest {
+  return {
+    ...ends,
+    type: 'heartbeatRequest',
+    commitIndex: LogIndex(request.commitIndex),
+    round: counter(request.round),
+    transferId: counter(request.transferId),
+  };
+}
+
+function heartbeatResponse(ends: Ends, response: wire.HeartbeatResponse): HeartbeatResponse {
+  return {
+    ...ends,
+    type: 'heartbeatResponse',
+    round: counter(response.round),
+    transferId: counter(response.transferId),
+    readonly: response.readonly,
+    installing: response.installing,
+    loyalMs: counter(response.loyalMs),
+    hasSpace: response.hasSpace,
+  };
+}
+
+function voteRequest({ preVote, lastLog, triggered, disrupted }: wire.VoteRequest) {
+  return {
+    preVote,
+    lastLog: logId(lastLog, 'last entry'),
+    triggered,
+    ...(disrupted !== undefined && { disrupted: disruptedLeader(disrupted) }),
+  };
+}
+
+function voteResponse(response: wire.VoteResponse) {
+  const { preVote, requestTerm, granted, rejectedByLease, disrupted } = response;
+  return {
+    preVote,
+    requestTerm: Term(requestTerm),
+    granted,
+    rejectedByLease,
+    ...(disrupted !== undefined && { disrupted: disruptedLeader(disrupted) }),
+  };
+}
+
+function installSnapshot({ meta, copyId }: wire.InstallSnapshotRequest) {
+  if (copyId === '' || copyId.length > COPY_ID_LENGTH_MAX) {
+    throw new WireError('an install-snapshot request without a usable copy id');
+  }
+  return { meta: snapshotMetaFromMessage(required(meta, 'snapshot meta')), copyId };
+}
+
+function readIndexQuestion({ ticket, epoch }: wire.ReadIndexRequest) {
+  return { ticket: counter(ticket), epoch: counter(epoch) };
+}
+
+function required(meta: WireSnapshotMeta | undefined, what: string): WireSnapshotMeta {
+  if (meta === undefined) throw new WireError(`the ${what} is missing`);
+  return meta;
+}
+
+function disruptedLeader({ leader, term }: wire.DisruptedLeader): DisruptedLeader {
+  return { leader: peer(leader), term: Term(term) };
+}
+
+function logId(id: wire.LogId | undefined, what: string): LogId {
+  if (id === undefined) throw new WireError(`the ${what} is missing`);
+  return { term: Term(id.term), index: LogIndex(id.index) };
+}
+
+function counter(value: number): number {
+  if (!Number.isSafeInteger(value) || value < 0) throw new WireError('a counter is out of range');
+  return value;
+}
+
+/** A peer id from the network; only the canonical text is taken, so that equal means equal. */
+export function peer(text: string): PeerId {
+  const parsed = parsePeerId(text);
+  if (!parsed.ok) throw new WireError(parsed.reason);
+  if (parsed.peer !== text) throw new WireError('a peer id is not in canonical form');
+  return parsed.peer;
+}
+
+/** A text that must be there and not be long. @throws WireError. */
+export function name(text: string, what: string): string {
+  if (text === '') throw new WireError(`the ${what} is missing`);
+  return shortText(text, what);
+}
+
+function shortText(text: string, what: string): string {
+  if (text.length > NAME_LENGTH_MAX) throw new WireError(`the ${what} is too long`);
+  return text;
+}

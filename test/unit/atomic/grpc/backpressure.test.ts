@@ -1,0 +1,122 @@
+import { describe, expect, it } from '@jest/globals';
+import { EventEmitter } from 'node:events';
+import type { SessionResponse } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { Backpressure } from '../../../../server/atomic/grpc/backpressure.ts';
+import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
+import { DeadlineSweep } from '../../../../server/atomic/service/deadlines.ts';
+import { REFUSED_UNTIL_PAUSE, SessionStream } from '../../../../server/atomic/grpc/session.ts';
+import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
+import { FakeAtomicNode } from '../../../support/atomic-node.ts';
+import { writes } from '../../../support/atomic-writes.ts';
+import { ManualClock, settled } from '../../../support/manual-clock.ts';
+
+class Call extends EventEmitter {
+  readonly heard: string[] = [];
+  isRead = true;
+  takesAnswers = true;
+  readonly pause = () => (this.isRead = false);
+  readonly resume = () => (this.isRead = true);
+  readonly end = () => undefined;
+
+  write({ results }: SessionResponse): boolean {
+    this.heard.push(...results.map(({ failure }) => failure?.reason ?? 'done'));
+    return this.takesAnswers;
+  }
+
+  async send(length: number): Promise<void> {
+    const columns = writes(Array.from({ length }, () => ['exchange', 1n, 5n] as const));
+    this.emit('data', { batches: [{ ...columns, number: 1, timeoutMs: 0 }] });
+    await settled();
+  }
+}
+
+/** A stream on a service that has room for two writes, and commits none until it is released. */
+function stream() {
+  const stateMachine = new AtomicStateMachine();
+  const node = new FakeAtomicNode(stateMachine);
+  node.held = true;
+  const clock = new ManualClock();
+  const limits = { inFlightOperationsMax: 2 };
+  const core = new AtomicServiceCore({ node, stateMachine, clock, limits });
+  const call = new Call();
+  new SessionStream(call, core);
+  return { node, clock, core, call };
+}
+
+async function refusedStream({ takesAnswers = true } = {}) {
+  const made = stream();
+  made.call.takesAnswers = takesAnswers;
+  await made.call.send(2);
+  expect(made.call.isRead).toBe(true);
+  await made.call.send(REFUSED_UNTIL_PAUSE);
+  expect(made.call).toMatchObject({ heard: ['EBUSY'], isRead: false });
+  return made;
+}
+
+describe('a stream that was refused as busy', () => {
+  it('is read on until the refusals add up', async () => {
+    const { call } = stream();
+    await call.send(2);
+    await call.send(REFUSED_UNTIL_PAUSE - 1);
+    expect(call).toMatchObject({ heard: ['EBUSY'], isRead: true });
+    await call.send(1);
+    expect(call.isRead).toBe(false);
+  });
+
+  it('is told at once, and read again when there is room', async () => {
+    const { node, call } = await refusedStream();
+    node.release();
+    await settled();
+    expect(call).toMatchObject({ heard: ['EBUSY', 'done'], isRead: true });
+  });
+
+  it('is read again after a while, and refused again, by a group that gets nothing done', async () => {
+    const { clock, call } = await refusedStream();
+    await clock.advance(300);
+    expect(call.isRead).toBe(true);
+    await call.send(REFUSED_UNTIL_PAUSE);
+    expect(call).toMatchObject({ heard: ['EBUSY', 'EBUSY'], isRead: false });
+  });
+
+  it('is read again when the service closes, to hear of that', async () => {
+    const { core, call } = await refusedStream();
+    core.close();
+    expect(call.isRead).toBe(true);
+  });
+
+  it('is not read just because it takes its answers again', async () => {
+    const { call } = await refusedStream({ takesAnswers: false });
+    call.emit('drain');
+    expect(call.isRead).toBe(false);
+  });
+
+  it('is not read while it takes no answers, though there is room', async () => {
+    const { node, call } = await refusedStream({ takesAnswers: false });
+    node.release();
+    await settled();
+    expect(call.isRead).toBe(false);
+    call.emit('drain');
+    expect(call.isRead).toBe(true);
+  });
+
+  it('does not wait when nothing is in flight that could make room', async () => {
+    const { call } = stream();
+    await call.send(REFUSED_UNTIL_PAUSE);
+    expect(call).toMatchObject({ heard: ['EBUSY'], isRead: true });
+  });
+});
+
+it('resumes streams in the order of their refusals, each once, and no more than there is room for', async () => {
+  const clock = new ManualClock();
+  const backpressure = new Backpressure(new DeadlineSweep(clock));
+  const resumed: number[] = [];
+  for (const size of [10, 1, 5])
+    backpressure.hold(size, clock.now() + 100, () => resumed.push(size));
+  backpressure.release(9);
+  expect(resumed).toEqual([]);
+  backpressure.release(6);
+  expect(resumed).toEqual([10, 1]);
+  await clock.advance(200);
+  backpressure.release(Infinity);
+  expect(resumed).toEqual([10, 1, 5]);
+});

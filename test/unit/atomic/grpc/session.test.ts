@@ -1,0 +1,73 @@
+import { describe, expect, it } from '@jest/globals';
+import { Metadata } from '@grpc/grpc-js';
+import { EventEmitter } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import {
+  Consistency,
+  OutcomeDetail,
+  OutcomeDetail_Outcome,
+  type SessionRequest,
+} from '../../../../proto/gen/atomic/v1/atomic.ts';
+import type { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
+import { OUTCOME_TRAILER } from '../../../../server/atomic/grpc/failure.ts';
+import { SessionStream, type SessionCall } from '../../../../server/atomic/grpc/session.ts';
+import { MESSAGE_BATCHES_MAX } from '../../../../server/atomic/service/session-request.ts';
+import type { WriteRequest } from '../../../../server/atomic/service/writes.ts';
+
+const write = (count: number): SessionRequest => ({
+  batches: Array.from({ length: count }, () => ({
+    ...{ number: 1, kinds: Uint8Array.of(2), ids: new Uint8Array(8), timeoutMs: 0 },
+    ...{ expectedValues: new Uint8Array(8), newValues: new Uint8Array(8) },
+    ...{ consistency: Consistency.CONSISTENCY_LINEARIZABLE, firstWriteId: undefined },
+  })),
+});
+const TOO_MANY = write(MESSAGE_BATCHES_MAX + 1);
+
+/** A stream on a service that executes each write at once; answers leave with the next tick. */
+function stream() {
+  const origin = new Metadata();
+  const seen = { executed: 0, sent: 0, outcomes: [] as OutcomeDetail_Outcome[] };
+  const core = {
+    origin: { current: () => origin },
+    onClose: () => () => undefined,
+    refuseMessage: () => undefined,
+    deadlineAfter: () => 1_000,
+    write: ({ answered }: Pick<WriteRequest, 'answered'>) => {
+      seen.executed++;
+      answered({ statuses: Uint8Array.of(1), oldValues: new Uint8Array(8) });
+    },
+  };
+  const call = Object.assign(new EventEmitter(), {
+    write: () => (seen.sent++, true),
+    end: () => undefined,
+  });
+  call.on('error', ({ metadata }: { readonly metadata: Metadata }) => {
+    const [bytes] = metadata.get(OUTCOME_TRAILER);
+    seen.outcomes.push(OutcomeDetail.decode(bytes as Buffer).outcome);
+  });
+  new SessionStream(call as unknown as SessionCall, core as unknown as AtomicServiceCore);
+  return { call, seen };
+}
+
+describe('a session stream that ends over a message of too many batches', () => {
+  it('does not call a write "not proposed" whose answer has not left yet', async () => {
+    const { call, seen } = stream();
+    call.emit('data', write(1));
+    call.emit('data', TOO_MANY);
+    await setImmediate();
+    expect(seen).toEqual({
+      ...{ executed: 1, sent: 0 },
+      outcomes: [OutcomeDetail_Outcome.OUTCOME_UNKNOWN],
+    });
+  });
+
+  it('executes nothing that comes after it has said that nothing was proposed', () => {
+    const { call, seen } = stream();
+    call.emit('data', TOO_MANY);
+    call.emit('data', write(1));
+    expect(seen).toEqual({
+      ...{ executed: 0, sent: 0 },
+      outcomes: [OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED],
+    });
+  });
+});

@@ -1,0 +1,130 @@
+import { describe, expect, it } from '@jest/globals';
+import type { RecoveryState } from '../../../../../operator/api/atomic-cluster-recovery.ts';
+import { statusOf } from '../../../../../operator/cluster/status/status.ts';
+import type { Observed } from '../../../../../operator/observation/observed.ts';
+import { group, observed } from '../../../../support/operator/observed.ts';
+
+type Watermark = Observed['status']['watermark'];
+
+const AT = '2030-01-01T00:00:00Z';
+const OLD: NonNullable<Watermark> = {
+  ...{ term: 3, commitIndex: 100, lineage: 'lineage', observedAt: AT },
+};
+
+/** The watermark after `seconds`, when the group was seen as told. */
+function watermarkAfter(
+  seconds: number,
+  {
+    seen,
+    before = OLD,
+    lineage = 'lineage',
+  }: {
+    readonly seen: Partial<NonNullable<Observed['group']>> | undefined;
+    readonly before?: NonNullable<Watermark>;
+    /** The history that is in force. */
+    readonly lineage?: string;
+  },
+): Watermark {
+  const cluster = observed(3, {
+    status: {
+      ...{ clusterID: 'cluster', lineage: { id: lineage, sequence: 0 } },
+      watermark: before,
+    },
+    group: seen && group([0, 1, 2], seen),
+    now: new Date(Date.parse(AT) + seconds * 1_000).toISOString(),
+  });
+  return statusOf(cluster, { requeueAfterMs: 1 }).watermark;
+}
+
+describe('the watermark', () => {
+  it('is noted when a leader is seen for the first time, with its history', () => {
+    const status = { clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } };
+    const { watermark } = statusOf(observed(3, { status }), { requeueAfterMs: 1 });
+    expect(watermark).toEqual({ ...OLD, observedAt: AT });
+  });
+
+  it.each([
+    ['moves on after 30 seconds', 30, 101, 101],
+    ['waits for 30 seconds', 29.999, 101, 100],
+    ['stays as it is while nothing is committed', 3_600, 100, 100],
+    ['never goes back', 3_600, 99, 100],
+  ])('%s', (_, seconds, commitIndex, expected) => {
+    const watermark = watermarkAfter(seconds, { seen: { commitIndex, term: 4 } });
+    expect(watermark?.commitIndex).toBe(expected);
+    expect(watermark?.term).toBe(expected === 100 ? 3 : 4);
+  });
+
+  it('is kept while nobody leads', () => {
+    expect(watermarkAfter(3_600, { seen: undefined })).toEqual(OLD);
+  });
+
+  it('begins anew with another history, at once, also where that is shorter', () => {
+    const lineage = 'lineage.0123';
+    const seen = { lineage, commitIndex: 90, term: 9 };
+    expect(watermarkAfter(1, { seen, lineage })).toEqual({
+      ...{ term: 9, commitIndex: 90, lineage, observedAt: '2030-01-01T00:00:01Z' },
+    });
+  });
+
+  it('does not take from a history that is not in force and may be rolled back', () => {
+    const seen = { lineage: 'lineage.0123', commitIndex: 900, term: 9 };
+    expect(watermarkAfter(3_600, { seen })).toEqual(OLD);
+  });
+
+  it('that an older operator noted gets its history', () => {
+    const before = { term: 3, commitIndex: 100, observedAt: AT };
+    expect(watermarkAfter(1, { seen: {}, before })?.lineage).toBe('lineage');
+  });
+});
+
+describe('who belongs to the group', () => {
+  const members = [0, 1, 2].map((ordinal) => ({
+    ...{ name: `c-${String(ordinal)}`, votes: true },
+    ...({ role: 'Follower', state: 'Unreachable' } as const),
+  }));
+  const lineage = { id: 'lineage', sequence: 0 };
+  const after = (state: RecoveryState) => {
+    const newLineage = 'lineage.0123';
+    const seen = observed(1, {
+      status: { clusterID: 'cluster', lineage, configurationIndex: 7, members },
+      group: group([0], { lineage: newLineage, configurationIndex: 101 }),
+      recovery: { name: 'c-recovery-1', state, message: '', lineage: 'lineage', newLineage },
+    });
+    const { configurationIndex, ...status } = statusOf(seen, { requeueAfterMs: 1 });
+    const voters = status.members?.filter(({ votes }) => votes).map(({ name }) => name);
+    return { configurationIndex, voters };
+  };
+
+  it('stays noted while a recovery may go back, for another plan would be made of it', () => {
+    expect(after('ReadOnly')).toEqual({ configurationIndex: 7, voters: ['c-0', 'c-1', 'c-2'] });
+  });
+
+  it('is what the new group says once there is no way back', () => {
+    expect(after('Reopened')).toEqual({ configurationIndex: 101, voters: ['c-0'] });
+  });
+});
+
+describe('a majority that is lost again as soon as a recovery is reopened', () => {
+  const newLineage = 'lineage.0123';
+  const after = (state: RecoveryState) =>
+    statusOf(
+      observed(1, {
+        status: {
+          ...{ clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } },
+          configurationIndex: 7,
+        },
+        group: undefined,
+        recovery: { name: 'c-recovery-1', state, message: '', lineage: 'lineage', newLineage },
+      }),
+      { requeueAfterMs: 1 },
+    );
+
+  it('leaves the new history, though no leader of it was ever seen, with indexes of its own', () => {
+    const { lineage, configurationIndex } = after('Reopened');
+    expect({ lineage, configurationIndex }).toEqual({ lineage: { id: newLineage, sequence: 1 } });
+  });
+
+  it('leaves the old one as long as there is a way back', () => {
+    expect(after('ReadOnly')).toMatchObject({ lineage: { id: 'lineage' }, configurationIndex: 7 });
+  });
+});

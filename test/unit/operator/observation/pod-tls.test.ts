@@ -1,0 +1,80 @@
+import { describe, expect, it } from '@jest/globals';
+import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
+import type { PodSpec } from '../../../../operator/observation/kubernetes-objects.ts';
+import {
+  presentTls,
+  wantedTls,
+  type CertificateView,
+} from '../../../../operator/observation/pod-tls.ts';
+import { podTemplate } from '../../../../operator/resources/stateful-set.ts';
+import type { PodTls } from '../../../../operator/resources/tls.ts';
+
+const CLUSTER = { namespace: 'demo', name: 'counters' };
+const PLAIN = undefined;
+const PREFER: PodTls = { secretName: 'members', mode: 'prefer' };
+const REQUIRE: PodTls = { secretName: 'members', mode: 'require' };
+const GOOD: CertificateView = { reason: 'InForce', message: '' };
+
+const specOf = (mode?: 'Prefer' | 'Require') =>
+  atomicClusterSpecSchema.parse({ ...(mode && { tls: { secretName: 'members', mode } }) });
+
+/** What the operator makes of pods that speak TLS like this. */
+function podSpec(tls: PodTls | undefined): PodSpec {
+  return podTemplate({ ...CLUSTER, spec: specOf(), image: 'servers:1', tls }).spec;
+}
+
+type Live = {
+  readonly template: PodTls | undefined;
+  readonly pods: readonly (PodTls | undefined)[];
+};
+
+function wanted(
+  mode: 'Prefer' | 'Require',
+  live: Live,
+  certificate: CertificateView | undefined,
+): PodTls | undefined {
+  const statefulSet = { metadata: CLUSTER, spec: { template: { spec: podSpec(live.template) } } };
+  const pods = live.pods.map((tls) => ({ metadata: CLUSTER, spec: podSpec(tls) }));
+  return wantedTls({ statefulSet, pods }, specOf(mode), certificate);
+}
+
+describe('how pods speak TLS', () => {
+  it.each([PLAIN, PREFER, REQUIRE])('is told by their specs: %j', (tls) => {
+    expect(presentTls(podSpec(tls))).toEqual(tls);
+  });
+
+  it('is as the spec says from the first pod on, whether the Secret is there or not', () => {
+    const nothing = { statefulSet: undefined, pods: [] };
+    expect(wantedTls(nothing, specOf('Require'), undefined)).toEqual(REQUIRE);
+    expect(wantedTls(nothing, specOf('Prefer'), undefined)).toEqual(PREFER);
+    expect(wantedTls(nothing, specOf(), undefined)).toBeUndefined();
+  });
+
+  it.each([
+    ['the template has none yet', PLAIN, [PLAIN, PLAIN, PLAIN], PREFER],
+    ['the first pod has it', PREFER, [PLAIN, PLAIN, PREFER], PREFER],
+    ['only one pod lacks it', PREFER, [PREFER, PLAIN, PREFER], PREFER],
+    ['all pods have it', PREFER, [PREFER, PREFER, PREFER], REQUIRE],
+    ['some require it already', REQUIRE, [REQUIRE, PREFER, PREFER], REQUIRE],
+    ['all pods were off meanwhile', PLAIN, [], PREFER],
+    ['a pod came back from an older template', REQUIRE, [REQUIRE, PLAIN, REQUIRE], PREFER],
+  ] as const)('changes over by two rounds: %s', (_, template, pods, expected) => {
+    expect(wanted('Require', { template, pods }, GOOD)).toEqual(expected);
+  });
+
+  it('stays open to both where the spec says so', () => {
+    for (const tls of [PREFER, REQUIRE]) {
+      expect(wanted('Prefer', { template: tls, pods: [tls, tls] }, GOOD)).toEqual(PREFER);
+    }
+  });
+
+  it.each([
+    ['it was not looked at', undefined],
+    ['it does not exist', { reason: 'SecretMissing', message: '' }],
+    ['it is for somebody else', { reason: 'Unfit', message: '' }],
+  ] as const)('does not change for a Secret of which is known that %s', (_, certificate) => {
+    for (const tls of [PLAIN, PREFER, REQUIRE]) {
+      expect(wanted('Require', { template: tls, pods: [tls, tls] }, certificate)).toEqual(tls);
+    }
+  });
+});

@@ -1,0 +1,114 @@
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import { X509Certificate } from 'node:crypto';
+import { ClusterCertificate } from '../../../../operator/reconciler/cluster-certificate.ts';
+import type { PodObject } from '../../../../operator/observation/kubernetes-objects.ts';
+import type { Replica } from '../../../../operator/observation/replicas.ts';
+import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
+import type { SecretObject } from '../../../../operator/resources/secret-content.ts';
+import { TestAuthority } from '../../../support/certificates.ts';
+
+const CLUSTER = { namespace: 'demo', name: 'c' };
+const MEMBERS = '*.c-peer.demo.svc';
+const MINUTE_MS = 60_000;
+
+const authority = new TestAuthority('of the cluster');
+
+let certificate: ClusterCertificate;
+let secret: SecretObject | undefined;
+let readings: number;
+let nowMs: number;
+/** Where the operator speaks TLS. */
+let called: ReadonlySet<string>;
+/** What every server shows. */
+let shown: string | undefined;
+
+beforeEach(() => {
+  certificate = new ClusterCertificate(CLUSTER);
+  [secret, readings, nowMs, called, shown] = [undefined, 0, 0, new Set(), undefined];
+});
+
+const api = {
+  get: <T extends KubernetesObject>(): Promise<T | undefined> => {
+    readings++;
+    return Promise.resolve(secret as T | undefined);
+  },
+};
+const replicas = {
+  speakTls: (ips: ReadonlySet<string>) => {
+    called = ips;
+  },
+  at: () => ({ shownCertificate: () => Promise.resolve(shown) }) as unknown as Replica,
+};
+
+/** Puts a certificate into the Secret; resolves with its fingerprint. */
+function certify(names: readonly string[], lifeMs = MINUTE_MS): string {
+  const { cert, key } = authority.issue({ names, lifeMs });
+  const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert };
+  const data = Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));
+  secret = { metadata: { ...CLUSTER, name: 'members' }, data };
+  return new X509Certificate(cert).fingerprint256;
+}
+
+function pod(ordinal: number, mode: 'none' | 'prefer' | 'require'): PodObject {
+  const volumes = mode === 'none' ? [] : [{ name: 'tls', secret: { secretName: 'members' } }];
+  return {
+    metadata: { ...CLUSTER, name: `c-${String(ordinal)}` },
+    spec: { volumes, containers: [{ args: [`--tls_mode=${mode}`] }] },
+    status: { phase: 'Running', podIP: String(ordinal) },
+  };
+}
+
+async function look(...pods: readonly PodObject[]): Promise<string | undefined> {
+  await certificate.read(api, 'members', nowMs);
+  await certificate.compare(pods, replicas);
+  return certificate.view?.reason;
+}
+
+describe('the certificate of the members', () => {
+  it('is not looked for more often than needed', async () => {
+    shown = certify([MEMBERS]);
+    for (; nowMs < 10 * MINUTE_MS; nowMs += 5_000) await look(pod(0, 'require'));
+    expect(readings).toBe(10);
+  });
+
+  it.each([
+    ['there is no Secret', () => undefined, 'SecretMissing'],
+    ['it is for others', () => certify(['*.other-peer.demo.svc']), 'Unfit'],
+    ['it has expired', () => certify([MEMBERS], -1), 'Unfit'],
+    ['it is good, and some members have none', () => certify([MEMBERS]), 'Switching'],
+  ])('is judged: %s', async (_, prepare, reason) => {
+    prepare();
+    expect(await look(pod(0, 'none'), pod(1, 'prefer'))).toBe(reason);
+  });
+
+  it('is compared with what members show', async () => {
+    shown = certify([MEMBERS]);
+    expect(await look(pod(0, 'require'))).toBe('InForce');
+    const next = certify([MEMBERS]);
+    nowMs += MINUTE_MS;
+    expect(await look(pod(0, 'require'))).toBe('Renewing');
+    shown = next;
+    nowMs += MINUTE_MS;
+    expect(await look(pod(0, 'require'))).toBe('InForce');
+  });
+
+  it('stays in force when the Secret is spoilt', async () => {
+    certify([MEMBERS]);
+    await look(pod(0, 'require'));
+    const before = certificate.current();
+    secret = undefined;
+    nowMs += MINUTE_MS;
+    expect(await look(pod(0, 'require'))).toBe('SecretMissing');
+    expect(certificate.current()).toBe(before);
+  });
+
+  it('is shown to those who have one, and to those who insist even before it is known', async () => {
+    const pods = [pod(0, 'none'), pod(1, 'prefer'), pod(2, 'require')];
+    await look(...pods);
+    expect([...called]).toEqual(['2']);
+    certify([MEMBERS]);
+    nowMs += MINUTE_MS;
+    await look(...pods);
+    expect([...called]).toEqual(['1', '2']);
+  });
+});

@@ -1,0 +1,97 @@
+import { describe, expect, it } from '@jest/globals';
+import type { RecoveryState } from '../../../../operator/api/atomic-cluster-recovery.ts';
+import { ClusterMetrics } from '../../../../operator/reconciler/cluster-metrics.ts';
+import { ClusterStores } from '../../../../operator/reconciler/cluster-stores.ts';
+import type { AtomicClusterObject } from '../../../../operator/observation/kubernetes-objects.ts';
+import { createControllerMetrics } from '../../../../operator/controller/metrics.ts';
+
+const CLUSTER = 'namespace="demo",atomicraft_dev_cluster="counters"';
+const COUNTERS: AtomicClusterObject = {
+  metadata: { namespace: 'demo', name: 'counters' },
+  spec: { replicas: 5 },
+  status: {
+    readyReplicas: 4,
+    watermark: { term: 3, commitIndex: 90, observedAt: '2026-01-01T00:00:10Z' },
+    conditions: [
+      {
+        ...{ type: 'Ready', status: 'False', reason: 'MembersMissing', message: '4 of 5' },
+        lastTransitionTime: '2026-01-01T00:00:00Z',
+      },
+    ],
+  },
+};
+
+/** The metrics of an operator that works, with what `problem` says of the guard. */
+function world(problem: () => Promise<string | undefined> = () => Promise.resolve(undefined)) {
+  const stores = new ClusterStores({ clusterWide: false });
+  const { registry, text } = createControllerMetrics();
+  const metrics = new ClusterMetrics({ registry, stores, guard: { problem } });
+  const stop = new AbortController();
+  const running = metrics.run(stop.signal, new AbortController().signal);
+  const lines = async (): Promise<readonly string[]> =>
+    (await text()).body.split('\n').filter((line) => line.startsWith('atomic_'));
+  const end = async (): Promise<void> => {
+    stop.abort();
+    await running;
+  };
+  return { stores, lines, end };
+}
+
+describe('the metrics of clusters', () => {
+  it('say what the status says, under the labels of the members', async () => {
+    const { stores, lines, end } = world();
+    stores.clusters.set(COUNTERS);
+    expect(await lines()).toEqual([
+      `atomic_cluster_condition{${CLUSTER},type="Ready",status="False",reason="MembersMissing"} 1`,
+      `atomic_cluster_wanted_members{${CLUSTER}} 5`,
+      `atomic_cluster_participating_members{${CLUSTER}} 4`,
+      `atomic_cluster_watermark_index{${CLUSTER}} 90`,
+      `atomic_cluster_watermark_timestamp_seconds{${CLUSTER}} 1767225610`,
+      'atomic_recovery_approvals_guarded 1',
+    ]);
+    await end();
+  });
+
+  it('leave nothing of a cluster that is gone', async () => {
+    const { stores, lines, end } = world();
+    stores.clusters.set(COUNTERS);
+    await lines();
+    stores.clusters.delete('demo/counters');
+    expect(await lines()).toEqual(['atomic_recovery_approvals_guarded 1']);
+    await end();
+  });
+
+  it('tell the state of the newest recovery alone', async () => {
+    const { stores, lines, end } = world();
+    stores.clusters.set({ metadata: COUNTERS.metadata });
+    const recover = (name: string, creationTimestamp: string, state: RecoveryState): void => {
+      stores.recoveries.set({
+        metadata: { namespace: 'demo', name, creationTimestamp },
+        spec: { clusterName: 'counters' },
+        status: { state },
+      });
+    };
+    recover('counters-recovery-2', '2026-01-02T00:00:00Z', 'Planned');
+    recover('counters-recovery-1', '2026-01-01T00:00:00Z', 'Failed');
+    const found = (await lines()).filter((line) => line.startsWith('atomic_recovery_state'));
+    const labels = `${CLUSTER},recovery="counters-recovery-2",state="Planned"`;
+    expect(found).toEqual([`atomic_recovery_state{${labels}} 1`]);
+    await end();
+  });
+
+  it('are those of the operator that works, and of no other', async () => {
+    const { stores, lines, end } = world();
+    stores.clusters.set(COUNTERS);
+    await end();
+    expect(await lines()).toEqual([]);
+  });
+
+  it('tell that approvals are not guarded, and nothing when nobody knows', async () => {
+    const unguarded = world(() => Promise.resolve('there is no policy'));
+    expect(await unguarded.lines()).toEqual(['atomic_recovery_approvals_guarded 0']);
+    await unguarded.end();
+    const silent = world(() => Promise.reject(new Error('no answer')));
+    expect(await silent.lines()).toEqual([]);
+    await silent.end();
+  });
+});

@@ -1,0 +1,161 @@
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
+import type { KubernetesObject } from '../../../../../operator/controller/kubernetes-object.ts';
+import type {
+  Inventory,
+  SeenMember,
+  SeenPod,
+} from '../../../../../operator/recovery/inventory/inventory.ts';
+import { VolumeReaders } from '../../../../../operator/recovery/inventory/volume-readers.ts';
+import { JOBS, PODS } from '../../../../../operator/resources/resource-types.ts';
+import { FakeClock } from '../../../../support/kubernetes/fake-clock.ts';
+import { FakeKubernetes } from '../../../../support/operator/fake-kubernetes.ts';
+import { spec } from '../../../../support/operator/observed.ts';
+import { diskReport, inventoryOf } from '../../../../support/operator/recovery-looks.ts';
+
+const SECONDS = 1_000;
+const MINUTES = 60 * SECONDS;
+const OWNER = { apiVersion: 'v1', kind: 'AtomicCluster', name: 'c', uid: 'cluster' };
+const CLAIM = { uid: 'claim', bound: true, lost: false, quarantined: false, deleting: false };
+const PENDING: SeenPod = {
+  ...{ uid: 'pod', node: undefined, nodeGone: false, nodeReady: false, deleting: false },
+  ...{ running: false, hasRun: false, trouble: 'it cannot be scheduled' },
+};
+const ON_NODE = { ...PENDING, node: 'n', nodeReady: true };
+const NO_IMAGE = { ...ON_NODE, trouble: 'ImagePullBackOff: not found' };
+
+type JobObject = KubernetesObject & {
+  readonly spec?: {
+    readonly template: {
+      readonly metadata: { readonly labels: Readonly<Record<string, string>> };
+      readonly spec: {
+        readonly containers: readonly { readonly image: string }[];
+        readonly volumes: readonly unknown[];
+      };
+    };
+  };
+};
+
+let kubernetes: FakeKubernetes;
+let readers: VolumeReaders;
+let nowMs: number;
+
+beforeEach(() => {
+  kubernetes = new FakeKubernetes(new FakeClock());
+  readers = new VolumeReaders('operator-1');
+  nowMs = 0;
+});
+
+const jobs = (): readonly JobObject[] => kubernetes.api.peekAll<JobObject>(JOBS);
+
+/** One look at a cluster whose member 1 is as said; what is known of its volume then. */
+async function look(member: Partial<SeenMember>, { afterMs = 5 * SECONDS, mayBegin = true } = {}) {
+  nowMs += afterMs;
+  const found = inventoryOf([diskReport(0), undefined]);
+  const members = found.members.map((one) => (one.ordinal === 1 ? { ...one, ...member } : one));
+  const inventory: Inventory = { ...found, members };
+  const read = await readers.read(inventory, {
+    observation: { namespace: 'ns', name: 'c', spec: spec() },
+    pods: kubernetes.api.peekAll<PodObject>(PODS),
+    ...{ api: kubernetes.api, owner: OWNER, nowMs, mayBegin },
+    images: { server: 'server:2', operator: 'operator:1' },
+  });
+  return read.members[1]?.volume;
+}
+
+async function lookLong(member: Partial<SeenMember>, options?: { readonly mayBegin: boolean }) {
+  for (let times = 0; times < 3; times++) await look(member, options);
+  return look(member, options);
+}
+
+/** The controller of Jobs starts the pod of the only one, which ends with these words. */
+function finish(message: string): void {
+  const [job] = jobs();
+  const { labels } = job?.spec?.template.metadata ?? { labels: {} };
+  const containerStatuses = [{ state: { terminated: { exitCode: 1, message } } }];
+  const metadata = { namespace: 'ns', name: `${job?.metadata.name ?? ''}-x`, labels };
+  kubernetes.api.put(PODS, { metadata, ...{ status: { phase: 'Failed', containerStatuses } } });
+}
+
+describe('the volume of a member whose pod cannot run', () => {
+  it('is read by one Job, once that has been so for a while', async () => {
+    expect(await look({ claim: CLAIM, pod: PENDING })).toBeUndefined();
+    expect(jobs()).toEqual([]);
+    expect(await lookLong({ claim: CLAIM, pod: PENDING })).toEqual({ type: 'underWay' });
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    expect(jobs()).toHaveLength(1);
+    const { template } = jobs()[0]?.spec ?? {};
+    expect(template?.spec).toMatchObject({
+      ...{ automountServiceAccountToken: false, restartPolicy: 'Never' },
+      securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
+      containers: [{ image: 'server:2', volumeMounts: [{ readOnly: true }] }],
+      volumes: [{ persistentVolumeClaim: { claimName: 'data-c-1', readOnly: true } }],
+    });
+  });
+
+  it('is read with the image of the operator when that of the server is the trouble', async () => {
+    await lookLong({ claim: CLAIM, pod: NO_IMAGE });
+    expect(jobs()[0]?.spec?.template.spec.containers[0]?.image).toBe('operator:1');
+  });
+
+  it('is known from what the Job leaves behind, also to the next operator', async () => {
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    finish('it is empty');
+    const reading = { type: 'failed', message: 'it is empty' };
+    expect(await look({ claim: CLAIM, pod: PENDING })).toEqual(reading);
+    readers = new VolumeReaders('operator-2');
+    expect(await look({ claim: CLAIM, pod: PENDING })).toEqual(reading);
+    expect(jobs()).toHaveLength(1);
+  });
+
+  it('is read again later when that has failed', async () => {
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    const before = jobs()[0]?.metadata.uid;
+    nowMs += 4 * MINUTES;
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    expect(jobs()[0]?.metadata.uid).toBe(before);
+    nowMs += MINUTES;
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    expect(jobs()).toHaveLength(1);
+    expect(jobs()[0]?.metadata.uid).not.toBe(before);
+  });
+
+  it.each([
+    ['its pod has a node and may start', { claim: CLAIM, pod: { ...ON_NODE, trouble: undefined } }],
+    ['another pod is in its place', { claim: CLAIM, pod: { ...PENDING, uid: 'another' } }],
+    ['its server answers', { claim: CLAIM, pod: ON_NODE, report: diskReport(1) }],
+    ['its claim is being deleted', { claim: { ...CLAIM, deleting: true }, pod: PENDING }],
+  ])('is let go at once when %s', async (_, member) => {
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    finish('it is empty');
+    expect(await look(member)).toBeUndefined();
+    expect(jobs()).toEqual([]);
+  });
+
+  it('is let go when there is nothing to recover any more', async () => {
+    await lookLong({ claim: CLAIM, pod: PENDING });
+    await readers.endAll({
+      observation: { namespace: 'ns', name: 'c', spec: spec() },
+      ...{ pods: [], api: kubernetes.api, owner: OWNER, nowMs, mayBegin: false },
+      images: { server: '', operator: '' },
+    });
+    expect(jobs()).toEqual([]);
+  });
+
+  it.each([
+    ['its server may run', { claim: CLAIM, pod: { ...ON_NODE, hasRun: true } }],
+    ['its node is not heard', { claim: CLAIM, pod: { ...NO_IMAGE, nodeReady: false } }],
+    ['its pod is ending', { claim: CLAIM, pod: { ...PENDING, deleting: true } }],
+    ['it is gone', { claim: { ...CLAIM, lost: true }, pod: PENDING }],
+    ['there never was one', { claim: { ...CLAIM, bound: false }, pod: PENDING }],
+  ])('is left alone when %s', async (_, member) => {
+    expect(await lookLong(member)).toBeUndefined();
+    expect(jobs()).toEqual([]);
+  });
+
+  it('is left alone before disks are read, and once a plan is approved', async () => {
+    await lookLong({ claim: CLAIM, pod: PENDING }, { mayBegin: false });
+    expect(jobs()).toEqual([]);
+  });
+});

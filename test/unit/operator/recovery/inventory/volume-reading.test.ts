@@ -1,0 +1,53 @@
+import { describe, expect, it } from '@jest/globals';
+import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
+import { readingOf } from '../../../../../operator/recovery/inventory/volume-reading.ts';
+import { peerId } from '../../../../../operator/resources/names.ts';
+import { inspectDataPath } from '../../../../../server/data-dir/inspect-disk.ts';
+
+const CLUSTER = { namespace: 'ns', name: 'c' };
+
+function podThatLeft(message: string, exitCode = 0): PodObject {
+  const containerStatuses = [{ state: { terminated: { exitCode, message } } }];
+  return { metadata: { name: 'c-reader-1' }, status: { phase: 'Succeeded', containerStatuses } };
+}
+
+describe('the report of a reader', () => {
+  it('is what `atomic admin inspect` finds, in the terms of the plan', async () => {
+    const [found] = await inspectDataPath('test/fixtures/braft-data/snapshot-and-log');
+    const replica = { ...found, peers: [peerId(CLUSTER, 0), peerId(CLUSTER, 1)] };
+    const reading = readingOf(CLUSTER, 1, podThatLeft(JSON.stringify([replica])));
+    expect(reading).toMatchObject({
+      type: 'read',
+      report: {
+        ...{ serving: false, leader: false, verified: true, damage: '', voters: [0, 1] },
+        ...{ lastLog: found?.lastLog, snapshot: { index: 15 }, stateHash: undefined },
+      },
+    });
+  });
+
+  it('is refused when it is of another member', async () => {
+    const [found] = await inspectDataPath('test/fixtures/braft-data/log-only');
+    const text = JSON.stringify([{ ...found, peerId: peerId(CLUSTER, 2) }]);
+    expect(readingOf(CLUSTER, 2, podThatLeft(text)).type).toBe('read');
+    const message = `it holds the disk of ${peerId(CLUSTER, 2)}, not of c-1`;
+    expect(readingOf(CLUSTER, 1, podThatLeft(text))).toEqual({ type: 'failed', message });
+  });
+
+  it.each([
+    ['says why it failed', podThatLeft('a\natomic: it is empty\n', 255), 'atomic: it is empty'],
+    ['failed without a word', podThatLeft('', 137), 'its reader ended with exit code 137'],
+    ['left something else', podThatLeft('[{"peerId":1}]'), 'its reader left no report behind'],
+    [
+      'never started',
+      { metadata: { name: 'r' }, status: { phase: 'Failed', reason: 'Evicted' } },
+      'Evicted',
+    ],
+  ])('is a failure when it %s', (_, pod, message) => {
+    expect(readingOf(CLUSTER, 1, pod)).toEqual({ type: 'failed', message });
+  });
+
+  it('is waited for while it runs', () => {
+    const running = { metadata: { name: 'r' }, status: { phase: 'Running' } };
+    expect(readingOf(CLUSTER, 1, running)).toEqual({ type: 'underWay' });
+  });
+});

@@ -1,0 +1,81 @@
+import { describe, expect, it } from '@jest/globals';
+import type { DiskReport } from '../../../../../operator/recovery/inventory/inventory.ts';
+import { turnedAwayCall } from '../../../../../operator/recovery/phases/superseded-members.ts';
+import {
+  diskReport,
+  HASH,
+  inReset,
+  inventoryOf,
+  NEW_LINEAGE,
+  OTHER_HASH,
+  planOf,
+  reopened,
+} from '../../../../support/operator/recovery-looks.ts';
+
+const EMPTY = { joined: false, lineage: '', lastLog: { term: 0, index: 0 } };
+const RECOVERIES = [{ status: { plan: planOf(2) } }, {}];
+
+/** The first two are the survivors of the plan. */
+function membersWith(second: DiskReport | undefined) {
+  const turnedAway = { supersededBy: NEW_LINEAGE };
+  const other = { supersededBy: 'root.abcdef' };
+  return inventoryOf([
+    ...[diskReport(0), second],
+    ...[diskReport(2, turnedAway), diskReport(3, turnedAway), diskReport(4, other)],
+  ]);
+}
+
+describe('a member that a plan has turned away', () => {
+  it('is opened again once all survivors are back in the old history', () => {
+    const call = turnedAwayCall(RECOVERIES, membersWith(diskReport(1)));
+    expect(call).toEqual({ type: 'undo', planHash: HASH, members: [2, 3] });
+  });
+
+  it.each([
+    ['takes writes in the new one', reopened(1)],
+    ['is in the new one', inReset(1, 'COMMITTED')],
+    ['may go over again', inReset(1, 'PREPARED')],
+    ['does not answer', undefined],
+  ])('stays away while a survivor %s', (_, second) => {
+    expect(turnedAwayCall(RECOVERIES, membersWith(second))).toBeUndefined();
+  });
+
+  it.each([
+    ['its disk is gone', undefined],
+    ['an empty disk is in its place', diskReport(1, EMPTY)],
+  ])('is opened again after a roll-back when of a survivor %s', (_, second) => {
+    const rolledBack = [{ status: { plan: planOf(2), state: 'RolledBack' as const } }];
+    const call = turnedAwayCall(rolledBack, membersWith(second));
+    expect(call).toEqual({ type: 'undo', planHash: HASH, members: [2, 3] });
+    expect(turnedAwayCall(RECOVERIES, membersWith(second))).toBeUndefined();
+  });
+
+  it('stays away after a roll-back while a survivor may still be in the new history', () => {
+    const rolledBack = [{ status: { plan: planOf(2), state: 'RolledBack' as const } }];
+    const { members, ...inventory } = membersWith(undefined);
+    const claim = { uid: 'u', bound: true, lost: false, quarantined: false, deleting: false };
+    const silent = members.map((one) => (one.ordinal === 1 ? { ...one, claim } : one));
+    expect(turnedAwayCall(rolledBack, { ...inventory, members: silent })).toBeUndefined();
+    expect(turnedAwayCall(rolledBack, membersWith(reopened(1)))).toBeUndefined();
+  });
+
+  it('stays away when others go on in the new history, and a survivor has an old copy of its volume', () => {
+    const old = diskReport(0, { supersededBy: NEW_LINEAGE });
+    const members = inventoryOf([old, reopened(1), reopened(2)]);
+    expect(turnedAwayCall([{ status: { plan: planOf(1) } }], members)).toBeUndefined();
+  });
+
+  it('stays away when the history that the plan went back to is not in force any more', () => {
+    const rolledBack = [{ status: { plan: planOf(2), state: 'RolledBack' as const } }];
+    for (const second of [undefined, diskReport(1)]) {
+      for (const lineage of [NEW_LINEAGE, `root.${OTHER_HASH}`]) {
+        const inventory = { ...membersWith(second), lineage };
+        expect(turnedAwayCall(rolledBack, inventory)).toBeUndefined();
+      }
+    }
+  });
+
+  it('stays away when nobody knows of the plan', () => {
+    expect(turnedAwayCall([], membersWith(diskReport(1)))).toBeUndefined();
+  });
+});

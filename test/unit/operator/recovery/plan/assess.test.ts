@@ -1,0 +1,358 @@
+import { describe, expect, it } from '@jest/globals';
+import {
+  recoverySpecSchema,
+  type RecoverySpec,
+} from '../../../../../operator/api/atomic-cluster-recovery.ts';
+import { approvalRefusal } from '../../../../../operator/recovery/plan/approval.ts';
+import { assess } from '../../../../../operator/recovery/plan/assess.ts';
+import type {
+  Inventory,
+  SeenMember,
+} from '../../../../../operator/recovery/inventory/inventory.ts';
+import type { Assessment } from '../../../../../operator/recovery/recovery-observation.ts';
+import {
+  diskReport,
+  inventoryOf,
+  NOW,
+  planOf,
+  seenMember,
+} from '../../../../support/operator/recovery-looks.ts';
+
+const specOf = (more: Partial<RecoverySpec> = {}): RecoverySpec =>
+  recoverySpecSchema.parse({ clusterName: 'c', ...more });
+
+/** Member 0 was read; the others are as said. */
+function withOthers(...others: readonly Partial<SeenMember>[]): Inventory {
+  const inventory = inventoryOf([diskReport(0), undefined, undefined]);
+  const members = inventory.members.map((member) => ({
+    ...member,
+    ...others[member.ordinal - 1],
+  }));
+  return { ...inventory, members };
+}
+
+const claim = { uid: 'u', bound: true, lost: false, quarantined: false, deleting: false };
+const pod = {
+  ...{ uid: 'p', node: 'n', nodeGone: false, nodeReady: true, deleting: false },
+  ...{ running: true, hasRun: true, trouble: undefined },
+};
+
+/** Its disk is there and its node is not heard. */
+const SILENT: Partial<SeenMember> = { claim, pod: { ...pod, nodeReady: false } };
+const STARTING: Partial<SeenMember> = { claim };
+const LOST: Partial<SeenMember> = {};
+const EMPTY: Partial<SeenMember> = {
+  report: diskReport(1, { joined: false, lineage: '', lastLog: { term: 0, index: 0 } }),
+};
+const DAMAGED: Partial<SeenMember> = { report: diskReport(1, { damage: 'a checksum' }) };
+const OF_ANOTHER: Partial<SeenMember> = { report: diskReport(1, { clusterId: 'other' }) };
+const SUPERSEDED: Partial<SeenMember> = {
+  report: diskReport(1, { supersededBy: 'root.abcdef01' }),
+};
+
+const pending = { ...pod, node: undefined, running: false, hasRun: false, trouble: 'no room' };
+/** Its pod cannot run; what a reader found on its volume. */
+const offline = (more: Parameters<typeof diskReport>[1] = {}): Partial<SeenMember> => ({
+  ...{ claim, pod: pending },
+  volume: { type: 'read', report: diskReport(1, { serving: false, ...more }) },
+});
+
+function planFrom(assessment: Assessment) {
+  const { outcome } = assessment;
+  if (outcome.type !== 'planned') throw new Error(JSON.stringify(outcome));
+  return outcome.plan;
+}
+
+describe('a member', () => {
+  it.each([
+    ['Silent', SILENT, false],
+    ['Starting', STARTING, false],
+    ['Lost', LOST, true],
+    ['Empty', EMPTY, true],
+    ['Damaged', DAMAGED, false],
+    ['Superseded', SUPERSEDED, true],
+    ['Superseded', OF_ANOTHER, true],
+    ['Starting', { claim, pod: { ...pod, running: false, trouble: 'ImagePull' } }, false],
+    ['Starting', { claim, pod: { ...pod, nodeGone: true } }, false],
+    ['Lost', { claim: { ...claim, lost: true }, pod: { ...pod, nodeGone: true } }, true],
+    // Made anew after a person deleted the claim of a lost disk.
+    ['Lost', { claim: { ...claim, bound: false }, pod: { ...pod, node: undefined } }, true],
+    ['Silent', { claim: { ...claim, lost: true }, pod: { ...pod, nodeReady: false } }, false],
+    ['Starting', offline(), false],
+    // A server that Kubernetes has lost sight of may still write there.
+    ['Damaged', offline({ damage: 'a checksum' }), false],
+    ['Superseded', offline({ supersededBy: 'root.abcdef01' }), true],
+  ] as const)('is %s by what is seen of it', (state, seen, fenced) => {
+    const { replicas } = assess(withOthers(seen), specOf());
+    expect(replicas[1]).toMatchObject({ state, fenced });
+  });
+});
+
+it('warns of a survivor whose volume claim is being deleted', () => {
+  const { members, ...inventory } = withOthers(LOST, LOST);
+  const leaving = members.map((one) =>
+    one.ordinal === 0 ? { ...one, claim: { ...claim, deleting: true } } : one,
+  );
+  const plan = planFrom(assess({ ...inventory, members: leaving }, specOf()));
+  expect(plan.cheaper).toContain(
+    'copy the volume of c-0 now: its volume claim is being deleted, and ends with its pod',
+  );
+});
+
+describe('a plan', () => {
+  it('needs no word beyond its approval when the other disks are certainly gone', () => {
+    const plan = planFrom(assess(withOthers(LOST, EMPTY), specOf()));
+    expect(plan).toMatchObject({
+      ...{ survivors: ['c-0'], leader: 'c-0', term: 4, newLineage: `root.${plan.hash}` },
+      ...{ needsAcceptMissing: [], needsAcceptUnfenced: [], uncommitted: 0 },
+    });
+  });
+
+  it('is not made while a disk that may hold more was not read and not given up by name', () => {
+    for (const other of [SILENT, STARTING, DAMAGED]) {
+      const inventory = withOthers(other, LOST);
+      const { outcome } = assess(inventory, specOf());
+      expect(outcome).toMatchObject({ type: 'incomplete' });
+      expect(outcome.type === 'incomplete' && outcome.message).toContain('c-1');
+      const plan = planFrom(assess(inventory, specOf({ acceptMissing: ['c-1'] })));
+      expect(plan.needsAcceptMissing).toEqual(['c-1']);
+    }
+  });
+
+  it('does not give up in silence what a member holds that a history turned away which is not in force', () => {
+    const supersededBy = 'root.abcdef01';
+    const lastLog = { term: 3, index: 120 };
+    const more = withOthers({ report: diskReport(1, { supersededBy, lastLog }) }, LOST);
+    expect(assess(more, specOf()).outcome).toMatchObject({
+      type: 'incomplete',
+      message: expect.stringContaining(
+        'the log of c-1 ends at 3/120, 20 entries beyond that of c-0',
+      ),
+    });
+    const plan = planFrom(assess(more, specOf({ acceptMissing: ['c-1'] })));
+    expect(plan.needsAcceptMissing).toEqual(['c-1']);
+    const unstarted = withOthers(offline({ supersededBy, lastLog }), LOST);
+    expect(assess(unstarted, specOf()).outcome.type).toBe('incomplete');
+    const same = withOthers({ report: diskReport(1, { supersededBy }) }, LOST);
+    expect(planFrom(assess(same, specOf())).needsAcceptMissing).toEqual([]);
+  });
+
+  it('tells that a disk whose pod cannot run holds nothing more, which is waited for all the same', () => {
+    const inventory = withOthers(offline(), LOST);
+    expect(assess(inventory, specOf()).outcome).toMatchObject({
+      type: 'incomplete',
+      message: expect.stringContaining('the log of c-1 ends at 3/100, not beyond that of c-0'),
+    });
+    const plan = planFrom(assess(inventory, specOf({ acceptMissing: ['c-1'] })));
+    expect(plan).toMatchObject({ survivors: ['c-0'], needsAcceptMissing: ['c-1'] });
+    // Two of three disks were read: whatever was acknowledged is on one of them.
+    expect(plan.kept.what).toBe('Everything');
+    expect(plan.cheaper[0]).toMatch(
+      /wait for c-1, or mend what keeps its pod from running: no room; its volume was read/,
+    );
+  });
+
+  it('tells how much more a disk holds whose pod cannot run, before and after it is given up', () => {
+    const inventory = withOthers(offline({ lastLog: { term: 3, index: 120 } }), LOST);
+    const more = 'the log of c-1 ends at 3/120, 20 entries beyond that of c-0';
+    const { outcome, replicas } = assess(inventory, specOf());
+    expect(outcome).toMatchObject({ type: 'incomplete', message: expect.stringContaining(more) });
+    expect(replicas[1]?.lastLog).toEqual({ term: 3, index: 120 });
+    const plan = planFrom(assess(inventory, specOf({ acceptMissing: ['c-1'] })));
+    expect(plan).toMatchObject({ needsAcceptMissing: ['c-1'], kept: { what: 'Unknown' } });
+    expect(plan.loss).toContain(more);
+  });
+
+  it.each([
+    [{ type: 'underWay' }, 'its volume is being read'],
+    [{ type: 'failed', message: 'no image' }, 'its volume could not be read: no image'],
+  ] as const)('says that of a volume nothing is known yet: %j', (volume, text) => {
+    const inventory = withOthers({ claim, pod: pending, volume }, LOST);
+    const { outcome } = assess(inventory, specOf());
+    expect(outcome).toMatchObject({ type: 'incomplete', message: expect.stringContaining(text) });
+  });
+
+  it('names those that could still be a majority of the old group, and only then', () => {
+    const both = specOf({ acceptMissing: ['c-1', 'c-2'] });
+    expect(planFrom(assess(withOthers(SILENT, SILENT), both)).needsAcceptUnfenced).toEqual([
+      'c-1',
+      'c-2',
+    ]);
+    expect(planFrom(assess(withOthers(SILENT, LOST), both)).needsAcceptUnfenced).toEqual([]);
+  });
+
+  it('fears the new half of a joint configuration alone, which may have left the old one', () => {
+    const joint = diskReport(0, { voters: [1, 2], outgoing: [0, 1, 2] });
+    const inventory = { ...withOthers(SILENT, SILENT) };
+    const members = inventory.members.map((one) =>
+      one.ordinal === 0 ? { ...one, report: joint } : one,
+    );
+    const spec = specOf({ acceptMissing: ['c-1', 'c-2'] });
+    const plan = planFrom(assess({ ...inventory, members }, spec));
+    expect(plan.needsAcceptUnfenced).toEqual(['c-1', 'c-2']);
+    expect(plan.kept.what).not.toBe('Everything');
+  });
+
+  it('names those that may be a majority since others were scaled away that never heard of it', () => {
+    const voters = [0, 1, 2, 3, 4];
+    const read = (ordinal: number) => ({ report: diskReport(ordinal, { voters }) });
+    const seen = inventoryOf(voters.map(() => undefined));
+    const members = seen.members.map((one, at) => ({
+      ...{ ...one, ...[LOST, SILENT, SILENT, read(3), read(4)][at] },
+    }));
+    const accept = specOf({ acceptMissing: ['c-1', 'c-2'] });
+    const unfenced = (replicas: number) =>
+      planFrom(assess({ ...seen, configurationIndex: 1, members, replicas }, accept))
+        .needsAcceptUnfenced;
+    expect(unfenced(3)).toEqual(['c-1', 'c-2']);
+    expect(unfenced(5)).toEqual([]);
+  });
+
+  it('gives up a newcomer that holds more than the survivor only by name', () => {
+    const seen = withOthers(LOST, LOST);
+    const report = diskReport(3, { lastLog: { term: 3, index: 150 } });
+    const newcomer = { ...seenMember(3, report), votes: false };
+    const members = [...seen.members, newcomer];
+    const { outcome } = assess({ ...seen, configurationIndex: 1, members }, specOf());
+    expect(outcome).toMatchObject({ type: 'incomplete' });
+    const plan = planFrom(
+      assess({ ...seen, configurationIndex: 1, members }, specOf({ acceptMissing: ['c-3'] })),
+    );
+    expect(plan.loss).toContain('the log of c-3 ends at 3/150, 50 entries beyond that of c-0');
+  });
+
+  it('is not made of a disk whose member had been voted out when the cluster was last well', () => {
+    const inventory = withOthers(LOST, LOST);
+    const members = inventory.members.map((one) => ({ ...one, votes: one.ordinal !== 0 }));
+    const { outcome } = assess({ ...inventory, members, configurationIndex: 2 }, specOf());
+    expect(outcome).toMatchObject({ type: 'incomplete' });
+  });
+
+  it('is not needed where a majority can be read', () => {
+    const inventory = inventoryOf([diskReport(0), diskReport(1), undefined]);
+    expect(assess(inventory, specOf()).outcome.type).toBe('notNeeded');
+  });
+
+  it.each([
+    ['c-1', LOST, /c-1 cannot be a survivor: it is Lost/],
+    ['c-1', DAMAGED, /c-1 cannot be a survivor: it is Damaged: a checksum/],
+    ['c-1', offline(), /c-1 cannot be a survivor: it is Starting: no room; its volume was read/],
+    ['c-7', LOST, /c-7 cannot be a survivor: there is no such member/],
+  ] as const)('is refused for the survivor %s that cannot be one', (name, seen, message) => {
+    const { outcome } = assess(withOthers(seen, LOST), specOf({ survivors: [name] }));
+    expect(outcome).toMatchObject({ type: 'refused', message: expect.stringMatching(message) });
+  });
+
+  it('goes on with the log that is the most up to date, and gives up a longer one only by name', () => {
+    const reports = [
+      diskReport(0, { lastLog: { term: 2, index: 300 } }),
+      diskReport(1, { lastLog: { term: 3, index: 7 }, commitIndex: 5 }),
+    ].map((report) => ({ ...report, voters: [0, 1, 2, 3, 4] }));
+    const inventory = inventoryOf([...reports, undefined, undefined, undefined]);
+    const plan = planFrom(assess(inventory, specOf()));
+    expect(plan).toMatchObject({ leader: 'c-1', lastLog: { term: 3, index: 7 } });
+    const shorter = assess(inventory, specOf({ survivors: ['c-0'] }));
+    expect(shorter.outcome).toMatchObject({ type: 'incomplete' });
+    const spec = specOf({ survivors: ['c-0'], acceptMissing: ['c-1'] });
+    expect(planFrom(assess(inventory, spec)).needsAcceptMissing).toEqual(['c-1']);
+  });
+
+  it('tells first what loses nothing', () => {
+    const spec = specOf({ acceptMissing: ['c-1', 'c-2'] });
+    const { cheaper } = planFrom(assess(withOthers(SILENT, LOST), spec));
+    expect(cheaper).toEqual([
+      expect.stringMatching(/^bring c-1 back: .* node n, which is not heard/),
+      expect.stringMatching(/^bring the volume of c-2 back, or a copy made after its last write/),
+    ]);
+  });
+});
+
+describe('the hash of a plan', () => {
+  const base = withOthers(SILENT, LOST);
+  const spec = specOf({ acceptMissing: ['c-1'] });
+  const hashOf = (inventory: Inventory): string => planFrom(assess(inventory, spec)).hash;
+  const changed = (ordinal: number, change: Partial<SeenMember>): Inventory => ({
+    ...base,
+    members: base.members.map((one) => (one.ordinal === ordinal ? { ...one, ...change } : one)),
+  });
+
+  it('stays while only time, pods and commit indexes move', () => {
+    const moved = changed(0, { report: diskReport(0, { commitIndex: 99 }), pod });
+    expect(hashOf({ ...moved, now: '2026-05-01T10:05:00Z' })).toBe(hashOf(base));
+  });
+
+  it('is another one when less is promised', () => {
+    const watermark = { lineage: 'root', term: 3, commitIndex: 100, observedAt: NOW };
+    const accept = specOf({ acceptMissing: ['c-1', 'c-2'] });
+    const planWith = (second: Partial<SeenMember>) =>
+      planFrom(assess({ ...withOthers(second, SILENT), configurationIndex: 1, watermark }, accept));
+    const [all, some] = [planWith(offline()), planWith(SILENT)];
+    expect([all.kept, some.kept]).toMatchObject([
+      ...[
+        { what: 'Everything', index: 100 },
+        { what: 'UpTo', index: 100 },
+      ],
+    ]);
+    expect(all.hash).not.toBe(some.hash);
+  });
+
+  it('stays when one of several survivors restarts, and forgets how much is committed', () => {
+    const voters = [0, 1, 2, 3, 4];
+    const hashWith = (commitIndex: number): string => {
+      const disks = [commitIndex, 100].map((known, ordinal) =>
+        diskReport(ordinal, { voters, commitIndex: known }),
+      );
+      const lost = inventoryOf([...disks, undefined, undefined, undefined]);
+      const plan = planFrom(assess(lost, specOf({ acceptMissing: ['c-2', 'c-3', 'c-4'] })));
+      expect(plan.survivors).toEqual(['c-0', 'c-1']);
+      return plan.hash;
+    };
+    expect(hashWith(50)).toBe(hashWith(100));
+  });
+
+  it.each([
+    [
+      'the log of a survivor',
+      changed(0, { report: diskReport(0, { lastLog: { term: 3, index: 101 } }) }),
+    ],
+    ['the disk of a survivor', changed(0, { report: diskReport(0, { incarnation: 'another' }) })],
+    ['the term of a survivor', changed(0, { report: diskReport(0, { term: 9 }) })],
+    ['what is known of another', changed(1, { claim: undefined, pod: undefined })],
+    ['the cluster', { ...base, clusterID: 'id', watermark: watermarkAt(50) }],
+  ])('is another when %s is', (_, inventory) => {
+    expect(hashOf(inventory)).not.toBe(hashOf(base));
+  });
+});
+
+function watermarkAt(commitIndex: number): Inventory['watermark'] {
+  return { term: 3, commitIndex, lineage: 'root', observedAt: '2026-05-01T09:59:00Z' };
+}
+
+describe('an approval', () => {
+  const now = '2026-05-01T10:00:00Z';
+  const plan = planOf(1, { needsAcceptMissing: ['c-1'], needsAcceptUnfenced: ['c-2'] });
+  const approval = {
+    ...{ approvedPlanHash: plan.hash, acceptMissing: ['c-1'], acceptUnfenced: ['c-2'] },
+  };
+
+  it('counts for this plan, with all that it needs, in time and guarded', () => {
+    expect(
+      approvalRefusal({ spec: specOf(approval), plan, now, unguarded: undefined }),
+    ).toBeUndefined();
+  });
+
+  it.each([
+    ['WrongHash', { ...approval, approvedPlanHash: 'beef' }, now, undefined],
+    ['Expired', approval, plan.expiresAt, undefined],
+    ['NotAccepted', { ...approval, acceptMissing: [] }, now, undefined],
+    ['NotAccepted', { ...approval, acceptUnfenced: [] }, now, undefined],
+    ['ApprovalUnguarded', approval, now, 'no policy'],
+  ] as const)('does not count for %s', (reason, more, at, unguarded) => {
+    const { acceptMissing, acceptUnfenced } = more;
+    const spec = specOf({
+      ...more,
+      ...{ acceptMissing: [...acceptMissing], acceptUnfenced: [...acceptUnfenced] },
+    });
+    expect(approvalRefusal({ spec, plan, now: at, unguarded })).toMatchObject({ reason });
+  });
+});

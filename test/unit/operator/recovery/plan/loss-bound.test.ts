@@ -1,0 +1,142 @@
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import {
+  recoverySpecSchema,
+  type RecoveryPlan,
+} from '../../../../../operator/api/atomic-cluster-recovery.ts';
+import { assess } from '../../../../../operator/recovery/plan/assess.ts';
+import type {
+  DiskReport,
+  Inventory,
+} from '../../../../../operator/recovery/inventory/inventory.ts';
+import {
+  playRaft,
+  type RaftHistory,
+  type RaftStep,
+} from '../../../../support/operator/raft-history.ts';
+import { diskReport, inventoryOf, nameOf } from '../../../../support/operator/recovery-looks.ts';
+
+const SIZES = [2, 3, 4, 5];
+const SEEN_AT = '2026-05-01T09:59:00Z';
+
+const step: fc.Arbitrary<RaftStep> = fc.oneof(
+  fc.record({
+    type: fc.constant('elect' as const),
+    candidate: fc.nat(4),
+    voters: fc.integer({ min: 1, max: 4 }),
+  }),
+  fc.record({ type: fc.constant('append' as const), entries: fc.integer({ min: 1, max: 3 }) }),
+  fc.record({ type: fc.constant('replicate' as const), to: fc.nat(4), upTo: fc.nat(40) }),
+  fc.record({
+    type: fc.constant('replicate' as const),
+    to: fc.nat(4),
+    upTo: fc.constant('all' as const),
+  }),
+  fc.record({ type: fc.constant('note' as const) }),
+);
+
+const loss = fc.record({
+  size: fc.constantFrom(...SIZES),
+  steps: fc.array(step, { minLength: 5, maxLength: 60 }),
+  /** A bit for each member whose disk is there. */
+  there: fc.nat(31),
+  /** A bit for each of these that a person wants to go on with; none: all. */
+  wanted: fc.nat(31),
+});
+
+function report(history: RaftHistory, ordinal: number): DiskReport {
+  const { members } = history;
+  const { term = 0, log = [], commitIndex = 0 } = members[ordinal] ?? {};
+  const voters = members.map((_, at) => at);
+  const lastLog = { term: log.at(-1) ?? 0, index: log.length };
+  return diskReport(ordinal, { term, lastLog, commitIndex, voters });
+}
+
+function lostOf(history: RaftHistory, there: number): Inventory {
+  const isThere = (ordinal: number): boolean => ((there >> ordinal) & 1) === 1;
+  const reports = history.members.map((_, at) => (isThere(at) ? report(history, at) : undefined));
+  const { watermark } = history;
+  return {
+    ...{ ...inventoryOf(reports), configurationIndex: 1 },
+    watermark: watermark && { ...watermark, lineage: 'root', observedAt: SEEN_AT },
+  };
+}
+
+/** The committed entries that are not in the log which a plan goes on with. */
+function missing({ members, committed }: RaftHistory, plan: RecoveryPlan['leader']): number[] {
+  const log = members.find((_, at) => nameOf(at) === plan)?.log ?? [];
+  return committed.flatMap((term, at) => (log[at] === term ? [] : [at + 1]));
+}
+
+describe('what a plan says is kept', () => {
+  it('is in the log that the group goes on with, whatever the group did before', () => {
+    let plans = 0;
+    let losses = 0;
+    const property = fc.property(loss, ({ size, steps, there, wanted }) => {
+      const history = playRaft(size, steps);
+      const inventory = lostOf(history, there);
+      const names = inventory.members.map(({ name }) => name);
+      const survivors = names.filter((_, at) => ((there & wanted) >> at) % 2 === 1);
+      const spec = recoverySpecSchema.parse({ clusterName: 'c', survivors, acceptMissing: names });
+      const { outcome } = assess(inventory, spec);
+      if (outcome.type !== 'planned') return;
+      plans++;
+      const { kept, leader } = outcome.plan;
+      const gone = missing(history, leader);
+      if (gone.length > 0) losses++;
+      if (kept.what === 'Everything') expect(gone).toEqual([]);
+      if (kept.what === 'UpTo') expect(gone.filter((at) => at <= (kept.index ?? 0))).toEqual([]);
+    });
+    fc.assert(property, { numRuns: 20_000, seed: 7 });
+    // Otherwise nothing was proved.
+    expect(plans).toBeGreaterThan(5_000);
+    expect(losses).toBeGreaterThan(200);
+  });
+
+  it.each([
+    { what: '3 to 2', voters: [0, 1], outgoing: [], others: [] },
+    { what: '3 to 1', voters: [0], outgoing: [0, 1, 2], others: [] },
+    { what: '3 to 5', voters: [0, 1, 2, 3, 4], outgoing: [0, 1, 2], others: [3, 4] },
+  ])(
+    'is not everything by the word of a leader that was cut off while it went from $what',
+    ({ voters, outgoing, others }) => {
+      const lastLog = { term: 5, index: 101 };
+      const cutOff = { term: 5, lastLog, commitIndex: 100, configurationIndex: 101 };
+      const reports = [0, 1, 2, ...others].map((at) =>
+        at === 0 || others.includes(at)
+          ? diskReport(at, { ...cutOff, voters, outgoing })
+          : undefined,
+      );
+      const found = inventoryOf(reports);
+      // The others have elected a leader since, and went on with three.
+      const members = found.members.map((one) => ({ ...one, votes: one.ordinal < 3 }));
+      const names = members.map(({ name }) => name);
+      const spec = recoverySpecSchema.parse({ clusterName: 'c', acceptMissing: names });
+      const inventory = { ...found, members, configurationIndex: 101 };
+      const { outcome } = assess(inventory, spec);
+      expect(outcome).toMatchObject({ type: 'planned', plan: { kept: { what: 'Unknown' } } });
+    },
+  );
+
+  it('is not everything when half of an even group is there: the rest may have gone on with one more', () => {
+    const all = (letters: readonly number[]): RaftStep[] =>
+      letters.map((to) => ({ type: 'replicate', to, upTo: 'all' }));
+    const history = playRaft(4, [
+      { type: 'elect', candidate: 0, voters: 3 },
+      { type: 'append', entries: 5 },
+      ...all([1, 2, 3]),
+      { type: 'note' },
+      { type: 'append', entries: 2 },
+      ...all([1, 2]),
+    ]);
+    const keptBy = (there: number): RecoveryPlan['kept'] | undefined => {
+      const acceptMissing = [0, 1, 2, 3].map(nameOf);
+      const spec = recoverySpecSchema.parse({ clusterName: 'c', acceptMissing });
+      const { outcome } = assess(lostOf(history, there), spec);
+      return outcome.type === 'planned' ? outcome.plan.kept : undefined;
+    };
+    expect(keptBy(0b1100)).toEqual({ what: 'UpTo', index: 5, seenAt: SEEN_AT });
+    expect(keptBy(0b1000)).toEqual({ what: 'UpTo', index: 5, seenAt: SEEN_AT });
+    expect(keptBy(0b0111)).toBeUndefined();
+  });
+});

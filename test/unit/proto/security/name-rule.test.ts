@@ -1,0 +1,51 @@
+import { describe, expect, it } from '@jest/globals';
+import { namesIn, NameRule } from '../../../../proto/security/name-rule.ts';
+
+describe('NameRule', () => {
+  it.each([
+    ['*.counters-peer.demo.svc', '*.counters-peer.demo.svc'],
+    ['*.counters-peer.demo.svc', 'counters-0.counters-peer.demo.svc'],
+    ['a.example, b.example', 'b.example'],
+    ['Atomic-*.Example.NET', 'atomic-7.example.net'],
+    ['10.0.0.*', '10.0.0.7'],
+    ['2001:db8::1', '2001:db8::1'],
+    ['spiffe://demo/ns/ops/sa/*', 'spiffe://demo/ns/ops/sa/ada'],
+  ])('%s means %s', (rule, name) => {
+    expect(new NameRule(rule).matches(['other', name])).toBe(true);
+  });
+
+  it.each([
+    ['', ''],
+    ['', 'anybody'],
+    ['counters-0.demo.svc', '*.demo.svc'],
+    ['*.counters-peer.demo.svc', '*.demo.svc'],
+    ['*.counters-peer.demo.svc', 'a.b.counters-peer.demo.svc'],
+    ['*.counters-peer.demo.svc', 'counters-peer.demo.svc'],
+    ['*.counters-peer.demo.svc', 'x.counters-peer.demo.svc.evil.example'],
+    ['*.example.net', 'x.exampleenet'],
+    ['spiffe://demo/sa/*', 'spiffe://demo/sa/a/b'],
+  ])('%s does not mean %s', (rule, name) => {
+    expect(new NameRule(rule).matches([name])).toBe(false);
+  });
+
+  it('knows when it names nobody', () => {
+    expect([new NameRule(' , ').isEmpty, new NameRule('a').isEmpty]).toEqual([true, false]);
+  });
+});
+
+describe('namesIn', () => {
+  it('reads names, addresses and URIs as Node writes them', () => {
+    const text = 'DNS:A.example, IP Address:2001:DB8:0:0:0:0:0:1, URI:spiffe://x/y, email:a@b';
+    expect(namesIn(text)).toEqual(['a.example', '2001:db8::1', 'spiffe://x/y']);
+  });
+
+  it('finds none where there are none', () => {
+    expect(namesIn(undefined)).toEqual([]);
+  });
+
+  it('lets nobody smuggle in a name inside of another', () => {
+    const names = namesIn('URI:"spiffe://x\\u002c DNS:a.example", DNS:b.example');
+    expect(new NameRule('a.example').matches(names)).toBe(false);
+    expect(new NameRule('spiffe://*, *').matches(names.slice(0, 1))).toBe(false);
+  });
+});

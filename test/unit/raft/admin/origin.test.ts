@@ -1,0 +1,36 @@
+import { credentials, Metadata } from '@grpc/grpc-js';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { once } from 'node:events';
+import { CliServiceClient, CliServiceService } from '../../../../proto/gen/raft/v1/cli.ts';
+import { systemClock } from '../../../../server/raft/node/clock.ts';
+import { cliService } from '../../../../server/raft/admin/cli-service.ts';
+import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
+
+const PORT = 21_134;
+const server = new GrpcPort({ clock: systemClock });
+const client = new CliServiceClient(`127.0.0.1:${PORT}`, credentials.createInsecure());
+const ignored = (): void => undefined;
+
+beforeAll(async () => {
+  const told = new Metadata();
+  told.set('where-from', 'here');
+  const origin = (group: string): Metadata | undefined => (group === 'g' ? told : undefined);
+  const service = cliService({ findNodes: () => [], version: '1', disabled: false, origin });
+  server.addService(CliServiceService, service);
+  await server.listen('127.0.0.1', PORT);
+});
+
+afterAll(async () => {
+  client.close();
+  await server.close(1_000);
+});
+
+describe('who looks for the leader or the members', () => {
+  it.each([
+    ['getLeader', () => client.getLeader({ groupId: 'g' }, ignored)],
+    ['listPeers', () => client.listPeers({ groupId: 'g' }, ignored)],
+  ])('is told where the answer comes from, also if it is a refusal: %s', async (_, ask) => {
+    const [metadata] = (await once(ask(), 'metadata')) as [Metadata];
+    expect(metadata.get('where-from')).toEqual(['here']);
+  });
+});

@@ -1,0 +1,78 @@
+import { afterAll, describe, expect, it } from '@jest/globals';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { NameRule } from '../../../../../proto/security/name-rule.ts';
+import type { ServerTls } from '../../../../../server/grpc/tls-acceptor.ts';
+import { tlsFromFolder } from '../../../../../proto/security/tls-identity.ts';
+import { TestAuthority, writeTlsFolder } from '../../../../support/certificates.ts';
+import { heartbeat, TransportHost, until } from '../../../../support/transport-host.ts';
+
+const PEERS = '*.c-peer.demo.svc';
+const authority = new TestAuthority('of the cluster');
+const root = mkdtempSync(join(tmpdir(), 'atomicraft-peers-'));
+let folders = 0;
+
+afterAll(() => {
+  rmSync(root, { recursive: true });
+});
+
+/** TLS of a server whose certificate has `name`. */
+function tlsOf(
+  name: string,
+  {
+    mode = 'require',
+    signer = authority,
+  }: { mode?: ServerTls['mode']; signer?: TestAuthority } = {},
+): ServerTls {
+  const folder = join(root, String(folders++));
+  writeTlsFolder(folder, { ...signer.issue({ names: [name] }), ca: authority.cert });
+  const none = new NameRule('');
+  const rules = { peers: new NameRule(PEERS), admins: none, clients: none };
+  return { mode, rules, identity: tlsFromFolder(folder, { now: () => 0 }) };
+}
+
+async function talk(a: TransportHost, b: TransportHost, isDone: () => boolean): Promise<void> {
+  let round = 0;
+  await until(() => {
+    a.send(heartbeat(a.peer, b.peer, ++round));
+    return isDone();
+  }, 'what the heartbeats lead to');
+}
+
+describe('NetworkTransport with TLS', () => {
+  it('talks to servers of the cluster, over encrypted connections', async () => {
+    await using a = await TransportHost.start({ port: 21110, tls: tlsOf(PEERS) });
+    await using b = await TransportHost.start({ port: 21111, tls: tlsOf(PEERS) });
+    await talk(a, b, () => b.receiver.messages.length > 0);
+    await talk(b, a, () => a.receiver.messages.length > 0);
+  });
+
+  it.each([
+    ['with the certificate of a client', { name: 'app-1' }, /its certificate is of none/],
+    ['of another authority', { name: PEERS, signer: new TestAuthority('x') }, /not believed/],
+  ])('takes nothing from a server %s, and says why', async (_who, { name, ...wishes }, why) => {
+    await using a = await TransportHost.start({ port: 21112, tls: tlsOf(name, wishes) });
+    await using b = await TransportHost.start({ port: 21113, tls: tlsOf(PEERS) });
+    await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
+    await until(() => b.logger.lines.some((line) => why.test(line)), 'the refusal is logged');
+    expect(b.receiver.messages).toEqual([]);
+    expect(b.receiver.announcements).toEqual([]);
+  });
+
+  it('takes nothing from a server without TLS', async () => {
+    await using a = await TransportHost.start({ port: 21114 });
+    await using b = await TransportHost.start({ port: 21115, tls: tlsOf(PEERS) });
+    await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
+    expect(b.receiver.messages).toEqual([]);
+  });
+
+  it('talks both ways with servers that have no TLS yet, while a cluster changes over', async () => {
+    await using plain = await TransportHost.start({ port: 21116 });
+    await using both = await TransportHost.start({
+      ...{ port: 21117, tls: tlsOf(PEERS, { mode: 'prefer' }) },
+    });
+    await talk(plain, both, () => both.receiver.messages.length > 0);
+    await talk(both, plain, () => plain.receiver.messages.length > 0);
+  });
+});

@@ -1,0 +1,60 @@
+import { expect, it } from '@jest/globals';
+import {
+  BEHIND_AGAIN_MS,
+  throttled,
+} from '../../../../../server/raft/transport/snapshot/throttle.ts';
+import type { SnapshotCopyClient } from '../../../../../server/raft/transport/transport.ts';
+import { ManualClock, settled } from '../../../../support/manual-clock.ts';
+
+/** A member whose copies ask for three chunks of 100 bytes at once. */
+function memberWith(bytesPerSecond: number) {
+  const clock = new ManualClock();
+  const stop = new AbortController();
+  const fetch = throttled(async ({ client }) => {
+    const options = { bytesMax: 100, signal: stop.signal };
+    await Promise.all([0, 100, 200].map((offset) => client.read('file', offset, options)));
+  }, bytesPerSecond);
+
+  /** When the leader was asked, in milliseconds from the start of the copy. */
+  async function copy(meanwhile = () => clock.advance(200)): Promise<readonly number[]> {
+    const start = clock.now();
+    const askedAt: number[] = [];
+    const client: SnapshotCopyClient = {
+      list: () => Promise.resolve([]),
+      read: (_name, _offset, { bytesMax, signal }) => {
+        signal.throwIfAborted();
+        askedAt.push(clock.now() - start);
+        return Promise.resolve(new Uint8Array(bytesMax));
+      },
+      close: () => undefined,
+    };
+    await Promise.all([fetch({ client, clock }), meanwhile()]);
+    return askedAt;
+  }
+  return { clock, stop, copy };
+}
+
+it('spreads what is asked for at once over the time that its bytes may take', async () => {
+  expect(await memberWith(1_000).copy()).toEqual([0, 100, 200]);
+});
+
+it('holds nothing back without a limit', async () => {
+  expect(await memberWith(0).copy()).toEqual([0, 0, 0]);
+});
+
+it('lets a member that is behind again at once fetch at full speed, but not one that is much later', async () => {
+  const { clock, copy } = memberWith(1_000);
+  await copy();
+  expect(await copy()).toEqual([0, 0, 0]);
+  await clock.advance(BEHIND_AGAIN_MS, BEHIND_AGAIN_MS);
+  expect(await copy()).toEqual([0, 100, 200]);
+});
+
+it('ends a copy that is given up without any time passing', async () => {
+  const { stop, copy } = memberWith(1);
+  const giveUp = async (): Promise<void> => {
+    await settled();
+    stop.abort(new Error('given up'));
+  };
+  await expect(copy(giveUp)).rejects.toThrow('given up');
+});

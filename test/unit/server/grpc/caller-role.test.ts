@@ -1,0 +1,21 @@
+import { describe, expect, it } from '@jest/globals';
+import { NameRule } from '../../../../proto/security/name-rule.ts';
+import { planeOf } from '../../../../server/grpc/caller-role.ts';
+
+const peers = new NameRule('peer-*');
+const admins = new NameRule('ada, peer-1');
+
+describe('planeOf', () => {
+  it.each([
+    [['peer-1'], '', 'peer'],
+    [['app', 'peer-2'], 'app', 'peer'],
+    [['ada'], 'app', 'admin'],
+    [['app'], 'app', 'client'],
+    [['other'], '', 'client'],
+    [[], '', 'client'],
+    [['other'], 'app', 'stranger'],
+    [[], 'app', 'stranger'],
+  ])('of names %j, with clients "%s", is that of a %s', (names, clients, plane) => {
+    expect(planeOf(names, { peers, admins, clients: new NameRule(clients) })).toBe(plane);
+  });
+});

@@ -1,0 +1,232 @@
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { once } from 'node:events';
+import {
+  connect as connectHttp2,
+  constants,
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+} from 'node:http2';
+import { connect, type Socket } from 'node:net';
+import { credentials, Metadata, status } from '@grpc/grpc-js';
+import { systemClock } from '../../../../server/raft/node/clock.ts';
+import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
+import type { GrpcPortLimits } from '../../../../server/grpc/role-server.ts';
+import { addEcho, EchoClient } from '../../../support/echo-service.ts';
+import { RecordingLogger, until } from '../../../support/transport-host.ts';
+
+/** What a client of HTTP/2 says first: the preface, and settings that change nothing. */
+const GREETING = Buffer.concat([
+  Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
+  Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
+]);
+const PING = Buffer.from([0, 0, 8, 6, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8]);
+
+const logger = new RecordingLogger();
+const open: GrpcPort[] = [];
+
+async function listening(limits: Partial<GrpcPortLimits> = {}): Promise<number> {
+  const port = new GrpcPort({ clock: systemClock, logger, limits });
+  open.push(port);
+  addEcho(port, 'x');
+  return port.listen('127.0.0.1', 0);
+}
+
+/** A caller that greets and then only does what the test says. */
+async function stranger(port: number): Promise<Socket> {
+  const socket = connect({ port, host: '127.0.0.1' });
+  socket.on('error', () => undefined);
+  await once(socket, 'connect');
+  socket.write(GREETING);
+  return socket;
+}
+
+/** Begins gRPC messages of 10,000 bytes without ending them. */
+class Beginner implements AsyncDisposable {
+  readonly #session: ClientHttp2Session;
+  readonly closed: Promise<unknown>;
+
+  private constructor(session: ClientHttp2Session) {
+    this.#session = session;
+    this.closed = once(session, 'close');
+    session.on('error', () => undefined);
+  }
+
+  static async connect(port: number): Promise<Beginner> {
+    const session = connectHttp2(`http://127.0.0.1:${port}`);
+    await once(session, 'connect');
+    return new Beginner(session);
+  }
+
+  begin(bytes: number): ClientHttp2Stream {
+    return this.#call(10_000, bytes);
+  }
+
+  async giveUp(call: ClientHttp2Stream): Promise<void> {
+    const closed = once(call, 'close');
+    call.close(constants.NGHTTP2_CANCEL);
+    await closed;
+  }
+
+  /** A whole message in pieces; resolves with the length of the answer. */
+  async ask(bytes: number): Promise<number> {
+    const call = this.#call(bytes, Math.floor(bytes / 2));
+    call.end(Buffer.alloc(bytes - Math.floor(bytes / 2)));
+    let answered = -5;
+    for await (const piece of call) answered += Buffer.from(piece as Uint8Array).length;
+    return answered;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#session.destroy();
+    await this.closed;
+  }
+
+  #call(announced: number, sent: number): ClientHttp2Stream {
+    const headers = { 'content-type': 'application/grpc', te: 'trailers' };
+    const call = this.#session.request({ ':method': 'POST', ':path': '/x/echo', ...headers });
+    call.on('error', () => undefined);
+    const prefix = Buffer.alloc(5);
+    prefix.writeUInt32BE(announced, 1);
+    call.write(Buffer.concat([prefix, Buffer.alloc(sent)]));
+    return call;
+  }
+}
+
+afterEach(async () => {
+  for (const port of open.splice(0)) await port.close(0);
+});
+
+describe('GrpcPort', () => {
+  it('says so when it is in use, and is free again once closed', async () => {
+    const first = new GrpcPort({ clock: systemClock });
+    const port = await first.listen('127.0.0.1', 0);
+    const second = new GrpcPort({ clock: systemClock });
+    await expect(second.listen('127.0.0.1', port)).rejects.toMatchObject({
+      code: 'EBUSY',
+      message:
+        `cannot listen at 127.0.0.1:${port}: the port is in use; ` +
+        'stop the program that uses it or choose another port',
+    });
+    await first.close(1_000);
+    await second.close(0);
+    const third = new GrpcPort({ clock: systemClock });
+    expect(await third.listen('127.0.0.1', port)).toBe(port);
+    await third.close(1_000);
+  });
+
+  it('names an address that cannot be used', async () => {
+    const port = new GrpcPort({ clock: systemClock });
+    await expect(port.listen('203.0.113.1', 21_121)).rejects.toMatchObject({ code: 'EINVAL' });
+  });
+
+  it('ends no connection before its last answer has left it', async () => {
+    const port = new GrpcPort({ clock: systemClock });
+    const closed = Promise.withResolvers<undefined>();
+    const answered = (): void => {
+      port.close(20_000).then(() => {
+        closed.resolve(undefined);
+      }, closed.reject);
+    };
+    addEcho(port, 'x', { answered });
+    using client = new EchoClient(await port.listen('127.0.0.1', 0), credentials.createInsecure());
+    expect(await client.ask('x', 4_000_000)).toHaveLength(4_000_000);
+    await closed.promise;
+  });
+
+  it('refuses calls with more headers than allowed', async () => {
+    using client = new EchoClient(await listening(), credentials.createInsecure());
+    const large = new Metadata();
+    large.set('large', 'x'.repeat(8_192));
+    const refused = { code: status.RESOURCE_EXHAUSTED };
+    await expect(client.ask('x', 1, large)).rejects.toMatchObject(refused);
+    large.set('large', 'x'.repeat(7_000));
+    expect(await client.ask('x', 1, large)).toHaveLength(1);
+  });
+
+  it('refuses messages that are larger than allowed', async () => {
+    const port = await listening({ receiveBytesMax: 1_000 });
+    using client = new EchoClient(port, credentials.createInsecure());
+    const refused = { code: status.RESOURCE_EXHAUSTED };
+    await expect(client.ask('x', 1_001)).rejects.toMatchObject(refused);
+    expect(await client.ask('x', 1_000)).toHaveLength(1_000);
+  });
+
+  it('closes connections beyond the allowed number, and serves those it has', async () => {
+    const port = await listening({ connectionsMax: 1 });
+    using client = new EchoClient(port, credentials.createInsecure());
+    await client.ask('x');
+    const second = await stranger(port);
+    second.resume();
+    await once(second, 'close');
+    expect(logger.lines).toContainEqual(expect.stringContaining('1 connections already'));
+    expect(await client.ask('x')).toHaveLength(1);
+  });
+
+  it('closes a connection that begins many messages and ends none', async () => {
+    const port = await listening({ unfinishedBytesMax: 30_000 });
+    await using greedy = await Beginner.connect(port);
+    await using modest = await Beginner.connect(port);
+    modest.begin(9_000);
+    for (let call = 0; call < 3; call++) greedy.begin(9_000);
+    await greedy.closed;
+    expect(logger.lines).toContainEqual(expect.stringContaining('unfinished messages'));
+    expect(await modest.ask(9_000)).toBe(9_000);
+  });
+
+  it('closes the connection that holds the most when all begin too much together', async () => {
+    const port = await listening({ unfinishedBytesMax: 20_000 });
+    await using most = await Beginner.connect(port);
+    most.begin(9_900);
+    expect(await most.ask(10)).toBe(10);
+    await using second = await Beginner.connect(port);
+    await using third = await Beginner.connect(port);
+    second.begin(8_000);
+    expect(await second.ask(10)).toBe(10);
+    third.begin(8_000);
+    await most.closed;
+    expect(await second.ask(10)).toBe(10);
+    expect(await third.ask(10)).toBe(10);
+  });
+
+  it('forgets messages that were finished, and those whose call was given up', async () => {
+    const port = await listening({ unfinishedBytesMax: 20_000 });
+    await using client = await Beginner.connect(port);
+    for (let call = 0; call < 10; call++) {
+      await client.giveUp(client.begin(9_000));
+      expect(await client.ask(9_000)).toBe(9_000);
+    }
+  });
+
+  it('allows each connection a number of calls at once', async () => {
+    const session = connectHttp2(
+      `http://127.0.0.1:${await listening({ concurrentStreamsMax: 7 })}`,
+    );
+    await once(session, 'remoteSettings');
+    expect(session.remoteSettings.maxConcurrentStreams).toBe(7);
+    session.destroy();
+  });
+
+  it('closes a connection that has had no call for long', async () => {
+    const socket = await stranger(await listening({ idleMaxMs: 20 }));
+    socket.resume();
+    await once(socket, 'close');
+  });
+
+  it('closes a connection whose other end answers nothing any more', async () => {
+    const limits = { keepaliveTimeMs: 20, keepaliveTimeoutMs: 20 };
+    const socket = await stranger(await listening(limits));
+    socket.resume();
+    await once(socket, 'close');
+  });
+
+  it('closes a connection that floods it and reads no answer', async () => {
+    const socket = await stranger(await listening());
+    const many = Buffer.concat(Array.from({ length: 10_000 }, () => PING));
+    const flood = (): void => {
+      while (!socket.destroyed && socket.write(many));
+    };
+    socket.on('drain', flood);
+    flood();
+    await until(() => socket.destroyed, 'the flood ends');
+  });
+});

@@ -1,0 +1,298 @@
+import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  connect,
+  createServer as createPlainServer,
+  type AddressInfo,
+  type Socket,
+} from 'node:net';
+import { once } from 'node:events';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect as connectTls, createServer } from 'node:tls';
+import { credentials, status, type ChannelCredentials } from '@grpc/grpc-js';
+import { systemClock } from '../../../../server/raft/node/clock.ts';
+import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
+import type { GrpcPortLimits } from '../../../../server/grpc/role-server.ts';
+import { NameRule } from '../../../../proto/security/name-rule.ts';
+import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
+import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
+import { tlsFromFolder, type TlsSource } from '../../../../proto/security/tls-identity.ts';
+import { otherKey, TestAuthority, writeTlsFolder } from '../../../support/certificates.ts';
+import { addEcho, EchoClient } from '../../../support/echo-service.ts';
+import { addEchoStream, EchoCall } from '../../../support/echo-stream.ts';
+import { RecordingLogger } from '../../../support/transport-host.ts';
+
+const PEERS = '*.c-peer.demo.svc';
+const RULES = {
+  peers: new NameRule(PEERS),
+  admins: new NameRule('spiffe://ops/*'),
+  clients: new NameRule('app-*'),
+};
+
+const authority = new TestAuthority('of the cluster');
+const root = mkdtempSync(join(tmpdir(), 'atomicraft-tls-'));
+const open: GrpcPort[] = [];
+let logger = new RecordingLogger();
+let now = 0;
+let folders = 0;
+
+afterEach(async () => {
+  for (const port of open.splice(0)) await port.close(0);
+  logger = new RecordingLogger();
+});
+
+afterAll(() => {
+  rmSync(root, { recursive: true });
+});
+
+type Wishes = { readonly lifeMs?: number; readonly signer?: TestAuthority };
+
+/** A folder whose certificate has these names. */
+function folderOf(names: readonly string[], { lifeMs, signer = authority }: Wishes = {}): string {
+  const folder = join(root, String(folders++));
+  const issued = signer.issue({ names, ...(lifeMs !== undefined && { lifeMs }) });
+  writeTlsFolder(folder, { ...issued, ca: authority.cert });
+  return folder;
+}
+
+const problems: string[] = [];
+const read = (folder: string): TlsSource =>
+  tlsFromFolder(folder, { now: () => now, onProblem: (reason) => problems.push(reason) });
+
+async function serve(
+  folder: string,
+  mode: 'prefer' | 'require' = 'require',
+  limits: Partial<GrpcPortLimits> = {},
+): Promise<number> {
+  const tls = { identity: read(folder), rules: RULES, mode };
+  const port = new GrpcPort({ clock: systemClock, logger, tls, limits });
+  open.push(port);
+  for (const plane of ['peer', 'admin', 'client'] as const)
+    addEcho(port, plane, { lastPlane: plane });
+  addEchoStream(port);
+  return port.listen('127.0.0.1', 0);
+}
+
+const dialing = (
+  folder: string,
+  serverNames = PEERS,
+  mode: 'prefer' | 'require' = 'require',
+): DialingTls => ({ identity: read(folder), serverNames: new NameRule(serverNames), mode });
+
+const shown = (...how: Parameters<typeof dialing>) => new TlsCredentials(dialing(...how));
+
+/** What becomes of a call to each plane. */
+async function answers(port: number, shows: ChannelCredentials): Promise<readonly string[]> {
+  using client = new EchoClient(port, shows);
+  const asked = ['peer', 'admin', 'client'].map((plane) => client.ask(plane));
+  return (await Promise.allSettled(asked)).map((answer) => {
+    if (answer.status === 'fulfilled') return 'served';
+    const { code } = answer.reason as { readonly code: status };
+    return status[code];
+  });
+}
+
+const DENIED = 'PERMISSION_DENIED';
+const NOBODY = ['UNAVAILABLE', 'UNAVAILABLE', 'UNAVAILABLE'];
+const EVERYTHING = ['served', 'served', 'served'];
+
+describe('a port with TLS', () => {
+  it.each([
+    ['a server of the cluster', ['*.c-peer.demo.svc'], EVERYTHING],
+    ['one of its servers', ['c-0.c-peer.demo.svc'], EVERYTHING],
+    ['an administrator', ['spiffe://ops/ada'], [DENIED, 'served', 'served']],
+    ['a client', ['app-1'], [DENIED, DENIED, 'served']],
+    ['a server of another cluster', ['*.d-peer.demo.svc'], [DENIED, DENIED, DENIED]],
+    ['somebody without names', [], [DENIED, DENIED, DENIED]],
+  ])('serves %s what is for them', async (_who, names, expected) => {
+    const port = await serve(folderOf([PEERS]));
+    expect(await answers(port, shown(folderOf(names)))).toEqual(expected);
+  });
+
+  it.each([
+    ['a server', ['c-0.c-peer.demo.svc'], status.OK],
+    ['a client', ['app-1'], status.OK],
+    ['somebody without names', [], status.PERMISSION_DENIED],
+  ])('takes direct calls of %s as gRPC does', async (_who, names, code) => {
+    const port = await serve(folderOf([PEERS]));
+    const tls = dialing(folderOf(names));
+    const echoes = await EchoCall.open(port, { tls });
+    echoes.call.write(Buffer.from('a'));
+    echoes.call.end();
+    expect(await echoes.end).toMatchObject({ code });
+    expect(echoes.answers).toEqual(code === status.OK ? ['a'] : []);
+  });
+
+  it('harms nobody who may do without TLS when it has none and breaks off', async () => {
+    const server = createPlainServer((socket) => {
+      socket.on('error', () => undefined);
+      socket.once('data', () => socket.resetAndDestroy());
+    });
+    server.listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    const tls = dialing(folderOf(['app-1']), PEERS, 'prefer');
+    await expect(EchoCall.open(port, { tls })).rejects.toThrow('no direct call');
+    server.close();
+    await once(server, 'close');
+  });
+
+  it('takes no direct call of somebody who is not believed', async () => {
+    const port = await serve(folderOf([PEERS]));
+    const tls = dialing(folderOf(['app-1'], { signer: new TestAuthority('of others') }));
+    await expect(EchoCall.open(port, { tls })).rejects.toThrow('no direct call');
+    await expect(EchoCall.open(port)).rejects.toThrow('no direct call');
+  });
+
+  it('keeps room for servers when clients leave none', async () => {
+    const port = await serve(folderOf([PEERS]), 'require', { connectionsMax: 12 });
+    const app = shown(folderOf(['app-1']));
+    using clients = new DisposableStack();
+    for (let count = 0; count < 10; count++) {
+      await clients.use(new EchoClient(port, app)).ask('client');
+    }
+    expect(await answers(port, app)).toEqual(NOBODY);
+    expect(await answers(port, shown(folderOf([PEERS])))).toEqual(EVERYTHING);
+  });
+
+  it('takes up no session again: who comes anew is judged anew', async () => {
+    const port = await serve(folderOf([PEERS]));
+    const { cert, key } = authority.issue({ names: [PEERS] });
+    const hello = async (session?: Buffer) => {
+      const socket = connectTls({
+        ...{ port, host: '127.0.0.1', cert, key, ca: authority.cert },
+        ...{ checkServerIdentity: () => undefined, maxVersion: 'TLSv1.2' },
+        ...(session !== undefined && { session }),
+      });
+      await once(socket, 'secureConnect');
+      const seen = { session: socket.getSession(), reused: socket.isSessionReused() };
+      socket.destroy();
+      return seen;
+    };
+    const { session } = await hello();
+    expect(session).toBeDefined();
+    expect(await hello(session)).toMatchObject({ reused: false });
+  });
+
+  it.each([
+    ['another authority', { signer: new TestAuthority('of others') }],
+    ['a time that is over', { lifeMs: -1_000 }],
+  ])('hangs up on a certificate of %s, and says so in the log', async (_what, wishes) => {
+    const port = await serve(folderOf([PEERS]));
+    expect(await answers(port, shown(folderOf([PEERS], wishes)))).toEqual(NOBODY);
+    expect(logger.lines).toContainEqual(expect.stringContaining('not believed'));
+  });
+
+  it('hangs up on those without TLS, and says so in the log', async () => {
+    const port = await serve(folderOf([PEERS]));
+    expect(await answers(port, credentials.createInsecure())).toEqual(NOBODY);
+    expect(logger.lines).toContainEqual(expect.stringContaining('speaks without TLS'));
+  });
+
+  it.each(['prefer', 'require'] as const)('hangs up on silence (%s)', async (mode) => {
+    const port = await serve(folderOf([PEERS]), mode, { handshakeTimeoutMs: 50 });
+    const socket: Socket = connect({ port, host: '127.0.0.1' });
+    socket.on('error', () => undefined).resume();
+    await once(socket, 'close');
+  });
+
+  it('takes both while a cluster changes over, and still asks for names', async () => {
+    const port = await serve(folderOf([PEERS]), 'prefer');
+    expect(await answers(port, shown(folderOf(['app-1'])))).toEqual([DENIED, DENIED, 'served']);
+    expect(logger.lines).toEqual([]);
+    expect(await answers(port, credentials.createInsecure())).toEqual(EVERYTHING);
+    expect(logger.lines).toContainEqual(expect.stringContaining('a connection without TLS'));
+  });
+});
+
+describe('credentials for channels', () => {
+  it('believe a server by the names of its cluster, or by the host that is called', async () => {
+    const port = await serve(folderOf([PEERS, '127.0.0.1']));
+    const own = folderOf([PEERS]);
+    expect(await answers(port, shown(own))).toEqual(EVERYTHING);
+    expect(await answers(port, shown(own, ''))).toEqual(EVERYTHING);
+    expect(await answers(port, shown(own, '*.d-peer.demo.svc'))).toEqual(NOBODY);
+    const elsewhere = await serve(folderOf([PEERS]));
+    expect(await answers(elsewhere, shown(own, ''))).toEqual(NOBODY);
+  });
+
+  it('tell nothing to a server that is none of the cluster', async () => {
+    const { cert, key } = authority.issue({ names: ['*.d-peer.demo.svc'] });
+    const told: Buffer[] = [];
+    const other = createServer({ cert, key, ALPNProtocols: ['h2'] }, (socket) => {
+      socket.on('data', (bytes: Buffer) => told.push(bytes)).on('error', () => undefined);
+    });
+    other.listen(0, '127.0.0.1');
+    await once(other, 'listening');
+    const address = other.address();
+    const port = typeof address === 'object' ? (address?.port ?? 0) : 0;
+    expect(await answers(port, shown(folderOf([PEERS])))).toEqual(NOBODY);
+    expect(told).toEqual([]);
+    other.close();
+  });
+
+  it('do without TLS where there is none only if they may', async () => {
+    const port = new GrpcPort({ clock: systemClock });
+    open.push(port);
+    for (const plane of ['peer', 'admin', 'client']) addEcho(port, plane);
+    const number = await port.listen('127.0.0.1', 0);
+    const own = folderOf([PEERS]);
+    expect(await answers(number, shown(own))).toEqual(NOBODY);
+    expect(await answers(number, shown(own, PEERS, 'prefer'))).toEqual(EVERYTHING);
+  });
+});
+
+describe('certificates that are exchanged', () => {
+  it('are shown and believed from the next connection on; the others go on', async () => {
+    const server = folderOf([PEERS]);
+    const port = await serve(server);
+    const client = folderOf([PEERS]);
+    const credentialsOfClient = shown(client);
+    using before = new EchoClient(port, credentialsOfClient);
+    await before.ask('peer');
+    const next = new TestAuthority('the next one');
+    const exchange = (folder: string): void => {
+      writeTlsFolder(folder, { ...next.issue({ names: [PEERS] }), ca: next.cert });
+    };
+    exchange(server);
+    now += 1_000;
+    expect(await answers(port, credentialsOfClient)).toEqual(NOBODY);
+    expect(await before.ask('peer')).toHaveLength(1);
+    exchange(client);
+    now += 1_000;
+    expect(await answers(port, credentialsOfClient)).toEqual(EVERYTHING);
+    expect(await before.ask('peer')).toHaveLength(1);
+  });
+
+  it('stay in force while the new ones cannot be used', async () => {
+    const folder = folderOf([PEERS]);
+    const port = await serve(folder);
+    const client = shown(folderOf([PEERS]));
+    writeFileSync(join(folder, 'tls.key'), otherKey());
+    now += 1_000;
+    expect(await answers(port, client)).toEqual(EVERYTHING);
+    expect(problems.at(-1)).toContain('tls.key: it is not the key of the certificate');
+  });
+});
+
+describe('a folder of certificates', () => {
+  it.each([
+    ['tls.crt', undefined, 'there is none'],
+    ['tls.crt', 'text', 'it has no certificate in PEM form'],
+    ['ca.crt', '', 'it has no certificate in PEM form'],
+    ['tls.key', 'text', 'it has no private key in PEM form'],
+    ['tls.key', otherKey(), 'it is not the key'],
+    [
+      'ca.crt',
+      '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----',
+      'it has a damaged certificate',
+    ],
+  ])('is refused when %s is wrong (%#)', (name, text, reason) => {
+    const folder = folderOf([PEERS]);
+    const path = join(folder, name);
+    if (text === undefined) rmSync(path);
+    else writeFileSync(path, text);
+    expect(() => read(folder)).toThrow(`cannot use ${path}: ${reason}`);
+  });
+});

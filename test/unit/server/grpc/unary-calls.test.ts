@@ -1,0 +1,275 @@
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { once } from 'node:events';
+import {
+  connect,
+  constants,
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  type IncomingHttpHeaders,
+} from 'node:http2';
+import { connect as connectSocket } from 'node:net';
+import {
+  Client,
+  compressionAlgorithms,
+  credentials,
+  Metadata,
+  status,
+  type MethodDefinition,
+  type sendUnaryData,
+  type ServerUnaryCall,
+} from '@grpc/grpc-js';
+import { systemClock } from '../../../../server/raft/node/clock.ts';
+import { GrpcPort } from '../../../../server/grpc/grpc-port.ts';
+import type { HandledCall } from '../../../../server/grpc/unary-call.ts';
+import type { UnaryHandlers } from '../../../../server/grpc/unary-calls.ts';
+
+const text = (bytes: Buffer): string => {
+  if (bytes.includes('unreadable')) throw new Error('not text');
+  return bytes.toString();
+};
+const bytes = (value: string): Buffer => Buffer.from(value);
+
+const METHOD: MethodDefinition<string, string> = {
+  ...{ path: '/texts/upper', requestStream: false, responseStream: false },
+  ...{ requestSerialize: bytes, requestDeserialize: text },
+  ...{ responseSerialize: bytes, responseDeserialize: text },
+};
+
+const port = new GrpcPort({ clock: systemClock });
+let address = '';
+let session: ClientHttp2Session;
+/** What the handler was asked, in order. */
+const asked: HandledCall<string>[] = [];
+let pending: (() => void)[] = [];
+
+const handlers: UnaryHandlers = {
+  upper: (call: HandledCall<string>, answer) => {
+    asked.push(call);
+    const metadata = new Metadata();
+    metadata.set('seen', String(call.metadata.get('shown')));
+    call.sendMetadata(metadata);
+    const details = `no ${call.request} für`;
+    if (call.request === 'throw') throw new Error('a handler that is broken');
+    if (call.request === 'wait') pending.push(() => answer(null, 'too late'));
+    else if (call.request === 'fail') answer({ code: status.ABORTED, details, metadata });
+    else answer(null, call.request.toUpperCase());
+  },
+};
+
+type Answer = {
+  readonly headers: IncomingHttpHeaders;
+  readonly body: string;
+  readonly trailers: IncomingHttpHeaders;
+};
+
+function begin(headers: Readonly<Record<string, string>> = {}): ClientHttp2Stream {
+  const usual = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
+  return session.request({ ...usual, ':path': METHOD.path, ...headers });
+}
+
+async function answerTo(call: ClientHttp2Stream): Promise<Answer> {
+  const trailers = once(call, 'trailers') as Promise<[IncomingHttpHeaders]>;
+  const [headers] = (await once(call, 'response')) as [IncomingHttpHeaders];
+  const pieces: Uint8Array[] = [];
+  for await (const piece of call) pieces.push(piece as Uint8Array);
+  return {
+    headers,
+    body: Buffer.concat(pieces).subarray(5).toString(),
+    trailers: (await trailers)[0],
+  };
+}
+
+function framed(message: string, isCompressed = false): Buffer {
+  const frame = Buffer.alloc(5 + message.length);
+  frame[0] = Number(isCompressed);
+  frame.writeUInt32BE(message.length, 1);
+  frame.write(message, 5);
+  return frame;
+}
+
+async function ask(
+  body: Buffer | string,
+  headers?: Readonly<Record<string, string>>,
+): Promise<Answer> {
+  const call = begin(headers);
+  call.end(typeof body === 'string' ? framed(body) : body);
+  return await answerTo(call);
+}
+
+const DATA = 0;
+const HEADERS = 1;
+const RST_STREAM = 3;
+const SETTINGS = 4;
+const GOAWAY = 7;
+const END_HEADERS = 4;
+
+function http2Frame(type: number, stream: number, payload: readonly number[]): Buffer {
+  const flags = type === HEADERS ? END_HEADERS : 0;
+  return Buffer.from([0, 0, payload.length, type, flags, 0, 0, 0, stream, ...payload]);
+}
+
+/** Only grpc-js tells which compressions it knows. */
+const byGrpcJs = ({ headers }: Answer): boolean => 'grpc-accept-encoding' in headers;
+
+beforeAll(async () => {
+  const upper = (call: ServerUnaryCall<string, string>, done: sendUnaryData<string>): void => {
+    done(null, call.request.toUpperCase());
+  };
+  port.addService({ upper: METHOD }, { upper });
+  port.addUnaryCalls({ upper: METHOD }, handlers);
+  address = `127.0.0.1:${await port.listen('127.0.0.1', 0)}`;
+  session = connect(`http://${address}`);
+});
+
+afterEach(() => {
+  asked.length = 0;
+});
+
+afterAll(async () => {
+  session.close();
+  await port.close(0);
+});
+
+describe('a plain unary call', () => {
+  it('is answered with metadata, message and status, without grpc-js', async () => {
+    const answer = await ask('hello', { shown: 'this' });
+    expect(answer).toMatchObject({
+      headers: { ':status': 200, 'content-type': 'application/grpc+proto', seen: 'this' },
+      body: 'HELLO',
+      trailers: { 'grpc-status': '0' },
+    });
+    expect(byGrpcJs(answer)).toBe(false);
+  });
+
+  it('is whole only when all its pieces are there', async () => {
+    const call = begin();
+    const frame = framed('in pieces');
+    for (const byte of frame.subarray(0, -1)) {
+      call.write(Uint8Array.of(byte));
+      await new Promise(setImmediate);
+    }
+    expect(asked).toHaveLength(0);
+    call.end(frame.subarray(-1));
+    expect(await answerTo(call)).toMatchObject({ body: 'IN PIECES' });
+  });
+
+  it('tells its handler how long the caller waits', async () => {
+    const timeouts = [undefined, '0n', '2H', '3M', '4S', '5m', '600u', '7000000n'];
+    for (const timeout of timeouts) {
+      await ask('x', timeout === undefined ? {} : { 'grpc-timeout': timeout });
+    }
+    const told = asked.map(({ timeoutMs }) => timeoutMs?.toFixed(1));
+    const expected = ['0.0', '7200000.0', '180000.0', '4000.0', '5.0', '0.6', '7.0'];
+    expect(told).toEqual([undefined, ...expected]);
+  });
+
+  it('fails with the status, text and metadata of its handler', async () => {
+    expect(await ask('fail', { shown: 'that' })).toMatchObject({
+      headers: { seen: 'that' },
+      body: '',
+      trailers: { 'grpc-status': '10', 'grpc-message': 'no%20fail%20f%C3%BCr', seen: 'that' },
+    });
+  });
+
+  it.each([
+    ['no message', Buffer.alloc(0), status.INTERNAL],
+    ['half a message', framed('half').subarray(0, 7), status.INTERNAL],
+    ['two messages', Buffer.concat([framed('one'), framed('two')]), status.INTERNAL],
+    ['a message that is said to be compressed', framed('x', true), status.INTERNAL],
+    ['a message that cannot be read', framed('unreadable'), status.INTERNAL],
+    ['a message that is too large', framed('x'.repeat(2_000)), status.RESOURCE_EXHAUSTED],
+  ])('is refused with %s', async (_name, body, code) => {
+    expect(await ask(body)).toMatchObject({ body: '', trailers: { 'grpc-status': String(code) } });
+    expect(asked).toHaveLength(0);
+  });
+
+  it('has an unknown outcome when its handler breaks', async () => {
+    expect(await ask('throw')).toMatchObject({ trailers: { 'grpc-status': '2' } });
+  });
+
+  it('may be given up thousands of times without harm to others on the connection', async () => {
+    for (let burst = 0; burst < 5; burst++) {
+      const calls = Array.from({ length: 500 }, () => {
+        const call = begin();
+        call.on('error', () => undefined);
+        call.write(framed('x'));
+        call.close(constants.NGHTTP2_CANCEL);
+        return once(call, 'close');
+      });
+      await Promise.all(calls);
+      expect(session.closed).toBe(false);
+      expect(await ask('next')).toMatchObject({ body: 'NEXT' });
+    }
+  });
+
+  it('may be given up by its caller before it is answered', async () => {
+    const call = begin();
+    call.on('error', () => undefined);
+    call.end(framed('wait'));
+    while (pending.length === 0) await new Promise(setImmediate);
+    call.close(constants.NGHTTP2_CANCEL);
+    await once(call, 'close');
+    // The server has read the end of that call before it reads another.
+    await ask('x');
+    for (const answer of pending) answer();
+    pending = [];
+    expect(await ask('next')).toMatchObject({ body: 'NEXT' });
+  });
+});
+
+describe('grpc-js', () => {
+  it('gets a call whose deadline cannot be read', async () => {
+    const call = begin({ 'grpc-timeout': 'soon' });
+    call.end(framed('x'));
+    const [response] = (await once(call, 'response')) as [IncomingHttpHeaders];
+    expect(response['grpc-status']).toBe(String(status.INTERNAL));
+    call.resume();
+  });
+
+  it('answers callers that compress', async () => {
+    const client = new Client(address, credentials.createInsecure(), {
+      'grpc.default_compression_algorithm': compressionAlgorithms.gzip,
+    });
+    const answers = [];
+    for (let call = 0; call < 3; call++) {
+      const answered = Promise.withResolvers<string | undefined>();
+      client.makeUnaryRequest(METHOD.path, bytes, text, 'small', (error, value) => {
+        if (error === null) answered.resolve(value);
+        else answered.reject(error);
+      });
+      answers.push(await answered.promise);
+    }
+    client.close();
+    expect(answers).toEqual(['SMALL', 'SMALL', 'SMALL']);
+  });
+});
+
+describe('a call that is over before it is looked at', () => {
+  const cancel = (code: number): Buffer => http2Frame(RST_STREAM, 1, [0, 0, 0, code]);
+  const ends = [
+    ...[0, 1, 2, 7, 8].map((code) => [`RST_STREAM(${code})`, cancel(code)] as const),
+    ['GOAWAY with an error', http2Frame(GOAWAY, 0, [0, 0, 0, 0, 0, 0, 0, 2])],
+    ['a frame that is not allowed', http2Frame(DATA, 0, [1])],
+  ] as const;
+  const calls = ['/nowhere', METHOD.path].flatMap((path) =>
+    ends.map(([name, end]) => ({ path, name, end })),
+  );
+
+  it.each(calls)('leaves the server in peace: $path with $name', async ({ path, end }) => {
+    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1');
+    socket.on('error', () => undefined);
+    const headers = [':method', 'POST', ':scheme', 'http', ':authority', 'x', ':path', path];
+    headers.push('content-type', 'application/grpc');
+    // Each field is a zero, then name and value behind their lengths.
+    const fields = headers.flatMap((text, at) => [
+      ...(at % 2 === 0 ? [0] : []),
+      ...[text.length, ...Buffer.from(text)],
+    ]);
+    const greeting = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+    const frames = [http2Frame(SETTINGS, 0, []), http2Frame(HEADERS, 1, fields), end];
+    socket.end(Buffer.concat([greeting, ...frames]));
+    socket.resume();
+    await once(socket, 'close');
+    expect(await ask('next')).toMatchObject({ body: 'NEXT' });
+  });
+});
