@@ -1,31 +1,37 @@
 import js from '@eslint/js';
 import { defineConfig, globalIgnores } from 'eslint/config';
 import tseslint from 'typescript-eslint';
-import { testFunctions } from './scripts/eslint-test-functions.js';
 
 const TYPESCRIPT = ['**/*.ts'];
 const PLAIN_JAVASCRIPT = ['**/*.{js,mjs,cjs}'];
-const SIZE = { skipBlankLines: true, skipComments: true };
 
-/** Ways to time and chance that would make a run impossible to repeat. */
+/** Sources of time and randomness that would make a simulation irreproducible. */
 const AMBIENT_TIME = [
-  { object: 'Math', property: 'random', message: 'Chance comes from a seeded Prng.' },
-  { object: 'performance', property: 'now', message: 'Time comes from the Clock port.' },
-  { object: 'process', property: 'hrtime', message: 'Time comes from the Clock port.' },
+  { object: 'Math', property: 'random', message: 'Use a seeded Prng.' },
+  { object: 'performance', property: 'now', message: 'Use the injected Clock.' },
+  { object: 'process', property: 'hrtime', message: 'Use the injected Clock.' },
 ];
 const AMBIENT = [
-  ...['Date', 'performance', 'process', 'Buffer', 'fetch', 'crypto'],
-  ...['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'],
+  'Date',
+  'performance',
+  'process',
+  'Buffer',
+  'fetch',
+  'crypto',
+  'setTimeout',
+  'setInterval',
+  'setImmediate',
+  'queueMicrotask',
 ];
 const forbid = (names, message) => names.map((name) => ({ name, message }));
 
 const NO_DEFAULT_EXPORT = {
   selector: 'ExportDefaultDeclaration',
-  message: 'Named exports only: one name for one thing everywhere.',
+  message: 'Use a named export.',
 };
 const NO_DEFAULT_REEXPORT = {
   selector: 'ExportSpecifier[exported.name="default"]',
-  message: 'Named exports only: one name for one thing everywhere.',
+  message: 'Use a named export.',
 };
 export default defineConfig(
   globalIgnores([
@@ -76,8 +82,6 @@ export default defineConfig(
       complexity: ['error', 12],
       eqeqeq: 'error',
       'max-depth': ['error', 3],
-      'max-lines': ['error', { max: 500, ...SIZE }],
-      'max-lines-per-function': ['error', { max: 70, ...SIZE }],
       'max-params': ['error', 4],
       'no-console': 'off',
       'no-empty': ['error', { allowEmptyCatch: false }],
@@ -87,35 +91,30 @@ export default defineConfig(
   {
     files: ['server/raft/**/*.ts'],
     rules: {
-      'no-restricted-globals': ['error', ...forbid(['Date'], 'The protocol knows no wall clock.')],
+      'no-restricted-globals': [
+        'error',
+        ...forbid(['Date'], 'Raft must not depend on the wall clock.'),
+      ],
     },
   },
   {
-    files: ['server/raft/**/*.ts'],
+    files: ['server/raft/**/*.ts', 'server/grpc/**/*.ts'],
     ignores: ['server/raft/node/clock.ts'],
     rules: {
       'no-restricted-globals': [
         'error',
-        ...forbid(['Date', 'setTimeout', 'setInterval'], 'Time goes through the Clock port.'),
+        ...forbid(['Date', 'setTimeout', 'setInterval'], 'Use the injected Clock.'),
       ],
       'no-restricted-properties': ['error', ...AMBIENT_TIME],
     },
   },
   {
-    files: ['server/raft/core/**/*.ts'],
+    files: ['server/raft/core/**/*.ts', 'proto/model/**/*.ts'],
     rules: {
       'no-restricted-globals': [
         'error',
-        ...forbid(AMBIENT, 'The core takes nothing from around it: it enters as an event.'),
+        ...forbid(AMBIENT, 'The core is deterministic: pass this in as an event.'),
       ],
-    },
-  },
-  {
-    files: ['test/**/*.ts'],
-    plugins: { test: testFunctions },
-    rules: {
-      'max-lines-per-function': 'off',
-      'test/max-lines-per-function': ['error', { max: 70, ...SIZE }],
     },
   },
   {

@@ -42,7 +42,10 @@ export async function runOperator(
   const ports = { api, clock: systemClock, connect: connectReplica, metrics, logger };
   const { manager, reflectors, recorder } = assembleOperator(options, ports);
   const health = new HealthServer({
-    ...{ live: reflectors, ready: [manager], metrics: metrics.text, logger },
+    live: reflectors,
+    ready: [manager],
+    metrics: metrics.text,
+    logger,
   });
   await health.listen(options.healthPort);
   try {
@@ -73,18 +76,25 @@ export function assembleOperator(
 } {
   const { api, clock, metrics, logger } = ports;
   const queue = new WorkQueue({
-    ...{ clock, maxDelayMs: RETRY_MAX_MS, metrics: metrics.queue(CONTROLLER) },
+    clock,
+    maxDelayMs: RETRY_MAX_MS,
+    metrics: metrics.queue(CONTROLLER),
   });
   const stores = new ClusterStores({ clusterWide: options.namespace === '' });
   const recorder = new EventRecorder({
-    ...{ api, clock, logger, metrics: metrics.events },
+    api,
+    clock,
+    logger,
+    metrics: metrics.events,
     reportingController: `atomicraft.dev/${OPERATOR}`,
     reportingInstance: options.podName,
     newSuffix: () => randomUUID().slice(0, 13),
   });
   const instance = `${options.podName}_${randomUUID()}`;
   const guard = new GuardCheck({
-    ...{ api, clock, guardedElsewhere: options.approvalsGuardedElsewhere },
+    api,
+    clock,
+    guardedElsewhere: options.approvalsGuardedElsewhere,
   });
   const parts = { ...ports, options, stores, queue, recorder, guard, instance };
   const reflectors = reflectorsOf(parts);
@@ -132,7 +142,13 @@ function reflectorsOf(parts: Parts): readonly Reflector<KubernetesObject>[] {
   ): Reflector<KubernetesObject> => {
     const { onChange, ...where } = scope;
     return new Reflector({
-      ...{ api, type, store, clock, random: Math.random, logger, ...where },
+      api,
+      type,
+      store,
+      clock,
+      random: Math.random,
+      logger,
+      ...where,
       handlers: onChange === undefined ? [] : [onChange],
       metrics: metrics.reflector(type.plural),
     });
@@ -183,7 +199,11 @@ function controllerOf(parts: Parts): Controller {
     maxConcurrentRolls: options.maxConcurrentRolls,
   });
   return new Controller({
-    ...{ name: CONTROLLER, queue, workers: options.workers, clock, logger },
+    name: CONTROLLER,
+    queue,
+    workers: options.workers,
+    clock,
+    logger,
     reconcile: (key, context) => reconciler.reconcile(key, context),
     newReconcileId: () => randomUUID().slice(0, 8),
     metrics: metrics.controller(CONTROLLER),
@@ -192,7 +212,11 @@ function controllerOf(parts: Parts): Controller {
 
 function electionOf({ api, clock, options, metrics, logger, instance }: Parts): LeaderElection {
   return new LeaderElection({
-    ...{ api, clock, random: Math.random, logger, identity: instance },
+    api,
+    clock,
+    random: Math.random,
+    logger,
+    identity: instance,
     lease: { namespace: options.leaseNamespace, name: options.leaseName },
     metrics: metrics.election(options.leaseName),
   });

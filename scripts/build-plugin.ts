@@ -6,7 +6,9 @@ import { bundle } from './bundle-programs.ts';
 const OUTPUT = 'dist/kubectl-atomic';
 
 await bundle({
-  ...{ entryPoints: ['operator/plugin/main.ts'], outfile: OUTPUT, format: 'esm' },
+  entryPoints: ['operator/plugin/main.ts'],
+  outfile: OUTPUT,
+  format: 'esm',
   define: { BUNDLED_VERSION: JSON.stringify(packageVersion()) },
 });
 chmodSync(OUTPUT, 0o755);

@@ -49,7 +49,10 @@ export async function bundleProgram(name: keyof typeof PROGRAMS): Promise<string
   const { entry, format, assets }: Program = PROGRAMS[name];
   const outfile = fileOf(name);
   await bundle({
-    ...{ entryPoints: [entry], outfile, format, external: APART },
+    entryPoints: [entry],
+    outfile,
+    format,
+    external: APART,
     ...(format === 'cjs' && { define: { 'import.meta.url': 'urlOfBundle' } }),
   });
   if (assets !== undefined) copyAssets(assets, dirname(outfile));
@@ -62,8 +65,13 @@ export async function bundle(
 ): Promise<void> {
   const { outfile, format } = options;
   await build({
-    ...{ platform: 'node', target: 'node22', logLevel: 'warning', bundle: true },
-    ...{ ...options, outfile: temporary(outfile), banner: { js: MISSING[format] } },
+    platform: 'node',
+    target: 'node22',
+    logLevel: 'warning',
+    bundle: true,
+    ...options,
+    outfile: temporary(outfile),
+    banner: { js: MISSING[format] },
   });
   renameSync(temporary(outfile), outfile);
 }

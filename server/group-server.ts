@@ -87,7 +87,11 @@ export async function startGroup(
   const node = new Node<Proposal>(group.name, options.peer);
   try {
     await node.init({
-      ...{ stateMachine, storage, transport, clock, logger },
+      stateMachine,
+      storage,
+      transport,
+      clock,
+      logger,
       seed: Math.floor(Math.random() * 2 ** 32),
       initialVoters: options.conf,
       initialState: options.initialState,
@@ -130,7 +134,9 @@ function serve(
     loopDelayMaxMs: tools.loopDelayMaxMs,
   });
   const service = new AtomicServiceCore({
-    ...{ node, stateMachine, clock },
+    node,
+    stateMachine,
+    clock,
     checkTerm: options.checkTerm,
     limits: {
       mapEntriesMax: options.mapEntriesMax,
@@ -149,7 +155,10 @@ function serve(
   });
   const hashes = new HashClient(group, tools.credentials);
   const selfCheck = new SelfCheck({
-    ...{ node, stateMachine, clock, logger },
+    node,
+    stateMachine,
+    clock,
+    logger,
     fetchHash: (peer, index) => hashes.fetchHash(peer, index),
     onResult: (result) => {
       tools.recorder.recordStateCheck(group, result);

@@ -74,7 +74,8 @@ function explained(error: CommanderError): string {
 function processTerminal(): Terminal {
   const { print, warn, unread } = processOutput();
   return {
-    ...{ print, warn },
+    print,
+    warn,
     stopSignal: () => {
       const controller = new AbortController();
       let stoppedAt = Infinity;

@@ -12,8 +12,10 @@ export function shownFingerprint(
 ): Promise<string | undefined> {
   const { hostname, port } = new URL(`tcp://${address}`);
   const socket = connect({
-    ...{ host: hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(port) },
-    ...{ secureContext: dialing, ALPNProtocols: ['h2'] },
+    host: hostname.replace(/^\[(.*)\]$/, '$1'),
+    port: Number(port),
+    secureContext: dialing,
+    ALPNProtocols: ['h2'],
     // It is compared with the one that it should be.
     rejectUnauthorized: false,
   });

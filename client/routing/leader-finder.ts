@@ -99,8 +99,11 @@ export class LeaderFinder implements ServerFinder {
     const { signal, ownWordOnly = false } = options;
     const found = Promise.withResolvers<PeerId>();
     const search: Search = {
-      ...{ ownWordOnly, found: found.resolve, open: new Map() },
-      ...{ refused: false, strangers: new Set() },
+      ownWordOnly,
+      found: found.resolve,
+      open: new Map(),
+      refused: false,
+      strangers: new Set(),
     };
     const start = performance.now();
     try {

@@ -146,7 +146,8 @@ export function replicasGuards({
     guardOf(`${prefix}-replicas`, {
       failurePolicy: 'Ignore',
       matchConstraints: {
-        ...{ ...EVERYWHERE, objectSelector: managed },
+        ...EVERYWHERE,
+        objectSelector: managed,
         resourceRules: [ruleOf('apps', 'statefulsets', ['UPDATE'])],
       },
       validations: unchanged(1),

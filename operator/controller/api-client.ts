@@ -245,7 +245,10 @@ export class ApiClient implements KubernetesApi {
   ): AsyncIterable<WatchEvent> {
     const { namespace, labelSelector, resourceVersion, timeoutSeconds, signal } = options;
     const query = {
-      ...{ watch: 'true', allowWatchBookmarks: 'true', labelSelector, resourceVersion },
+      watch: 'true',
+      allowWatchBookmarks: 'true',
+      labelSelector,
+      resourceVersion,
       timeoutSeconds: String(timeoutSeconds),
     };
     const request = { method: 'GET', path: pathOf(type, namespace), query } as const;

@@ -90,7 +90,9 @@ export class Controller {
     const { clock, metrics, newReconcileId } = this.#options;
     const reconcileId = newReconcileId();
     const logger = loggerWith(this.#options.logger, {
-      ...{ controller: this.name, object: key, reconcileId },
+      controller: this.name,
+      object: key,
+      reconcileId,
     });
     const deadline = this.#deadline(logger);
     const signal = AbortSignal.any([deadline.signal, lost]);

@@ -177,13 +177,19 @@ export class EventRecorder {
     const { namespace, uid, resourceVersion } = regarding.metadata;
     return {
       metadata: { name, namespace: namespaceOf(regarding) },
-      ...{ eventTime, reportingController, type, reason, action },
+      eventTime,
+      reportingController,
+      type,
+      reason,
+      action,
       reportingInstance: reportingInstance.slice(0, INSTANCE_LENGTH_MAX),
       regarding: {
         apiVersion: regarding.apiVersion,
         kind: regarding.kind,
         name: regarding.metadata.name,
-        ...{ namespace, uid, resourceVersion },
+        namespace,
+        uid,
+        resourceVersion,
       },
       note: cut(note, NOTE_BYTES_MAX),
     };

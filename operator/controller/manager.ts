@@ -100,7 +100,8 @@ class Parts {
       if (!signal.aborted) throw new Error(`${part.name} ended although nothing asked it to`);
     } catch (error) {
       this.#logger.error('a part of the operator failed', {
-        ...{ part: part.name, error: String(error) },
+        part: part.name,
+        error: String(error),
       });
       this.#failed.abort(error instanceof Error ? error : new Error(String(error)));
     }

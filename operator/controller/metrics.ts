@@ -46,7 +46,9 @@ type Description<L extends string> = {
 /** Describes metrics that have the labels `labelNames`. */
 function labelled<L extends string>(registry: Registry, labelNames: L[]) {
   return (name: string, help: string): Description<L> => ({
-    ...{ name, help, labelNames },
+    name,
+    help,
+    labelNames,
     registers: [registry],
   });
 }

@@ -50,7 +50,14 @@ export async function observe(
   const template = podTemplate({ namespace, name, spec, image: image(spec, status), tls });
   const servers = await askServers(objects, replicas);
   const looked: Observation = {
-    ...{ namespace, name, spec, status, fence, template, monitored, certificate },
+    namespace,
+    name,
+    spec,
+    status,
+    fence,
+    template,
+    monitored,
+    certificate,
     growthRefused: growthRefused(spec.storage.size),
     generation: generation ?? 0,
     deleting: deletionTimestamp !== undefined,
@@ -140,7 +147,9 @@ function podViews(
       const damage = damages.get(view.ordinal);
       const trouble = damage && `its disk cannot be used: ${damage.reason}`;
       return {
-        ...{ ...view, damage, trouble: view.trouble ?? trouble },
+        ...view,
+        damage,
+        trouble: view.trouble ?? trouble,
         report: status && memberReport(clusterName, status),
       };
     })

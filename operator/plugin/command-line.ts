@@ -70,7 +70,8 @@ function programOf(surroundings: Surroundings): Command {
   program.addCommand(
     recoverCommand({
       tools: (command) => toolsOf(command, surroundings),
-      ...{ outputOption, timeoutOption },
+      outputOption,
+      timeoutOption,
     }),
   );
   program.addCommand(

@@ -105,7 +105,9 @@ export class ClusterMetrics implements Worker {
   #addOfClusters({ name, help, labelNames = [], samples }: ClusterGauge): void {
     const { registry, stores } = this.#options;
     const gauge: Gauge = new Gauge({
-      ...{ name, help, registers: [registry] },
+      name,
+      help,
+      registers: [registry],
       // Those that the samples of a cluster's members have, too.
       labelNames: ['namespace', 'atomicraft_dev_cluster', ...labelNames],
       collect: () => {

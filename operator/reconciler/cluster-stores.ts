@@ -151,7 +151,8 @@ export class ClusterStores {
     const key = keyText(cluster.metadata);
     return FOLLOWING.flatMap((type) =>
       (this.others.get(type.plural)?.byIndex(BY_CLUSTER, key) ?? []).map((object) => ({
-        ...{ type, object },
+        type,
+        object,
       })),
     );
   }

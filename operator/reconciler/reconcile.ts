@@ -178,7 +178,12 @@ export class ClusterReconciler {
       return { view: viewOf(currentOf(recoveries)), requeueAfterMs: undefined };
     }
     return memory.recoveries.pass({
-      ...{ observation, objects, facts, replicas: memory.replicas, recoveries, api },
+      observation,
+      objects,
+      facts,
+      replicas: memory.replicas,
+      recoveries,
+      api,
       unguarded: (recovery) => guard.unguarded(recovery),
       tell: (recovery, { state, message }) => {
         this.#tellRecovery(recovery, { state, message }, context);
@@ -187,7 +192,8 @@ export class ClusterReconciler {
         server: serverImage(observation.spec, observation.status, own),
         operator: `${own.repository}:${own.tag}`,
       },
-      ...{ nowMs: clock.now(), signal: context.signal },
+      nowMs: clock.now(),
+      signal: context.signal,
     });
   }
 
@@ -202,7 +208,9 @@ export class ClusterReconciler {
       kind: ATOMIC_CLUSTER_RECOVERY.kind,
     };
     this.#options.recorder.event({
-      ...{ regarding: { ...kind, ...recovery }, reason: `Recovery${state}`, action: 'Recover' },
+      regarding: { ...kind, ...recovery },
+      reason: `Recovery${state}`,
+      action: 'Recover',
       type: state === 'Failed' ? 'Warning' : 'Normal',
       note: message.slice(0, NOTE_LENGTH_MAX),
     });
@@ -244,7 +252,9 @@ export class ClusterReconciler {
       if (made === undefined) return;
       const content = made === 'same' ? 'the same content' : 'another content, for all members';
       this.#record(cluster, {
-        ...{ type: 'Warning', reason: 'SecretMissing', action: 'CreateSecret' },
+        type: 'Warning',
+        reason: 'SecretMissing',
+        action: 'CreateSecret',
         note: `the Secret ${name} was gone: it was made again with ${content}`,
       });
     });
@@ -257,12 +267,17 @@ export class ClusterReconciler {
     const { api, clock } = this.#options;
     const before = memory.monitor?.monitored?.reason;
     memory.monitor = await keepServiceMonitor(observed, memory.monitor, {
-      ...{ api, owner, attempts, nowMs: clock.now() },
+      api,
+      owner,
+      attempts,
+      nowMs: clock.now(),
     });
     const { reason = 'Made', message = '' } = memory.monitor.monitored ?? {};
     if (reason === 'Made' || reason === before) return;
     this.#record(cluster, {
-      ...{ type: 'Warning', reason: `ServiceMonitor${reason}`, action: 'KeepServiceMonitor' },
+      type: 'Warning',
+      reason: `ServiceMonitor${reason}`,
+      action: 'KeepServiceMonitor',
       note: message,
     });
   }
@@ -277,7 +292,9 @@ export class ClusterReconciler {
     logger.info(action.type, { ...flat(action), operation: next.operation?.type });
     try {
       await execute(action, observation, {
-        ...{ api: this.#options.api, instance: this.#options.instance, owner },
+        api: this.#options.api,
+        instance: this.#options.instance,
+        owner,
         replicas: memory.replicas,
         fenceClaimed: (fence) => {
           memory.fence = fence;
@@ -370,7 +387,8 @@ export class ClusterReconciler {
     const certificate = new ClusterCertificate({ namespace, name });
     const tls = { identity: certificate, serverNames: memberCertificateName({ namespace, name }) };
     const memory: Memory = {
-      ...{ uid, certificate },
+      uid,
+      certificate,
       facts: new FactMemory(),
       replicas: new Replicas((address, withTls) =>
         this.#options.connect(address, () => memory.secret.text, withTls ? tls : undefined),

@@ -190,20 +190,31 @@ async function lookAt(
   const spec = recoverySpecSchema.parse(recovery.spec ?? {});
   const { group, now, deleting } = observation;
   return {
-    ...{ spec, status: recovery.status ?? {}, olderUnfinished, lastCall, inventory, now },
+    spec,
+    status: recovery.status ?? {},
+    olderUnfinished,
+    lastCall,
+    inventory,
+    now,
     assessment: assess(inventory, spec),
-    ...{ name: recovery.metadata.name, generation: recovery.metadata.generation ?? 0 },
+    name: recovery.metadata.name,
+    generation: recovery.metadata.generation ?? 0,
     approvalRefusal: await refusalOf(recovery, spec, pass),
     cluster: {
-      ...{ deleting, paused: observation.spec.paused, hibernate: observation.spec.hibernate },
+      deleting,
+      paused: observation.spec.paused,
+      hibernate: observation.spec.hibernate,
       mode: observation.spec.disasterRecovery.mode,
       graceMs: durationMs(observation.spec.disasterRecovery.quorumLossGracePeriod),
       noLeaderForMs: facts.get('noLeader')?.heldMs ?? 0,
       replicas: observation.spec.replicas,
     },
     group: group && {
-      ...{ lineage: group.lineage, leader: group.leader, commitIndex: group.commitIndex },
-      ...{ term: group.term, voters: group.voters },
+      lineage: group.lineage,
+      leader: group.leader,
+      commitIndex: group.commitIndex,
+      term: group.term,
+      voters: group.voters,
     },
   };
 }

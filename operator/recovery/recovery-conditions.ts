@@ -48,7 +48,8 @@ export function recoveryConditions(
   const current = [planned(step), approved(step), completed(step)].map((one) => ({
     ...one,
     status: one.holds ? ('True' as const) : ('False' as const),
-    ...{ message, observedGeneration: generation },
+    message,
+    observedGeneration: generation,
   }));
   const conditions = current.map(({ holds: _, ...condition }) => condition);
   return mergeConditions(status?.conditions ?? [], conditions, now);

@@ -17,8 +17,10 @@ export function connection(
   const { namespace, name, spec } = cluster;
   return {
     metadata: {
-      ...{ namespace, name: connectionName(name) },
-      ...{ labels: commonLabels(name), ownerReferences: [owner] },
+      namespace,
+      name: connectionName(name),
+      labels: commonLabels(name),
+      ownerReferences: [owner],
     },
     data: {
       ATOMIC_CONF: clientAddress(cluster),

@@ -17,7 +17,7 @@ export function disruptionBudget(
   const tomorrow = Math.min(quorumOf(replicas), voters - 1);
   const minAvailable = voters <= 1 ? 0 : Math.max(quorumOf(voters), tomorrow);
   return {
-    metadata: { ...{ namespace, name }, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
     spec: {
       minAvailable,
       selector: { matchLabels: { ...selectorLabels(name), [LABELS.voter]: 'true' } },
@@ -32,7 +32,7 @@ export function serviceAccount(
   owner: OwnerReference,
 ): KubernetesObject & { readonly automountServiceAccountToken: false } {
   return {
-    metadata: { ...{ namespace, name }, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
     automountServiceAccountToken: false,
   };
 }
@@ -41,7 +41,7 @@ export function serviceAccount(
 export function networkPolicy({ namespace, name }: ClusterName, owner: OwnerReference): WithSpec {
   const port = (number: number) => ({ port: number, protocol: 'TCP' });
   return {
-    metadata: { ...{ namespace, name }, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
     spec: {
       podSelector: { matchLabels: selectorLabels(name) },
       policyTypes: ['Ingress'],

@@ -37,14 +37,17 @@ export function readerJob(
   return {
     metadata: { namespace, name: job, labels, ownerReferences: [owner] },
     spec: {
-      ...{ backoffLimit: 0, activeDeadlineSeconds: DEADLINE_SECONDS },
+      backoffLimit: 0,
+      activeDeadlineSeconds: DEADLINE_SECONDS,
       ttlSecondsAfterFinished: KEPT_SECONDS,
       template: {
         metadata: { labels },
         spec: {
           restartPolicy: 'Never',
-          ...{ serviceAccountName: name, automountServiceAccountToken: false },
-          ...{ enableServiceLinks: false, terminationGracePeriodSeconds: 1 },
+          serviceAccountName: name,
+          automountServiceAccountToken: false,
+          enableServiceLinks: false,
+          terminationGracePeriodSeconds: 1,
           securityContext: RESTRICTED_POD,
           ...(spec.image.pullSecrets.length > 0 && { imagePullSecrets: spec.image.pullSecrets }),
           tolerations: [CORDONED, ...pod.tolerations],
@@ -54,8 +57,12 @@ export function readerJob(
               image,
               imagePullPolicy: spec.image.pullPolicy,
               args: [
-                ...['client', 'admin', 'inspect', '/data/atomic'],
-                ...['--json', `--termination-log=${MESSAGE_FILE}`],
+                'client',
+                'admin',
+                'inspect',
+                '/data/atomic',
+                '--json',
+                `--termination-log=${MESSAGE_FILE}`,
               ],
               terminationMessagePath: MESSAGE_FILE,
               terminationMessagePolicy: 'FallbackToLogsOnError',

@@ -1,7 +1,10 @@
 import type { ResourceType } from '../controller/kubernetes-object.ts';
 
 const core = (plural: string, kind: string): ResourceType => ({
-  ...{ group: '', version: 'v1', plural, kind },
+  group: '',
+  version: 'v1',
+  plural,
+  kind,
 });
 
 export const PODS = core('pods', 'Pod');
@@ -14,27 +17,40 @@ export const CONFIG_MAPS = core('configmaps', 'ConfigMap');
 export const SECRETS = core('secrets', 'Secret');
 
 export const STATEFUL_SETS: ResourceType = {
-  ...{ group: 'apps', version: 'v1', plural: 'statefulsets', kind: 'StatefulSet' },
+  group: 'apps',
+  version: 'v1',
+  plural: 'statefulsets',
+  kind: 'StatefulSet',
 };
 
 export const CONTROLLER_REVISIONS: ResourceType = {
-  ...{ group: 'apps', version: 'v1', plural: 'controllerrevisions', kind: 'ControllerRevision' },
+  group: 'apps',
+  version: 'v1',
+  plural: 'controllerrevisions',
+  kind: 'ControllerRevision',
 };
 
 export const JOBS: ResourceType = { group: 'batch', version: 'v1', plural: 'jobs', kind: 'Job' };
 
 export const DISRUPTION_BUDGETS: ResourceType = {
-  ...{ group: 'policy', version: 'v1', plural: 'poddisruptionbudgets' },
+  group: 'policy',
+  version: 'v1',
+  plural: 'poddisruptionbudgets',
   kind: 'PodDisruptionBudget',
 };
 
 export const NETWORK_POLICIES: ResourceType = {
-  ...{ group: 'networking.k8s.io', version: 'v1', plural: 'networkpolicies' },
+  group: 'networking.k8s.io',
+  version: 'v1',
+  plural: 'networkpolicies',
   kind: 'NetworkPolicy',
 };
 
 const admission = (plural: string, kind: string): ResourceType => ({
-  ...{ group: 'admissionregistration.k8s.io', version: 'v1', plural, kind },
+  group: 'admissionregistration.k8s.io',
+  version: 'v1',
+  plural,
+  kind,
 });
 
 export const ADMISSION_POLICIES = admission(
@@ -49,12 +65,16 @@ export const ADMISSION_POLICY_BINDINGS = admission(
 
 /** Whether whoever asks may do something. */
 export const SUBJECT_ACCESS_REVIEWS: ResourceType = {
-  ...{ group: 'authorization.k8s.io', version: 'v1', plural: 'selfsubjectaccessreviews' },
+  group: 'authorization.k8s.io',
+  version: 'v1',
+  plural: 'selfsubjectaccessreviews',
   kind: 'SelfSubjectAccessReview',
 };
 
 /** Of the Prometheus operator: not every cluster serves it. */
 export const SERVICE_MONITORS: ResourceType = {
-  ...{ group: 'monitoring.coreos.com', version: 'v1', plural: 'servicemonitors' },
+  group: 'monitoring.coreos.com',
+  version: 'v1',
+  plural: 'servicemonitors',
   kind: 'ServiceMonitor',
 };

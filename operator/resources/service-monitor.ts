@@ -10,7 +10,7 @@ export function serviceMonitor(
   owner: OwnerReference,
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   return {
-    metadata: { ...{ namespace, name }, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
     spec: {
       selector: { matchLabels: selectorLabels(name) },
       targetLabels: [LABELS.cluster],

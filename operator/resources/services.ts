@@ -46,7 +46,10 @@ export function services(
     annotations?: Readonly<Record<string, string>>,
   ): Service => ({
     metadata: {
-      ...{ namespace, name: serviceName, labels: commonLabels(name), ownerReferences: [owner] },
+      namespace,
+      name: serviceName,
+      labels: commonLabels(name),
+      ownerReferences: [owner],
       ...(annotations !== undefined && { annotations }),
     },
     spec: { selector, ports: [grpcPort], ...fields },

@@ -115,7 +115,8 @@ export function statefulSet(
   const { storage } = spec;
   return {
     metadata: {
-      ...{ namespace, name },
+      namespace,
+      name,
       labels: commonLabels(name),
       annotations: { [ANNOTATIONS.template]: hash },
       ownerReferences: [owner],
@@ -220,7 +221,9 @@ function tlsFlags(
   { adminNames = [], clientNames = [] }: Partial<NonNullable<AtomicClusterSpec['tls']>> = {},
 ): readonly string[] {
   return [
-    ...[`--tls_path=${TLS_FOLDER}`, `--tls_mode=${mode}`, `--tls_peer_names=${names}`],
+    `--tls_path=${TLS_FOLDER}`,
+    `--tls_mode=${mode}`,
+    `--tls_peer_names=${names}`,
     ...(adminNames.length > 0 ? [`--tls_admin_names=${adminNames.join(',')}`] : []),
     ...(clientNames.length > 0 ? [`--tls_client_names=${clientNames.join(',')}`] : []),
   ];

@@ -61,7 +61,9 @@ function shakeHands(
 ): Promise<Socket> {
   const { host, protocol } = target;
   const options: ConnectionOptions = {
-    ...{ socket, host, ALPNProtocols: [protocol] },
+    socket,
+    host,
+    ALPNProtocols: [protocol],
     secureContext: identity.current().dialing,
     checkServerIdentity: (_name, certificate) => check(serverNames, host, certificate),
     // Names only: an address is none.

@@ -147,7 +147,10 @@ async function writeHistory(
 ): Promise<void> {
   const { dataPath, name } = group;
   const storage = await openStorage(nodeFileSystem, {
-    ...{ dataPath, group: name, peer: options.peer, clusterId: options.clusterId },
+    dataPath,
+    group: name,
+    peer: options.peer,
+    clusterId: options.clusterId,
     drawIncarnation: randomUUID,
   });
   const { lastIncludedIndex, lastIncludedTerm } = order;

@@ -76,7 +76,9 @@ export class DirectCalls {
   #serve(socket: Socket, plane: Plane): void {
     const { clock, held, limits } = this.#options;
     new ServedCall(socket, {
-      ...{ clock, held: held(plane), limits: limits(plane) },
+      clock,
+      held: held(plane),
+      limits: limits(plane),
       find: (path) => (plane === 'stranger' ? notFor(plane) : this.#find(path)),
       begun: () => {
         this.#silent.delete(socket);

@@ -77,7 +77,9 @@ export class GrpcPort {
     };
     this.#servers = new Map(planes.map((plane) => [plane, serverOf(plane)]));
     this.#directCalls = new DirectCalls({
-      ...{ clock, held, handshakeTimeoutMs: all.handshakeTimeoutMs },
+      clock,
+      held,
+      handshakeTimeoutMs: all.handshakeTimeoutMs,
       silenceMaxMs: all.keepaliveTimeMs + all.keepaliveTimeoutMs,
       limits: (plane) => ({
         messageBytesMax: largestMessage(all, plane),

@@ -7,7 +7,10 @@ import type { ServerGroup } from '../config/server-options.ts';
 export function addDiskMetrics(registry: Registry, groups: readonly ServerGroup[]): void {
   const add = (metric: string, help: string, blocksOf: (disk: StatsFs) => number): void => {
     const gauge: Gauge = new Gauge({
-      ...{ name: metric, help, labelNames: ['group'], registers: [registry] },
+      name: metric,
+      help,
+      labelNames: ['group'],
+      registers: [registry],
       collect: async () => {
         const disks = await Promise.all(
           groups.map(({ dataPath }) => statfs(dataPath).catch(() => undefined)),

@@ -3,8 +3,7 @@ import type { StateCheckResult } from '../atomic/self-check.ts';
 
 /** Latencies lie between a tenth of a millisecond and some seconds. */
 const LATENCY_BUCKETS_SECONDS = [
-  ...[0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05],
-  ...[0.1, 0.2, 0.5, 1, 2, 5],
+  0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5,
 ];
 
 /** A duration is counted with others: alone it takes longer than many of them together. */
@@ -27,7 +26,11 @@ export function addRecordedMetrics(registry: Registry, groups: readonly string[]
       for (const { group, seconds } of waiting.splice(0)) histogram.observe({ group }, seconds);
     };
     const histogram = new Histogram({
-      ...{ name, help, labelNames: ['group'], registers: [registry], collect: count },
+      name,
+      help,
+      labelNames: ['group'],
+      registers: [registry],
+      collect: count,
       buckets: LATENCY_BUCKETS_SECONDS,
     });
     return (group: string, durationMs: number) => {

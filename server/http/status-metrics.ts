@@ -103,7 +103,10 @@ function addStatusGauges(registry: Registry, measure: Measure): void {
   for (const [name, help, valueOf] of STATUS_GAUGES) {
     const labelNames = ['group'];
     const gauge: Gauge = new Gauge({
-      ...{ name, help, labelNames, registers },
+      name,
+      help,
+      labelNames,
+      registers,
       collect: () => {
         for (const { group, status } of measure()) gauge.set({ group }, valueOf(status));
       },
@@ -163,7 +166,10 @@ function addPeerGauges(registry: Registry, measure: Measure): void {
   });
   for (const [name, help, valueOf] of PEER_GAUGES) {
     const gauge: Gauge = new Gauge({
-      ...{ name, help, labelNames: ['group', 'peer'], registers },
+      name,
+      help,
+      labelNames: ['group', 'peer'],
+      registers,
       collect: () => {
         // Peers come and go, and a former leader knows none.
         gauge.reset();

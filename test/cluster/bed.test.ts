@@ -102,7 +102,11 @@ describe('a cluster of three nodes', () => {
     await apply(namespace, service, statefulSet);
     await eventually('three pods are ready', async () => (await ready()) === '3');
     const nodes = await kubectl(
-      ...['get', 'pods', '-n', NAMESPACE, '-o=jsonpath={.items[*].spec.nodeName}'],
+      'get',
+      'pods',
+      '-n',
+      NAMESPACE,
+      '-o=jsonpath={.items[*].spec.nodeName}',
     );
     expect(nodes.split(' ').sort()).toEqual(['n1', 'n2', 'n3']);
   }, 180_000);
@@ -115,7 +119,11 @@ describe('a cluster of three nodes', () => {
   it('starts a server again that ended; the group goes on meanwhile', async () => {
     const restarts = (): Promise<string> =>
       kubectl(
-        ...['get', 'pod', 'counters-1', '-n', NAMESPACE],
+        'get',
+        'pod',
+        'counters-1',
+        '-n',
+        NAMESPACE,
         '-o=jsonpath={.status.containerStatuses[0].restartCount}',
       );
     await kubectl('exec', '-n', NAMESPACE, 'counters-1', '--', 'sh', '-c', 'kill -TERM 1');

@@ -34,7 +34,10 @@ async function rollTo(version: string): Promise<void> {
   await cluster.patch({ version });
   await cluster.eventually(`all run ${version}`, async () => {
     const images = await cluster.kubectl(
-      ...['get', 'pods', '-l', 'atomicraft.dev/cluster=counters'],
+      'get',
+      'pods',
+      '-l',
+      'atomicraft.dev/cluster=counters',
       '-o=jsonpath={.items[*].spec.containers[0].image}',
     );
     return images.split(' ').filter((image) => image.endsWith(`:${version}`)).length === 3;

@@ -191,7 +191,10 @@ describe('a rolling change', () => {
         });
       });
       const images = await cluster.kubectl(
-        ...['get', 'pods', '-l', 'atomicraft.dev/cluster=counters'],
+        'get',
+        'pods',
+        '-l',
+        'atomicraft.dev/cluster=counters',
         '-o=jsonpath={.items[*].spec.containers[0].image}',
       );
       expect(images).not.toContain('does-not-exist');
@@ -226,7 +229,10 @@ describe('Services and volumes', () => {
     async () => {
       const behind = async (service: string): Promise<string> =>
         cluster.kubectl(
-          ...['get', 'endpointslices', '-l', `kubernetes.io/service-name=${service}`],
+          'get',
+          'endpointslices',
+          '-l',
+          `kubernetes.io/service-name=${service}`,
           '-o=jsonpath={.items[*].endpoints[*].targetRef.name}',
         );
       for (const ordinal of [0, 2]) {
@@ -255,7 +261,10 @@ describe('Services and volumes', () => {
       const before = await pods();
       const claims = async (): Promise<string> =>
         cluster.kubectl(
-          ...['get', 'pvc', '-l', 'atomicraft.dev/cluster=counters'],
+          'get',
+          'pvc',
+          '-l',
+          'atomicraft.dev/cluster=counters',
           '-o=jsonpath={.items[*].status.capacity.storage}',
         );
       await underLoad(cluster, 'grow the volumes', async () => {
@@ -295,7 +304,11 @@ describe('hibernation and deletion', () => {
       await cluster.kubectl('delete', 'ac', 'counters', '--wait=true');
       await cluster.eventually('the pods are gone', async () => {
         const pods = await cluster.kubectl(
-          ...['get', 'pods', '-l', 'atomicraft.dev/cluster=counters', '-o=name'],
+          'get',
+          'pods',
+          '-l',
+          'atomicraft.dev/cluster=counters',
+          '-o=name',
         );
         return pods === '';
       });

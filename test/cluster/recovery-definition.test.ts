@@ -121,7 +121,8 @@ describe('a recovery', () => {
     const survivors = ['counters-0', 'counters-4'];
     const recovery = await withSpec({ approvedPlanHash: 'abc', survivors });
     const { spec } = await change(recovery, {
-      ...{ approvedPlanHash: 'abc', survivors: [...survivors].reverse() },
+      approvedPlanHash: 'abc',
+      survivors: [...survivors].reverse(),
       resolution: 'Reopen',
     });
     expect(spec).toMatchObject({ approvedPlanHash: 'abc', resolution: 'Reopen' });
@@ -129,7 +130,8 @@ describe('a recovery', () => {
 
   it('has a status that only those write who may write the status', async () => {
     const recovery = await create({
-      ...{ spec: { clusterName: 'counters' }, status: { state: 'Completed' } },
+      spec: { clusterName: 'counters' },
+      status: { state: 'Completed' },
     });
     expect(recovery.status).toBeUndefined();
     const key = { namespace: NAMESPACE, name: recovery.metadata.name };
@@ -150,7 +152,8 @@ describe('a recovery', () => {
   it('goes by a short name, and with all others of the product', async () => {
     const { group, version, plural } = ATOMIC_CLUSTER_RECOVERY;
     const { resources } = await api.request<{ readonly resources: readonly object[] }>({
-      ...{ method: 'GET', path: `/apis/${group}/${version}` },
+      method: 'GET',
+      path: `/apis/${group}/${version}`,
     });
     expect(resources).toContainEqual(
       expect.objectContaining({ name: plural, shortNames: ['acr'], categories: ['atomic'] }),

@@ -238,7 +238,8 @@ describe('two of three members', () => {
       const plan = await recoveries.planned(name);
       expect(plan).toMatchObject({
         survivors: podsOf(survivors),
-        ...{ needsAcceptMissing: [], needsAcceptUnfenced: [] },
+        needsAcceptMissing: [],
+        needsAcceptUnfenced: [],
       });
       expect(await promisedBy(plan)).not.toEqual([]);
       await recoveries.approve(name, plan);

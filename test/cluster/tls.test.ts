@@ -18,7 +18,9 @@ const operator = new OperatorProcess('tls');
 function certify(name: string, names: readonly string[]): Promise<void> {
   const { cert, key } = authority.issue({ names });
   return apply({
-    ...{ apiVersion: 'v1', kind: 'Secret', type: 'kubernetes.io/tls' },
+    apiVersion: 'v1',
+    kind: 'Secret',
+    type: 'kubernetes.io/tls',
     metadata: { name, namespace: NAMESPACE },
     stringData: { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert },
   });

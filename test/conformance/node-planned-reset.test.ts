@@ -141,10 +141,13 @@ describe('a planned reset', () => {
         await expect(node.readIndex({ consistency })).rejects.toMatchObject(refused);
       }
       expect([node.isLeader(), node.isLeaderLeaseValid(), node.leaderId()]).toEqual([
-        ...[false, false, undefined],
+        false,
+        false,
+        undefined,
       ]);
       expect(node.origin()).toMatchObject({
-        ...{ lineage: afterPlan(lineage, HASH), incarnation: '' },
+        lineage: afterPlan(lineage, HASH),
+        incarnation: '',
         superseded: node.status().identity.incarnation,
       });
     }

@@ -23,7 +23,9 @@ async function committed(): Promise<{ readonly nodes: NodeGroup; readonly leader
     if (lineage === undefined) throw new Error('a member has a lineage');
     await nodes.during(
       node.prepareReset({
-        ...{ planHash: HASH, term, lineage: afterPlan(lineage, HASH) },
+        planHash: HASH,
+        term,
+        lineage: afterPlan(lineage, HASH),
         voters: new Set([peer('a'), peer('b')]),
         expected: { incarnation, lineage, lastLog: { term: lastTerm, index: lastIndex } },
         lastLog: { term: lastTerm, index: lastIndex },

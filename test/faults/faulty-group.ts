@@ -76,11 +76,18 @@ export class FaultyGroup implements AsyncDisposable {
     this.#reader = connect({ servers: peers });
     this.#judgement = new Judgement(this.#reader);
     this.#scene = {
-      ...{ cluster, network, disks, stop, tally: this.#tally },
-      ...{ slow: new Set(), changing: { now: false } },
+      cluster,
+      network,
+      disks,
+      stop,
+      tally: this.#tally,
+      slow: new Set(),
+      changing: { now: false },
       victims: new Victims(cluster),
       admin: new MembershipClient({
-        ...{ group: 'Atomic', conf: peers, timeoutMs: CHANGE_TIMEOUT_MS },
+        group: 'Atomic',
+        conf: peers,
+        timeoutMs: CHANGE_TIMEOUT_MS,
       }),
       leader: () => cluster.servers.find(({ peer }) => peer === this.#crowd.leader),
       storm: (durationMs) => {

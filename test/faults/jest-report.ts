@@ -9,7 +9,10 @@ export function writeJestReport(file: string, { servers, violation }: Report): v
   const passed = 1 - failed;
   const fullName = `${String(servers)} real servers under faults lose nothing and answer no stale read`;
   const results = {
-    ...{ numPassedTests: passed, numFailedTests: failed, numPendingTests: 0, numTodoTests: 0 },
+    numPassedTests: passed,
+    numFailedTests: failed,
+    numPendingTests: 0,
+    numTodoTests: 0,
     numRuntimeErrorTestSuites: 0,
     testResults: [
       {

@@ -4,8 +4,14 @@ import { succeeds } from '../cluster/bed/command.ts';
 
 /** Network, mounts and process ids that nobody else sees; gone, with all in them, when it ends. */
 const UNSHARE = [
-  ...['unshare', '--net', '--mount', '--propagation=private'],
-  ...['--pid', '--mount-proc', '--fork', '--kill-child'],
+  'unshare',
+  '--net',
+  '--mount',
+  '--propagation=private',
+  '--pid',
+  '--mount-proc',
+  '--fork',
+  '--kill-child',
 ];
 /** Whether networks can be made, cut and slowed down in there, and disks made and frozen. */
 const PROBE = [

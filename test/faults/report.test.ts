@@ -3,8 +3,14 @@ import { emptinessOf, type Report } from './report.ts';
 
 describe('the report of a run under faults', () => {
   const run: Omit<Report, 'violation'> = {
-    ...{ seed: 1, servers: 3, consistency: 'linearizable', isPrivate: true, minutes: 3 },
-    ...{ operations: 1, failed: 0, unknown: 0 },
+    seed: 1,
+    servers: 3,
+    consistency: 'linearizable',
+    isPrivate: true,
+    minutes: 3,
+    operations: 1,
+    failed: 0,
+    unknown: 0,
     faults: { kills: 1, 'pauses of 60 s': 1, 'one-way partitions': 1 },
   };
 

@@ -90,7 +90,11 @@ export function record(report: Report): void {
   const [kills, partitions, pauses, changes] = named;
   const numbers = [
     Math.round(minutes),
-    ...[kills, partitions, pauses, longPauses, changes],
+    kills,
+    partitions,
+    pauses,
+    longPauses,
+    changes,
     sum(Object.values(faults)) - sum(named),
     operations,
     unknown,

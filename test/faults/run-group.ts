@@ -35,7 +35,8 @@ type Setting = Pick<FaultyGroupOptions, 'consistency' | 'network' | 'disks'>;
 
 function clusterOf(size: number, { consistency, network, disks }: Setting): ClusterProcess {
   return new ClusterProcess({
-    ...{ size, firstPort: FIRST_PORT },
+    size,
+    firstPort: FIRST_PORT,
     flags: consistency === 'lease' ? [...FLAGS, ...LEASES] : FLAGS,
     ...(network !== undefined && { hosts: network }),
     nodeFlags: ['--import=./test/faults/jumping-clock.ts'],
@@ -59,7 +60,14 @@ export async function runGroup(options: RunOptions): Promise<Report> {
   await cluster.start();
   for (let spare = 0; spare < SPARES; spare++) cluster.addServer();
   const group = new FaultyGroup({
-    ...{ cluster, network, disks, seed, voters: servers, consistency, stop, print },
+    cluster,
+    network,
+    disks,
+    seed,
+    voters: servers,
+    consistency,
+    stop,
+    print,
   });
   let violation = '';
   try {

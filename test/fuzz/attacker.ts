@@ -39,7 +39,9 @@ export class Attacker implements Disposable {
   #call({ port, path, metadata, body }: Extract<Attack, { type: 'call' }>): Promise<undefined> {
     const answered = Promise.withResolvers<undefined>();
     const stream = this.#session(port).request({
-      ...{ ':method': 'POST', ':path': path, te: 'trailers' },
+      ':method': 'POST',
+      ':path': path,
+      te: 'trailers',
       'content-type': 'application/grpc',
       ...metadata,
     });

@@ -113,9 +113,7 @@ function behindLength(frame: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array>
 /** A session on a connection of its own. */
 function directCall(request: Uint8Array): Buffer {
   const first = firstFrame({ path: ATOMIC_SERVICE.session.path });
-  return Buffer.concat([
-    ...[CALL_GREETING, first, messageFrame(request), SIGN_OF_LIFE, lastFrame()],
-  ]);
+  return Buffer.concat([CALL_GREETING, first, messageFrame(request), SIGN_OF_LIFE, lastFrame()]);
 }
 
 /** Messages in gRPC's frames: a flag, a length, and what may be as long. */

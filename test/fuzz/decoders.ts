@@ -30,7 +30,11 @@ const WRITE_ID = { sessionId: 7, serial: 3, lowestUnanswered: 2 };
 /** Everything in the server that reads bytes, whoever wrote them. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
   return [
-    ...[peerFrames(), requests(), logRecords(), logCommands(), configurations()],
+    peerFrames(),
+    requests(),
+    logRecords(),
+    logCommands(),
+    configurations(),
     ...(await snapshotDecoders()),
     ...(await dataFolderDecoders()),
     await safetyCopyDecoder(),

@@ -62,7 +62,9 @@ async function fuzz(): Promise<Report> {
   const toPorts = Math.ceil(inputs / ONE_IN_PORTS);
   const bar = new SingleBar({
     format: '[{bar}] {value} of {total} malformed inputs',
-    ...{ noTTYOutput: true, notTTYSchedule: 10_000, hideCursor: true },
+    noTTYOutput: true,
+    notTTYSchedule: 10_000,
+    hideCursor: true,
   });
   bar.start(inputs, 0);
   try {

@@ -7,8 +7,12 @@ import { RaftServiceService } from '../../proto/gen/raft/v1/raft.ts';
 import { ATOMIC_SERVICE } from '../../server/atomic/service/session-request.ts';
 
 const SERVICES: readonly ServiceDefinition[] = [
-  ...[ATOMIC_SERVICE, BraftServiceService, MaintenanceServiceService],
-  ...[CliServiceService, MonitoringServiceService, RaftServiceService],
+  ATOMIC_SERVICE,
+  BraftServiceService,
+  MaintenanceServiceService,
+  CliServiceService,
+  MonitoringServiceService,
+  RaftServiceService,
 ];
 
 /** Every method of the gRPC port that is ours. */

@@ -38,10 +38,16 @@ export function reportText(report: Report): string {
     return `${String(descriptors)} open files, ${heldMiB.toFixed(1)} MiB`;
   });
   return [
-    ...['Starts after one flipped bit', ...starts],
-    ...['', 'Malformed files and messages', ...tallies],
-    ...['', `${String(toPorts)} inputs to the ports; the server held after each round`, ...rounds],
-    ...['', `${countsOf(report).all.toLocaleString('en')} inputs, nothing found`],
+    'Starts after one flipped bit',
+    ...starts,
+    '',
+    'Malformed files and messages',
+    ...tallies,
+    '',
+    `${String(toPorts)} inputs to the ports; the server held after each round`,
+    ...rounds,
+    '',
+    `${countsOf(report).all.toLocaleString('en')} inputs, nothing found`,
   ].join('\n');
 }
 
@@ -51,7 +57,8 @@ export function record(report: Report): void {
   const { flipped, decoded, refused } = countsOf(report);
   const [first, last] = [held[0], held.at(-1)];
   const row = [
-    ...[commit().name, String(seed)],
+    commit().name,
+    String(seed),
     ...[flipped, decoded, refused, toPorts].map((count) => count.toLocaleString('en')),
     `${String(first?.descriptors)}, then ${String(last?.descriptors)}`,
     `${String(first?.heldMiB.toFixed(1))}, then ${String(last?.heldMiB.toFixed(1))}`,

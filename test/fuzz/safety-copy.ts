@@ -13,7 +13,10 @@ const PLAN_HASH = 'c0ffee03';
 const COPY = `${DATA}/safety/${PLAN_HASH}`;
 const LIST = `${COPY}/complete.json`;
 const OWNER = {
-  ...{ group: 'Test', peer: peer('a'), clusterId: '', hasData: true },
+  group: 'Test',
+  peer: peer('a'),
+  clusterId: '',
+  hasData: true,
   drawIncarnation: () => 'another',
 };
 

@@ -29,8 +29,11 @@ export function sessionRequests(): readonly Uint8Array[] {
     const column = fc.uint8Array({ minLength: length * 8, maxLength: length * 8 });
     const kinds = fc.uint8Array({ minLength: length, maxLength: length, min: 1, max: 3 });
     return fc.record({
-      ...{ number: fc.nat(99), kinds },
-      ...{ ids: column, expectedValues: column, newValues: column },
+      number: fc.nat(99),
+      kinds,
+      ids: column,
+      expectedValues: column,
+      newValues: column,
     });
   });
   return fc.sample(fc.array(batch, { minLength: 1, maxLength: 3 }), SAMPLES).map((batches) => {

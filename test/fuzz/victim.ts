@@ -73,7 +73,9 @@ export class Victim implements AsyncDisposable {
     const peer = peerId(`127.0.0.1:${String(firstPort)}`);
     const ports = { peer, grpc: firstPort + 50, health: firstPort + 51, http: firstPort + 100 };
     const cluster: ClusterProcess = new ClusterProcess({
-      ...{ size: 3, firstPort, nodeFlags: ['--expose-gc', '--inspect=0'] },
+      size: 3,
+      firstPort,
+      nodeFlags: ['--expose-gc', '--inspect=0'],
       flagsOf: (number) => (number === 0 ? flagsOfFirst(firstPort, ports, cluster.folder) : []),
     });
     const sent = new Map<Socket, Buffer>();
@@ -149,10 +151,13 @@ function flagsOfFirst(firstPort: number, ports: Ports, folder: string): readonly
   const tls = join(folder, 'tls');
   writeTlsFolder(tls, { ...authority.issue({ names: [SERVER_NAME] }), ca: authority.cert });
   return [
-    ...[`--port=${String(ports.grpc)}`, `--health_port=${String(ports.health)}`],
+    `--port=${String(ports.grpc)}`,
+    `--health_port=${String(ports.health)}`,
     `--peer=127.0.0.1:${String(firstPort)}`,
     // With TLS and without: both ways in are open.
-    ...['--tls_mode=prefer', `--tls_path=${tls}`, `--tls_peer_names=${SERVER_NAME}`],
+    '--tls_mode=prefer',
+    `--tls_path=${tls}`,
+    `--tls_peer_names=${SERVER_NAME}`,
   ];
 }
 

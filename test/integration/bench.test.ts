@@ -14,8 +14,14 @@ afterAll(() => {
 it('measures real servers and writes a flat list of results', async () => {
   const json = join(folder, 'results.json');
   const { code, stdout, stderr } = await runProgram('test/bench/main.ts', [
-    ...['--servers=3', '--port=25200', '--rounds=2', '--slot-seconds=1', '--warm-up-seconds=0'],
-    ...['--in-flight=8', '--operations=cas,get', `--json=${json}`],
+    '--servers=3',
+    '--port=25200',
+    '--rounds=2',
+    '--slot-seconds=1',
+    '--warm-up-seconds=0',
+    '--in-flight=8',
+    '--operations=cas,get',
+    `--json=${json}`,
   ]);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   expect(stdout).toContain('| cas       | 8');
@@ -59,7 +65,10 @@ it.each([
   const json = join(folder, 'mode.json');
   const { code, stderr } = await runProgram('test/bench/main.ts', [
     ...mode.split(' '),
-    ...['--rounds=1', '--port=25200', '--slot-seconds=1', '--warm-up-seconds=0'],
+    '--rounds=1',
+    '--port=25200',
+    '--slot-seconds=1',
+    '--warm-up-seconds=0',
     `--json=${json}`,
   ]);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });

@@ -29,8 +29,12 @@ const valuesOf = (client: AtomicClient): Promise<bigint[]> =>
 describe('count --exactly_once', () => {
   it('counts each success once while ten leaders are killed', async () => {
     const count = cluster.inBackground(
-      ...['count', `--conf=${cluster.conf}`, '--json', '--exactly_once'],
-      ...[`--thread_num=${String(IDS.length)}`, '--timeout_ms=60000'],
+      'count',
+      `--conf=${cluster.conf}`,
+      '--json',
+      '--exactly_once',
+      `--thread_num=${String(IDS.length)}`,
+      '--timeout_ms=60000',
     );
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     for (let kill = 0; kill < KILLS; kill++) {

@@ -23,8 +23,16 @@ afterAll(async () => {
 /** From when it resolves on, each sync of file contents that the server asks for fails. */
 async function failSyncs({ child }: ServerProcess): Promise<void> {
   const strace = spawn('strace', [
-    ...['-f', '-y', '-o', traceFile, '-p', String(child.pid)],
-    ...['-e', 'trace=fsync,fdatasync', '-e', 'inject=fdatasync:error=EIO'],
+    '-f',
+    '-y',
+    '-o',
+    traceFile,
+    '-p',
+    String(child.pid),
+    '-e',
+    'trace=fsync,fdatasync',
+    '-e',
+    'inject=fdatasync:error=EIO',
   ]);
   // It says so once it is attached to all threads.
   const [told] = (await once(strace.stderr, 'data')) as [Buffer];

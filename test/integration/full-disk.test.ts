@@ -44,8 +44,15 @@ async function setUp(leader: number) {
   await admin.transferLeader(to);
   await servers.until('it leads', async () => (await admin.getStatus(to)).state === 'LEADER');
   const load = servers.inBackground(
-    ...['bench', `--conf=${servers.conf}`, '--json', '--verify', '--duration=3600'],
-    ...['--in_flight=32', '--keys=16', '--mix=get=1,exchange=1,cas=2', '--timeout_ms=10000'],
+    'bench',
+    `--conf=${servers.conf}`,
+    '--json',
+    '--verify',
+    '--duration=3600',
+    '--in_flight=32',
+    '--keys=16',
+    '--mix=get=1,exchange=1,cas=2',
+    '--timeout_ms=10000',
   );
   const lastIndex = async (number: number): Promise<number> => {
     const { peer } = servers.server(number);

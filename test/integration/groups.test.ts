@@ -34,7 +34,9 @@ describe('two groups in three processes', () => {
 
   it('share the counters of one client out', async () => {
     await using client = new ShardedClient({
-      ...{ servers: cluster.conf, groups: ['Red', 'Blue'], timeoutMs: 5_000 },
+      servers: cluster.conf,
+      groups: ['Red', 'Blue'],
+      timeoutMs: 5_000,
     });
     const ids = [-1n, 10n, 11n];
     for (const id of ids) await client.exchange(id, id * 2n);

@@ -20,7 +20,9 @@ type Report = {
 };
 
 const cluster = new ClusterProcess({
-  ...{ size: 3, firstPort: FIRST_PORT, electionTimeoutMs: 3_000 },
+  size: 3,
+  firstPort: FIRST_PORT,
+  electionTimeoutMs: 3_000,
   flags: ['--raft_max_segment_size=4096', '--snapshot_interval=0'],
   flagsOf: (number) => [`--health_port=${String(HEALTH_PORT + number)}`],
 });

@@ -22,8 +22,15 @@ const delayMs = (round: number, rangeMs: number): number =>
 describe('all servers killed at once, at any moment', () => {
   it('lose nothing acknowledged: the history of the load stays linearizable', async () => {
     const load = cluster.inBackground(
-      ...['bench', `--conf=${cluster.conf}`, '--json', '--verify', '--duration=3600'],
-      ...['--in_flight=4', '--keys=2', '--mix=get=1,exchange=1,cas=2', '--timeout_ms=1000'],
+      'bench',
+      `--conf=${cluster.conf}`,
+      '--json',
+      '--verify',
+      '--duration=3600',
+      '--in_flight=4',
+      '--keys=2',
+      '--mix=get=1,exchange=1,cas=2',
+      '--timeout_ms=1000',
       // Other tests run beside this one.
       '--pace_ms=5',
     );

@@ -21,7 +21,12 @@ const peers = (...numbers: readonly number[]): string => numbers.map(peer).join(
 
 async function admin(command: string, ...flags: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await cluster.atomic(
-    ...['admin', command, '--group=Atomic', CONF, '--timeout_ms=20000', ...flags],
+    'admin',
+    command,
+    '--group=Atomic',
+    CONF,
+    '--timeout_ms=20000',
+    ...flags,
   );
   return code === 0 ? stdout.trim() : `exit ${String(code)}: ${stderr.trim()}`;
 }
@@ -57,8 +62,14 @@ async function leader(): Promise<number> {
 function load(): { end(): Promise<void> } {
   const flags = [CONF, '--json', '--timeout_ms=5000'];
   const bench = cluster.inBackground(
-    ...['bench', ...flags, '--verify', '--duration=3600'],
-    ...['--in_flight=2', '--keys=1', '--mix=get=1,exchange=1,cas=2', '--pace_ms=2'],
+    'bench',
+    ...flags,
+    '--verify',
+    '--duration=3600',
+    '--in_flight=2',
+    '--keys=1',
+    '--mix=get=1,exchange=1,cas=2',
+    '--pace_ms=2',
   );
   // One request a second and id: what is tested is who serves, not how fast.
   const count = cluster.inBackground('count', ...flags, '--thread_num=2', '--log_each_request');

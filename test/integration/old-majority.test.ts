@@ -68,7 +68,8 @@ async function refused(call: () => Promise<unknown>): Promise<void> {
 
 const replicaOf = (number: number, authSecret: string): ReplicaClient =>
   new ReplicaClient({
-    ...{ address: `127.0.0.1:${String(28_400 + number)}`, group: 'Atomic' },
+    address: `127.0.0.1:${String(28_400 + number)}`,
+    group: 'Atomic',
     authSecret: () => authSecret,
   });
 
@@ -76,13 +77,20 @@ const replicaOf = (number: number, authSecret: string): ReplicaClient =>
 async function recover(): Promise<void> {
   using replica = replicaOf(0, NEW_SECRET);
   const { term, lastLog, incarnation, lineage, peerId } = await replica.replica({
-    ...{ verify: true, timeoutMs: CALL_MS },
+    verify: true,
+    timeoutMs: CALL_MS,
   });
   oldLineage = lineage;
   const plan = {
-    ...{ peerId, planHash: PLAN, lineage: afterPlan(lineage, PLAN), newPeers: [peerId] },
-    ...{ term: term + 100, expectedIncarnation: incarnation, expectedLineage: lineage },
-    ...{ expectedLastLog: lastLog, lastLog },
+    peerId,
+    planHash: PLAN,
+    lineage: afterPlan(lineage, PLAN),
+    newPeers: [peerId],
+    term: term + 100,
+    expectedIncarnation: incarnation,
+    expectedLineage: lineage,
+    expectedLastLog: lastLog,
+    lastLog,
   };
   await replica.prepareReset(plan, CALL_MS);
   for (const step of ['commit', 'reopen'] as const) {
@@ -98,7 +106,8 @@ describe('an old majority that goes on beside a group that was recovered without
     using first = replicaOf(0, OLD_SECRET);
     await cluster.until('the survivor leads', async () => {
       const { state, leaderId, peerId } = await first.status({
-        ...{ linearizable: false, timeoutMs: CALL_MS },
+        linearizable: false,
+        timeoutMs: CALL_MS,
       });
       if (state === 'LEADER') return true;
       if (leaderId === '') return false;

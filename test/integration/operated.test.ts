@@ -84,7 +84,9 @@ describe('servers as an operator runs them', () => {
     const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };
     expect(leader).toMatchObject({ state: 'LEADER', version, peers: [peer(0), peer(1), peer(2)] });
     await using once = new MembershipClient({
-      ...{ group: 'Atomic', conf: CONF, maxRetry: 0 },
+      group: 'Atomic',
+      conf: CONF,
+      maxRetry: 0,
       authSecretFile: secretFile,
     });
     const asked = once.getStatus(peer(1), { linearizable: true });
@@ -111,7 +113,8 @@ describe('servers as an operator runs them', () => {
     writeFileSync(secretFile, `${OLD_SECRET}\n${NEW_SECRET}`);
     const accepted = (secret: string) => async (): Promise<boolean> => {
       await using client = new MembershipClient({
-        ...{ group: 'Atomic', conf: CONF },
+        group: 'Atomic',
+        conf: CONF,
         authSecret: () => secret,
       });
       const asked = [0, 1, 2].map((number) => client.getStatus(peer(number)));
@@ -164,7 +167,8 @@ describe('servers as an operator runs them', () => {
       Promise.resolve(readFileSync(server.log, 'utf8').includes('asks for its secret')),
     );
     await using client = new MembershipClient({
-      ...{ group: 'Atomic', conf: CONF },
+      group: 'Atomic',
+      conf: CONF,
       authSecretFile: wrong,
     });
     const { term } = await client.getStatus(peer(2));

@@ -57,7 +57,10 @@ describe('a backup', () => {
     const from = await backup();
     const dataPath = join(newFolder(), 'data');
     const laidOut = await runProgram('client/main.ts', [
-      ...['admin', 'restore', `--from=${from}`, `--data-path=${dataPath}`],
+      'admin',
+      'restore',
+      `--from=${from}`,
+      `--data-path=${dataPath}`,
     ]);
     expect(laidOut.code).toBe(0);
     const file = join(dataPath, 'restore', 'counters.bin');

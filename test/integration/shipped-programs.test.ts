@@ -10,7 +10,10 @@ const FIRST_PORT = 28_000;
 it('the server as it is shipped serves counters, its page and its services', async () => {
   const program = await bundleProgram('atomic-server');
   const cluster = new ClusterProcess({
-    ...{ size: 1, firstPort: FIRST_PORT, program, flags: ['--reflection'] },
+    size: 1,
+    firstPort: FIRST_PORT,
+    program,
+    flags: ['--reflection'],
   });
   try {
     await cluster.start();

@@ -103,7 +103,8 @@ describe('a group with certificates', () => {
 
   it('goes on while its authority is exchanged, and everybody with it', async () => {
     await using admin = new MembershipClient({
-      ...{ group: 'Atomic', conf: cluster.conf },
+      group: 'Atomic',
+      conf: cluster.conf,
       tls: { folder: asAdmin },
     });
     await admin.getStatus(peer);
@@ -135,8 +136,15 @@ describe('a group without certificates', () => {
     const cluster = clusterFrom(FIRST_PORT + 10, []);
     await cluster.start();
     const load = cluster.inBackground(
-      ...['bench', `--conf=${cluster.conf}`, '--in-flight=4', '--pace-ms=10', '--duration=0'],
-      ...['--timeout-ms=20000', '--verify', `--tls-path=${asClient}`, '--tls-mode=prefer'],
+      'bench',
+      `--conf=${cluster.conf}`,
+      '--in-flight=4',
+      '--pace-ms=10',
+      '--duration=0',
+      '--timeout-ms=20000',
+      '--verify',
+      `--tls-path=${asClient}`,
+      '--tls-mode=prefer',
     );
     for (const flags of [[...FLAGS, '--tls_mode=prefer'], FLAGS]) {
       for (const server of cluster.servers) {

@@ -73,7 +73,9 @@ class Group {
     const options = { ...CORE_DEFAULTS, electionTimeoutMs: 10, ...this.#options, ...self };
     return createState(options, {
       ...disk.recovered(),
-      ...{ now: this.#now, reset: undefined, initialVoters: new Set(ids) },
+      now: this.#now,
+      reset: undefined,
+      initialVoters: new Set(ids),
       joined: true,
     });
   }

@@ -108,7 +108,10 @@ export class World {
     this.group = new RaftGroup(random);
     this.objects = {
       cluster: this.newCluster(replicas),
-      ...{ set: undefined, pods: [], claims: [], nodes: ['n1', 'n2', 'n3', 'n4', 'n5'] },
+      set: undefined,
+      pods: [],
+      claims: [],
+      nodes: ['n1', 'n2', 'n3', 'n4', 'n5'],
     };
   }
 
@@ -174,8 +177,14 @@ export class World {
   createSet({ replicas, image }: { readonly replicas: number; readonly image: string }): void {
     const { cluster } = this.objects;
     const set = {
-      ...{ uid: this.name('set'), resourceVersion: 1, generation: 1, observedGeneration: 0 },
-      ...{ ownerUid: cluster?.uid ?? '', replicas, templateHash: hashOf(image), image },
+      uid: this.name('set'),
+      resourceVersion: 1,
+      generation: 1,
+      observedGeneration: 0,
+      ownerUid: cluster?.uid ?? '',
+      replicas,
+      templateHash: hashOf(image),
+      image,
       updateRevision: undefined,
       claimSize: cluster?.spec.storage.size ?? '',
     };
@@ -284,17 +293,29 @@ export class World {
 
   #createPod(ordinal: number, image: string): void {
     const pod = {
-      ...{ ordinal, uid: this.name('pod'), revision: revisionOf(image), image, node: undefined },
-      ...{ running: false, ready: false, deleting: false, trouble: undefined },
+      ordinal,
+      uid: this.name('pod'),
+      revision: revisionOf(image),
+      image,
+      node: undefined,
+      running: false,
+      ready: false,
+      deleting: false,
+      trouble: undefined,
     };
     this.objects = { ...this.objects, pods: [...this.objects.pods, pod] };
   }
 
   #createClaim(ordinal: number, bytes: number): void {
     const claim = {
-      ...{ ordinal, uid: this.name('claim'), disk: undefined, deleting: false },
-      ...{ clusterId: undefined, quarantinedAt: undefined },
-      ...{ requestedBytes: bytes, capacityBytes: bytes },
+      ordinal,
+      uid: this.name('claim'),
+      disk: undefined,
+      deleting: false,
+      clusterId: undefined,
+      quarantinedAt: undefined,
+      requestedBytes: bytes,
+      capacityBytes: bytes,
     };
     this.objects = { ...this.objects, claims: [...this.objects.claims, claim] };
   }
@@ -349,9 +370,17 @@ export class World {
 
   newDisk(node: string | undefined): Disk {
     const disk: Disk = {
-      ...{ id: this.name('disk'), node, incarnation: '', clusterId: '', lineage: '' },
-      ...{ joined: false, tail: undefined, knownCommit: 0, term: 0 },
-      ...{ lost: false, damaged: false },
+      id: this.name('disk'),
+      node,
+      incarnation: '',
+      clusterId: '',
+      lineage: '',
+      joined: false,
+      tail: undefined,
+      knownCommit: 0,
+      term: 0,
+      lost: false,
+      damaged: false,
     };
     this.disks.push(disk);
     return disk;

@@ -129,11 +129,18 @@ export class ModelOperator {
     const confirmed = leader !== undefined && world.group.isConfirmed(leader, world.taking());
     const current = set !== undefined && set.observedGeneration >= set.generation;
     return {
-      ...{ namespace: 'ns', name: 'c', generation: cluster.generation, deleting: false },
-      ...{ spec: cluster.spec, status: cluster.status, adoptClusterId: cluster.adoptClusterId },
+      namespace: 'ns',
+      name: 'c',
+      generation: cluster.generation,
+      deleting: false,
+      spec: cluster.spec,
+      status: cluster.status,
+      adoptClusterId: cluster.adoptClusterId,
       templateHash: hashOf(cluster.spec.version ?? ''),
       statefulSet: set && {
-        ...{ uid: set.uid, replicas: set.replicas, templateHash: set.templateHash },
+        uid: set.uid,
+        replicas: set.replicas,
+        templateHash: set.templateHash,
         claimSize: set.claimSize,
         updateRevision: current ? set.updateRevision : undefined,
         deleting: false,
@@ -148,12 +155,10 @@ export class ModelOperator {
       }),
       claims: claims.map((claim) => this.#claimView(claim)),
       group: confirmed ? groupOf(leader, world.nowMs) : undefined,
-      ...{
-        fence: this.#fence,
-        growthRefused: this.#growthRefused(),
-        monitored: undefined,
-        now: world.now(),
-      },
+      fence: this.#fence,
+      growthRefused: this.#growthRefused(),
+      monitored: undefined,
+      now: world.now(),
     };
   }
 
@@ -376,7 +381,11 @@ function isSame(live: Versioned | undefined, cached: Versioned | undefined): boo
 function reportOf({ disk }: Server): MemberReport {
   const { incarnation, clusterId, lineage, joined, tail, knownCommit } = disk;
   return {
-    ...{ incarnation, clusterId, lineage, joined, lastIndex: tail?.index ?? 0 },
+    incarnation,
+    clusterId,
+    lineage,
+    joined,
+    lastIndex: tail?.index ?? 0,
     committedIndex: knownCommit,
     configurationIndex: tail?.configuration.index ?? 0,
     voters: [
@@ -411,7 +420,12 @@ function groupOf(
     return { ordinal: at, incarnation, matchIndex, participating: own || (answers && close) };
   });
   return {
-    ...{ clusterId, lineage, term, leader: ordinal, commitIndex: knownCommit, voters },
+    clusterId,
+    lineage,
+    term,
+    leader: ordinal,
+    commitIndex: knownCommit,
+    voters,
     configurationIndex: committed.index,
     stable: committed === configuration && configuration.outgoing === undefined,
     fence: configuration.fence,

@@ -96,8 +96,14 @@ export class RaftGroup {
   start(podUid: string, ordinal: number, disk: Disk, nowMs: number): void {
     if (disk.incarnation === '') disk.incarnation = `i${String(++this.#incarnations)}`;
     this.#servers.set(podUid, {
-      ...{ podUid, ordinal, disk, leads: false, change: undefined },
-      ...{ heardLeaderAtMs: nowMs, quorumAtMs: nowMs, contacts: new Map() },
+      podUid,
+      ordinal,
+      disk,
+      leads: false,
+      change: undefined,
+      heardLeaderAtMs: nowMs,
+      quorumAtMs: nowMs,
+      contacts: new Map(),
     });
   }
 
@@ -156,7 +162,10 @@ export class RaftGroup {
     const voters = new Map([[ordinal, disk.incarnation]]);
     const configuration = { voters, outgoing: undefined, fence: 0, operations: [], index: 1 };
     Object.assign(disk, {
-      ...{ clusterId, joined: true, term: disk.term + 1, lineage: `of-${disk.incarnation}` },
+      clusterId,
+      joined: true,
+      term: disk.term + 1,
+      lineage: `of-${disk.incarnation}`,
       tail: { index: 1, term: disk.term + 1, parent: undefined, configuration },
     });
     const live = this.#servers.get(server.podUid);
@@ -239,7 +248,10 @@ export class RaftGroup {
     const common = commonOf(tail, other.disk.tail);
     const reached = Math.min(tail.index, (common?.index ?? 0) + ENTRIES_PER_STEP);
     Object.assign(other.disk, {
-      ...{ joined: true, clusterId: disk.clusterId, lineage: disk.lineage, term: disk.term },
+      joined: true,
+      clusterId: disk.clusterId,
+      lineage: disk.lineage,
+      term: disk.term,
       tail: ancestor(tail, reached),
       knownCommit: Math.max(other.disk.knownCommit, Math.min(disk.knownCommit, reached)),
     });
@@ -365,7 +377,9 @@ function append(leader: Server, configuration?: Configuration): void {
   if (tail === undefined) return;
   const index = tail.index + 1;
   disk.tail = {
-    ...{ index, term, parent: tail },
+    index,
+    term,
+    parent: tail,
     configuration:
       configuration === undefined
         ? tail.configuration
@@ -391,8 +405,14 @@ function resign(server: Server): void {
 /** What it held is set aside. */
 export function wipe(disk: Disk): void {
   Object.assign(disk, {
-    ...{ incarnation: '', clusterId: '', lineage: '', joined: false, damaged: false },
-    ...{ tail: undefined, knownCommit: 0, term: 0 },
+    incarnation: '',
+    clusterId: '',
+    lineage: '',
+    joined: false,
+    damaged: false,
+    tail: undefined,
+    knownCommit: 0,
+    term: 0,
   });
 }
 

@@ -49,7 +49,10 @@ export class Schedule {
     this.operators = ['a', 'b'].map(
       (name) =>
         new ModelOperator({
-          ...{ world, judge, name, plan },
+          world,
+          judge,
+          name,
+          plan,
           called: (what) => {
             this.#called(what);
           },

@@ -49,8 +49,13 @@ describe('§5.3: of each member one disk is counted, since another one has promi
     cluster.messages.length = 0;
     const { term } = cluster.state('a').hardState;
     const vote = (letter: string): Message => ({
-      ...{ type: 'voteResponse', term, ...ends(letter, 'a'), requestTerm: term },
-      ...{ preVote: false, granted: true, rejectedByLease: false },
+      type: 'voteResponse',
+      term,
+      ...ends(letter, 'a'),
+      requestTerm: term,
+      preVote: false,
+      granted: true,
+      rejectedByLease: false,
     });
     cluster.receive(vote('d'));
     cluster.receive({ ...vote('d'), fromIncarnation: OTHER });

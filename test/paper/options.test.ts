@@ -140,8 +140,10 @@ describe('what each option is for', () => {
     const self = { id: peer('a'), incarnation: diskOf('a'), seed: 1 };
     const options = { ...CORE_DEFAULTS, ...self, checkQuorum: false, leaderLease: true };
     const start = {
-      ...{ now: MonotonicMs(0), reset: undefined, initialVoters: new Set([peer('a')]) },
-      ...{ joined: true },
+      now: MonotonicMs(0),
+      reset: undefined,
+      initialVoters: new Set([peer('a')]),
+      joined: true,
     };
     expect(() => createState(options, { ...diskWith([]).recovered(), ...start })).toThrow(
       'a leader lease without check quorum',

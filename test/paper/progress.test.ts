@@ -123,8 +123,11 @@ describe('what a leader sends to a follower (dissertation §10.2.1)', () => {
     const { log, hardState } = follower.cluster.state('a');
     const matchIndex = log.lastIndex();
     follower.cluster.receive({
-      ...{ type: 'appendResponse', term: hardState.term, ...ends('b', 'a') },
-      ...{ outcome: { accepted: true, matchIndex }, readonly: false },
+      type: 'appendResponse',
+      term: hardState.term,
+      ...ends('b', 'a'),
+      outcome: { accepted: true, matchIndex },
+      readonly: false,
     });
     expect(follower.progress()).toMatchObject({ mode: 'replicate', matchIndex });
   });

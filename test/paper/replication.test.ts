@@ -238,7 +238,8 @@ describe('§7: offers of a snapshot', () => {
     const { index: configurationIndex, ...configuration } = configurations.latest();
     const metaAt = (index: number): SnapshotMeta => ({
       lastIncluded: { index: LogIndex(index), term: hardState.term },
-      ...{ configuration, configurationIndex },
+      configuration,
+      configurationIndex,
     });
     const follower = cluster.state('c');
     /** What the follower downloads or installs because of an event. */
@@ -252,8 +253,11 @@ describe('§7: offers of a snapshot', () => {
       type: 'message',
       now: follower.now,
       message: {
-        ...{ type: 'installSnapshotRequest', term: hardState.term, ...ends('a', 'c') },
-        ...{ meta: metaAt(index), copyId: 'copy' },
+        type: 'installSnapshotRequest',
+        term: hardState.term,
+        ...ends('a', 'c'),
+        meta: metaAt(index),
+        copyId: 'copy',
       },
     });
     expect(begun(offer(10))).toEqual(['downloadSnapshot 10']);

@@ -47,7 +47,8 @@ describe('§5.1 terms', () => {
       const message = messages(cluster, later)[which];
       if (message !== undefined) cluster.receive(message);
       expect(cluster.state('a')).toMatchObject({
-        ...{ role: { type: 'follower' }, leader: peer('b') },
+        role: { type: 'follower' },
+        leader: peer('b'),
         hardState: { term: later, votedFor: undefined },
       });
     }
@@ -77,8 +78,11 @@ describe('§5.1 terms', () => {
     const cluster = inRole(role, { checkQuorum: false });
     const before = term(cluster);
     const request = {
-      ...{ type: 'voteRequest' as const, term: Term(before + 1), ...ends('b', 'a') },
-      ...{ lastLog: cluster.state('a').log.lastId(), triggered: false },
+      type: 'voteRequest' as const,
+      term: Term(before + 1),
+      ...ends('b', 'a'),
+      lastLog: cluster.state('a').log.lastId(),
+      triggered: false,
     };
     cluster.receive({ ...request, preVote: true });
     expect(cluster.messages.at(-1)).toMatchObject({ preVote: true, granted: true });
@@ -104,7 +108,8 @@ describe('§5.2 timers', () => {
         [peer('c'), 'voteRequest'],
       ]);
       expect(cluster.state('a')).toMatchObject({
-        ...{ role: { type: 'candidate' }, hardState: { term: expected, votedFor: peer('a') } },
+        role: { type: 'candidate' },
+        hardState: { term: expected, votedFor: peer('a') },
       });
     }
   });

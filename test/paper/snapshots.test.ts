@@ -33,8 +33,11 @@ class Receiver {
 
   offer(index: number, term = this.state.hardState.term): readonly Effect[] {
     const message = {
-      ...{ type: 'installSnapshotRequest' as const, term, ...ends('a', 'c') },
-      ...{ meta: this.metaAt(index), copyId: 'copy' },
+      type: 'installSnapshotRequest' as const,
+      term,
+      ...ends('a', 'c'),
+      meta: this.metaAt(index),
+      copyId: 'copy',
     };
     return this.step({ type: 'message', now: this.state.now, message });
   }

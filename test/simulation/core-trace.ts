@@ -16,9 +16,13 @@ export function coreTraceLine({ state, event, effects }: CoreStep): string {
   });
   const { index, configuration } = state.configurations.latest();
   return JSON.stringify({
-    ...{ event: event.type, node: options.id, term: hardState.term },
+    event: event.type,
+    node: options.id,
+    term: hardState.term,
     vote: hardState.votedFor ?? null,
-    ...{ commit: commitIndex, role: role.type, log: idOf(log.lastId()) },
+    commit: commitIndex,
+    role: role.type,
+    log: idOf(log.lastId()),
     configuration: { index, ...membersOf(configuration) },
     ...messageOf(event),
     ...(sent.length > 0 && { sent: sent.map(shortMessage) }),

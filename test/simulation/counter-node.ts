@@ -194,7 +194,9 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     step: observedStep(parts),
   });
   const service = new AtomicServiceCore({
-    ...{ node, stateMachine: machine, clock: clock.withTurnsOf(settings.turnMs) },
+    node,
+    stateMachine: machine,
+    clock: clock.withTurnsOf(settings.turnMs),
     sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax: settings.sessionsMax },
   });
   const plain = new UnaryOperations(service);
@@ -251,7 +253,12 @@ function timingOf(settings: Settings, starts: number): Partial<NodeOptions<Propo
   const electionTimeoutMs = times * settings.electionTimeoutMs;
   const { snapshotLogBytes, appendBytesMax, inFlightEntriesMax } = settings;
   return {
-    ...{ electionTimeoutMs, clockDriftMaxMs, leaderLease, snapshotIntervalMs },
-    ...{ snapshotLogBytes, appendBytesMax, inFlightEntriesMax },
+    electionTimeoutMs,
+    clockDriftMaxMs,
+    leaderLease,
+    snapshotIntervalMs,
+    snapshotLogBytes,
+    appendBytesMax,
+    inFlightEntriesMax,
   };
 }

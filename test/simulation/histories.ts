@@ -69,7 +69,8 @@ export class Histories {
 
   #watch(beginning: Beginning): GroupObserver {
     const watch: GroupObserver = new GroupObserver({
-      ...{ beginning, jury: this.jury },
+      beginning,
+      jury: this.jury,
       diskOf: (peer, incarnation) => this.#promisesOf(watch, peer, incarnation),
     });
     this.#all.add(watch);

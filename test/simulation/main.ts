@@ -64,7 +64,9 @@ async function runAll(tally: Tally): Promise<void> {
   const isDue = (seed: number): boolean => seed <= to || cpuSeconds() < cpuMinutes * 60;
   const bar = new SingleBar({
     format: '[{bar}] {value} of {total} seeds, {violations} violations',
-    ...{ noTTYOutput: true, notTTYSchedule: 10_000, hideCursor: true },
+    noTTYOutput: true,
+    notTTYSchedule: 10_000,
+    hideCursor: true,
   });
   bar.start(to - from + 1, 0, { violations: 0 });
   try {

@@ -63,11 +63,15 @@ export class Tally {
 
   report(branches: Report['branches']): Report {
     return {
-      ...{ firstSeed: this.#firstSeed, branches },
-      ...{ seeds: this.#seeds, counted: this.#counted, violations: this.#violations },
+      firstSeed: this.#firstSeed,
+      branches,
+      seeds: this.#seeds,
+      counted: this.#counted,
+      violations: this.#violations,
       simulatedHours: hoursOf(this.#simulatedMs),
       ...this.#sums,
-      ...{ countedHours: hoursOf(this.#countedMs), countedFaults: this.#countedFaults },
+      countedHours: hoursOf(this.#countedMs),
+      countedFaults: this.#countedFaults,
       faultsByKind: this.#faultsByKind,
       hash: this.#hash.copy().digest('hex').slice(0, 16),
     };

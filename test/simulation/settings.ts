@@ -91,7 +91,13 @@ export function drawSettings(seed: number): Settings {
   const memberReads = new SimulationRandom(seed, 'member reads').chance(0.5);
   const journaled = new SimulationRandom(seed, 'journal').chance(0.25);
   return {
-    ...{ ...steady, faultKinds, spares, hugeValues, sessionsMax, otherTimeouts, memberReads },
+    ...steady,
+    faultKinds,
+    spares,
+    hugeValues,
+    sessionsMax,
+    otherTimeouts,
+    memberReads,
     journaled,
   };
 }
@@ -102,7 +108,9 @@ export function drawRecoverySettings(seed: number): Settings {
   const random = new SimulationRandom(seed, 'lost majority');
   const clients = random.integer(3, 6);
   return {
-    ...{ ...steady, clients, recovery: true },
+    ...steady,
+    clients,
+    recovery: true,
     servers: random.pick(SERVER_COUNTS_TO_LOSE) ?? 3,
     thinkMs: (clients * 1000) / random.integer(8, 16),
     faultIntervalMs: random.between(2_500, 8_000),
@@ -119,7 +127,10 @@ export function drawSteadySettings(seed: number): Settings {
     seed,
     servers: random.pick(SERVER_COUNTS) ?? 3,
     spares: 0,
-    ...{ hugeValues: false, recovery: false, sessionsMax: 4_096, otherTimeouts: false },
+    hugeValues: false,
+    recovery: false,
+    sessionsMax: 4_096,
+    otherTimeouts: false,
     clients,
     thinkMs: (clients * 1000) / random.integer(20, 40),
     registers: random.integer(1, 5),

@@ -87,7 +87,9 @@ class Search {
     if (this.runs >= this.#goal.runsMax) return false;
     this.runs++;
     const { foundBy } = await simulate({
-      ...{ ...this.#failing, forMs, faults: new Set(faults) },
+      ...this.#failing,
+      forMs,
+      faults: new Set(faults),
       settings: { ...this.#failing.settings, clients },
     });
     return foundBy !== undefined && foundBy === this.#goal.foundBy;

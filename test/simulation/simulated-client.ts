@@ -36,7 +36,9 @@ const OPERATION_TIMEOUT_MS = 5_000;
 
 /** What the end of a connection tells of the call that was on it. */
 const CONNECTION_LOST = failureOfCall({
-  ...{ code: status.UNAVAILABLE, details: 'no answer', metadata: new Metadata() },
+  code: status.UNAVAILABLE,
+  details: 'no answer',
+  metadata: new Metadata(),
 });
 
 /**

@@ -120,8 +120,11 @@ class Simulation {
     this.#trace = new Trace(() => this.#scheduler.now(), options.readable ?? false);
     const { latencyMs, servers, spares } = this.#settings;
     this.#calm = {
-      ...{ latencyMs, jitterMs: latencyMs / 2 },
-      ...{ lossChance: 0, duplicateChance: 0, reorderChance: 0 },
+      latencyMs,
+      jitterMs: latencyMs / 2,
+      lossChance: 0,
+      duplicateChance: 0,
+      reorderChance: 0,
     };
     const peers = Array.from({ length: servers + spares }, (_, number) => peerOf(number));
     this.#initialVoters = new Set(peers.slice(0, servers));
@@ -129,7 +132,8 @@ class Simulation {
       this.#scheduler.stop();
     });
     this.#histories = new Histories({
-      ...{ initialVoters: this.#initialVoters, jury: this.#jury },
+      initialVoters: this.#initialVoters,
+      jury: this.#jury,
       promisesOf: (watch, peer, incarnation) =>
         this.#serverOf(peer)?.standing.promisesIn(watch, incarnation),
     });
@@ -172,7 +176,9 @@ class Simulation {
 
   #newServer(peer: PeerId, number: number): SimulatedServer {
     const server = new SimulatedServer({
-      ...{ peer, number, scheduler: this.#scheduler },
+      peer,
+      number,
+      scheduler: this.#scheduler,
       random: new SimulationRandom(this.#settings.seed, `server ${number}`),
       speed: { syncMs: this.#settings.syncMs, otherMs: OTHER_MS },
       standing: new Standing(peer, this.#histories),
@@ -184,7 +190,9 @@ class Simulation {
 
   #newOperator(): SimulatedOperator {
     const surroundings = {
-      ...{ scheduler: this.#scheduler, trace: this.#trace, histories: this.#histories },
+      scheduler: this.#scheduler,
+      trace: this.#trace,
+      histories: this.#histories,
       servers: this.#servers,
       ...this.#processes,
     };
@@ -197,8 +205,13 @@ class Simulation {
   #newRecovery(): RecoveryScene {
     const { seed } = this.#settings;
     return new RecoveryScene({
-      ...{ seed, scheduler: this.#scheduler, network: this.#network, trace: this.#trace },
-      ...{ histories: this.#histories, servers: this.#servers, operator: this.#operator },
+      seed,
+      scheduler: this.#scheduler,
+      network: this.#network,
+      trace: this.#trace,
+      histories: this.#histories,
+      servers: this.#servers,
+      operator: this.#operator,
       ...this.#processes,
       crash: (server) => {
         this.#trace.event(server.peer, () => 'crashes');
@@ -214,7 +227,8 @@ class Simulation {
       this.#settings;
     const random = new SimulationRandom(seed, 'client network');
     const network = new ClientNetwork({
-      ...{ scheduler: this.#scheduler, random },
+      scheduler: this.#scheduler,
+      random,
       serverAt: (peer) => {
         const server = this.#serverOf(peer);
         if (server?.gate() === undefined) return undefined;
@@ -223,7 +237,9 @@ class Simulation {
       delayMs: () => this.#network.delayMs(),
     });
     const surroundings = {
-      ...{ scheduler: this.#scheduler, histories: this.#histories, trace: this.#trace },
+      scheduler: this.#scheduler,
+      histories: this.#histories,
+      trace: this.#trace,
       call: network.call,
       decide: this.#options.bug?.decide ?? decide,
       record: (record: ClientRecord) => {
@@ -233,7 +249,12 @@ class Simulation {
     };
     return Array.from({ length: clients }, (_, number) => {
       const habits = {
-        ...{ number, thinkMs, registers, leaseReads: leaderLease, memberReads, hugeValues },
+        number,
+        thinkMs,
+        registers,
+        leaseReads: leaderLease,
+        memberReads,
+        hugeValues,
         exactlyOnce: number % 2 === 1,
       };
       const own = new SimulationRandom(seed, `client ${number}`);
@@ -246,7 +267,9 @@ class Simulation {
     const rate = 1 + this.#random.between(-error, error);
     const startMs = this.#random.between(1_000, 1_000_000);
     return startCounterNode({
-      ...{ server, jury: this.#jury, settings: this.#settings },
+      server,
+      jury: this.#jury,
+      settings: this.#settings,
       clock: new SimulatedClock(this.#scheduler, gate, { rate, startMs }),
       transport: this.#network.attach(server.peer, gate),
       initialVoters: this.#initialVoters,
@@ -304,8 +327,11 @@ class Simulation {
 
   #scheduleFaults(endMs: number): void {
     const targets = {
-      ...{ scheduler: this.#scheduler, network: this.#network, servers: this.#servers },
-      ...{ calm: this.#calm, syncMs: this.#settings.syncMs },
+      scheduler: this.#scheduler,
+      network: this.#network,
+      servers: this.#servers,
+      calm: this.#calm,
+      syncMs: this.#settings.syncMs,
       operator: this.#operator,
       damage: (server: SimulatedServer, random: SimulationRandom) => this.#damage(server, random),
       restartAfter: (server: SimulatedServer, delayMs: number) => {
@@ -437,8 +463,14 @@ class Simulation {
       this.#recovery?.hasHappened() !== false;
     const failure = this.#jury.failure();
     return {
-      ...{ seed: this.#settings.seed, simulatedMs, faults, completed, leaderChanges },
-      ...{ counted, traceHash: this.#trace.hash(), events: this.#scheduler.events() },
+      seed: this.#settings.seed,
+      simulatedMs,
+      faults,
+      completed,
+      leaderChanges,
+      counted,
+      traceHash: this.#trace.hash(),
+      events: this.#scheduler.events(),
       memberChanges: sum(watches, ({ configurations }) => configurations.changes()),
       faultsByKind: Object.fromEntries(this.#faults),
       violation: failure?.message,

@@ -18,7 +18,10 @@ const open = (...names: readonly [string, ...string[]]): Promise<GroupDisk> => {
 /** Writes entries to the log of a group and closes it. */
 async function writeLog({ fileSystem }: GroupDisk, group: string, entries: number): Promise<void> {
   const storage = await openStorage(fileSystem, {
-    ...{ dataPath: join(folder, group), group, peer: peer('a'), segmentBytesMax: 4_096 },
+    dataPath: join(folder, group),
+    group,
+    peer: peer('a'),
+    segmentBytesMax: 4_096,
     drawIncarnation: () => `disk-${group}`,
   });
   const next = storage.log.recovered.lastIndex + 1;

@@ -28,7 +28,11 @@ const PLANNED = { planHash: 'h', from: 'first', lastLog: { term: 6, index: 9 } }
 async function open(disk: SimulatedDisk): Promise<Identity> {
   const { group, peer } = IDENTITY;
   const opened = await openIdentity(disk, '/d', {
-    ...{ group, peer, clusterId: '', drawIncarnation: () => 'disk-1', hasData: false },
+    group,
+    peer,
+    clusterId: '',
+    drawIncarnation: () => 'disk-1',
+    hasData: false,
   });
   return opened.current();
 }
@@ -39,7 +43,11 @@ async function written(): Promise<SimulatedDisk> {
   await disk.makeDirectory('/d');
   const { group, peer, clusterId, lineage } = IDENTITY;
   const storage = await openIdentity(disk, '/d', {
-    ...{ group, peer, clusterId, drawIncarnation: () => 'disk-1', hasData: false },
+    group,
+    peer,
+    clusterId,
+    drawIncarnation: () => 'disk-1',
+    hasData: false,
   });
   await storage.update({ lineage, bound: true, joined: true });
   await disk.syncDirectory('/d');
@@ -61,7 +69,11 @@ describe('the identity of a disk', () => {
     const disk = await written();
     const { group, peer: own } = IDENTITY;
     const storage = await openIdentity(disk, '/d', {
-      ...{ group, peer: own, clusterId: '', drawIncarnation: () => 'x', hasData: false },
+      group,
+      peer: own,
+      clusterId: '',
+      drawIncarnation: () => 'x',
+      hasData: false,
     });
     const goal = { voters: [peer('a'), peer('b')], term: Term(7) };
     const lastLog = { term: Term(6), index: LogIndex(9) };
@@ -112,7 +124,12 @@ describe('the identity of a disk', () => {
     const disk = await written();
     const before = disk.contents(PATH);
     const opened = openIdentity(disk, '/d', {
-      ...{ group, peer, clusterId, drawIncarnation: () => 'disk-2', hasData: true, ...change },
+      group,
+      peer,
+      clusterId,
+      drawIncarnation: () => 'disk-2',
+      hasData: true,
+      ...change,
     });
     await expect(opened).rejects.toMatchObject({ code: 'EINVAL' });
     await expect(opened).rejects.toThrow(`the data directory /d belongs to ${owner}; use another`);

@@ -186,7 +186,9 @@ describe('a journal that several logs share', () => {
     const { logs } = await openLogs(disk, 1);
     const files = [{ path: '0/log/log_meta', settled: false, writes: [] }];
     const forged = encodeJournalRecord(new Uint8Array(JOURNAL_ID_BYTES), {
-      ...{ sequence: 1_000, neededFrom: 1_000, files },
+      sequence: 1_000,
+      neededFrom: 1_000,
+      files,
     });
     for (let value = 1; value <= 100; value++) {
       logs[0]?.writeNow(forged, 2);

@@ -20,9 +20,12 @@ const READING = ['open', 'list', 'stat', 'read'];
 const CONFIGURATION: ConfigurationRecord = {
   configuration: {
     voters: new Set([peer('a'), peer('b')]),
-    ...{ learners: new Set(), incarnations: new Map() },
+    learners: new Set(),
+    incarnations: new Map(),
   },
-  ...{ fence: 3, operations: [], formatVersion: 1 },
+  fence: 3,
+  operations: [],
+  formatVersion: 1,
 };
 
 function entry(index: number): LogEntry {
@@ -33,8 +36,12 @@ function entry(index: number): LogEntry {
 
 const open = (disk: SimulatedDisk): Promise<OpenStorage> =>
   openStorage(disk, {
-    ...{ dataPath: '/data', group: 'Atomic', peer: peer('a'), clusterId: 'cluster' },
-    ...{ drawIncarnation: () => 'disk', segmentBytesMax: 300 },
+    dataPath: '/data',
+    group: 'Atomic',
+    peer: peer('a'),
+    clusterId: 'cluster',
+    drawIncarnation: () => 'disk',
+    segmentBytesMax: 300,
   });
 
 /** A member with a snapshot, several closed segments and an open one. */
@@ -46,7 +53,8 @@ async function usedDisk(): Promise<SimulatedDisk> {
   for (let index = 1; index <= LAST; index++) await storage.log.write({ entries: [entry(index)] });
   const meta = {
     lastIncluded: { index: LogIndex(SNAPSHOT), term: Term(2) },
-    ...{ configuration: CONFIGURATION, configurationIndex: LogIndex(1) },
+    configuration: CONFIGURATION,
+    configurationIndex: LogIndex(1),
   };
   await storage.snapshots.save(meta, async (writer) => {
     const file = await disk.open(`${writer.path}/data`, 'create');

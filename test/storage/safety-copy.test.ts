@@ -13,12 +13,16 @@ const START = { term: Term(0), index: LogIndex(0) };
 
 const open = (disk: SimulatedDisk): Promise<OpenStorage> =>
   openStorage(disk, {
-    ...{ dataPath: '/data', group: 'Test', peer: peer('a'), drawIncarnation: () => 'disk' },
+    dataPath: '/data',
+    group: 'Test',
+    peer: peer('a'),
+    drawIncarnation: () => 'disk',
     segmentBytesMax: 1_024,
   });
 
 const entry = (index: number, text: string): LogEntry => ({
-  ...{ kind: 'data', id: { index: LogIndex(index), term: Term(1) } },
+  kind: 'data',
+  id: { index: LogIndex(index), term: Term(1) },
   data: new TextEncoder().encode(text),
 });
 

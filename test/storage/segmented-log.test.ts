@@ -216,7 +216,9 @@ describe('data directories written by braft', () => {
 
 function open(disk: SimulatedDisk): Promise<OpenStorage> {
   return openStorage(disk, {
-    ...{ dataPath: '/data', group: 'Atomic', peer: '127.0.0.1:8300:0:0' },
+    dataPath: '/data',
+    group: 'Atomic',
+    peer: '127.0.0.1:8300:0:0',
     drawIncarnation: () => 'disk',
   });
 }

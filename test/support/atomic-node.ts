@@ -92,7 +92,9 @@ export class FakeAtomicNode implements Pick<
   leader: PeerId | undefined = SELF;
   voters: readonly PeerId[] = [SELF];
   history: ReturnType<NodeApi<Proposal>['origin']> = {
-    ...{ clusterId: '', lineage: 'a1', incarnation: 'disk-1' },
+    clusterId: '',
+    lineage: 'a1',
+    incarnation: 'disk-1',
   };
   /** Thrown instead of proposing. */
   applyError: unknown;

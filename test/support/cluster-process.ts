@@ -191,9 +191,11 @@ export class ClusterProcess {
     const output = openSync(log, 'a');
     const peer = `${this.#addressOf(number)}:0:0`;
     const command = [
-      ...[process.execPath, ...(this.#options.nodeFlags ?? [])],
+      process.execPath,
+      ...(this.#options.nodeFlags ?? []),
       this.#options.program ?? 'server/main.ts',
-      ...[`--port=${String(port)}`, `--peer=${peer}`],
+      `--port=${String(port)}`,
+      `--peer=${peer}`,
       `--http_port=${String(httpPort)}`,
       `--data_path=${dataPath}`,
       `--election_timeout_ms=${String(this.#options.electionTimeoutMs ?? 1_000)}`,

@@ -32,8 +32,12 @@ const FIRST_TERM = { term: Term(1), votedFor: undefined, votedIncarnation: undef
 
 /** What a follower with nothing to tell answers to a heartbeat that asked for no round. */
 export const NOTHING_TO_TELL = {
-  ...{ round: 0, transferId: 0, readonly: false, installing: false },
-  ...{ loyalMs: 0, hasSpace: true },
+  round: 0,
+  transferId: 0,
+  readonly: false,
+  installing: false,
+  loyalMs: 0,
+  hasSpace: true,
 };
 
 /** The peer that tests call by one letter. */
@@ -54,8 +58,10 @@ export const ends = (
   from: string,
   to: string,
 ): Pick<Message, 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'> => ({
-  ...{ from: peer(from), fromIncarnation: diskOf(from) },
-  ...{ to: peer(to), toIncarnation: diskOf(to) },
+  from: peer(from),
+  fromIncarnation: diskOf(from),
+  to: peer(to),
+  toIncarnation: diskOf(to),
 });
 
 /** A data entry that says where it stands. */
@@ -377,7 +383,9 @@ export class CoreCluster {
         break;
       case 'downloadSnapshot':
         this.event(node.letter, {
-          ...{ type: 'snapshotDownloaded', meta: effect.meta, copyId: effect.copyId },
+          type: 'snapshotDownloaded',
+          meta: effect.meta,
+          copyId: effect.copyId,
         });
         break;
       default:

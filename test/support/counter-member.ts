@@ -32,7 +32,10 @@ export type ServedState = {
 /** The data directory of the only member, without a node on it. */
 export function openMemberStorage(fileSystem: FileSystem, dataPath: string): Promise<OpenStorage> {
   return openStorage(fileSystem, {
-    ...{ dataPath, group: GROUP, peer: SELF, segmentBytesMax: 600 },
+    dataPath,
+    group: GROUP,
+    peer: SELF,
+    segmentBytesMax: 600,
     drawIncarnation: () => 'disk',
   });
 }
@@ -89,9 +92,15 @@ export class CounterMember {
     const member = new CounterMember(storage, { node, machine, clock });
     try {
       await node.init({
-        ...{ stateMachine: machine, storage, clock, logger: silentLogger, seed: 1 },
-        ...{ transport: new MemoryNetwork().transport(), snapshotIntervalMs: 0 },
-        ...{ initialVoters: new Set([SELF]), initialState: 'new' },
+        stateMachine: machine,
+        storage,
+        clock,
+        logger: silentLogger,
+        seed: 1,
+        transport: new MemoryNetwork().transport(),
+        snapshotIntervalMs: 0,
+        initialVoters: new Set([SELF]),
+        initialState: 'new',
       });
       // The first time it elects itself at once, later after a timeout.
       if (member.#found.lastIndex > 0) await clock.advance(ELECTION_MAX_MS, ELECTION_MAX_MS);

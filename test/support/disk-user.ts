@@ -32,7 +32,9 @@ export type DiskUse = {
 type Write = Extract<Effect, { type: 'persist' | 'install' }>;
 
 const voteIn = (term: number): HardState => ({
-  ...{ term: Term(term), votedFor: peer('b'), votedIncarnation: undefined },
+  term: Term(term),
+  votedFor: peer('b'),
+  votedIncarnation: undefined,
 });
 
 /** Larger than a sector, and different for each index. */
@@ -78,14 +80,20 @@ export class DiskUser {
     const { incarnation = 'disk', journaled = false } = use;
     const open = journaled ? openJournaledStorage : openStorage;
     const storage = await open(disk, {
-      ...{ dataPath: '/data', group: 'Test', peer: peer('a'), segmentBytesMax: 300 },
+      dataPath: '/data',
+      group: 'Test',
+      peer: peer('a'),
+      segmentBytesMax: 300,
       drawIncarnation: () => incarnation,
     });
     const { hardState, log } = await recover({
-      ...{ group: 'Test', peer: peer('a') },
+      group: 'Test',
+      peer: peer('a'),
       options: {
-        ...{ storage, clock: new ManualClock() },
-        ...{ initialVoters: new Set([peer('a')]), initialState: 'new' },
+        storage,
+        clock: new ManualClock(),
+        initialVoters: new Set([peer('a')]),
+        initialState: 'new',
       },
     });
     const covered = await readSnapshot(storage);

@@ -21,9 +21,13 @@ export function addEcho(
   { lastPlane, answered }: { readonly lastPlane?: Plane; readonly answered?: () => void } = {},
 ): void {
   const method: MethodDefinition<Buffer, Buffer> = {
-    ...{ path: `/${name}/echo`, requestStream: false, responseStream: false },
-    ...{ requestSerialize: same, requestDeserialize: same },
-    ...{ responseSerialize: same, responseDeserialize: same },
+    path: `/${name}/echo`,
+    requestStream: false,
+    responseStream: false,
+    requestSerialize: same,
+    requestDeserialize: same,
+    responseSerialize: same,
+    responseDeserialize: same,
   };
   const echo = ({ request }: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>) => {
     done(null, request);

@@ -10,9 +10,13 @@ import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 const same = (bytes: Buffer): Buffer => bytes;
 
 export const ECHO: MethodDefinition<Buffer, Buffer> = {
-  ...{ path: '/x/echoes', requestStream: true, responseStream: true },
-  ...{ requestSerialize: same, requestDeserialize: same },
-  ...{ responseSerialize: same, responseDeserialize: same },
+  path: '/x/echoes',
+  requestStream: true,
+  responseStream: true,
+  requestSerialize: same,
+  requestDeserialize: same,
+  responseSerialize: same,
+  responseDeserialize: same,
 };
 
 /** Serves direct calls that answer each message by the same; `opened` may do something else. */

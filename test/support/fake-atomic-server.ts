@@ -101,7 +101,9 @@ export class FakeAtomicServer implements AsyncDisposable {
   /** Whether it refuses callers that have seen another history. */
   refusesOthers = true;
   readonly #told = new OriginMetadata(() => ({
-    ...{ lineage: '', clusterId: '', incarnation: this.address },
+    lineage: '',
+    clusterId: '',
+    incarnation: this.address,
     ...this.origin,
   }));
   readonly #server: Server;

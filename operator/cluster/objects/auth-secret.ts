@@ -90,7 +90,8 @@ function freshSecret(): string {
 function secretObject({ namespace, name }: ClusterName, owner: OwnerReference, secret: string) {
   return {
     metadata: {
-      ...{ namespace, name: authSecretName(name) },
+      namespace,
+      name: authSecretName(name),
       labels: commonLabels(name),
       ownerReferences: [owner],
     },

@@ -31,7 +31,9 @@ export function wantedObjects(observed: Observed, owner: OwnerReference): readon
     { type: SERVICE_ACCOUNTS, object: serviceAccount(observed, owner) },
     { type: CONFIG_MAPS, object: connection(observed, originOf(observed), owner) },
     ...services(observed, {
-      ...{ members: membersAtMost(observed), owner, lineage: lineageLabelOf(observed) },
+      members: membersAtMost(observed),
+      owner,
+      lineage: lineageLabelOf(observed),
     }).map((object) => ({ type: SERVICES, object })),
     ...(podDisruptionBudget === 'Enabled'
       ? [{ type: DISRUPTION_BUDGETS, object: disruptionBudget(observed, sizes, owner) }]
@@ -78,7 +80,8 @@ export function wantedPodLabels(
   const role = group.leader === ordinal ? 'leader' : 'follower';
   return {
     ...ofLineage,
-    ...{ [LABELS.voter]: votes ? 'true' : null, [LABELS.role]: votes ? role : null },
+    [LABELS.voter]: votes ? 'true' : null,
+    [LABELS.role]: votes ? role : null,
   };
 }
 

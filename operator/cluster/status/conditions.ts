@@ -65,7 +65,10 @@ const READY_DURING: Readonly<Record<Exclude<OperationType, 'Grow'>, ReasonOf<'Re
 function ready(observed: Observed, plan: Plan): ConditionState {
   const { group, spec } = observed;
   const no = (reason: ReasonOf<'Ready'>, message: string): ConditionState => ({
-    ...{ type: 'Ready', status: 'False', reason, message },
+    type: 'Ready',
+    status: 'False',
+    reason,
+    message,
   });
   if (isAsleep(observed)) {
     return no('Hibernated', 'the pods are off: set spec.hibernate: false');
@@ -137,7 +140,10 @@ function degraded(observed: Observed): ConditionState {
 
 function reconciling({ spec }: Observed, { operation, stalled, action }: Plan): ConditionState {
   const no = (reason: ReasonOf<'Reconciling'>, message: string): ConditionState => ({
-    ...{ type: 'Reconciling', status: 'False', reason, message },
+    type: 'Reconciling',
+    status: 'False',
+    reason,
+    message,
   });
   if (spec.paused) return no('Paused', 'spec.paused is set');
   if (stalled !== undefined) return no('Stalled', stalled.message);
@@ -158,7 +164,10 @@ function stalled({ stalled: why }: Plan): ConditionState {
 function quorumLost(observed: Observed, plan: Plan): ConditionState {
   const { group, spec, status } = observed;
   const no = (reason: ReasonOf<'QuorumLost'>, message: string): ConditionState => ({
-    ...{ type: 'QuorumLost', status: 'False', reason, message },
+    type: 'QuorumLost',
+    status: 'False',
+    reason,
+    message,
   });
   if (group !== undefined) return no('QuorumPresent', 'a quorum takes part');
   if (spec.hibernate) return no('Hibernated', 'the pods are off');

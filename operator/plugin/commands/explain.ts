@@ -103,7 +103,9 @@ function gatesOf({ cluster }: Look): readonly Gate[] {
     ...conditions.filter(({ type, status: is }) => HOLDING.has(type) && is === 'True'),
     ...conditionsAmiss(cluster),
   ].map(({ type, reason, message, lastTransitionTime }) => ({
-    ...{ what: `${type} (${reason})`, message, since: lastTransitionTime },
+    what: `${type} (${reason})`,
+    message,
+    since: lastTransitionTime,
   }));
   return [...first, ...others];
 }

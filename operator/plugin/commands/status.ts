@@ -56,8 +56,10 @@ function summaryOf({ metadata, status = {} }: AtomicClusterObject): SummaryRow {
   const { leader, term, voters, quorum, faultTolerance, version, operation } = status;
   const ready = conditionOf(status, 'Ready');
   return {
-    ...{ namespace: metadata.namespace ?? '', name: metadata.name },
-    ...{ status: ready?.reason ?? 'Unknown', participating: status.readyReplicas ?? 0 },
+    namespace: metadata.namespace ?? '',
+    name: metadata.name,
+    status: ready?.reason ?? 'Unknown',
+    participating: status.readyReplicas ?? 0,
     ...known({ leader, term, voters, quorum, faultTolerance, version, operation }),
   };
 }

@@ -104,7 +104,8 @@ async function arrived(
   const never = new AbortController().signal;
   while (ports.clock.now() < endMs) {
     const { leaderId, term } = await server.status({
-      ...{ linearizable: false, timeoutMs: CALL_TIMEOUT_MS },
+      linearizable: false,
+      timeoutMs: CALL_TIMEOUT_MS,
     });
     if (leaderId === peer) return { term };
     await delay(ports.clock, LOOK_AGAIN_MS, never);

@@ -28,7 +28,8 @@ const CLEAR_BELOW = '\u001b[J';
 export function processTerminal(): Terminal {
   const { print, warn, unread } = processOutput();
   return {
-    ...{ print, warn },
+    print,
+    warn,
     stopSignal: () => {
       const stopping = new AbortController();
       for (const name of ['SIGINT', 'SIGTERM'] as const) {

@@ -28,7 +28,8 @@ export function connectTo(flags: ConnectionFlags): PluginPorts {
   return {
     api,
     clock: systemClock,
-    ...{ namespace, where: whereText({ ...flags, namespace }) },
+    namespace,
+    where: whereText({ ...flags, namespace }),
     readPage: ({ namespace: where, name }) => {
       const server = `${name}:${String(PORTS.http)}`;
       const path = `${pathOf(PODS, where)}/${server}/proxy/status.json`;

@@ -61,9 +61,13 @@ export async function lookAt(
   const wanted = { ...objects, cluster: withGoal(cluster, goal) };
   using replicas = seenReplicas(cluster, objects.pods, pages.read);
   const observation = await observe(wanted, {
-    ...{ replicas, fence: 0, monitored: undefined, now: ports.clock.wallTime() },
+    replicas,
+    fence: 0,
+    monitored: undefined,
+    now: ports.clock.wallTime(),
     growthRefused: () => growthRefusal(cluster),
-    ...{ certificate: toldCertificate(cluster), recovery },
+    certificate: toldCertificate(cluster),
+    recovery,
     image: (spec, status) => serverImage(spec, status, liveImage(objects.statefulSet)),
   });
   const template = wantedTemplate(observation, cluster, objects);
@@ -115,7 +119,8 @@ async function readObjects(
     ),
   ]);
   const found = {
-    ...{ cluster, statefulSet },
+    cluster,
+    statefulSet,
     pods: (pods?.items ?? []).filter(({ metadata }) => metadata.name.startsWith(`${name}-`)),
     claims: claims?.items ?? [],
   };

@@ -69,9 +69,14 @@ function onlyAsked(seen: SeenGroup, ordinal: number | undefined): Replica {
       return damaged === undefined ? refuse() : Promise.reject(unusableDisk(damaged.damage));
     },
     replica: () => (damaged === undefined ? refuse() : Promise.resolve(damaged)),
-    ...{ bootstrap: refuse, joinFresh: refuse, claimOperator: refuse, changePeers: refuse },
+    bootstrap: refuse,
+    joinFresh: refuse,
+    claimOperator: refuse,
+    changePeers: refuse,
     shownCertificate: refuse,
-    ...{ transferLeader: refuse, prepareReset: refuse, resetStep: refuse },
+    transferLeader: refuse,
+    prepareReset: refuse,
+    resetStep: refuse,
     [Symbol.dispose]: () => undefined,
   };
 }
@@ -176,7 +181,10 @@ class SeenGroup {
       const matchIndex = this.#diskOf(ordinal).lastIndex;
       return [
         {
-          ...{ peerId: peer, voter: peers.includes(peer), matchIndex, nextIndex: matchIndex + 1 },
+          peerId: peer,
+          voter: peers.includes(peer),
+          matchIndex,
+          nextIndex: matchIndex + 1,
           incarnation: isLost ? LOST_DISK : this.#incarnationOf(ordinal),
           lastContactMs: this.#contactMs(ordinal),
           installingSnapshot: this.#bestEntry(ordinal)?.installingSnapshot ?? false,

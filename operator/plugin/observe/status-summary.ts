@@ -55,7 +55,8 @@ export function pictureOf(look: Look): Picture {
   const committedIndex = committedOf(look, group.leader);
   const { leader, term, voters, quorum, faultTolerance } = group;
   return {
-    ...{ namespace: observed.namespace, name: observed.name },
+    namespace: observed.namespace,
+    name: observed.name,
     status: ready?.reason ?? 'Unknown',
     message: ready?.message ?? 'the operator has not looked at it yet: does it run?',
     ...known({ leader, term, voters, quorum, faultTolerance, committedIndex }),
@@ -84,7 +85,9 @@ function memberPicture(
   return {
     pod: name,
     ...known({ node }),
-    ...{ role, state, votes },
+    role,
+    state,
+    votes,
     ...known({ version, appliedIndex, lag }),
     ...known({ lastContactMs: live?.lastContactMs, trouble: troubleOf(look, ordinal, pod) }),
   };

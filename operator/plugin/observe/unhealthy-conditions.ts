@@ -40,19 +40,23 @@ type Decision = {
 const DECISIONS: Readonly<Partial<Record<ReasonOf<'RecoveryRequired'>, Decision>>> = {
   MajorityLost: {
     why: 'a majority is lost, and no recovery is under way',
-    ...{ advice: 'see what can be done', command: 'plan' },
+    advice: 'see what can be done',
+    command: 'plan',
   },
   Incomplete: {
     why: 'a recovery waits for you: there is no plan yet, for a disk could not be read',
-    ...{ advice: 'see which one, and what can be done', command: 'plan' },
+    advice: 'see which one, and what can be done',
+    command: 'plan',
   },
   PlanReady: {
     why: 'a recovery waits for you: it has a plan that nobody has approved',
-    ...{ advice: 'read what loses nothing, and what the plan would do', command: 'plan' },
+    advice: 'read what loses nothing, and what the plan would do',
+    command: 'plan',
   },
   ReadOnly: {
     why: 'a recovery waits for you: only reads are served until you decide',
-    ...{ advice: 'take writes again, or go back', command: 'status' },
+    advice: 'take writes again, or go back',
+    command: 'status',
   },
 };
 

@@ -35,7 +35,8 @@ export async function approveRecovery(
     if (flags.yes !== true) await confirm(recovery, plan, tools);
   }
   const words = {
-    ...{ approvedPlanHash: hash, acceptUnfenced: [...acceptUnfenced] },
+    approvedPlanHash: hash,
+    acceptUnfenced: [...acceptUnfenced],
     ...(reopen !== undefined && { reopen }),
   };
   // Judged again: the facts may have changed while the person was thinking.

@@ -24,7 +24,8 @@ const UNREAD: ReadonlySet<RecoveryReplica['state']> = new Set(['Silent', 'Starti
 export function nextSteps(recovery: RecoveryObject, place: Place): readonly NextStep[] {
   const cluster = recovery.spec?.clusterName ?? '';
   const step: MakeStep = (what, command, ...flags) => ({
-    ...{ what, command: commandText(command, cluster, place, ...flags) },
+    what,
+    command: commandText(command, cluster, place, ...flags),
   });
   if (isUnguarded(recovery)) {
     return [step('have approvals guarded, then give this one up and make another plan', 'abort')];
@@ -42,10 +43,17 @@ const beginAnew: StepsOf = (_, step) => [
 
 /** In the other states a person can only wait. */
 const STEPS: Readonly<Partial<Record<RecoveryState, StepsOf>>> = {
-  ...{ Planned: plannedSteps, Incomplete: incompleteSteps, ReadOnly: readOnlySteps },
-  ...{ Approved: giveUp, Fencing: giveUp, SafetyCopy: giveUp },
-  ...{ Resetting: goBack, Verifying: goBack },
-  ...{ Failed: beginAnew, Aborted: beginAnew, RolledBack: beginAnew },
+  Planned: plannedSteps,
+  Incomplete: incompleteSteps,
+  ReadOnly: readOnlySteps,
+  Approved: giveUp,
+  Fencing: giveUp,
+  SafetyCopy: giveUp,
+  Resetting: goBack,
+  Verifying: goBack,
+  Failed: beginAnew,
+  Aborted: beginAnew,
+  RolledBack: beginAnew,
 };
 
 function plannedSteps(

@@ -37,7 +37,9 @@ function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observe
       return withGroup({ ...observed, fence: action.fence }, { fence: action.fence });
     case 'joinFresh':
       return withPod(observed, action.ordinal, {
-        ...{ report: emptyReport(action.ordinal), damage: undefined, trouble: undefined },
+        report: emptyReport(action.ordinal),
+        damage: undefined,
+        trouble: undefined,
       });
     case 'changePeers':
       return withVoters(observed, action.voters);
@@ -110,8 +112,14 @@ function withReplicas(observed: Observed, replicas: number): Observed {
 
 function newPod(observed: Observed, ordinal: number): PodView {
   return {
-    ...{ ordinal, uid: `${PLANNED}-${String(ordinal)}`, node: PLANNED, trouble: undefined },
-    ...{ ready: true, deleting: false, report: reportOf(observed, ordinal), damage: undefined },
+    ordinal,
+    uid: `${PLANNED}-${String(ordinal)}`,
+    node: PLANNED,
+    trouble: undefined,
+    ready: true,
+    deleting: false,
+    report: reportOf(observed, ordinal),
+    damage: undefined,
     revision: observed.statefulSet?.updateRevision ?? PLANNED,
   };
 }
@@ -119,9 +127,16 @@ function newPod(observed: Observed, ordinal: number): PodView {
 function newClaim({ spec }: Observed, ordinal: number): ClaimView {
   const bytes = quantityBytes(spec.storage.size);
   return {
-    ...{ ordinal, uid: `${PLANNED}-${String(ordinal)}`, bound: true, deleting: false },
-    ...{ clusterId: undefined, quarantinedAt: undefined, lost: false, growth: undefined },
-    ...{ requestedBytes: bytes, capacityBytes: bytes },
+    ordinal,
+    uid: `${PLANNED}-${String(ordinal)}`,
+    bound: true,
+    deleting: false,
+    clusterId: undefined,
+    quarantinedAt: undefined,
+    lost: false,
+    growth: undefined,
+    requestedBytes: bytes,
+    capacityBytes: bytes,
   };
 }
 
@@ -138,16 +153,29 @@ function reportOf({ group, claims }: Observed, ordinal: number): MemberReport {
 
 function emptyReport(ordinal: number): MemberReport {
   return {
-    ...{ incarnation: `${PLANNED}-${String(ordinal)}`, clusterId: '', lineage: '', joined: false },
-    ...{ lastIndex: 0, committedIndex: 0, configurationIndex: 0, voters: [], version: '' },
+    incarnation: `${PLANNED}-${String(ordinal)}`,
+    clusterId: '',
+    lineage: '',
+    joined: false,
+    lastIndex: 0,
+    committedIndex: 0,
+    configurationIndex: 0,
+    voters: [],
+    version: '',
   };
 }
 
 function joinedReport(group: GroupView, { incarnation, matchIndex }: VoterView): MemberReport {
   const { clusterId, lineage, commitIndex, configurationIndex, voters } = group;
   return {
-    ...{ incarnation, clusterId, lineage, joined: true, configurationIndex, version: '' },
-    ...{ lastIndex: matchIndex, committedIndex: commitIndex },
+    incarnation,
+    clusterId,
+    lineage,
+    joined: true,
+    configurationIndex,
+    version: '',
+    lastIndex: matchIndex,
+    committedIndex: commitIndex,
     voters: voters.map(({ ordinal }) => ordinal),
   };
 }
@@ -162,8 +190,16 @@ function withParticipants(group: GroupView, ordinals: readonly number[]): GroupV
 function withFirstMember(observed: Observed, clusterId: string): Observed {
   const voter = { ordinal: 0, incarnation: `${PLANNED}-0`, matchIndex: 1, participating: true };
   const group: GroupView = {
-    ...{ clusterId, lineage: PLANNED, term: 1, leader: 0, commitIndex: 1, configurationIndex: 1 },
-    ...{ stable: true, fence: observed.fence ?? 0, voters: [voter], learners: [] },
+    clusterId,
+    lineage: PLANNED,
+    term: 1,
+    leader: 0,
+    commitIndex: 1,
+    configurationIndex: 1,
+    stable: true,
+    fence: observed.fence ?? 0,
+    voters: [voter],
+    learners: [],
   };
   const status = { ...observed.status, lineage: { id: PLANNED, sequence: 0 } };
   const begun = { ...observed, status, group };
@@ -210,7 +246,9 @@ function restartedPod(observed: Observed, ordinal: number): Partial<PodView> {
   const { statefulSet, pods } = observed;
   const before = pods.find((pod) => pod.ordinal === ordinal);
   const pod = {
-    ...{ ...before, uid: `${before?.uid ?? ''}-${PLANNED}`, deleting: false },
+    ...before,
+    uid: `${before?.uid ?? ''}-${PLANNED}`,
+    deleting: false,
     revision: statefulSet?.updateRevision ?? PLANNED,
     node: before?.node ?? PLANNED,
   };

@@ -85,7 +85,10 @@ function stepOf(world: Observed, { action, operation }: Plan, before = world): S
   const { group, name } = world;
   const leader = group?.leader === undefined ? undefined : `${name}-${String(group.leader)}`;
   return {
-    ...{ type: 'act', operation: operation?.type, action: action?.type, leader },
+    type: 'act',
+    operation: operation?.type,
+    action: action?.type,
+    leader,
     message: action === undefined ? '' : noteOf(name, action, operation),
     voters: group?.voters.length,
     tolerance: group && faultTolerance(group),

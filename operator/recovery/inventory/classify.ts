@@ -19,11 +19,16 @@ export function classify(inventory: Inventory, member: SeenMember): RecoveryRepl
   const disk = report ?? (volume?.type === 'read' ? volume.report : undefined);
   const known = disk === undefined || disk.incarnation === '' ? undefined : disk;
   return {
-    ...{ name, state, fenced, reason: reason.slice(0, REASON_LENGTH_MAX) },
+    name,
+    state,
+    fenced,
+    reason: reason.slice(0, REASON_LENGTH_MAX),
     ...(known !== undefined && {
       incarnation: known.incarnation,
       ...(known.lineage !== '' && { lineage: known.lineage }),
-      ...{ term: known.term, lastLog: known.lastLog, commitIndex: known.commitIndex },
+      term: known.term,
+      lastLog: known.lastLog,
+      commitIndex: known.commitIndex,
     }),
   };
 }

@@ -33,13 +33,19 @@ export function collectInventory(
     const claim = observed.claims.find((one) => one.ordinal === ordinal);
     const report = reports.get(ordinal);
     return {
-      ...{ ordinal, name: podName(name, ordinal), votes: noted.has(ordinal), report },
+      ordinal,
+      name: podName(name, ordinal),
+      votes: noted.has(ordinal),
+      report,
       pod: pod && seenPod(pod, objects, podName(name, ordinal)),
-      ...{ claim: claim && seenClaim(claim), volume: undefined },
+      claim: claim && seenClaim(claim),
+      volume: undefined,
     };
   };
   return {
-    ...{ namespace, name, now },
+    namespace,
+    name,
+    now,
     clusterID: status.clusterID ?? '',
     lineage,
     configurationIndex: status.configurationIndex ?? 0,
@@ -75,7 +81,10 @@ function seenPod(
   const live = pods.find(({ metadata }) => metadata.name === name);
   const known = node === undefined ? undefined : nodesByName?.get(node);
   return {
-    ...{ uid, node, deleting, trouble },
+    uid,
+    node,
+    deleting,
+    trouble,
     nodeGone: nodesByName !== undefined && node !== undefined && isGone(known),
     nodeReady: isReady(known),
     running: live !== undefined && runs(live),

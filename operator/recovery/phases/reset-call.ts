@@ -19,8 +19,13 @@ export function prepareCall(
     if (expected === undefined) return [];
     const { ordinal } = survivor;
     return {
-      ...{ ordinal, newPeers, planHash: plan.hash, peerId: peerId(inventory, ordinal) },
-      ...{ lineage: plan.newLineage, term: plan.term, expectedLineage: plan.lineage },
+      ordinal,
+      newPeers,
+      planHash: plan.hash,
+      peerId: peerId(inventory, ordinal),
+      lineage: plan.newLineage,
+      term: plan.term,
+      expectedLineage: plan.lineage,
       lastLog: plan.lastLog,
       ...expected,
     };

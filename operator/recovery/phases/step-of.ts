@@ -55,7 +55,12 @@ export function stepOf(look: RecoveryLook, parts: StepParts): RecoveryStep {
   const finished = isFinal(state);
   const waitMs = soon ? SOON_MS : WAIT_MS;
   return {
-    ...{ state, message: withFailure(look, parts), plan, call, refused, finished },
+    state,
+    message: withFailure(look, parts),
+    plan,
+    call,
+    refused,
+    finished,
     replicas: replicasOf(look, plan),
     requeueAfterMs: finished ? IDLE_MS : waitMs,
   };

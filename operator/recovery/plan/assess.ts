@@ -65,9 +65,13 @@ function outcomeOf(
     return { type: 'incomplete', message, cheaper };
   }
   const facts = {
-    ...{ clusterID: inventory.clusterID, lineage: inventory.lineage },
+    clusterID: inventory.clusterID,
+    lineage: inventory.lineage,
     term: Math.max(...read.map(({ report }) => report.term)) + 1,
-    ...{ survivors, leader: leader.name, others, needsAcceptMissing: needsAccept },
+    survivors,
+    leader: leader.name,
+    others,
+    needsAcceptMissing: needsAccept,
     needsAcceptUnfenced: unfencedOf(configuration, inventory.replicas, {
       voters: left.voters,
       others,
@@ -108,12 +112,17 @@ function planOf(
   const committed = Math.max(...read.map(({ report }) => report.commitIndex));
   const index = lastLog?.index ?? 0;
   return {
-    ...{ hash, clusterID, lineage, term, leader },
+    hash,
+    clusterID,
+    lineage,
+    term,
+    leader,
     newLineage: afterPlan(lineage, hash),
     survivors: survivors.map(({ name }) => name),
     lastLog: { term: lastLog?.term ?? 0, index },
     uncommitted: Math.max(0, index - committed),
-    ...{ loss: bound.sentence, kept: bound.kept },
+    loss: bound.sentence,
+    kept: bound.kept,
     needsAcceptMissing: [...facts.needsAcceptMissing],
     needsAcceptUnfenced: [...facts.needsAcceptUnfenced],
     cheaper,

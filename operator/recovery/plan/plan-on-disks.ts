@@ -29,12 +29,21 @@ export function planOnDisks({ inventory, spec, now }: RecoveryLook): RecoveryPla
   const lastLog = longest(gone.map(({ member }) => member.report.lastLog));
   const leader = gone.find(({ member }) => member.report.lastLog === lastLog) ?? first;
   return {
-    ...{ hash, newLineage, survivors, lastLog, leader: leader.member.name },
+    hash,
+    newLineage,
+    survivors,
+    lastLog,
+    leader: leader.member.name,
     lineage: newLineage.slice(0, -(hash.length + 1)),
     clusterID: inventory.clusterID,
     term: Math.max(...gone.map(({ member }) => member.report.term)),
-    ...{ uncommitted: 0, needsAcceptMissing: [], needsAcceptUnfenced: [], cheaper: [] },
-    ...{ loss: REBUILT, kept: { what: 'Unknown' }, expiresAt: `${now.slice(0, 19)}Z` },
+    uncommitted: 0,
+    needsAcceptMissing: [],
+    needsAcceptUnfenced: [],
+    cheaper: [],
+    loss: REBUILT,
+    kept: { what: 'Unknown' },
+    expiresAt: `${now.slice(0, 19)}Z`,
   };
 }
 

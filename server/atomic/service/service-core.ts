@@ -59,7 +59,11 @@ export class AtomicServiceCore {
       this.#backpressure.release(this.operationsInFlight === 0 ? Infinity : operations);
     });
     const shared = {
-      ...{ node, stateMachine, clock, admission: this.#admission, deadlines: this.#deadlines },
+      node,
+      stateMachine,
+      clock,
+      admission: this.#admission,
+      deadlines: this.#deadlines,
       leader: () => this.leader(),
     };
     this.#writes = new WriteBatcher({

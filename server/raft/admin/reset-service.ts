@@ -72,7 +72,10 @@ export function planFrom(
     throw new RaftError('EINVAL', text);
   }
   return {
-    ...{ planHash, voters, term: Term(term), lineage: Lineage(request.lineage) },
+    planHash,
+    voters,
+    term: Term(term),
+    lineage: Lineage(request.lineage),
     lastLog: logIdOf(lastLog),
     expected: {
       incarnation: Incarnation(request.expectedIncarnation),

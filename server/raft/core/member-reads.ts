@@ -9,7 +9,8 @@ import { heartbeatIntervalMs, type RaftState } from './state.ts';
 const PATIENCE = 2;
 
 const UNANSWERED: Refusal = {
-  ...{ code: 'ERAFTTIMEDOUT', outcome: 'notProposed' },
+  code: 'ERAFTTIMEDOUT',
+  outcome: 'notProposed',
   text: 'the leader did not answer in time, or this member lags behind it',
 };
 

@@ -24,9 +24,16 @@ export async function inspectedDisk(content: DiskContent): Promise<InspectedDisk
   const { incarnation } = identity;
   const state = createState(coreOptionsOf({ seed: 0 }, { peer, incarnation }), recovered);
   const status = nodeStatus(state, {
-    ...{ identity, lifecycle: 'shutdown', now: recovered.now, diskIndex: state.durableIndex },
-    ...{ applyingIndex: 0, pendingIndex: 0, pendingTasks: 0, refusedMessages: {} },
-    ...{ snapshotActivity: 'idle', snapshotTimerMs: undefined },
+    identity,
+    lifecycle: 'shutdown',
+    now: recovered.now,
+    diskIndex: state.durableIndex,
+    applyingIndex: 0,
+    pendingIndex: 0,
+    pendingTasks: 0,
+    refusedMessages: {},
+    snapshotActivity: 'idle',
+    snapshotTimerMs: undefined,
   });
   return { status, damage: content.damage === '' ? damage : content.damage };
 }
@@ -37,9 +44,11 @@ async function startFrom(
 ): Promise<{ readonly recovered: Recovered; readonly damage: string }> {
   const startWith = (recoveredLog: RecoveredLog): Promise<Recovered> =>
     recover({
-      ...{ group: identity.group, peer },
+      group: identity.group,
+      peer,
       options: {
-        ...{ clock: { now: () => MonotonicMs(0) }, initialVoters: new Set<PeerId>() },
+        clock: { now: () => MonotonicMs(0) },
+        initialVoters: new Set<PeerId>(),
         storage: {
           log: { recovered: recoveredLog, reset: nothing },
           meta: { recovered: hardState, save: nothing },

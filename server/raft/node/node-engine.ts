@@ -254,7 +254,10 @@ export class NodeEngine<Context> {
   #createMessages(): PeerMessages {
     const { storage, transport, logger } = this.#options;
     return new PeerMessages({
-      ...{ group: this.#group, identity: storage.identity, transport, logger },
+      group: this.#group,
+      identity: storage.identity,
+      transport,
+      logger,
       isActive: () => this.#failure === undefined && !this.#stopping,
       isMember: (peer) => membersOf(this.state.configurations.latest().configuration).has(peer),
       deliver: (message) => {
@@ -285,7 +288,10 @@ export class NodeEngine<Context> {
   #createSpace(): DiskSpace {
     const { clock, storage } = this.#options;
     return new DiskSpace({
-      ...{ clock, log: storage.log, state: this.state, requests: this.requests },
+      clock,
+      log: storage.log,
+      state: this.state,
+      requests: this.requests,
       persist: this.persist,
       submit: (event) => {
         this.driver.submit(event);

@@ -57,7 +57,8 @@ export async function recover(start: Start): Promise<Recovered> {
     initialVoters,
     joined,
     reset: reset && {
-      ...{ voters: new Set(reset.voters), term: reset.term },
+      voters: new Set(reset.voters),
+      term: reset.term,
       lastLog: reset.planned?.lastLog,
     },
     ...(isUsed && loyalMs !== undefined && { loyalMs }),

@@ -74,7 +74,11 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     stableFollowers: new Map(members.map((one) => [one.peer, memberStatus(one)])),
     unstableFollowers: new Map(catchingUp.map((one) => [one.peer, peerStatus(one, now)])),
     identity: {
-      ...{ clusterId, incarnation, lineage, joined, supersededBy },
+      clusterId,
+      incarnation,
+      lineage,
+      joined,
+      supersededBy,
       reset: resetStatus(identity),
     },
     votedFor: state.hardState.votedFor,

@@ -36,8 +36,12 @@ export type PeerMessagesPorts = {
 /** What passes between this disk and its peers: whom it listens to, and as whom it speaks. */
 export class PeerMessages {
   readonly refusals: Record<ReceiveRefusal, number> = {
-    ...{ unknownGroup: 0, clusterMismatch: 0, lineageMismatch: 0 },
-    ...{ incarnationMismatch: 0, notActive: 0, superseded: 0 },
+    unknownGroup: 0,
+    clusterMismatch: 0,
+    lineageMismatch: 0,
+    incarnationMismatch: 0,
+    notActive: 0,
+    superseded: 0,
   };
   readonly #ports: PeerMessagesPorts;
   /** The disk that each peer spoke from last. */

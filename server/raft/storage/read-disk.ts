@@ -39,7 +39,8 @@ export async function readDisk(fileSystem: FileSystem, dataPath: string): Promis
   const hardState = await unlessDamaged(readRaftMeta(fileSystem, `${dataPath}/raft_meta`, history));
   return {
     identity: identity ?? firstIdentity({ ...NOBODY, hasData: lastTerm > 0 }),
-    ...{ log, snapshot: meta },
+    log,
+    snapshot: meta,
     hardState: hardState ?? { term: lastTerm, votedFor: undefined, votedIncarnation: undefined },
     damage: damages.find((one) => one !== '') ?? '',
   };

@@ -72,7 +72,9 @@ async function speed(options: ModeOptions): Promise<Part> {
   const compared = [cas(1), cas(64), cas(256), unary, get];
   const wanted = [...compared, ...compared.map(atEtcd), cas(512)];
   const outcome = await measureLoad({
-    ...{ ...options, sync: true, inFlight: [1, 64, 256, 512] },
+    ...options,
+    sync: true,
+    inFlight: [1, 64, 256, 512],
     operations: ['cas', 'get'],
     isWanted: (kind) => wanted.some((one) => isSame(one, kind)),
   });

@@ -31,8 +31,13 @@ export async function measureGroups(options: GroupsOptions): Promise<Outcome> {
   const head = ['groups', 'led by each server', 'ops/s', 'p50 us', 'p99 us', 'CPU us/op', 'MiB'];
   const rows = steps.map((step) => {
     return [
-      ...[step.groups, step.leaders.join(' '), step.opsPerSecond, step.p50Us, step.p99Us],
-      ...[tenths(cpuUsOf(step)), step.leaderMemory],
+      step.groups,
+      step.leaders.join(' '),
+      step.opsPerSecond,
+      step.p50Us,
+      step.p99Us,
+      tenths(cpuUsOf(step)),
+      step.leaderMemory,
     ];
   });
   return { table: table([head, ...rows]), data: { steps }, failures: failuresOf(steps) };
@@ -47,7 +52,9 @@ async function measureGroupsOnce(options: GroupsOptions, groups: number): Promis
   });
   const load = running.use(
     new ShardedClient({
-      ...{ servers: own.servers.cluster.conf, groups: names, timeoutMs: CLIENT_TIMEOUT_MS },
+      servers: own.servers.cluster.conf,
+      groups: names,
+      timeoutMs: CLIENT_TIMEOUT_MS,
     }),
   );
   const slot = await measureSlot(

@@ -39,7 +39,8 @@ export async function measureLoopDelay(
   await using running = new AsyncDisposableStack();
   const probe = running.use(new LoopProbe());
   const own = await atomicraft(running, {
-    ...{ ...options, flags: NO_SNAPSHOTS },
+    ...options,
+    flags: NO_SNAPSHOTS,
     ...probe.serverOptions,
   });
   const phases: Phase[] = [];
@@ -105,12 +106,24 @@ async function startNewcomer({ servers, client }: AtomicraftTarget): Promise<Ser
 
 function tableOf(phases: readonly Phase[]): string {
   const head = [
-    ...['event loop of the leader, delay in ms', 'seconds', 'ops/s', 'p50', 'p99.9', 'longest'],
-    ...['at work: p99.9', 'longest'],
+    'event loop of the leader, delay in ms',
+    'seconds',
+    'ops/s',
+    'p50',
+    'p99.9',
+    'longest',
+    'at work: p99.9',
+    'longest',
   ];
   const rows = phases.map((phase) => [
-    ...[PHASES[phase.during], phase.seconds, phase.opsPerSecond],
-    ...[phase.p50Ms, phase.p999Ms, phase.maxMs, phase.busyP999Ms, phase.busyMaxMs],
+    PHASES[phase.during],
+    phase.seconds,
+    phase.opsPerSecond,
+    phase.p50Ms,
+    phase.p999Ms,
+    phase.maxMs,
+    phase.busyP999Ms,
+    phase.busyMaxMs,
   ]);
   return table([head, ...rows]);
 }

@@ -39,7 +39,10 @@ export async function fillAndWeigh(
     await take(target, 'restarted');
   }
   const rows = memory.map(({ system, when, resident, anonymous }) => [
-    ...[system, when, resident, anonymous],
+    system,
+    when,
+    resident,
+    anonymous,
   ]);
   return {
     table: table([['system', 'counters', 'resident MiB', 'of it anonymous'], ...rows]),

@@ -64,7 +64,9 @@ export async function measureOverload(options: OverloadOptions): Promise<Outcome
   }
   const { leader, followers } = await servers.pids();
   const data = {
-    ...{ peaks, overloads, goodput: ratioOf(overloads, peaks, ({ answered }) => answered) },
+    peaks,
+    overloads,
+    goodput: ratioOf(overloads, peaks, ({ answered }) => answered),
     memory: Math.max(...[leader, ...followers].map((pid) => memoryOf(pid).residentPeak)),
     elections: (await servers.progress()).term - term,
   };

@@ -75,7 +75,9 @@ export async function measureScale(
     }
   }
   const steps = groups.map(({ size, logEntries, slots }) => ({
-    ...{ ...resultOf(LOAD, slots), size, logEntries },
+    ...resultOf(LOAD, slots),
+    size,
+    logEntries,
     ratio: ratioOf(slots, groups[0]?.slots ?? [], ({ opsPerSecond }) => opsPerSecond),
   }));
   return { table: tableOf(of, steps), data: { of, steps }, failures: failuresOf(steps) };
@@ -130,8 +132,14 @@ function spreadOver(client: LoadTarget, counters: number): LoadTarget {
 function tableOf(of: Dimension, steps: readonly Step[]): string {
   const head = [of, 'ops/s', 'of the first', 'p50 us', 'p99 us', 'CPU us/op', 'entries/sync'];
   const rows = steps.map((step) => [
-    ...[step.size, step.opsPerSecond, step.ratio.toFixed(2), step.p50Us, step.p99Us],
-    ...[step.cpuUsPerOp.all, step.entriesPerSync, step.leaderMemory],
+    step.size,
+    step.opsPerSecond,
+    step.ratio.toFixed(2),
+    step.p50Us,
+    step.p99Us,
+    step.cpuUsPerOp.all,
+    step.entriesPerSync,
+    step.leaderMemory,
   ]);
   return table([[...head, 'leader MiB'], ...rows]);
 }

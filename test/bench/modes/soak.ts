@@ -29,8 +29,13 @@ export async function measureSoak(options: SoakOptions): Promise<Outcome> {
   }
   const head = ['part', 'ops/s', 'p50 us', 'p99 us', 'p99.9 us', 'leader MiB', 'failures'];
   const rows = parts.map((part, at) => [
-    ...[at + 1, part.opsPerSecond, part.p50Us, part.p99Us, part.p999Us],
-    ...[part.leaderMemory, part.failures],
+    at + 1,
+    part.opsPerSecond,
+    part.p50Us,
+    part.p99Us,
+    part.p999Us,
+    part.leaderMemory,
+    part.failures,
   ]);
   return { table: table([head, ...rows]), data: { minutes, parts }, failures: failuresOf(parts) };
 }

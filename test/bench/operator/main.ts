@@ -23,8 +23,10 @@ type Row = readonly [name: string, value: string];
 
 /** Lines about each step of hundreds of clusters say nothing here. */
 const LOGGER: Logger = {
-  ...{ debug: () => undefined, info: () => undefined },
-  ...{ warn: console.warn, error: console.error },
+  debug: () => undefined,
+  info: () => undefined,
+  warn: console.warn,
+  error: console.error,
 };
 
 function memory(): { readonly heap: number; readonly resident: number } {
@@ -42,7 +44,9 @@ async function startOperator(api: KubernetesClient): Promise<{
   const ours = `:${String(PORTS.grpc)}`;
   const theirs = `:${String(await api.port)}`;
   const operator = new RunningOperator({
-    ...{ api, clock: systemClock, logger: LOGGER },
+    api,
+    clock: systemClock,
+    logger: LOGGER,
     connect: (address, authSecret) => connectReplica(address.replace(ours, theirs), authSecret),
     metrics: {
       ...createControllerMetrics(),

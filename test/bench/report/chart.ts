@@ -26,7 +26,9 @@ export function svgOf({ title, stepName, steps, valueName, lines }: Chart): stri
       xAxis: { name: stepName, nameLocation: 'middle', nameGap: 28, data: [...steps] },
       yAxis: { type: 'log', name: valueName, nameLocation: 'end' },
       series: [...lines].map(([name, values]) => ({
-        ...{ type: 'line', name, symbolSize: 7 },
+        type: 'line',
+        name,
+        symbolSize: 7,
         data: values.map((value) => value ?? '-'),
       })),
     });

@@ -27,7 +27,9 @@ export function resultOf(kind: SlotKind, all: readonly Slot[]): Result {
   const middle = (of: (slot: Slot) => number): number => median(slots.map(of));
   const rates = slots.map(({ opsPerSecond }) => opsPerSecond);
   return {
-    ...{ system, operation, inFlight },
+    system,
+    operation,
+    inFlight,
     slots: slots.length,
     opsPerSecond: Math.round(middle(({ opsPerSecond }) => opsPerSecond)),
     opsPerSecondLowest: Math.min(...rates),
@@ -57,7 +59,11 @@ export function markdownOf(results: readonly Result[]): string {
     return [
       ...kindOf(result),
       `${count(result.opsPerSecond)} (${spread})`,
-      ...[result.p50Us, result.p99Us, result.p999Us, result.failures, result.elections],
+      result.p50Us,
+      result.p99Us,
+      result.p999Us,
+      result.failures,
+      result.elections,
     ];
   });
   const cost = results.map((result) => {
@@ -145,7 +151,9 @@ export function throughputChart(results: readonly Result[]): Chart {
   const names = new Set(results.map(nameOf));
   return {
     title: 'Operations a second, servers and clients on one machine',
-    ...{ stepName: 'operations in flight', steps: steps.map(count), valueName: 'operations/s' },
+    stepName: 'operations in flight',
+    steps: steps.map(count),
+    valueName: 'operations/s',
     lines: new Map(
       [...names].map((name) => {
         const ofLine = results.filter((result) => nameOf(result) === name);

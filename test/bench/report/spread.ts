@@ -11,7 +11,11 @@ export function spreadTable(what: string, spreads: readonly Spread[]): string {
   const rows = spreads
     .filter(({ values }) => values.length > 0)
     .map(({ system, values }) => [
-      ...[system, values.length, median(values), Math.min(...values), Math.max(...values)],
+      system,
+      values.length,
+      median(values),
+      Math.min(...values),
+      Math.max(...values),
     ]);
   return table([head, ...rows]);
 }

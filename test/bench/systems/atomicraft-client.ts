@@ -19,17 +19,28 @@ export async function loadBy(
 ): Promise<LoadOutcome> {
   const hung = AbortSignal.timeout(durationMs + HANG_GUARD_MS);
   const { report } = await runLoad(client, {
-    ...{ inFlight, keys: inFlight, firstId: 0n, warmUpMs: 0, paceMs: 0, record: false },
+    inFlight,
+    keys: inFlight,
+    firstId: 0n,
+    warmUpMs: 0,
+    paceMs: 0,
+    record: false,
     stop: AbortSignal.any([stop, hung]),
-    ...{ durationMs, mix: { get: 0, exchange: 0, cas: 0, [operation]: 1 } },
+    durationMs,
+    mix: { get: 0, exchange: 0, cas: 0, [operation]: 1 },
   });
   // A load waits for as long as it takes until every counter could be read.
   if (hung.aborted) throw new Error(`the group does not answer: ${await failureOf(client)}`);
   const { operations, seconds, failures, longestGapMs, latency } = report;
   return {
-    ...{ operations, seconds, failures, longestGapMs },
+    operations,
+    seconds,
+    failures,
+    longestGapMs,
     processCpuUs: report.clientCpuUsPerOperation * operations,
-    ...{ p50Us: latency.p50Us, p99Us: latency.p99Us, p999Us: latency.p999Us },
+    p50Us: latency.p50Us,
+    p99Us: latency.p99Us,
+    p999Us: latency.p999Us,
   };
 }
 

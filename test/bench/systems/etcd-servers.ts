@@ -45,11 +45,16 @@ export class EtcdServers implements Servers, AsyncDisposable {
     }));
     const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
     this.#flags = members.map(({ name, client, peer }) => [
-      ...[`--name=${name}`, `--data-dir=${join(this.#folder, name)}`],
-      ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
-      ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
-      ...[`--initial-cluster=${all}`, '--initial-cluster-state=new'],
-      ...[`--quota-backend-bytes=${String(QUOTA_BYTES)}`, '--log-level=warn'],
+      `--name=${name}`,
+      `--data-dir=${join(this.#folder, name)}`,
+      `--listen-client-urls=${client}`,
+      `--advertise-client-urls=${client}`,
+      `--listen-peer-urls=${peer}`,
+      `--initial-advertise-peer-urls=${peer}`,
+      `--initial-cluster=${all}`,
+      '--initial-cluster-state=new',
+      `--quota-backend-bytes=${String(QUOTA_BYTES)}`,
+      '--log-level=warn',
     ]);
     for (const { name, client } of members) {
       const log = join(this.#folder, `${name}.log`);
@@ -134,7 +139,9 @@ export class EtcdServers implements Servers, AsyncDisposable {
     const output = openSync(log, 'a');
     // It ends when its input does, at the latest with this process.
     const child = spawn(this.#program, this.#flags[at] ?? [], {
-      ...{ argv0: 'etcd', detached: true, stdio: ['pipe', output, output] },
+      argv0: 'etcd',
+      detached: true,
+      stdio: ['pipe', output, output],
     });
     closeSync(output);
     return child;
@@ -158,7 +165,9 @@ async function isHealthy({ address }: EtcdServer): Promise<boolean> {
 async function statusOf({ address, log, child }: EtcdServer): Promise<EtcdStatus> {
   if (child.exitCode !== null) throw new Error(`etcd has ended:\n${readFileSync(log, 'utf8')}`);
   const answer = await fetch(`http://${address}/v3/maintenance/status`, {
-    ...{ method: 'POST', body: '{}', signal: AbortSignal.timeout(ANSWER_MS) },
+    method: 'POST',
+    body: '{}',
+    signal: AbortSignal.timeout(ANSWER_MS),
   }).catch(() => undefined);
   return answer?.ok === true ? ((await answer.json()) as EtcdStatus) : {};
 }

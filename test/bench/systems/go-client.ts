@@ -63,7 +63,8 @@ export class GoClient implements AsyncDisposable {
     if (this.#running?.address === address) return this.#running;
     await this[Symbol.asyncDispose]();
     const child = spawn(this.#program, [address], {
-      ...{ argv0: this.#name, detached: true },
+      argv0: this.#name,
+      detached: true,
       // Each call that etcd's client gives up would be a line.
       env: { ...process.env, ETCD_CLIENT_DEBUG: 'fatal' },
       stdio: ['pipe', 'pipe', 'inherit'],

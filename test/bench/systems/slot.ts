@@ -48,7 +48,13 @@ export async function measureSlot(
   const { operations, seconds, p50Us, p99Us, p999Us, failures, processCpuUs } = outcome;
   const perOperation = (us: number): number => us / Math.max(1, operations);
   return {
-    ...{ system, operation, inFlight, p50Us, p99Us, p999Us, failures },
+    system,
+    operation,
+    inFlight,
+    p50Us,
+    p99Us,
+    p999Us,
+    failures,
     elected: to.term !== from.term,
     opsPerSecond: Math.round(operations / seconds),
     clientCpuUs: perOperation(processCpuUs),

@@ -34,7 +34,8 @@ export async function atomicraft(
   return {
     system: 'atomicraft',
     operations: ['cas', 'get', 'exchange'],
-    ...{ servers, client },
+    servers,
+    client,
     load: (plan) => loadBy(client, plan, stop),
     fill: (counters) => fillBy(client, { counters, stop }),
     firstRead: () => firstReadOf(conf, stop),

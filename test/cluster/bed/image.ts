@@ -23,9 +23,7 @@ export type ImageConfig = {
 type Descriptor = { readonly digest: string; readonly size: number };
 
 /** The same folder always gives the same bytes, and so the same digest. */
-const REPRODUCIBLE = [
-  ...['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'],
-];
+const REPRODUCIBLE = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'];
 
 const OCI = 'application/vnd.oci.image';
 

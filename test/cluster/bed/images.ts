@@ -29,8 +29,17 @@ const PROJECT = resolve(import.meta.dirname, '../../..');
 const NAME_SERVICE_LIBRARIES = ['libnss_dns.so.2', 'libnss_files.so.2', 'libresolv.so.2'];
 /** What a person needs inside a container to look around. */
 const SHELL_TOOLS = [
-  ...['sh', 'cat', 'ls', 'ps', 'nslookup', 'sleep', 'wget'],
-  ...['rm', 'kill', 'du', 'find'],
+  'sh',
+  'cat',
+  'ls',
+  'ps',
+  'nslookup',
+  'sleep',
+  'wget',
+  'rm',
+  'kill',
+  'du',
+  'find',
 ];
 
 /** The client by its name, for people inside a container. */

@@ -31,8 +31,18 @@ async function connectNode(node: NodeAddress, nodes: readonly NodeAddress[]): Pr
   const [controlPlane, inNode] = [ipIn(CONTROL_PLANE_NAMESPACE), ipIn(namespace)];
   const port = `to-${name}`;
   await run('ip', [
-    ...['link', 'add', port, 'netns', CONTROL_PLANE_NAMESPACE, 'type', 'veth'],
-    ...['peer', 'name', 'eth0', 'netns', namespace],
+    'link',
+    'add',
+    port,
+    'netns',
+    CONTROL_PLANE_NAMESPACE,
+    'type',
+    'veth',
+    'peer',
+    'name',
+    'eth0',
+    'netns',
+    namespace,
   ]);
   await controlPlane('link', 'set', port, 'master', BRIDGE, 'up');
   await inNode('link', 'set', 'lo', 'up');

@@ -11,8 +11,13 @@ const HELM_PROGRAM = 'helm.sh/helm/v4/cmd/helm';
 
 /** The programs inside the one named kubernetes. */
 const LINKS = [
-  ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kube-proxy', 'kubelet'],
-  ...['kubectl', 'etcd'],
+  'kube-apiserver',
+  'kube-controller-manager',
+  'kube-scheduler',
+  'kube-proxy',
+  'kubelet',
+  'kubectl',
+  'etcd',
 ];
 
 /** What is built, each from the Go module in the folder of its name. */
@@ -42,7 +47,9 @@ export async function buildPrograms(print: (line: string) => void): Promise<stri
 export function buildModule(name: Module, print: (line: string) => void): Promise<string> {
   return buildGoProgram(
     {
-      ...{ name, source: join(SOURCES, name), folder: join(BED_FOLDER, 'built') },
+      name,
+      source: join(SOURCES, name),
+      folder: join(BED_FOLDER, 'built'),
       ...(name === 'kubernetes' && { linkerFlags: versionFlags() }),
       ...(name === 'helm' && { main: HELM_PROGRAM }),
     },

@@ -55,8 +55,11 @@ async function provision(claim: Claim): Promise<void> {
       persistentVolumeReclaimPolicy: 'Delete',
       local: { path },
       claimRef: {
-        ...{ apiVersion: 'v1', kind: 'PersistentVolumeClaim' },
-        ...{ namespace: metadata.namespace, name: metadata.name, uid: metadata.uid },
+        apiVersion: 'v1',
+        kind: 'PersistentVolumeClaim',
+        namespace: metadata.namespace,
+        name: metadata.name,
+        uid: metadata.uid,
       },
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [expression] }] } },
     },
@@ -93,7 +96,9 @@ const volumes = new ObjectStore<Volume>();
 const common = { api, clock: systemClock, random: Math.random, logger: silentLogger };
 const reflectors = [
   new Reflector<Claim>({
-    ...{ ...common, type: CLAIMS, store: claims },
+    ...common,
+    type: CLAIMS,
+    store: claims,
     handlers: [
       (_, { current }) => {
         if (current === undefined || current.metadata.deletionTimestamp !== undefined) return;
@@ -103,7 +108,9 @@ const reflectors = [
     ],
   }),
   new Reflector<Volume>({
-    ...{ ...common, type: VOLUMES, store: volumes },
+    ...common,
+    type: VOLUMES,
+    store: volumes,
     handlers: [
       (key, { current }) => {
         if (current !== undefined) reclaim(current).catch(report);

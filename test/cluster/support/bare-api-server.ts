@@ -29,7 +29,10 @@ const LOOPBACK = '127.0.0.1';
 const LOG_TAIL_CHARACTERS = 2_000;
 /** What stands behind StatefulSets, evictions, owners and volumes in use; no more than that. */
 const CONTROLLERS = [
-  ...['statefulset', 'disruption', 'garbage-collector', 'serviceaccount'],
+  'statefulset',
+  'disruption',
+  'garbage-collector',
+  'serviceaccount',
   'persistentvolumeclaim-protection',
 ].map((name) => `${name}-controller`);
 
@@ -194,7 +197,8 @@ function apiServerFlags(folder: string, etcd: string, port: number): readonly st
     `--service-account-key-file=${join(folder, 'accounts.pub')}`,
     `--service-account-signing-key-file=${join(folder, 'accounts.key')}`,
     // Nobody looks for it but by its address.
-    ...['--advertise-address=10.255.0.1', '--endpoint-reconciler-type=none'],
+    '--advertise-address=10.255.0.1',
+    '--endpoint-reconciler-type=none',
     '--service-cluster-ip-range=10.0.0.0/16',
     '--enable-priority-and-fairness=false',
   ];
@@ -207,7 +211,9 @@ function controllerFlags(folder: string): readonly string[] {
     `--controllers=${CONTROLLERS.join(',')}`,
     '--leader-elect=false',
     '--secure-port=0',
-    ...['--kube-api-qps=2000', '--kube-api-burst=4000', '--concurrent-statefulset-syncs=20'],
+    '--kube-api-qps=2000',
+    '--kube-api-burst=4000',
+    '--concurrent-statefulset-syncs=20',
   ];
 }
 

@@ -22,7 +22,10 @@ export const HERE = 'demo';
 export const ELSEWHERE = 'other';
 
 const rbac = (kind: string): ResourceType => ({
-  ...{ group: GROUP, version: 'v1', plural: `${kind.toLowerCase()}s`, kind },
+  group: GROUP,
+  version: 'v1',
+  plural: `${kind.toLowerCase()}s`,
+  kind,
 });
 
 const TYPES: Readonly<Record<string, ResourceType>> = {
@@ -41,7 +44,9 @@ type Rule = {
 
 const WRITE = ['get', 'create', 'update', 'patch', 'delete'];
 const RECOVERIES: Rule = {
-  ...{ apiGroups: ['atomicraft.dev'], resources: ['atomicclusterrecoveries'], verbs: WRITE },
+  apiGroups: ['atomicraft.dev'],
+  resources: ['atomicclusterrecoveries'],
+  verbs: WRITE,
 };
 const STATEFUL: Rule = {
   apiGroups: ['apps'],

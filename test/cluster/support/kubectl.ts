@@ -38,9 +38,7 @@ export async function get<T>(
   name: string,
   namespace: string,
 ): Promise<T | undefined> {
-  const text = await kubectl(
-    ...['get', kind, name, '-n', namespace, '-o=json', '--ignore-not-found'],
-  );
+  const text = await kubectl('get', kind, name, '-n', namespace, '-o=json', '--ignore-not-found');
   return text === '' ? undefined : (JSON.parse(text) as T);
 }
 

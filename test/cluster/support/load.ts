@@ -90,8 +90,14 @@ export async function underLoad(
   const { namespace, name } = cluster;
   const flags = [
     `--conf=${name}.${namespace}.svc:8100`,
-    ...['--verify', '--mix=get=50,cas=50', '--json', '--timeout-ms=10000'],
-    ...[`--in-flight=${String(WORKERS)}`, '--keys=4', '--pace-ms=10', '--warm-up=0.5'],
+    '--verify',
+    '--mix=get=50,cas=50',
+    '--json',
+    '--timeout-ms=10000',
+    `--in-flight=${String(WORKERS)}`,
+    '--keys=4',
+    '--pace-ms=10',
+    '--warm-up=0.5',
     '--duration=0',
   ];
   const counted = (): Promise<string> =>

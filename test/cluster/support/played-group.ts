@@ -180,8 +180,13 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     return GetStatusResponse.fromPartial({
       peerId: peerId(this.#cluster, ordinal),
       state: leads ? 'LEADER' : follows,
-      ...{ incarnation, lineage, clusterId, joined, term },
-      ...{ committedIndex: knownCommit, lastIndex: tail?.index ?? 0 },
+      incarnation,
+      lineage,
+      clusterId,
+      joined,
+      term,
+      committedIndex: knownCommit,
+      lastIndex: tail?.index ?? 0,
       ...(tail !== undefined && this.#configurationOf(tail, knownCommit)),
       followers: leads ? this.#followersOf(server) : [],
       version: 'played',
@@ -198,7 +203,8 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     return {
       peers: peersOf(voters),
       outgoingPeers: outgoing === undefined ? [] : peersOf(outgoing),
-      ...{ configurationIndex: index, fence },
+      configurationIndex: index,
+      fence,
       committedConfigurationIndex: committed.configuration.index,
     };
   }
@@ -215,9 +221,11 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
           peerId: peerId(this.#cluster, ordinal),
           incarnation: bound.get(ordinal) || (contact?.incarnation ?? ''),
           voter: bound.has(ordinal),
-          ...{ matchIndex, nextIndex: matchIndex + 1 },
+          matchIndex,
+          nextIndex: matchIndex + 1,
           lastContactMs: contact === undefined ? -1 : this.nowMs - contact.atMs,
-          ...{ installingSnapshot: false, readonly: false },
+          installingSnapshot: false,
+          readonly: false,
         };
       });
   }
@@ -228,9 +236,17 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
 
   #newDisk(claimUid: string): Disk {
     const disk: Disk = {
-      ...{ id: `disk${String(this.disks.length + 1)}`, node: undefined, incarnation: '' },
-      ...{ clusterId: '', lineage: '', joined: false, tail: undefined },
-      ...{ knownCommit: 0, term: 0, lost: false, damaged: false },
+      id: `disk${String(this.disks.length + 1)}`,
+      node: undefined,
+      incarnation: '',
+      clusterId: '',
+      lineage: '',
+      joined: false,
+      tail: undefined,
+      knownCommit: 0,
+      term: 0,
+      lost: false,
+      damaged: false,
     };
     this.disks.push(disk);
     this.#disksOfClaims.set(claimUid, disk);

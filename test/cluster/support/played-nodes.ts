@@ -119,11 +119,9 @@ export class PlayedNodes {
       method: 'POST',
       path: `${pathOf(PODS, namespace, metadata.name)}/binding`,
       body: {
-        ...{
-          apiVersion: 'v1',
-          kind: 'Binding',
-          metadata: { name: metadata.name, uid: metadata.uid },
-        },
+        apiVersion: 'v1',
+        kind: 'Binding',
+        metadata: { name: metadata.name, uid: metadata.uid },
         target: { apiVersion: 'v1', kind: 'Node', name: `n${String(ordinal % NODES)}` },
       },
     });
@@ -134,13 +132,16 @@ export class PlayedNodes {
     const { uid, name } = metadata;
     const podIP = status?.podIP ?? this.#newAddress();
     const condition = (type: string, holds: boolean): object => ({
-      ...{ type, status: holds ? 'True' : 'False' },
+      type,
+      status: holds ? 'True' : 'False',
       lastTransitionTime: new Date().toISOString(),
     });
     const body = {
       metadata: { uid },
       status: {
-        ...{ phase: 'Running', podIP, podIPs: [{ ip: podIP }] },
+        phase: 'Running',
+        podIP,
+        podIPs: [{ ip: podIP }],
         conditions: [condition('PodScheduled', true), condition('Ready', ready)],
       },
     };
@@ -154,7 +155,9 @@ export class PlayedNodes {
       method: 'DELETE',
       path: pathOf(PODS, namespace, name),
       body: {
-        ...{ apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 },
+        apiVersion: 'v1',
+        kind: 'DeleteOptions',
+        gracePeriodSeconds: 0,
         preconditions: { uid },
       },
     });

@@ -104,7 +104,12 @@ export class RecoveriesUnderTest {
   async say(name: string, spec: Partial<RecoverySpec>): Promise<void> {
     const patch = JSON.stringify({ spec });
     await this.#cluster.kubectl(
-      ...['patch', 'atomicclusterrecovery', name, '--type=merge', '-p', patch],
+      'patch',
+      'atomicclusterrecovery',
+      name,
+      '--type=merge',
+      '-p',
+      patch,
     );
   }
 }

@@ -283,7 +283,9 @@ export class RealStage implements Stage {
     const source = { ...this.#key(NAME), spec: atomicClusterSpecSchema.parse({}), image };
     const owner = { apiVersion: '', kind: '', name: '', uid: '' };
     const { metadata, spec } = statefulSet(source, podTemplate(source), {
-      ...{ hash: '', owner, claimSize: '1Gi' },
+      hash: '',
+      owner,
+      claimSize: '1Gi',
     });
     return { metadata: { ...metadata, ownerReferences: [] }, spec };
   }

@@ -17,8 +17,14 @@ const SPARE = /\/spare_/;
  * old records do harm only where a new one happens to end at the start of an old one.
  */
 const SLOW_REPAIR = {
-  ...{ servers: 3, clients: 60, thinkMs: 600, latencyMs: 20 },
-  ...{ appendBytesMax: 64, inFlightEntriesMax: 1, snapshotLogBytes: 0, snapshotIntervalMs: 0 },
+  servers: 3,
+  clients: 60,
+  thinkMs: 600,
+  latencyMs: 20,
+  appendBytesMax: 64,
+  inFlightEntriesMax: 1,
+  snapshotLogBytes: 0,
+  snapshotIntervalMs: 0,
   faultKinds: new Set(['kill', 'partition'] as const),
   faultIntervalMs: 400,
 };
@@ -26,7 +32,9 @@ const SLOW_REPAIR = {
 /** Many closed segments, whose records stay to be read again. */
 const DAMAGE = {
   faultKinds: new Set(['damage', 'kill', 'partition'] as const),
-  ...{ segmentBytesMax: 1_024, snapshotLogBytes: 0, snapshotIntervalMs: 0 },
+  segmentBytesMax: 1_024,
+  snapshotLogBytes: 0,
+  snapshotIntervalMs: 0,
 };
 
 /** Bugs in how a log is kept on disk and found again. */
@@ -40,7 +48,10 @@ export const DISKS: readonly Mutant[] = [
     name: 'takes the names that it finds at its start for durable',
     bug: { disk: trustingNames },
     settings: {
-      ...{ servers: 3, syncMs: 50, segmentBytesMax: 1_024, snapshotLogBytes: 400 },
+      servers: 3,
+      syncMs: 50,
+      segmentBytesMax: 1_024,
+      snapshotLogBytes: 400,
       faultKinds: new Set(['kill', 'powerLoss']),
       faultIntervalMs: 300,
     },
@@ -56,7 +67,9 @@ export const DISKS: readonly Mutant[] = [
     },
     // The next write repairs what this one left: there must be time to lose power before it.
     settings: {
-      ...{ servers: 3, clients: 4, thinkMs: 1_500 },
+      servers: 3,
+      clients: 4,
+      thinkMs: 1_500,
       faultKinds: new Set(['powerLoss', 'syncError']),
       faultIntervalMs: 400,
     },
@@ -133,7 +146,9 @@ export const DISKS: readonly Mutant[] = [
     name: 'uses old segments again as they are',
     bug: { disk: recycling },
     settings: {
-      ...{ servers: 3, segmentBytesMax: 1_024, snapshotLogBytes: 400 },
+      servers: 3,
+      segmentBytesMax: 1_024,
+      snapshotLogBytes: 400,
       faultKinds: new Set(['kill', 'partition']),
       faultIntervalMs: 400,
     },

@@ -8,7 +8,9 @@ import type { Mutant } from './mutant.ts';
 
 /** A majority is lost, and has elections of its own while it is away. */
 const RECOVERY: Partial<Settings> = {
-  ...{ recovery: true, clients: 4, thinkMs: 400 },
+  recovery: true,
+  clients: 4,
+  thinkMs: 400,
   faultKinds: new Set(['transfer', 'pause']),
   faultIntervalMs: 400,
 };

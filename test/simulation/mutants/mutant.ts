@@ -33,7 +33,9 @@ export const POWER_CUTS: Partial<Settings> = {
 
 /** Members come and go, and leaders with them. */
 export const MEMBERS_CHANGE: Partial<Settings> = {
-  ...{ servers: 3, spares: 3, thinkMs: 300 },
+  servers: 3,
+  spares: 3,
+  thinkMs: 300,
   faultKinds: new Set(['membership', 'kill', 'partition', 'transfer', 'latency']),
   faultIntervalMs: 500,
 };

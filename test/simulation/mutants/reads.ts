@@ -7,7 +7,10 @@ import { forgettingHandover, hearing, received } from './steps.ts';
 
 /** Another leader begins long before the old one hears of it. */
 const HANDOVERS: Partial<Settings> = {
-  ...{ servers: 3, clients: 30, thinkMs: 300, latencyMs: 20 },
+  servers: 3,
+  clients: 30,
+  thinkMs: 300,
+  latencyMs: 20,
   faultKinds: new Set(['transfer', 'latency', 'partition']),
   faultIntervalMs: 300,
 };
@@ -72,7 +75,8 @@ export const READS: readonly Mutant[] = [
       },
     },
     settings: {
-      ...{ leaderLease: true, clockDriftMaxMs: 200 },
+      leaderLease: true,
+      clockDriftMaxMs: 200,
       faultKinds: new Set(['pause', 'partition', 'oneWayCut']),
       faultIntervalMs: 500,
     },
@@ -95,7 +99,8 @@ export const READS: readonly Mutant[] = [
       },
     },
     settings: {
-      ...{ leaderLease: true, clockDriftMaxMs: 200 },
+      leaderLease: true,
+      clockDriftMaxMs: 200,
       faultKinds: new Set(['reset', 'partition', 'oneWayCut']),
       faultIntervalMs: 300,
     },

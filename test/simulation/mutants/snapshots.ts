@@ -31,7 +31,10 @@ export const SNAPSHOTS: readonly Mutant[] = [
     },
     // A leader that is cut off has much in its log by the time it finds out.
     settings: {
-      ...{ ...MANY_SNAPSHOTS, servers: 3, clients: 60, thinkMs: 600 },
+      ...MANY_SNAPSHOTS,
+      servers: 3,
+      clients: 60,
+      thinkMs: 600,
       faultKinds: new Set(['partition', 'oneWayCut']),
       faultIntervalMs: 1_500,
     },

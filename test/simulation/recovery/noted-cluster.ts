@@ -49,7 +49,9 @@ export class NotedCluster {
 
   facts(): Pick<Inventory, 'clusterID' | 'lineage' | 'configurationIndex' | 'watermark'> {
     return {
-      ...{ clusterID: '', lineage: this.#lineage, watermark: this.#watermark },
+      clusterID: '',
+      lineage: this.#lineage,
+      watermark: this.#watermark,
       configurationIndex: this.#configurationIndex,
     };
   }

@@ -70,7 +70,9 @@ function approved(spec: RecoverySpec, { plan }: Recovery['status']): RecoverySpe
   if (plan === undefined || spec.approvedPlanHash !== '') return spec;
   const { hash, needsAcceptMissing, needsAcceptUnfenced } = plan;
   return {
-    ...{ ...spec, approvedPlanHash: hash, acceptUnfenced: needsAcceptUnfenced },
+    ...spec,
+    approvedPlanHash: hash,
+    acceptUnfenced: needsAcceptUnfenced,
     acceptMissing: [...spec.acceptMissing, ...needsAcceptMissing],
   };
 }

@@ -200,7 +200,10 @@ export class RecoveryOperator {
       this.#parts.trace.event(recovery.name, () => `is ${state}: ${message}`);
     }
     recovery.status = {
-      ...{ state, message, since: now, replicas: [...replicas] },
+      state,
+      message,
+      since: now,
+      replicas: [...replicas],
       ...(plan !== undefined && { plan }),
     };
   }
@@ -210,21 +213,26 @@ export class RecoveryOperator {
     const { plan } = status;
     const isAsked = spec.approvedPlanHash !== '' && plan !== undefined;
     return {
-      ...{ name, generation: 1, spec, status, inventory, now, olderUnfinished: undefined },
+      name,
+      generation: 1,
+      spec,
+      status,
+      inventory,
+      now,
+      olderUnfinished: undefined,
       lastCall: this.#lastCall,
       assessment: assess(inventory, spec),
       approvalRefusal: isAsked
         ? approvalRefusal({ spec, plan, now, unguarded: undefined })
         : undefined,
       cluster: {
-        ...{
-          deleting: false,
-          paused: false,
-          hibernate: false,
-          mode: 'PlanOnly',
-          graceMs: GRACE_MS,
-        },
-        ...{ noLeaderForMs: this.#noLeaderForMs(), replicas: this.#parts.servers.length },
+        deleting: false,
+        paused: false,
+        hibernate: false,
+        mode: 'PlanOnly',
+        graceMs: GRACE_MS,
+        noLeaderForMs: this.#noLeaderForMs(),
+        replicas: this.#parts.servers.length,
       },
       group,
     };
@@ -245,10 +253,20 @@ export class RecoveryOperator {
     const running = server.runs();
     const name = podName(CLUSTER.name, ordinal);
     return {
-      ...{ ordinal, name, votes: this.#noted.votes(ordinal), report, volume: undefined },
+      ordinal,
+      name,
+      votes: this.#noted.votes(ordinal),
+      report,
+      volume: undefined,
       pod: {
-        ...{ uid: name, node: lost ? undefined : name, nodeGone: lost, nodeReady: !lost },
-        ...{ deleting: false, running, hasRun: true, trouble: undefined },
+        uid: name,
+        node: lost ? undefined : name,
+        nodeGone: lost,
+        nodeReady: !lost,
+        deleting: false,
+        running,
+        hasRun: true,
+        trouble: undefined,
       },
       claim: { uid: name, bound: true, lost, deleting: false, quarantined: false },
     };

@@ -83,13 +83,19 @@ export class RecoveryScene {
     };
     const isReachable = (server: SimulatedServer): boolean => !this.#loss.isAway(server);
     const surroundings = {
-      ...{ scheduler, random, servers, isReachable, restart },
+      scheduler,
+      random,
+      servers,
+      isReachable,
+      restart,
       crash: (server: SimulatedServer) => {
         if (!this.#isCalm) crash(server);
       },
     };
     return new RecoveryOperator({
-      ...{ scheduler, trace, random },
+      scheduler,
+      trace,
+      random,
       servers: servers.map((server) => ({
         replica: simulatedReplica(server, surroundings),
         isLost: () => this.#loss.wayOf(server) === 'diskLost',

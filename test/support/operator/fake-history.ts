@@ -36,8 +36,14 @@ export type FakeReset = {
 /** A new group of one. */
 export function diskHistory({ peer, incarnation }: FakeDisk, clusterId: string): FakeHistory {
   return {
-    ...{ clusterId, lineage: `lineage-of-${clusterId}`, leader: peer, term: 1, fence: 0 },
-    ...{ voters: new Map([[peer, incarnation]]), index: 1, configurationIndex: 1 },
+    clusterId,
+    lineage: `lineage-of-${clusterId}`,
+    leader: peer,
+    term: 1,
+    fence: 0,
+    voters: new Map([[peer, incarnation]]),
+    index: 1,
+    configurationIndex: 1,
   };
 }
 

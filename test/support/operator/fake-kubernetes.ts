@@ -21,8 +21,10 @@ function specOf(object: unknown): Spec | undefined {
 
 const NAMESPACE = 'demo';
 const WITH_STATUS = [
-  ...[ATOMIC_CLUSTER.plural, ATOMIC_CLUSTER_RECOVERY.plural],
-  ...[types.STATEFUL_SETS.plural, types.PODS.plural],
+  ATOMIC_CLUSTER.plural,
+  ATOMIC_CLUSTER_RECOVERY.plural,
+  types.STATEFUL_SETS.plural,
+  types.PODS.plural,
 ];
 
 const KINDS: readonly FakeKind[] = [
@@ -47,7 +49,8 @@ export class FakeKubernetes {
 
   constructor(clock: Clock) {
     this.api = new FakeApiServer({
-      ...{ clock, kinds: KINDS },
+      clock,
+      kinds: KINDS,
       before: (request) => this.#refusal(request) ?? 'proceed',
       after: (request) => {
         this.#workloads.react(this.api, request);

@@ -141,10 +141,21 @@ export class FakeMembers {
     }
     const { leader, term, fence, lineage, clusterId, configurationIndex, index } = history;
     return {
-      ...{ ...EMPTY, ...own, joined: true, peers: [...history.voters.keys()], term, fence },
-      ...{ lineage, clusterId, leaderId: leader, configurationIndex },
-      ...{ committedIndex: index, knownAppliedIndex: index, lastIndex: index, diskIndex: index },
-      ...{ committedConfigurationIndex: configurationIndex },
+      ...EMPTY,
+      ...own,
+      joined: true,
+      peers: [...history.voters.keys()],
+      term,
+      fence,
+      lineage,
+      clusterId,
+      leaderId: leader,
+      configurationIndex,
+      committedIndex: index,
+      knownAppliedIndex: index,
+      lastIndex: index,
+      diskIndex: index,
+      committedConfigurationIndex: configurationIndex,
       state: leads ? 'LEADER' : 'FOLLOWER',
       followers: leads ? followers : [],
     };
@@ -155,10 +166,14 @@ export class FakeMembers {
     const isHeard =
       disk?.history === history && hasVoter(history, disk) && !this.silent.has(disk.pod);
     return {
-      ...{ peerId: peer, incarnation: history.voters.get(peer) ?? '', voter: true },
-      ...{ matchIndex: history.index, nextIndex: history.index + 1 },
+      peerId: peer,
+      incarnation: history.voters.get(peer) ?? '',
+      voter: true,
+      matchIndex: history.index,
+      nextIndex: history.index + 1,
       lastContactMs: isHeard ? CONTACT_MS : SILENT_MS,
-      ...{ installingSnapshot: false, readonly: false },
+      installingSnapshot: false,
+      readonly: false,
     };
   }
 }

@@ -24,10 +24,20 @@ export class FakeResets {
     if (history === undefined || !hasVoter(history, disk)) return { ...EMPTY, ...own };
     const { clusterId, lineage, term, index, configurationIndex, fence, voters } = history;
     return {
-      ...{ ...EMPTY, ...own, clusterId, lineage, term, configurationIndex, fence, joined: true },
+      ...EMPTY,
+      ...own,
+      clusterId,
+      lineage,
+      term,
+      configurationIndex,
+      fence,
+      joined: true,
       state: damage === '' ? 'FOLLOWER' : 'INSPECT',
-      ...{ lastLog: { term, index }, committedIndex: index, knownAppliedIndex: index },
-      ...{ peers: [...voters.keys()], stateHash: 'same' },
+      lastLog: { term, index },
+      committedIndex: index,
+      knownAppliedIndex: index,
+      peers: [...voters.keys()],
+      stateHash: 'same',
       reset: reset && { planHash: reset.planHash, phase: reset.phase },
     };
   }
@@ -51,7 +61,12 @@ export class FakeResets {
     const index = history.index + 1;
     const voters = newPeers.map((peer) => [peer, this.#diskOf(peer)?.incarnation ?? ''] as const);
     return {
-      ...{ ...history, lineage, leader, term, index, configurationIndex: index },
+      ...history,
+      lineage,
+      leader,
+      term,
+      index,
+      configurationIndex: index,
       voters: new Map(voters),
     };
   }

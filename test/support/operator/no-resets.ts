@@ -5,5 +5,7 @@ const refuse = (): Promise<never> =>
 
 /** What fakes that know nothing of recoveries answer to their calls. */
 export const noResets: Pick<Replica, 'replica' | 'prepareReset' | 'resetStep'> = {
-  ...{ replica: refuse, prepareReset: refuse, resetStep: refuse },
+  replica: refuse,
+  prepareReset: refuse,
+  resetStep: refuse,
 };

@@ -23,8 +23,14 @@ export const diskOf = (ordinal: number): string => `disk-${String(ordinal)}`;
 
 export function report(ordinal: number, more: Partial<MemberReport> = {}): MemberReport {
   return {
-    ...{ incarnation: diskOf(ordinal), clusterId: 'cluster', lineage: 'lineage', joined: true },
-    ...{ lastIndex: 100, committedIndex: 100, configurationIndex: 10, voters: [0, 1, 2] },
+    incarnation: diskOf(ordinal),
+    clusterId: 'cluster',
+    lineage: 'lineage',
+    joined: true,
+    lastIndex: 100,
+    committedIndex: 100,
+    configurationIndex: 10,
+    voters: [0, 1, 2],
     version: '1.0.0',
     ...more,
   };
@@ -38,9 +44,15 @@ export function emptyReport(ordinal: number): MemberReport {
 
 export function pod(ordinal: number, more: Partial<PodView> = {}): PodView {
   return {
-    ...{ ordinal, uid: `pod-${String(ordinal)}`, revision: REVISION, ready: true },
-    ...{ deleting: false, node: `node-${String(ordinal)}`, trouble: undefined },
-    ...{ report: report(ordinal), damage: undefined },
+    ordinal,
+    uid: `pod-${String(ordinal)}`,
+    revision: REVISION,
+    ready: true,
+    deleting: false,
+    node: `node-${String(ordinal)}`,
+    trouble: undefined,
+    report: report(ordinal),
+    damage: undefined,
     ...more,
   };
 }
@@ -52,9 +64,16 @@ export function brokenPod(ordinal: number, more: Partial<PodView> = {}): PodView
 
 export function claim(ordinal: number, more: Partial<ClaimView> = {}): ClaimView {
   return {
-    ...{ ordinal, uid: `claim-${String(ordinal)}`, bound: true, deleting: false },
-    ...{ clusterId: 'cluster', quarantinedAt: undefined, lost: false },
-    ...{ requestedBytes: 2 ** 30, capacityBytes: 2 ** 30, growth: undefined },
+    ordinal,
+    uid: `claim-${String(ordinal)}`,
+    bound: true,
+    deleting: false,
+    clusterId: 'cluster',
+    quarantinedAt: undefined,
+    lost: false,
+    requestedBytes: 2 ** 30,
+    capacityBytes: 2 ** 30,
+    growth: undefined,
     ...more,
   };
 }
@@ -69,8 +88,15 @@ export function group(
   more: Partial<GroupView> = {},
 ): GroupView {
   return {
-    ...{ clusterId: 'cluster', lineage: 'lineage', term: 3, leader: 0, commitIndex: 100 },
-    ...{ configurationIndex: 10, stable: true, fence: 1, learners: [] },
+    clusterId: 'cluster',
+    lineage: 'lineage',
+    term: 3,
+    leader: 0,
+    commitIndex: 100,
+    configurationIndex: 10,
+    stable: true,
+    fence: 1,
+    learners: [],
     voters: voters.map((one) => (typeof one === 'number' ? voter(one) : one)),
     ...more,
   };
@@ -81,7 +107,11 @@ export function statefulSet(
   more: Partial<StatefulSetView> = {},
 ): StatefulSetView {
   return {
-    ...{ uid: 'set', replicas, templateHash: TEMPLATE, updateRevision: REVISION, deleting: false },
+    uid: 'set',
+    replicas,
+    templateHash: TEMPLATE,
+    updateRevision: REVISION,
+    deleting: false,
     claimSize: '1Gi',
     ...more,
   };
@@ -100,21 +130,25 @@ export function facts(...names: readonly (string | readonly [string, Fact])[]): 
 export function observed(members = 3, more: Partial<Observed> = {}): Observed {
   const ordinals = Array.from({ length: members }, (_, ordinal) => ordinal);
   return {
-    ...{ namespace: 'demo', name: 'c', generation: 1, deleting: false, spec: spec() },
+    namespace: 'demo',
+    name: 'c',
+    generation: 1,
+    deleting: false,
+    spec: spec(),
     status: { clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } },
-    ...{ adoptClusterId: undefined, templateHash: TEMPLATE, statefulSet: statefulSet(members) },
+    adoptClusterId: undefined,
+    templateHash: TEMPLATE,
+    statefulSet: statefulSet(members),
     pods: ordinals.map((ordinal) =>
       pod(ordinal, { report: report(ordinal, { voters: ordinals }) }),
     ),
     claims: ordinals.map((ordinal) => claim(ordinal)),
-    ...{
-      group: group(ordinals),
-      fence: 1,
-      growthRefused: undefined,
-      monitored: undefined,
-      facts: facts(),
-      now: '2030-01-01T00:00:00.000Z',
-    },
+    group: group(ordinals),
+    fence: 1,
+    growthRefused: undefined,
+    monitored: undefined,
+    facts: facts(),
+    now: '2030-01-01T00:00:00.000Z',
     ...more,
   };
 }

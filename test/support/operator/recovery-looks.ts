@@ -28,22 +28,48 @@ export const nameOf = (ordinal: number): string => `c-${String(ordinal)}`;
 
 export function planOf(survivors: number, more: Partial<RecoveryPlan> = {}): RecoveryPlan {
   return {
-    ...{ hash: HASH, expiresAt: EXPIRES, clusterID: 'id', lineage: LINEAGE },
-    ...{ newLineage: NEW_LINEAGE, term: 4, leader: nameOf(0), lastLog: LAST_LOG },
+    hash: HASH,
+    expiresAt: EXPIRES,
+    clusterID: 'id',
+    lineage: LINEAGE,
+    newLineage: NEW_LINEAGE,
+    term: 4,
+    leader: nameOf(0),
+    lastLog: LAST_LOG,
     survivors: ordinals(survivors).map(nameOf),
-    ...{ uncommitted: 0, loss: 'nothing', kept: { what: 'Everything', index: 9 }, cheaper: [] },
-    ...{ needsAcceptMissing: [], needsAcceptUnfenced: [] },
+    uncommitted: 0,
+    loss: 'nothing',
+    kept: { what: 'Everything', index: 9 },
+    cheaper: [],
+    needsAcceptMissing: [],
+    needsAcceptUnfenced: [],
     ...more,
   };
 }
 
 export function diskReport(ordinal: number, more: Partial<DiskReport> = {}): DiskReport {
   return {
-    ...{ incarnation: `disk-${String(ordinal)}`, clusterId: 'id', lineage: LINEAGE },
-    ...{ joined: true, supersededBy: '', term: 3, votedFor: '', lastLog: LAST_LOG },
-    ...{ snapshot: { term: 0, index: 0 }, commitIndex: 100, voters: [0, 1, 2], outgoing: [] },
-    ...{ configurationIndex: 1, fence: 1, reset: undefined, damage: '', verified: true },
-    ...{ serving: true, leader: false, version: '1.0.0', stateHash: undefined },
+    incarnation: `disk-${String(ordinal)}`,
+    clusterId: 'id',
+    lineage: LINEAGE,
+    joined: true,
+    supersededBy: '',
+    term: 3,
+    votedFor: '',
+    lastLog: LAST_LOG,
+    snapshot: { term: 0, index: 0 },
+    commitIndex: 100,
+    voters: [0, 1, 2],
+    outgoing: [],
+    configurationIndex: 1,
+    fence: 1,
+    reset: undefined,
+    damage: '',
+    verified: true,
+    serving: true,
+    leader: false,
+    version: '1.0.0',
+    stateHash: undefined,
     ...more,
   };
 }
@@ -78,8 +104,13 @@ export function seenMember(ordinal: number, report: DiskReport | undefined): See
 /** What was read of each disk, by ordinal. */
 export function inventoryOf(reports: readonly (DiskReport | undefined)[]): Inventory {
   return {
-    ...{ namespace: 'ns', name: 'c', clusterID: 'id', lineage: LINEAGE, watermark: undefined },
-    ...{ configurationIndex: 0, replicas: reports.length },
+    namespace: 'ns',
+    name: 'c',
+    clusterID: 'id',
+    lineage: LINEAGE,
+    watermark: undefined,
+    configurationIndex: 0,
+    replicas: reports.length,
     members: reports.map((report, ordinal) => seenMember(ordinal, report)),
     now: NOW,
   };
@@ -97,8 +128,13 @@ export function planned(plan: RecoveryPlan, replicas: readonly RecoveryReplica[]
 
 export function clusterSeen(more: Partial<ClusterSeen> = {}): ClusterSeen {
   return {
-    ...{ paused: false, hibernate: false, deleting: false, mode: 'PlanOnly', replicas: 3 },
-    ...{ graceMs: 15_000, noLeaderForMs: 60_000 },
+    paused: false,
+    hibernate: false,
+    deleting: false,
+    mode: 'PlanOnly',
+    replicas: 3,
+    graceMs: 15_000,
+    noLeaderForMs: 60_000,
     ...more,
   };
 }
@@ -109,7 +145,10 @@ export function groupOf(
   more: Partial<GroupSeen> = {},
 ): GroupSeen {
   return {
-    ...{ lineage, leader: voters[0], term: 4, commitIndex: 101 },
+    lineage,
+    leader: voters[0],
+    term: 4,
+    commitIndex: 101,
     voters: voters.map((ordinal) => ({ ordinal, participating: true })),
     ...more,
   };
@@ -125,11 +164,18 @@ export function lookOf(more: Partial<RecoveryLook> = {}): RecoveryLook {
   const replicas = [replica(0, 'Read'), replica(1, 'Read'), replica(2, 'Lost'), replica(3, 'Lost')];
   const plan = planOf(2);
   return {
-    ...{ name: 'c-recovery-1', generation: 1, spec: spec(), now: NOW },
+    name: 'c-recovery-1',
+    generation: 1,
+    spec: spec(),
+    now: NOW,
     status: { state: 'Planned', plan, replicas },
-    ...{ olderUnfinished: undefined, lastCall: undefined, cluster: clusterSeen() },
-    ...{ inventory: inventoryOf(reports), assessment: planned(plan, replicas) },
-    ...{ approvalRefusal: undefined, group: undefined },
+    olderUnfinished: undefined,
+    lastCall: undefined,
+    cluster: clusterSeen(),
+    inventory: inventoryOf(reports),
+    assessment: planned(plan, replicas),
+    approvalRefusal: undefined,
+    group: undefined,
     ...more,
   };
 }

@@ -47,8 +47,14 @@ export type DiskPhase =
 
 /** In the key of a world. */
 const PHASE_DIGITS: Readonly<Record<DiskPhase, number>> = {
-  ...{ untouched: 0, prepared: 1, copied: 2, committed: 3 },
-  ...{ closed: 4, reopened: 5, superseded: 6, gone: 7 },
+  untouched: 0,
+  prepared: 1,
+  copied: 2,
+  committed: 3,
+  closed: 4,
+  reopened: 5,
+  superseded: 6,
+  gone: 7,
 };
 const CALL_DIGITS = { prepare: 0, commit: 1, reopen: 2, close: 3, undo: 4 } as const;
 
@@ -127,9 +133,18 @@ export const NOTHING: Noted = noted(undefined, undefined);
 export function newWorld(survivors: number): World {
   return {
     disks: ordinals(survivors).map(() => ({ phase: 'untouched', up: true })),
-    ...{ leftBehind: 'away', noted: NOTHING, furthest: 0, resolution: 'None', approved: false },
-    ...{ changed: false, oldLeader: false, stubborn: false, answered: undefined, late: undefined },
-    ...{ rejoined: false, everReopened: false },
+    leftBehind: 'away',
+    noted: NOTHING,
+    furthest: 0,
+    resolution: 'None',
+    approved: false,
+    changed: false,
+    oldLeader: false,
+    stubborn: false,
+    answered: undefined,
+    late: undefined,
+    rejoined: false,
+    everReopened: false,
   };
 }
 
@@ -174,12 +189,17 @@ export function lookAt(world: World, { state, plan, message }: Noted): RecoveryL
   const assessment = assessmentOf(world);
   const replicas = ordinals(count).map((ordinal) => replica(ordinal, 'Read'));
   return {
-    ...{ name: 'c-recovery-1', generation: 1, now: NOW, olderUnfinished: undefined },
+    name: 'c-recovery-1',
+    generation: 1,
+    now: NOW,
+    olderUnfinished: undefined,
     spec: spec({ resolution, approvedPlanHash: approved ? HASH : '' }),
     status: { ...(state && { state }), ...(plan && { plan, replicas }), message },
     lastCall: answered && lastCall(answered, count),
     cluster: clusterSeen({ replicas: count + 1 }),
-    ...{ inventory: inventoryOf(reports), assessment, approvalRefusal: undefined },
+    inventory: inventoryOf(reports),
+    assessment,
+    approvalRefusal: undefined,
     group: leaderOf(world),
   };
 }
@@ -291,17 +311,26 @@ export function withDisk(world: World, ordinal: number, more: Partial<Disk>): Wo
 const AFTER: Readonly<Record<ResetCall['type'], Readonly<Partial<Record<DiskPhase, DiskPhase>>>>> =
   {
     prepare: {
-      ...{ untouched: 'copied', prepared: 'copied', copied: 'copied' },
-      ...{ committed: 'committed', closed: 'closed', reopened: 'reopened' },
+      untouched: 'copied',
+      prepared: 'copied',
+      copied: 'copied',
+      committed: 'committed',
+      closed: 'closed',
+      reopened: 'reopened',
     },
     commit: {
-      ...{ prepared: 'committed', copied: 'committed', committed: 'committed' },
-      ...{ closed: 'closed', reopened: 'reopened' },
+      prepared: 'committed',
+      copied: 'committed',
+      committed: 'committed',
+      closed: 'closed',
+      reopened: 'reopened',
     },
     reopen: { committed: 'reopened', reopened: 'reopened' },
     close: { committed: 'closed', closed: 'closed' },
     undo: {
-      ...{ prepared: 'untouched', copied: 'untouched', closed: 'untouched' },
+      prepared: 'untouched',
+      copied: 'untouched',
+      closed: 'untouched',
       superseded: 'untouched',
     },
   };

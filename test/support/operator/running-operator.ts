@@ -13,15 +13,17 @@ export class RunningOperator {
   ) {
     const { manager, recorder } = assembleOperator(
       {
-        ...{ namespace: '', image: { repository: 'registry.example/atomicraft', tag: '1.0.0' } },
-        ...{ leaderElect: false, leaseNamespace: 'demo', leaseName: 'operator', healthPort: 0 },
-        ...{
-          workers,
-          maxConcurrentRolls: 1,
-          approvalsGuardedElsewhere: false,
-          logLevel: 'info',
-          logFormat: 'json',
-        },
+        namespace: '',
+        image: { repository: 'registry.example/atomicraft', tag: '1.0.0' },
+        leaderElect: false,
+        leaseNamespace: 'demo',
+        leaseName: 'operator',
+        healthPort: 0,
+        workers,
+        maxConcurrentRolls: 1,
+        approvalsGuardedElsewhere: false,
+        logLevel: 'info',
+        logFormat: 'json',
         podName: 'operator',
       },
       { logger: recordingLogger(), metrics: createControllerMetrics(), ...ports },

@@ -21,8 +21,12 @@ class Group {
     this.leader.voters = [this.leader.peer, OTHER, THIRD];
     this.leader.followers.push(this.second, this.third);
     this.check = new SelfCheck({
-      ...{ node: this.leader, stateMachine: this.leader.machine },
-      ...{ clock: systemClock, logger: silentLogger, retryMs: 0, attemptsMax: 2 },
+      node: this.leader,
+      stateMachine: this.leader.machine,
+      clock: systemClock,
+      logger: silentLogger,
+      retryMs: 0,
+      attemptsMax: 2,
       onResult: (result) => this.results.push(result),
       fetchHash: (member, index) => {
         if (this.silent.has(member)) return Promise.reject(new Error('no answer'));

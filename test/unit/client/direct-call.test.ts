@@ -87,7 +87,8 @@ describe('a direct call', () => {
     });
     const echoes = await EchoCall.open(mute.port);
     expect(await echoes.end).toMatchObject({
-      ...{ code: status.UNAVAILABLE, details: 'the server hung up' },
+      code: status.UNAVAILABLE,
+      details: 'the server hung up',
     });
   });
 
@@ -102,7 +103,8 @@ describe('a direct call', () => {
     const echoes = await EchoCall.open(frozen.port);
     await asked.promise;
     expect(await echoes.end).toMatchObject({
-      ...{ code: status.UNAVAILABLE, details: 'the server does not answer' },
+      code: status.UNAVAILABLE,
+      details: 'the server does not answer',
     });
   });
 

@@ -65,7 +65,9 @@ async function operatorText(): Promise<string> {
     },
   });
   stores.recoveries.set({
-    ...{ metadata, spec: { clusterName: 'counters' }, status: { state: 'Planned' } },
+    metadata,
+    spec: { clusterName: 'counters' },
+    status: { state: 'Planned' },
   });
   const metrics = createControllerMetrics();
   const guard = { problem: () => Promise.resolve(undefined) };

@@ -30,7 +30,9 @@ async function start(...flags: readonly string[]): Promise<ReplicaClient> {
   if (parsed.type !== 'run') throw new Error(parsed.text);
   server = await InspectServer.start(parsed.options, { logger: silentLogger, cause: CAUSE });
   return new ReplicaClient({
-    ...{ address: `127.0.0.1:${String(PORT)}`, group: 'Atomic', authSecret: () => '' },
+    address: `127.0.0.1:${String(PORT)}`,
+    group: 'Atomic',
+    authSecret: () => '',
   });
 }
 
@@ -38,7 +40,9 @@ it('tells why a server did not start when reading alone finds nothing wrong', as
   using client = await start();
   const report = await client.replica({ verify: false, timeoutMs: TIMEOUT_MS });
   expect(report).toMatchObject({
-    ...{ peerId: `127.0.0.1:${String(PORT)}:0:0`, state: 'INSPECT', damage: CAUSE.message },
+    peerId: `127.0.0.1:${String(PORT)}:0:0`,
+    state: 'INSPECT',
+    damage: CAUSE.message,
   });
   expect(report.lastLog?.index).toBeGreaterThan(0);
 });

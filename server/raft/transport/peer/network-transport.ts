@@ -72,7 +72,11 @@ export class NetworkTransport implements Transport, AsyncDisposable {
       traffic.warn('denied', 'refused a connection', remoteAddress, why);
     };
     this.#context = {
-      ...{ clock, limits, traffic, secret, tls },
+      clock,
+      limits,
+      traffic,
+      secret,
+      tls,
       held: new HeldBytes(limits.unfinishedBytesMax, tooMuch),
       heldByStrangers: new HeldBytes(limits.strangersBytesMax, tooMuch),
       dialer: new Dialer(),

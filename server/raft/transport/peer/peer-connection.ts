@@ -51,7 +51,8 @@ export class PeerConnection {
       this.#lose(`no connection within ${context.limits.connectTimeoutMs} ms`);
     });
     this.#cancelDial = context.dialer.dial({
-      ...{ host, port },
+      host,
+      port,
       connected: (socket) => {
         this.#reach(socket);
       },

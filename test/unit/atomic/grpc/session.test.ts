@@ -16,9 +16,14 @@ import type { WriteRequest } from '../../../../server/atomic/service/writes.ts';
 
 const write = (count: number): SessionRequest => ({
   batches: Array.from({ length: count }, () => ({
-    ...{ number: 1, kinds: Uint8Array.of(2), ids: new Uint8Array(8), timeoutMs: 0 },
-    ...{ expectedValues: new Uint8Array(8), newValues: new Uint8Array(8) },
-    ...{ consistency: Consistency.CONSISTENCY_LINEARIZABLE, firstWriteId: undefined },
+    number: 1,
+    kinds: Uint8Array.of(2),
+    ids: new Uint8Array(8),
+    timeoutMs: 0,
+    expectedValues: new Uint8Array(8),
+    newValues: new Uint8Array(8),
+    consistency: Consistency.CONSISTENCY_LINEARIZABLE,
+    firstWriteId: undefined,
   })),
 });
 const TOO_MANY = write(MESSAGE_BATCHES_MAX + 1);
@@ -56,7 +61,8 @@ describe('a session stream that ends over a message of too many batches', () => 
     call.emit('data', TOO_MANY);
     await setImmediate();
     expect(seen).toEqual({
-      ...{ executed: 1, sent: 0 },
+      executed: 1,
+      sent: 0,
       outcomes: [OutcomeDetail_Outcome.OUTCOME_UNKNOWN],
     });
   });
@@ -66,7 +72,8 @@ describe('a session stream that ends over a message of too many batches', () => 
     call.emit('data', TOO_MANY);
     call.emit('data', write(1));
     expect(seen).toEqual({
-      ...{ executed: 0, sent: 0 },
+      executed: 0,
+      sent: 0,
       outcomes: [OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED],
     });
   });

@@ -16,7 +16,8 @@ async function inspect(groups: readonly InspectedGroup[], ...flags: readonly str
   const printed: string[] = [];
   const terminal = {
     print: (text: string) => printed.push(text),
-    ...{ warn: () => undefined, stopSignal: () => new AbortController().signal },
+    warn: () => undefined,
+    stopSignal: () => new AbortController().signal,
     setExitCode: () => undefined,
   };
   const log = join(folder, 'log');
@@ -32,8 +33,13 @@ it('what a pod leaves behind of the largest cluster fits into its status', async
     (_, at) => `${name}-${String(at)}.${namespace}.svc:8100:0:0`,
   );
   const replica = GetReplicaResponse.fromPartial({
-    ...{ peers, outgoingPeers: peers, peerId: peers[0] ?? '', votedFor: peers[1] ?? '' },
-    ...{ lineage: 'l'.repeat(200), clusterId: 'i'.repeat(36), damage: 'damaged '.repeat(500) },
+    peers,
+    outgoingPeers: peers,
+    peerId: peers[0] ?? '',
+    votedFor: peers[1] ?? '',
+    lineage: 'l'.repeat(200),
+    clusterId: 'i'.repeat(36),
+    damage: 'damaged '.repeat(500),
   });
   const { left, printed } = await inspect([{ group: 'Atomic', ...replica }], '--output=json');
   expect(Buffer.byteLength(left)).toBeLessThanOrEqual(4_096);

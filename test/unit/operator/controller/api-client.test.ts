@@ -149,7 +149,9 @@ describe('ApiClient', () => {
       what: 'applies',
       call: () => client.apply(WIDGETS, widget('a'), { fieldManager: 'me', dryRun: true }),
       sent: {
-        ...{ method: 'PATCH', path: OBJECT, contentType: 'application/apply-patch+yaml' },
+        method: 'PATCH',
+        path: OBJECT,
+        contentType: 'application/apply-patch+yaml',
         query: { fieldManager: 'me', force: 'true', dryRun: 'All' },
       },
       body: { ...TYPE, ...widget('a') },
@@ -158,10 +160,14 @@ describe('ApiClient', () => {
       what: 'patches a subresource',
       call: () =>
         client.patch(WIDGETS, KEY, {
-          ...{ body: { status: { a: null } }, subresource: 'status', fieldManager: 'me' },
+          body: { status: { a: null } },
+          subresource: 'status',
+          fieldManager: 'me',
         }),
       sent: {
-        ...{ method: 'PATCH', path: `${OBJECT}/status`, query: { fieldManager: 'me' } },
+        method: 'PATCH',
+        path: `${OBJECT}/status`,
+        query: { fieldManager: 'me' },
         contentType: 'application/merge-patch+json',
       },
       body: { status: { a: null } },
@@ -170,12 +176,15 @@ describe('ApiClient', () => {
       what: 'deletes',
       call: () =>
         client.delete(WIDGETS, KEY, {
-          ...{ preconditions: { uid: 'u' }, propagationPolicy: 'Orphan' as const },
+          preconditions: { uid: 'u' },
+          propagationPolicy: 'Orphan' as const,
         }),
       sent: { method: 'DELETE', path: OBJECT, contentType: 'application/json', query: {} },
       body: {
-        ...{ apiVersion: 'v1', kind: 'DeleteOptions' },
-        ...{ preconditions: { uid: 'u' }, propagationPolicy: 'Orphan' },
+        apiVersion: 'v1',
+        kind: 'DeleteOptions',
+        preconditions: { uid: 'u' },
+        propagationPolicy: 'Orphan',
       },
     },
     {
@@ -183,7 +192,9 @@ describe('ApiClient', () => {
       call: () => client.evict(KEY, { uid: 'u' }),
       sent: { method: 'POST', path: '/api/v1/namespaces/demo/pods/a/eviction', query: {} },
       body: {
-        ...{ apiVersion: 'policy/v1', kind: 'Eviction', metadata: KEY },
+        apiVersion: 'policy/v1',
+        kind: 'Eviction',
+        metadata: KEY,
         deleteOptions: { preconditions: { uid: 'u' } },
       },
     },
@@ -197,22 +208,30 @@ describe('ApiClient', () => {
 describe('the errors of ApiClient', () => {
   it.each([
     {
-      ...{ status: 409, headers: {}, body: { reason: 'Conflict', message: 'modified' } },
+      status: 409,
+      headers: {},
+      body: { reason: 'Conflict', message: 'modified' },
       error: { code: 409, reason: 'Conflict', isConflict: true, isGone: false },
       text: `PATCH ${OBJECT}: modified`,
     },
     {
-      ...{ status: 429, headers: { 'retry-after': '3' }, body: { reason: 'TooManyRequests' } },
+      status: 429,
+      headers: { 'retry-after': '3' },
+      body: { reason: 'TooManyRequests' },
       error: { code: 429, reason: 'TooManyRequests', retryAfterMs: 3_000 },
       text: 'TooManyRequests',
     },
     {
-      ...{ status: 410, headers: {}, body: { reason: 'Expired', message: 'too old' } },
+      status: 410,
+      headers: {},
+      body: { reason: 'Expired', message: 'too old' },
       error: { code: 410, isGone: true, retryAfterMs: undefined },
       text: 'too old',
     },
     {
-      ...{ status: 502, headers: {}, body: '<html>bad gateway</html>' },
+      status: 502,
+      headers: {},
+      body: '<html>bad gateway</html>',
       error: { code: 502, reason: '' },
       text: 'bad gateway',
     },
@@ -263,7 +282,9 @@ describe('a watch of ApiClient', () => {
     };
     expect(await all(watching())).toEqual(['ADDED ä', 'MODIFIED b', 'DELETED c']);
     expect(seen[0]?.query).toEqual({
-      ...{ watch: 'true', allowWatchBookmarks: 'true', resourceVersion: '7' },
+      watch: 'true',
+      allowWatchBookmarks: 'true',
+      resourceVersion: '7',
       timeoutSeconds: '300',
     });
   });

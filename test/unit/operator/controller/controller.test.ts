@@ -21,7 +21,13 @@ function setUp(
   let runs = 0;
   const newReconcileId = (): string => `run-${++runs}`;
   const controller = new Controller({
-    ...{ name: 'widgets', queue, reconcile, clock, logger, newReconcileId, ...options },
+    name: 'widgets',
+    queue,
+    reconcile,
+    clock,
+    logger,
+    newReconcileId,
+    ...options,
   });
   const [stop, lost] = [new AbortController(), new AbortController()];
   let hasEnded = false;
@@ -93,7 +99,10 @@ describe('Controller', () => {
     const errors = logger.lines.filter(({ level }) => level === 'error');
     expect(errors).toHaveLength(3);
     expect(errors[1]?.fields).toMatchObject({
-      ...{ controller: 'widgets', object: 'demo/a', reconcileId: 'run-2', failures: 2 },
+      controller: 'widgets',
+      object: 'demo/a',
+      reconcileId: 'run-2',
+      failures: 2,
       error: expect.stringContaining('disk on fire') as unknown,
     });
     const infos = logger.lines.filter(({ level }) => level === 'info');
@@ -179,7 +188,12 @@ describe('Controller', () => {
     for (const key of ['a', 'b', 'c']) queue.add(key);
     await clock.advance(1);
     expect(told).toEqual([
-      ...['started', ['success', 0], 'started', ['requeue_after', 0], 'started', ['error', 0]],
+      'started',
+      ['success', 0],
+      'started',
+      ['requeue_after', 0],
+      'started',
+      ['error', 0],
     ]);
   });
 });

@@ -29,7 +29,10 @@ function setUp(options: { burst?: number } = {}) {
   const logger = recordingLogger();
   let suffixes = 0;
   const recorder = new EventRecorder({
-    ...{ api: server, clock, logger, reportingController: 'example.com/operator' },
+    api: server,
+    clock,
+    logger,
+    reportingController: 'example.com/operator',
     reportingInstance: 'operator-0',
     newSuffix: () => `s${++suffixes}`,
     metrics: { failed: () => counts.failed++, dropped: () => counts.dropped++ },
@@ -56,10 +59,17 @@ describe('EventRecorder', () => {
         eventTime: '2026-01-01T00:00:00.000000Z',
         reportingController: 'example.com/operator',
         reportingInstance: 'operator-0',
-        ...{ type: 'Normal', reason: 'Scaled', action: 'Scale', note: 'now 3' },
+        type: 'Normal',
+        reason: 'Scaled',
+        action: 'Scale',
+        note: 'now 3',
         regarding: {
-          ...{ apiVersion: 'test.example.com/v1', kind: 'Widget', namespace: 'demo', name: 'a' },
-          ...{ uid: 'uid-a', resourceVersion: '7' },
+          apiVersion: 'test.example.com/v1',
+          kind: 'Widget',
+          namespace: 'demo',
+          name: 'a',
+          uid: 'uid-a',
+          resourceVersion: '7',
         },
       },
     ]);
@@ -74,7 +84,8 @@ describe('EventRecorder', () => {
     }
     expect(events()).toHaveLength(1);
     expect(events()[0]?.series).toEqual({
-      ...{ count: 3, lastObservedTime: '2026-01-01T00:18:00.000000Z' },
+      count: 3,
+      lastObservedTime: '2026-01-01T00:18:00.000000Z',
     });
     await clock.advance(10 * 60_000);
     await record();

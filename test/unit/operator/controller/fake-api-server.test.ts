@@ -36,14 +36,21 @@ describe('objects of the fake API server', () => {
     const { server } = setUp();
     const created = await server.create(WIDGETS, { ...widget('a', { size: 1 }), status: { b: 1 } });
     expect(created).toEqual({
-      ...{ apiVersion: 'test.example.com/v1', kind: 'Widget', spec: { size: 1 } },
+      apiVersion: 'test.example.com/v1',
+      kind: 'Widget',
+      spec: { size: 1 },
       metadata: {
-        ...{ name: 'a', namespace: 'demo', uid: 'uid-1', resourceVersion: '2', generation: 1 },
+        name: 'a',
+        namespace: 'demo',
+        uid: 'uid-1',
+        resourceVersion: '2',
+        generation: 1,
         creationTimestamp: '2026-01-01T00:00:00Z',
       },
     });
     await expect(server.create(WIDGETS, widget('a'))).rejects.toMatchObject({
-      ...{ code: 409, reason: 'AlreadyExists' },
+      code: 409,
+      reason: 'AlreadyExists',
     });
   });
 
@@ -54,13 +61,18 @@ describe('objects of the fake API server', () => {
       body: { spec: { size: 2, old: null, list: [1] }, status: { ignored: true } },
     });
     expect([object().spec, object().status, object().metadata.generation]).toEqual([
-      ...[{ size: 2, list: [1] }, undefined, 2],
+      { size: 2, list: [1] },
+      undefined,
+      2,
     ]);
     await server.patch(WIDGETS, KEY, {
-      ...{ body: { spec: { size: 9 }, status: { ready: 1 } }, subresource: 'status' },
+      body: { spec: { size: 9 }, status: { ready: 1 } },
+      subresource: 'status',
     });
     expect([object().spec?.['size'], object().status, object().metadata]).toMatchObject([
-      ...[2, { ready: 1 }, { generation: 2, resourceVersion: '4' }],
+      2,
+      { ready: 1 },
+      { generation: 2, resourceVersion: '4' },
     ]);
     await server.patch(WIDGETS, KEY, { body: { spec: { size: 2 } } });
     expect(object().metadata.resourceVersion).toBe('4');

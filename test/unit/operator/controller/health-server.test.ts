@@ -50,7 +50,8 @@ describe('HealthServer', () => {
   it('serves metrics', async () => {
     const { status, body, headers } = await ask('/metrics');
     expect([status, headers.get('content-type')]).toEqual([
-      ...[200, 'text/plain; version=0.0.4; charset=utf-8'],
+      200,
+      'text/plain; version=0.0.4; charset=utf-8',
     ]);
     expect(body).toContain('process_cpu_seconds_total');
   });

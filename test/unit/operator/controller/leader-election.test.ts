@@ -42,7 +42,11 @@ function candidate(
   const logger = recordingLogger();
   const told: boolean[] = [];
   const election = new LeaderElection({
-    ...{ lease: KEY, identity, clock, logger, random: () => 0 },
+    lease: KEY,
+    identity,
+    clock,
+    logger,
+    random: () => 0,
     metrics: { leading: (isLeading) => told.push(isLeading) },
     ...options,
   });
@@ -76,8 +80,11 @@ describe('LeaderElection', () => {
     await clock.advance(60_000);
     expect([a.state.leads, b.state.leads]).toEqual([true, false]);
     expect(spec()).toEqual({
-      ...{ holderIdentity: 'a', leaseDurationSeconds: 15, leaseTransitions: 0 },
-      ...{ acquireTime: '2026-01-01T00:00:00.000000Z', renewTime: '2026-01-01T00:01:00.000000Z' },
+      holderIdentity: 'a',
+      leaseDurationSeconds: 15,
+      leaseTransitions: 0,
+      acquireTime: '2026-01-01T00:00:00.000000Z',
+      renewTime: '2026-01-01T00:01:00.000000Z',
     });
     expect([a.told, b.told]).toEqual([[false, true], [false]]);
   });
@@ -98,7 +105,9 @@ describe('LeaderElection', () => {
     ]);
     await clock.advance(2_000);
     expect([b.state.leads, spec()?.holderIdentity, spec()?.leaseTransitions]).toEqual([
-      ...[true, 'b', 1],
+      true,
+      'b',
+      1,
     ]);
   });
 
@@ -204,7 +213,11 @@ describe('LeaderElection', () => {
       return 'proceed';
     };
     const election = new LeaderElection({
-      ...{ api: server, lease: KEY, identity: 'a', clock, random: () => 0 },
+      api: server,
+      lease: KEY,
+      identity: 'a',
+      clock,
+      random: () => 0,
       logger: recordingLogger(),
     });
     await election.run(stop.signal, () => Promise.reject(new Error('must not lead')));
@@ -324,7 +337,9 @@ describe('the leader', () => {
     put({ holderIdentity: 'usurper', leaseDurationSeconds: 15 });
     await clock.advance(2_000);
     expect([a.state.ended, a.state.lost, spec()?.holderIdentity]).toEqual([
-      ...['lost', true, 'usurper'],
+      'lost',
+      true,
+      'usurper',
     ]);
   });
 

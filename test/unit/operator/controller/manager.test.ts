@@ -47,7 +47,10 @@ function setUp() {
   const { election, elect, lose } = fakeElection(story);
   const stop = new AbortController();
   const manager = new Manager({
-    ...{ sources: [source], workers: [worker], election, logger: recordingLogger() },
+    sources: [source],
+    workers: [worker],
+    election,
+    logger: recordingLogger(),
   });
   const running = manager.run(stop.signal).then(
     () => 'ended',
@@ -110,7 +113,11 @@ describe('Manager', () => {
     source.drained.resolve(undefined);
     expect(await running).toBe('ended');
     expect(story).toEqual([
-      ...['worker is to stop', 'worker ended', 'released', 'source is to stop', 'source ended'],
+      'worker is to stop',
+      'worker ended',
+      'released',
+      'source is to stop',
+      'source ended',
     ]);
   });
 

@@ -7,7 +7,10 @@ const byOwner = ({ metadata }: KubernetesObject): readonly string[] =>
 
 function pod(name: string, owners: readonly string[] = [], resourceVersion = '1') {
   const ownerReferences = owners.map((uid) => ({
-    ...{ apiVersion: 'v1', kind: 'Owner', name: uid, uid },
+    apiVersion: 'v1',
+    kind: 'Owner',
+    name: uid,
+    uid,
   }));
   return { metadata: { name, namespace: 'demo', uid: name, resourceVersion, ownerReferences } };
 }
@@ -42,7 +45,9 @@ describe('ObjectStore', () => {
     for (const name of ['same', 'changed', 'gone']) store.set(pod(name));
     const changes = store.replace([pod('same'), pod('changed', [], '2'), pod('new')]);
     const seen = changes.map(({ key, old, current }) => [
-      ...[key, old?.metadata.resourceVersion, current?.metadata.resourceVersion],
+      key,
+      old?.metadata.resourceVersion,
+      current?.metadata.resourceVersion,
     ]);
     expect(seen).toEqual([
       ['demo/gone', '1', undefined],

@@ -32,7 +32,11 @@ async function setUp({ before, random = 0, options = {} }: Setup = {}) {
   const logger = recordingLogger();
   const changes: string[] = [];
   const reflector = new Reflector({
-    ...{ api: server, type: WIDGETS, store: new ObjectStore(), clock, logger },
+    api: server,
+    type: WIDGETS,
+    store: new ObjectStore(),
+    clock,
+    logger,
     random: () => random,
     handlers: [
       (key, { old, current }) => {

@@ -62,7 +62,10 @@ describe('writeStatus', () => {
 
 describe('mergeConditions', () => {
   const ready: Condition = {
-    ...{ type: 'Ready', status: 'True', reason: 'Fine', message: '' },
+    type: 'Ready',
+    status: 'True',
+    reason: 'Fine',
+    message: '',
     lastTransitionTime: BEFORE,
   };
 

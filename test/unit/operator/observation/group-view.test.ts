@@ -11,8 +11,12 @@ const third = peerId(CLUSTER, 2);
 /** What the leader, member 0, says of itself and of one follower. */
 function seen(follower: Partial<FollowerStatus>, more: Partial<GetStatusResponse> = {}) {
   const status = GetStatusResponse.fromPartial({
-    ...{ peerId: first, peers: [first, second], state: 'LEADER', committedIndex: 2_000 },
-    ...{ configurationIndex: 7, committedConfigurationIndex: 7 },
+    peerId: first,
+    peers: [first, second],
+    state: 'LEADER',
+    committedIndex: 2_000,
+    configurationIndex: 7,
+    committedConfigurationIndex: 7,
     ...more,
     followers: [{ peerId: second, matchIndex: 2_000, lastContactMs: 10, ...follower }],
   });

@@ -17,8 +17,13 @@ import { GetReplicaResponse, GetStatusResponse } from '../../../../proto/gen/raf
 
 const CLUSTER = { namespace: 'demo', name: 'c' };
 const NOTHING: ClusterObjects = {
-  ...{ cluster: { metadata: CLUSTER }, statefulSet: undefined, pods: [], claims: [] },
-  ...{ volumes: undefined, nodes: undefined, nodesByName: undefined },
+  cluster: { metadata: CLUSTER },
+  statefulSet: undefined,
+  pods: [],
+  claims: [],
+  volumes: undefined,
+  nodes: undefined,
+  nodesByName: undefined,
 };
 const NOW = new Date('2030-01-01T00:00:00Z');
 const STOPPED = 'does not answer';
@@ -53,14 +58,21 @@ function observeWith(connect: (address: string) => Replica, count: number) {
   return observe(
     { ...NOTHING, pods },
     {
-      ...{ replicas: new Replicas(connect), fence: undefined, monitored: undefined },
-      ...{ growthRefused: () => undefined, image: () => 'servers:1', now: NOW },
+      replicas: new Replicas(connect),
+      fence: undefined,
+      monitored: undefined,
+      growthRefused: () => undefined,
+      image: () => 'servers:1',
+      now: NOW,
     },
   );
 }
 
 const says = (ordinal: number, state: string, term: number): Answer => ({
-  ...{ peerId: peerId(CLUSTER, ordinal), state, term, peers: [peerId(CLUSTER, ordinal)] },
+  peerId: peerId(CLUSTER, ordinal),
+  state,
+  term,
+  peers: [peerId(CLUSTER, ordinal)],
 });
 
 describe('the leader', () => {
@@ -68,7 +80,8 @@ describe('the leader', () => {
 
   it('is the one of the highest term, as it says once a quorum has confirmed it', async () => {
     const group = await groupSeen(twoLeaders, {
-      ...{ 0: says(0, 'LEADER', 3), 1: says(1, 'LEADER', 6) },
+      0: says(0, 'LEADER', 3),
+      1: says(1, 'LEADER', 6),
     });
     expect(group).toMatchObject({ leader: 1, term: 6 });
   });
@@ -99,7 +112,8 @@ describe('a server that cannot start from its disk', () => {
     const { pods, group } = await observeWith(connect, 1);
     expect(group).toBeUndefined();
     expect(pods[0]).toMatchObject({
-      ...{ report: undefined, trouble: 'its disk cannot be used: a bit flipped' },
+      report: undefined,
+      trouble: 'its disk cannot be used: a bit flipped',
       damage: { incarnation: 'disk-0', reason: 'a bit flipped' },
     });
   });

@@ -10,8 +10,11 @@ import * as world from '../../../support/operator/observed.ts';
 const OLD = 'root';
 const NEW = 'root.c0ffee0123456789';
 const recovery: NonNullable<Observed['recovery']> = {
-  ...{ name: 'c-recovery-1', state: 'Rejoining', message: '' },
-  ...{ lineage: OLD, newLineage: NEW },
+  name: 'c-recovery-1',
+  state: 'Rejoining',
+  message: '',
+  lineage: OLD,
+  newLineage: NEW,
 };
 
 function seen(more: Partial<Observed> = {}): Observed {
@@ -19,7 +22,8 @@ function seen(more: Partial<Observed> = {}): Observed {
   const looked = world.observed(3, {
     status: { clusterID: 'cluster', lineage: { id: NEW, sequence: 1 } },
     group: world.group([world.voter(0, { participating: false }), 1, 2], {
-      ...{ lineage: OLD, leader: 1 },
+      lineage: OLD,
+      leader: 1,
     }),
     recovery,
     pods: [

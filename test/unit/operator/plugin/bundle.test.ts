@@ -14,7 +14,9 @@ it(
   () => {
     const path = [join(PROJECT, 'node_modules/.bin'), env['PATH']].join(delimiter);
     const build = spawnSync(execPath, ['scripts/build-plugin.ts'], {
-      ...{ cwd: PROJECT, encoding: 'utf8', env: { ...env, PATH: path, NODE_OPTIONS: '' } },
+      cwd: PROJECT,
+      encoding: 'utf8',
+      env: { ...env, PATH: path, NODE_OPTIONS: '' },
     });
     expect(build).toMatchObject({ stdout: 'dist/kubectl-atomic\n', stderr: '', status: 0 });
     const folder = mkdtempSync(join(tmpdir(), 'kubectl-atomic-'));

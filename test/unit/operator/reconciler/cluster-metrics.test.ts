@@ -14,7 +14,10 @@ const COUNTERS: AtomicClusterObject = {
     watermark: { term: 3, commitIndex: 90, observedAt: '2026-01-01T00:00:10Z' },
     conditions: [
       {
-        ...{ type: 'Ready', status: 'False', reason: 'MembersMissing', message: '4 of 5' },
+        type: 'Ready',
+        status: 'False',
+        reason: 'MembersMissing',
+        message: '4 of 5',
         lastTransitionTime: '2026-01-01T00:00:00Z',
       },
     ],

@@ -41,7 +41,8 @@ async function world(
   const clock = new FakeClock(START);
   let asked = 0;
   const api = new FakeApiServer({
-    ...{ clock, kinds: KINDS },
+    clock,
+    kinds: KINDS,
     before: (request) => {
       if (request.verb !== 'get') return 'proceed';
       asked++;

@@ -28,7 +28,8 @@ describe('a status that was lost', () => {
     expect(step.call).toEqual({ type: 'undo', planHash: HASH, members: [0] });
     const hidden = inventoryOf([inReset(0, 'PREPARED'), undefined]);
     expect(recoveryStep(lost({ inventory: hidden }))).toMatchObject({
-      ...{ call: undefined, finished: false },
+      call: undefined,
+      finished: false,
       message: `waiting for c-1, which may have gone over by plan ${HASH}: it starts again by itself`,
     });
   });
@@ -38,7 +39,10 @@ describe('a status that was lost', () => {
     const step = recoveryStep(lost({ inventory }));
     expect(step).toMatchObject({ state: 'Resetting', call: { type: 'prepare', members: [0] } });
     expect(step.plan).toMatchObject({
-      ...{ hash: HASH, lineage: LINEAGE, newLineage: NEW_LINEAGE, survivors: ['c-0', 'c-1'] },
+      hash: HASH,
+      lineage: LINEAGE,
+      newLineage: NEW_LINEAGE,
+      survivors: ['c-0', 'c-1'],
       loss: 'not known: the text of the plan was lost after its approval',
     });
   });
@@ -114,7 +118,9 @@ describe('a cluster that is to be left alone', () => {
     const look = lookOf({ spec: approved(), cluster });
     const why = 'paused' in more ? 'spec.paused is set' : 'the cluster hibernates';
     expect(recoveryStep(look)).toMatchObject({
-      ...{ state: 'Planned', message: `${why}: nothing is done; next: Approved`, call: undefined },
+      state: 'Planned',
+      message: `${why}: nothing is done; next: Approved`,
+      call: undefined,
     });
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), inReset(1, 'COMMITTED')]);
     const status = { ...look.status, state: 'ReadOnly' } as const;

@@ -14,7 +14,8 @@ const CLUSTER = { namespace: 'demo', name: 'counters' };
 const OWNER = { apiVersion: 'v1', kind: 'x', name: 'counters', uid: 'u' };
 
 const source = (spec: object = {}, image = 'atomicraft:1.0.0') => ({
-  ...{ ...CLUSTER, image },
+  ...CLUSTER,
+  image,
   spec: atomicClusterSpecSchema.parse(spec),
 });
 
@@ -78,7 +79,9 @@ describe('the StatefulSet', () => {
   it('never says how many replicas there are: applying it must not start or stop a pod', () => {
     const from = source({ replicas: 5 });
     const object = statefulSet(from, podTemplate(from), {
-      ...{ hash: 'h', owner: OWNER, claimSize: '1Gi' },
+      hash: 'h',
+      owner: OWNER,
+      claimSize: '1Gi',
     });
     expect(object.spec).not.toHaveProperty('replicas');
     expect(object.spec).toMatchObject({

@@ -30,8 +30,11 @@ describe('SecretFile', () => {
     const file = open();
     expect(file.current()).toBe(NEW);
     expect([NEW, OLD, '', `${OLD} `, OLD.slice(1)].map((text) => file.accepts(text))).toEqual([
-      ...[true, true],
-      ...[false, false, false],
+      true,
+      true,
+      false,
+      false,
+      false,
     ]);
   });
 

@@ -42,18 +42,25 @@ describe('a leader that reads entries from disk for a follower', () => {
     });
 
   const heartbeatAnswered = (): Event => ({
-    ...{ type: 'message', now: leader.now },
+    type: 'message',
+    now: leader.now,
     message: {
-      ...{ type: 'heartbeatResponse', term: leader.hardState.term, ...ends('c', 'a') },
+      type: 'heartbeatResponse',
+      term: leader.hardState.term,
+      ...ends('c', 'a'),
       ...NOTHING_TO_TELL,
     },
   });
 
   const appendAnswered = (matchIndex: number): Event => ({
-    ...{ type: 'message', now: leader.now },
+    type: 'message',
+    now: leader.now,
     message: {
-      ...{ type: 'appendResponse', term: leader.hardState.term, ...ends('c', 'a') },
-      ...{ outcome: { accepted: true, matchIndex: LogIndex(matchIndex) }, readonly: false },
+      type: 'appendResponse',
+      term: leader.hardState.term,
+      ...ends('c', 'a'),
+      outcome: { accepted: true, matchIndex: LogIndex(matchIndex) },
+      readonly: false,
     },
   });
 

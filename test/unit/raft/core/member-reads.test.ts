@@ -53,7 +53,9 @@ describe('a read at a member that does not lead', () => {
     cluster.messages.length = 0;
     const ends = { from: to, to: from, toIncarnation: fromIncarnation };
     cluster.receive({
-      ...{ ...question, ...ends, type: 'readIndexResponse' },
+      ...question,
+      ...ends,
+      type: 'readIndexResponse',
       fromIncarnation: toIncarnation ?? fromIncarnation,
       epoch: question.epoch + 1,
       index: cluster.state('a').commitIndex,
@@ -101,8 +103,15 @@ describe('a read at a member that does not lead', () => {
     const term = Term(state.hardState.term + 2);
     const { id: to, incarnation: toIncarnation } = state.options;
     cluster.receive({
-      ...{ type: 'heartbeatRequest', term, from: peer('a'), fromIncarnation: diskOf('a') },
-      ...{ to, toIncarnation, commitIndex: state.commitIndex, round: 1, transferId: 0 },
+      type: 'heartbeatRequest',
+      term,
+      from: peer('a'),
+      fromIncarnation: diskOf('a'),
+      to,
+      toIncarnation,
+      commitIndex: state.commitIndex,
+      round: 1,
+      transferId: 0,
     });
     expect(state.leader).toBe(peer('a'));
     expect(cluster.answers.get(ticket)).toMatchObject({ refusal: { code: 'EPERM' } });

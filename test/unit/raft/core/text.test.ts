@@ -26,8 +26,14 @@ describe('the text form, for logs and tables of tests', () => {
   it.each<[Message, string]>([
     [
       {
-        ...{ ...common, type: 'heartbeatResponse', round: 4, transferId: 0 },
-        ...{ readonly: true, installing: true, loyalMs: 900, hasSpace: false },
+        ...common,
+        type: 'heartbeatResponse',
+        round: 4,
+        transferId: 0,
+        readonly: true,
+        installing: true,
+        loyalMs: 900,
+        hasSpace: false,
       },
       'heartbeatReply  term=2 round=4 loyal=900 full read-only installing',
     ],

@@ -31,13 +31,11 @@ function newState(): RaftState {
   return createState(
     {
       ...CORE_DEFAULTS,
-      ...{
-        id: peer('a'),
-        incarnation: diskOf('a'),
-        seed: 1,
-        electionTimeoutMs: 1_000,
-        clockDriftMaxMs: 0,
-      },
+      id: peer('a'),
+      incarnation: diskOf('a'),
+      seed: 1,
+      electionTimeoutMs: 1_000,
+      clockDriftMaxMs: 0,
     },
     {
       now,

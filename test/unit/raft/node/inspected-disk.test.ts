@@ -9,28 +9,42 @@ const [A, B, C] = [peer('a'), peer('b'), peer('c')];
 
 const record = (formatVersion = 1): ConfigurationRecord => ({
   configuration: { voters: new Set([A, B, C]), learners: new Set(), incarnations: new Map() },
-  ...{ fence: 7, operations: [], formatVersion },
+  fence: 7,
+  operations: [],
+  formatVersion,
 });
 
 const SNAPSHOT = {
   lastIncluded: { index: LogIndex(50), term: Term(2) },
-  ...{ configuration: record(), configurationIndex: LogIndex(3) },
+  configuration: record(),
+  configurationIndex: LogIndex(3),
 };
 
 /** Entries 41 to 60 behind a snapshot at 50. */
 function content(more: Partial<DiskContent> = {}): DiskContent {
   return {
     identity: {
-      ...{ clusterId: 'cluster', group: 'Atomic', peer: A, incarnation: Incarnation('disk') },
-      ...{ lineage: Lineage('root'), bound: true, joined: true, formatVersion: 1 },
-      ...{ reset: undefined, supersededBy: undefined, prepared: undefined },
+      clusterId: 'cluster',
+      group: 'Atomic',
+      peer: A,
+      incarnation: Incarnation('disk'),
+      lineage: Lineage('root'),
+      bound: true,
+      joined: true,
+      formatVersion: 1,
+      reset: undefined,
+      supersededBy: undefined,
+      prepared: undefined,
     },
     hardState: { term: Term(4), votedFor: B, votedIncarnation: undefined },
     log: {
-      ...{ firstIndex: LogIndex(41), lastIndex: LogIndex(60), configurations: [] },
+      firstIndex: LogIndex(41),
+      lastIndex: LogIndex(60),
+      configurations: [],
       termRuns: [{ first: LogIndex(41), term: Term(2) }],
     },
-    ...{ snapshot: SNAPSHOT, damage: '' },
+    snapshot: SNAPSHOT,
+    damage: '',
     ...more,
   };
 }
@@ -40,9 +54,16 @@ describe('a disk without a node', () => {
     const { status, damage } = await inspectedDisk(content());
     expect(damage).toBe('');
     expect(status).toMatchObject({
-      ...{ peer: A, term: 4, votedFor: B, lastIndex: 60, lastTerm: 2, leader: undefined },
+      peer: A,
+      term: 4,
+      votedFor: B,
+      lastIndex: 60,
+      lastTerm: 2,
+      leader: undefined,
       // All that a disk alone knows to be committed.
-      ...{ snapshotIndex: 50, committedIndex: 50, knownAppliedIndex: 50 },
+      snapshotIndex: 50,
+      committedIndex: 50,
+      knownAppliedIndex: 50,
       configuration: { index: 3, fence: 7 },
       identity: { clusterId: 'cluster', incarnation: 'disk', lineage: 'root', joined: true },
     });
@@ -51,7 +72,9 @@ describe('a disk without a node', () => {
   it('obeys a reset as long as its log knows nothing newer', async () => {
     const lastLog = { term: Term(2), index: LogIndex(60) };
     const planned = {
-      ...{ planHash: 'plan', from: Lineage('root'), lastLog },
+      planHash: 'plan',
+      from: Lineage('root'),
+      lastLog,
       phase: 'committed',
     } as const;
     const identity = { ...content().identity, reset: { voters: [A], term: Term(9), planned } };
@@ -77,7 +100,8 @@ describe('a disk without a node', () => {
   it('is not judged when a newer program has written it', async () => {
     const snapshot = { ...SNAPSHOT, configuration: record(99) };
     await expect(inspectedDisk(content({ snapshot }))).rejects.toMatchObject({
-      ...{ code: 'EINVAL', message: expect.stringContaining('run a newer one') },
+      code: 'EINVAL',
+      message: expect.stringContaining('run a newer one'),
     });
   });
 });

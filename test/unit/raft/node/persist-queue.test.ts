@@ -114,9 +114,16 @@ class Disk {
 }
 
 const vote: Message = {
-  ...{ type: 'voteResponse', term: Term(5), requestTerm: Term(5), preVote: false },
-  ...{ from: peer('a'), fromIncarnation: Incarnation('disk'), to: peer('b') },
-  ...{ toIncarnation: undefined, granted: true, rejectedByLease: false },
+  type: 'voteResponse',
+  term: Term(5),
+  requestTerm: Term(5),
+  preVote: false,
+  from: peer('a'),
+  fromIncarnation: Incarnation('disk'),
+  to: peer('b'),
+  toIncarnation: undefined,
+  granted: true,
+  rejectedByLease: false,
 };
 
 describe('PersistQueue', () => {

@@ -17,11 +17,14 @@ function offersOf(clock = new ManualClock()) {
       lastIncluded: { term: Term(1), index: LogIndex(1) },
       configuration: {
         configuration: { voters: new Set(), learners: new Set(), incarnations: new Map() },
-        ...{ fence: 0, operations: [], formatVersion: 1 },
+        fence: 0,
+        operations: [],
+        formatVersion: 1,
       },
       configurationIndex: LogIndex(1),
     },
-    ...{ path, files: [{ name: 'data', size: 1, checksum: '' }] },
+    path,
+    files: [{ name: 'data', size: 1, checksum: '' }],
     read: () => Promise.resolve(new Uint8Array(1)),
     close: () => {
       closed.push(path);

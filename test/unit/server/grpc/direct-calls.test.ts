@@ -124,7 +124,8 @@ describe('a port that takes direct calls', () => {
   it('says that it does not know a method', async () => {
     const echoes = await EchoCall.open(await listening(), { path: '/x/unknown' });
     expect(await echoes.end).toMatchObject({
-      ...{ code: status.UNIMPLEMENTED, details: 'there is no /x/unknown here' },
+      code: status.UNIMPLEMENTED,
+      details: 'there is no /x/unknown here',
     });
   });
 
@@ -134,7 +135,8 @@ describe('a port that takes direct calls', () => {
     echoes.call.write(Buffer.alloc(1_000, 'x'));
     echoes.call.write(Buffer.alloc(1_001, 'x'));
     expect(await echoes.end).toMatchObject({
-      ...{ code: status.RESOURCE_EXHAUSTED, details: 'a message of more than 1000 bytes' },
+      code: status.RESOURCE_EXHAUSTED,
+      details: 'a message of more than 1000 bytes',
     });
     expect(echoes.answers).toEqual(['x'.repeat(1_000)]);
   });

@@ -161,8 +161,13 @@ describe('a port with TLS', () => {
     const { cert, key } = authority.issue({ names: [PEERS] });
     const hello = async (session?: Buffer) => {
       const socket = connectTls({
-        ...{ port, host: '127.0.0.1', cert, key, ca: authority.cert },
-        ...{ checkServerIdentity: () => undefined, maxVersion: 'TLSv1.2' },
+        port,
+        host: '127.0.0.1',
+        cert,
+        key,
+        ca: authority.cert,
+        checkServerIdentity: () => undefined,
+        maxVersion: 'TLSv1.2',
         ...(session !== undefined && { session }),
       });
       await once(socket, 'secureConnect');

@@ -30,9 +30,13 @@ const text = (bytes: Buffer): string => {
 const bytes = (value: string): Buffer => Buffer.from(value);
 
 const METHOD: MethodDefinition<string, string> = {
-  ...{ path: '/texts/upper', requestStream: false, responseStream: false },
-  ...{ requestSerialize: bytes, requestDeserialize: text },
-  ...{ responseSerialize: bytes, responseDeserialize: text },
+  path: '/texts/upper',
+  requestStream: false,
+  responseStream: false,
+  requestSerialize: bytes,
+  requestDeserialize: text,
+  responseSerialize: bytes,
+  responseDeserialize: text,
 };
 
 const port = new GrpcPort({ clock: systemClock });
@@ -263,7 +267,8 @@ describe('a call that is over before it is looked at', () => {
     // Each field is a zero, then name and value behind their lengths.
     const fields = headers.flatMap((text, at) => [
       ...(at % 2 === 0 ? [0] : []),
-      ...[text.length, ...Buffer.from(text)],
+      text.length,
+      ...Buffer.from(text),
     ]);
     const greeting = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
     const frames = [http2Frame(SETTINGS, 0, []), http2Frame(HEADERS, 1, fields), end];

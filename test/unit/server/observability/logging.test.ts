@@ -24,8 +24,11 @@ describe('createServerLogger', () => {
     logger.warn('disk is slow', { ms: 12, path: 'a\nb' });
     expect(lines.map((line) => JSON.parse(line) as unknown)).toEqual([
       {
-        ...{ time: '1970-01-01T00:00:00.000Z', level: 'warn', message: 'disk is slow' },
-        ...{ ms: 12, path: 'a\nb' },
+        time: '1970-01-01T00:00:00.000Z',
+        level: 'warn',
+        message: 'disk is slow',
+        ms: 12,
+        path: 'a\nb',
       },
     ]);
   });
@@ -34,8 +37,10 @@ describe('createServerLogger', () => {
     const { logger, lines } = recordingLogger();
     logger.info('true words', { message: 'false words', level: 'error' });
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({
-      ...{ message: 'true words', level: 'info' },
-      ...{ field_message: 'false words', field_level: 'error' },
+      message: 'true words',
+      level: 'info',
+      field_message: 'false words',
+      field_level: 'error',
     });
   });
 

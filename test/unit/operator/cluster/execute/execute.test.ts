@@ -42,7 +42,8 @@ beforeEach(() => {
   asked = [];
   meanwhile = () => undefined;
   api = new FakeApiServer({
-    ...{ clock: new FakeClock(), kinds: KINDS },
+    clock: new FakeClock(),
+    kinds: KINDS,
     before: (request) => {
       meanwhile(request);
       return 'proceed';
@@ -76,7 +77,10 @@ function tools(more: Partial<ExecutionTools> = {}): ExecutionTools {
         : (...args: unknown[]) => Promise.resolve(asked.push([method, ...args])),
   });
   return {
-    ...{ api, owner: OWNER, instance: 'me', replicas: new Replicas(() => replica) },
+    api,
+    owner: OWNER,
+    instance: 'me',
+    replicas: new Replicas(() => replica),
     fenceClaimed: (fence) => asked.push(['fenceClaimed', fence]),
     resourceVersions: {
       cluster: api.peek(ATOMIC_CLUSTER, CLUSTER)?.metadata.resourceVersion,
@@ -243,14 +247,17 @@ describe('a template that failed', () => {
 
 describe('the leader', () => {
   const change = (voters: readonly number[], configurationIndex = 10): Action => ({
-    ...{ type: 'changePeers', voters, configurationIndex, fence: 7 },
+    type: 'changePeers',
+    voters,
+    configurationIndex,
+    fence: 7,
   });
 
   it('is asked for another membership only if it is still the one that was seen', async () => {
     await execute(change([0, 1]), seen(), tools());
     const peers = [0, 1].map((ordinal) => peerId(CLUSTER, ordinal));
     expect(asked).toEqual([
-      ...[['changePeers', peers, expect.objectContaining({ fence: 7 }), expect.any(Number)]],
+      ['changePeers', peers, expect.objectContaining({ fence: 7 }), expect.any(Number)],
     ]);
     expect(asked[0]?.[2]).toMatchObject({ expectedConfigurationIndex: 10 });
   });

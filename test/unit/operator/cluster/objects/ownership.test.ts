@@ -60,8 +60,11 @@ function withoutLabels(object: KubernetesObject): KubernetesObject {
 
 describe('the standing of an object', () => {
   const owner: OwnerReference = {
-    ...{ apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name: 'c0' },
-    ...{ uid: 'mine', controller: true },
+    apiVersion: 'atomicraft.dev/v1alpha1',
+    kind: 'AtomicCluster',
+    name: 'c0',
+    uid: 'mine',
+    controller: true,
   };
   const labels = commonLabels('c0');
   const other = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web', uid: 'other' };
@@ -296,8 +299,11 @@ describe('what a deleted cluster left behind', () => {
 
   it('is waited for, without an alarm, while it is about to go', async () => {
     const former = {
-      ...{ apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name: 'c0' },
-      ...{ uid: 'former', controller: true },
+      apiVersion: 'atomicraft.dev/v1alpha1',
+      kind: 'AtomicCluster',
+      name: 'c0',
+      uid: 'former',
+      controller: true,
     };
     const metadata = { ...CLUSTER, labels: commonLabels('c0'), ownerReferences: [former] };
     kubernetes.api.put(SERVICES, { metadata });

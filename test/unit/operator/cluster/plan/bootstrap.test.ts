@@ -60,7 +60,9 @@ describe('planBootstrap', () => {
     expect(plan(seen).action).toEqual({ type: 'applyTemplate' });
     const applied = statefulSet(1, { updateRevision: 'rev-2' });
     expect(plan({ ...seen, statefulSet: applied }).action).toEqual({
-      ...{ type: 'deletePod', ordinal: 0, uid: 'pod-0' },
+      type: 'deletePod',
+      ordinal: 0,
+      uid: 'pod-0',
     });
   });
 

@@ -69,11 +69,16 @@ describe('planReplacement', () => {
     expect(plan({ ...damaged, facts: facts(fact) }).action).toEqual(REMOVAL);
     const removed = { ...damaged, group: group([0, 2]) };
     expect(plan(removed).action).toEqual({
-      ...{ type: 'joinFresh', ordinal: 1, incarnation: 'disk-1' },
+      type: 'joinFresh',
+      ordinal: 1,
+      incarnation: 'disk-1',
     });
     const fresh = [pod(0), pod(1, { report: emptyReport(1) }), pod(2)];
     expect(plan({ ...removed, pods: fresh }).action).toEqual({
-      ...{ type: 'changePeers', voters: [0, 1, 2], configurationIndex: 10, fence: 1 },
+      type: 'changePeers',
+      voters: [0, 1, 2],
+      configurationIndex: 10,
+      fence: 1,
     });
   });
 
@@ -102,7 +107,10 @@ describe('planReplacement', () => {
     expect(plan(removed).action).toEqual({ type: 'deleteClaim', ordinal: 1, uid: 'claim-1' });
     const fresh = [pod(0), pod(1, { report: emptyReport(1) }), pod(2)];
     expect(plan({ ...removed, pods: fresh, claims: [] }).action).toEqual({
-      ...{ type: 'changePeers', voters: [0, 1, 2], configurationIndex: 10, fence: 1 },
+      type: 'changePeers',
+      voters: [0, 1, 2],
+      configurationIndex: 10,
+      fence: 1,
     });
   });
 

@@ -27,7 +27,10 @@ function conditionOf(seen: Observed, type: string) {
 describe('volumes that are smaller than the spec asks for', () => {
   it('grow one after the other', () => {
     const grow = (ordinal: number) => ({
-      ...{ type: 'growClaim', ordinal, uid: `claim-${String(ordinal)}`, size: '5Gi' },
+      type: 'growClaim',
+      ordinal,
+      uid: `claim-${String(ordinal)}`,
+      size: '5Gi',
     });
     expect(plan(observed(3, asked('5Gi'))).action).toEqual(grow(0));
     const first = observed(3, { ...asked('5Gi'), claims: [sized(0, 5), claim(1), claim(2)] });
@@ -50,7 +53,9 @@ describe('volumes that are smaller than the spec asks for', () => {
 
   it('grow without a leader, too: full disks may be the reason that there is none', () => {
     const lost = observed(3, {
-      ...{ ...asked('5Gi'), group: undefined, facts: facts('noLeader') },
+      ...asked('5Gi'),
+      group: undefined,
+      facts: facts('noLeader'),
     });
     expect(plan(lost).action).toMatchObject({ type: 'growClaim', ordinal: 0 });
     const growing = [sized(0, 5, 1), claim(1), claim(2)];

@@ -13,7 +13,11 @@ const WELL: Plan = { requeueAfterMs: 1 };
 const LOST: Plan = { ...WELL, stalled: { reason: 'QuorumLost', message: 'c-1 and c-2 are gone' } };
 
 const recovery = (state: RecoveryState, message = 'all is well'): Observed['recovery'] => ({
-  ...{ name: 'c-recovery-1', state, message, lineage: undefined, newLineage: undefined },
+  name: 'c-recovery-1',
+  state,
+  message,
+  lineage: undefined,
+  newLineage: undefined,
 });
 
 const required = (
@@ -56,7 +60,8 @@ it('says of a paused cluster that is to be smaller that nobody is missing', () =
   const spec = { ...seen.spec, paused: true, replicas: 3 };
   const ready = conditionsOf({ ...seen, spec }, WELL).find(({ type }) => type === 'Ready');
   expect(ready).toMatchObject({
-    ...{ status: 'False', reason: 'Paused' },
+    status: 'False',
+    reason: 'Paused',
     message: '5 members take part, spec asks for 3',
   });
 });
@@ -64,13 +69,15 @@ it('says of a paused cluster that is to be smaller that nobody is missing', () =
 describe('RecoveryRequired', () => {
   it('is not as long as no majority is known to be lost', () => {
     expect(required(undefined, { plan: WELL })).toMatchObject({
-      ...{ status: 'False', reason: 'NotNeeded' },
+      status: 'False',
+      reason: 'NotNeeded',
     });
   });
 
   it('says what to do when a majority is lost and nobody recovers it', () => {
     expect(required(undefined)).toMatchObject({
-      ...{ status: 'True', reason: 'MajorityLost' },
+      status: 'True',
+      reason: 'MajorityLost',
       message: 'bring members back, or make a plan: kubectl atomic recover plan c -n demo',
     });
   });
@@ -85,7 +92,8 @@ describe('RecoveryRequired', () => {
   ] as const)('names a recovery that is %s', (state, reason) => {
     for (const plan of [WELL, LOST]) {
       expect(required(state, { plan })).toMatchObject({
-        ...{ status: 'True', reason },
+        status: 'True',
+        reason,
         message: `c-recovery-1 is ${state}: all is well`,
       });
     }

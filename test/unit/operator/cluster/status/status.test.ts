@@ -8,7 +8,10 @@ type Watermark = Observed['status']['watermark'];
 
 const AT = '2030-01-01T00:00:00Z';
 const OLD: NonNullable<Watermark> = {
-  ...{ term: 3, commitIndex: 100, lineage: 'lineage', observedAt: AT },
+  term: 3,
+  commitIndex: 100,
+  lineage: 'lineage',
+  observedAt: AT,
 };
 
 /** The watermark after `seconds`, when the group was seen as told. */
@@ -27,7 +30,8 @@ function watermarkAfter(
 ): Watermark {
   const cluster = observed(3, {
     status: {
-      ...{ clusterID: 'cluster', lineage: { id: lineage, sequence: 0 } },
+      clusterID: 'cluster',
+      lineage: { id: lineage, sequence: 0 },
       watermark: before,
     },
     group: seen && group([0, 1, 2], seen),
@@ -62,7 +66,10 @@ describe('the watermark', () => {
     const lineage = 'lineage.0123';
     const seen = { lineage, commitIndex: 90, term: 9 };
     expect(watermarkAfter(1, { seen, lineage })).toEqual({
-      ...{ term: 9, commitIndex: 90, lineage, observedAt: '2030-01-01T00:00:01Z' },
+      term: 9,
+      commitIndex: 90,
+      lineage,
+      observedAt: '2030-01-01T00:00:01Z',
     });
   });
 
@@ -79,7 +86,8 @@ describe('the watermark', () => {
 
 describe('who belongs to the group', () => {
   const members = [0, 1, 2].map((ordinal) => ({
-    ...{ name: `c-${String(ordinal)}`, votes: true },
+    name: `c-${String(ordinal)}`,
+    votes: true,
     ...({ role: 'Follower', state: 'Unreachable' } as const),
   }));
   const lineage = { id: 'lineage', sequence: 0 };
@@ -110,7 +118,8 @@ describe('a majority that is lost again as soon as a recovery is reopened', () =
     statusOf(
       observed(1, {
         status: {
-          ...{ clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } },
+          clusterID: 'cluster',
+          lineage: { id: 'lineage', sequence: 0 },
           configurationIndex: 7,
         },
         group: undefined,

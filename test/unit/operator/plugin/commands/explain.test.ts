@@ -110,7 +110,10 @@ describe('explain', () => {
     const pod = { kind: 'Pod', name: 'c0-1' };
     const deprecatedLastTimestamp = '2026-01-01T00:00:00Z';
     tell('a', {
-      ...{ regarding: pod, reason: 'BackOff', note: 'again', deprecatedCount: 4 },
+      regarding: pod,
+      reason: 'BackOff',
+      note: 'again',
+      deprecatedCount: 4,
       deprecatedLastTimestamp,
     });
     tell('b', { regarding: { ...pod, name: 'c0-1-other' }, reason: 'Foreign' });

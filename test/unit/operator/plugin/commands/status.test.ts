@@ -104,8 +104,16 @@ describe('status of one group', () => {
   it('prints everything as JSON', async () => {
     const { out } = await run.run('status', 'c0', '-o', 'json');
     expect(JSON.parse(out)).toMatchObject({
-      ...{ namespace: 'demo', name: 'c0', status: 'Running', leader: 'c0-0', term: 1 },
-      ...{ quorum: 2, faultTolerance: 1, committedIndex: 3, amiss: [], unseen: [] },
+      namespace: 'demo',
+      name: 'c0',
+      status: 'Running',
+      leader: 'c0-0',
+      term: 1,
+      quorum: 2,
+      faultTolerance: 1,
+      committedIndex: 3,
+      amiss: [],
+      unseen: [],
       members: [
         { pod: 'c0-0', role: 'Leader', lag: 0 },
         { pod: 'c0-1', role: 'Follower', appliedIndex: 3, lastContactMs: 100 },

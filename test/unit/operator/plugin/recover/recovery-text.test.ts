@@ -11,7 +11,8 @@ const CLUSTER = {
   metadata: { namespace: 'ns', name: 'c' },
   status: {
     members: [0, 1, 2].map((ordinal) => ({
-      ...{ name: `c-${String(ordinal)}`, votes: true },
+      name: `c-${String(ordinal)}`,
+      votes: true,
       ...({ role: 'Follower', state: 'Unreachable' } as const),
     })),
   },

@@ -103,8 +103,13 @@ describe('a what-if', () => {
     expect(result.blockedBy).toBeUndefined();
     expect(voters(result)).toEqual([0, 1, 2, 3, 4]);
     expect(result.steps.map(({ operation }) => operation)).toEqual([
-      ...['Roll', 'Roll', 'Roll', 'Roll', 'Roll'],
-      ...['ScaleUp', 'ScaleUp'],
+      'Roll',
+      'Roll',
+      'Roll',
+      'Roll',
+      'Roll',
+      'ScaleUp',
+      'ScaleUp',
     ]);
   });
 
@@ -113,7 +118,11 @@ describe('a what-if', () => {
     expect(result.blockedBy).toBeUndefined();
     expect(voters(result)).toEqual([0, 1, 2]);
     expect(result.steps.map(({ action }) => action)).toEqual([
-      ...['createStatefulSet', 'recordClusterId', 'bootstrap', 'claimFence', 'setReplicas'],
+      'createStatefulSet',
+      'recordClusterId',
+      'bootstrap',
+      'claimFence',
+      'setReplicas',
       'changePeers',
     ]);
   });
@@ -122,7 +131,11 @@ describe('a what-if', () => {
     const result = whatIf(observed(3, { spec: spec({ storage: { size: '2Gi' } }) }));
     expect(result.blockedBy).toBeUndefined();
     expect(result.steps.map(({ action }) => action)).toEqual([
-      ...['growClaim', 'growClaim', 'growClaim', 'orphanPods', 'createStatefulSet'],
+      'growClaim',
+      'growClaim',
+      'growClaim',
+      'orphanPods',
+      'createStatefulSet',
     ]);
   });
 

@@ -19,8 +19,14 @@ describe('the report of a reader', () => {
     expect(reading).toMatchObject({
       type: 'read',
       report: {
-        ...{ serving: false, leader: false, verified: true, damage: '', voters: [0, 1] },
-        ...{ lastLog: found?.lastLog, snapshot: { index: 15 }, stateHash: undefined },
+        serving: false,
+        leader: false,
+        verified: true,
+        damage: '',
+        voters: [0, 1],
+        lastLog: found?.lastLog,
+        snapshot: { index: 15 },
+        stateHash: undefined,
       },
     });
   });

@@ -149,10 +149,16 @@ describe('an approval', () => {
     if (third.call?.type !== 'prepare') throw new Error('not a prepare');
     expect(third.call.requests.map(({ ordinal }) => ordinal)).toEqual([0, 1]);
     expect(third.call.requests[1]).toEqual({
-      ...{ ordinal: 1, planHash: HASH, peerId: 'c-1.ns.svc:8100:0:0', term: 4 },
+      ordinal: 1,
+      planHash: HASH,
+      peerId: 'c-1.ns.svc:8100:0:0',
+      term: 4,
       newPeers: ['c-0.ns.svc:8100:0:0', 'c-1.ns.svc:8100:0:0'],
-      ...{ lineage: NEW_LINEAGE, expectedLineage: LINEAGE, expectedIncarnation: 'disk-1' },
-      ...{ expectedLastLog: { term: 3, index: 100 }, lastLog: { term: 3, index: 100 } },
+      lineage: NEW_LINEAGE,
+      expectedLineage: LINEAGE,
+      expectedIncarnation: 'disk-1',
+      expectedLastLog: { term: 3, index: 100 },
+      lastLog: { term: 3, index: 100 },
     });
   });
 
@@ -173,7 +179,10 @@ describe('an approval', () => {
     const status = { state: 'Planned', plan } as const;
     const step = recoveryStep(lookOf({ spec: approved(), status, approvalRefusal }));
     expect(step).toMatchObject({
-      ...{ state: 'Planned', message: 'no policy', refused: 'ApprovalUnguarded', finished: false },
+      state: 'Planned',
+      message: 'no policy',
+      refused: 'ApprovalUnguarded',
+      finished: false,
       plan: { hash: HASH, expiresAt: EXPIRES },
     });
   });

@@ -53,7 +53,9 @@ describe('survivors that are untouched', () => {
     const disks = [diskReport(0), diskReport(1)];
     const look = running('SafetyCopy', disks, { lastCall: answered('prepare', failure) });
     expect(recoveryStep(look)).toMatchObject({
-      ...{ state: 'Failed', call: undefined, refused: 'FactsChanged' },
+      state: 'Failed',
+      call: undefined,
+      refused: 'FactsChanged',
       message: `c-1 refuses plan ${HASH}: it is damaged; an approval counts once: make another recovery`,
     });
   });
@@ -83,7 +85,10 @@ describe('survivors that are prepared', () => {
       what: 'a server refuses',
       more: {
         lastCall: answered('prepare', {
-          ...{ member: 'c-1', code: 'ESTALE', message: 'it has moved', refused: true },
+          member: 'c-1',
+          code: 'ESTALE',
+          message: 'it has moved',
+          refused: true,
         }),
       },
       state: 'Stale',
@@ -147,7 +152,9 @@ describe('survivors that are prepared', () => {
     expect(again).toMatchObject({ state: 'Stale', message, call: undo(0) });
     const inventory = inventoryOf([diskReport(0), undefined, ...LOST]);
     expect(recoveryStep({ ...look, status, inventory })).toMatchObject({
-      ...{ state: 'Failed', finished: true, call: undefined },
+      state: 'Failed',
+      finished: true,
+      call: undefined,
       message: `${message}; an approval counts once: make another recovery`,
     });
   });

@@ -20,8 +20,11 @@ function membersWith(second: DiskReport | undefined) {
   const turnedAway = { supersededBy: NEW_LINEAGE };
   const other = { supersededBy: 'root.abcdef' };
   return inventoryOf([
-    ...[diskReport(0), second],
-    ...[diskReport(2, turnedAway), diskReport(3, turnedAway), diskReport(4, other)],
+    diskReport(0),
+    second,
+    diskReport(2, turnedAway),
+    diskReport(3, turnedAway),
+    diskReport(4, other),
   ]);
 }
 

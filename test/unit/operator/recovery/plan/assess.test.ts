@@ -33,8 +33,14 @@ function withOthers(...others: readonly Partial<SeenMember>[]): Inventory {
 
 const claim = { uid: 'u', bound: true, lost: false, quarantined: false, deleting: false };
 const pod = {
-  ...{ uid: 'p', node: 'n', nodeGone: false, nodeReady: true, deleting: false },
-  ...{ running: true, hasRun: true, trouble: undefined },
+  uid: 'p',
+  node: 'n',
+  nodeGone: false,
+  nodeReady: true,
+  deleting: false,
+  running: true,
+  hasRun: true,
+  trouble: undefined,
 };
 
 /** Its disk is there and its node is not heard. */
@@ -53,7 +59,8 @@ const SUPERSEDED: Partial<SeenMember> = {
 const pending = { ...pod, node: undefined, running: false, hasRun: false, trouble: 'no room' };
 /** Its pod cannot run; what a reader found on its volume. */
 const offline = (more: Parameters<typeof diskReport>[1] = {}): Partial<SeenMember> => ({
-  ...{ claim, pod: pending },
+  claim,
+  pod: pending,
   volume: { type: 'read', report: diskReport(1, { serving: false, ...more }) },
 });
 
@@ -103,8 +110,13 @@ describe('a plan', () => {
   it('needs no word beyond its approval when the other disks are certainly gone', () => {
     const plan = planFrom(assess(withOthers(LOST, EMPTY), specOf()));
     expect(plan).toMatchObject({
-      ...{ survivors: ['c-0'], leader: 'c-0', term: 4, newLineage: `root.${plan.hash}` },
-      ...{ needsAcceptMissing: [], needsAcceptUnfenced: [], uncommitted: 0 },
+      survivors: ['c-0'],
+      leader: 'c-0',
+      term: 4,
+      newLineage: `root.${plan.hash}`,
+      needsAcceptMissing: [],
+      needsAcceptUnfenced: [],
+      uncommitted: 0,
     });
   });
 
@@ -198,7 +210,8 @@ describe('a plan', () => {
     const read = (ordinal: number) => ({ report: diskReport(ordinal, { voters }) });
     const seen = inventoryOf(voters.map(() => undefined));
     const members = seen.members.map((one, at) => ({
-      ...{ ...one, ...[LOST, SILENT, SILENT, read(3), read(4)][at] },
+      ...one,
+      ...[LOST, SILENT, SILENT, read(3), read(4)][at],
     }));
     const accept = specOf({ acceptMissing: ['c-1', 'c-2'] });
     const unfenced = (replicas: number) =>
@@ -288,10 +301,8 @@ describe('the hash of a plan', () => {
       planFrom(assess({ ...withOthers(second, SILENT), configurationIndex: 1, watermark }, accept));
     const [all, some] = [planWith(offline()), planWith(SILENT)];
     expect([all.kept, some.kept]).toMatchObject([
-      ...[
-        { what: 'Everything', index: 100 },
-        { what: 'UpTo', index: 100 },
-      ],
+      { what: 'Everything', index: 100 },
+      { what: 'UpTo', index: 100 },
     ]);
     expect(all.hash).not.toBe(some.hash);
   });
@@ -332,7 +343,9 @@ describe('an approval', () => {
   const now = '2026-05-01T10:00:00Z';
   const plan = planOf(1, { needsAcceptMissing: ['c-1'], needsAcceptUnfenced: ['c-2'] });
   const approval = {
-    ...{ approvedPlanHash: plan.hash, acceptMissing: ['c-1'], acceptUnfenced: ['c-2'] },
+    approvedPlanHash: plan.hash,
+    acceptMissing: ['c-1'],
+    acceptUnfenced: ['c-2'],
   };
 
   it('counts for this plan, with all that it needs, in time and guarded', () => {
@@ -351,7 +364,8 @@ describe('an approval', () => {
     const { acceptMissing, acceptUnfenced } = more;
     const spec = specOf({
       ...more,
-      ...{ acceptMissing: [...acceptMissing], acceptUnfenced: [...acceptUnfenced] },
+      acceptMissing: [...acceptMissing],
+      acceptUnfenced: [...acceptUnfenced],
     });
     expect(approvalRefusal({ spec, plan, now: at, unguarded })).toMatchObject({ reason });
   });

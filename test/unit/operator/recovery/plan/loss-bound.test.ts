@@ -57,7 +57,8 @@ function lostOf(history: RaftHistory, there: number): Inventory {
   const reports = history.members.map((_, at) => (isThere(at) ? report(history, at) : undefined));
   const { watermark } = history;
   return {
-    ...{ ...inventoryOf(reports), configurationIndex: 1 },
+    ...inventoryOf(reports),
+    configurationIndex: 1,
     watermark: watermark && { ...watermark, lineage: 'root', observedAt: SEEN_AT },
   };
 }

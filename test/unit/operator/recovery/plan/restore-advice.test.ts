@@ -4,8 +4,13 @@ import { inventoryOf } from '../../../../support/operator/recovery-looks.ts';
 
 const { members, ...rest } = inventoryOf([undefined, undefined]);
 const pod = {
-  ...{ uid: 'p', node: 'n', nodeGone: false, deleting: false },
-  ...{ running: false, hasRun: true, trouble: undefined },
+  uid: 'p',
+  node: 'n',
+  nodeGone: false,
+  deleting: false,
+  running: false,
+  hasRun: true,
+  trouble: undefined,
 };
 /** Of two members that do not answer the node of the second one is not heard. */
 const inventory = {

@@ -70,7 +70,8 @@ describe('NetworkTransport with TLS', () => {
   it('talks both ways with servers that have no TLS yet, while a cluster changes over', async () => {
     await using plain = await TransportHost.start({ port: 21116 });
     await using both = await TransportHost.start({
-      ...{ port: 21117, tls: tlsOf(PEERS, { mode: 'prefer' }) },
+      port: 21117,
+      tls: tlsOf(PEERS, { mode: 'prefer' }),
     });
     await talk(plain, both, () => both.receiver.messages.length > 0);
     await talk(both, plain, () => plain.receiver.messages.length > 0);

@@ -385,7 +385,8 @@ describe('NetworkTransport with a secret', () => {
     // Each line may be repeated after some seconds: here they pass within milliseconds.
     const clock = { ...systemClock, now: () => MonotonicMs(1_000 * performance.now()) };
     await using a = await TransportHost.start({
-      ...{ port: 21092, clock },
+      port: 21092,
+      clock,
       ...(theirs !== undefined && { secret: theirs }),
     });
     await using b = await TransportHost.start({ port: 21093, secret: secret('right') });
