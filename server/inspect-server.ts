@@ -20,7 +20,7 @@ import { GrpcPort } from './grpc/grpc-port.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 import type { Caller } from './raft/transport/peer/incoming-connection.ts';
 import { refusingService } from './grpc/rejecting-service.ts';
-import { turnAway } from './grpc/reject-connection.ts';
+import { turnAway } from './raft/transport/peer/reject-connection.ts';
 import { openSecret } from './config/secret.ts';
 import { LAST_PLANE } from './grpc/service-roles.ts';
 import { serverTls } from './config/tls.ts';

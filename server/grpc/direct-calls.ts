@@ -3,7 +3,7 @@ import { Metadata, status, type ServiceDefinition, type StatusObject } from '@gr
 import type { Clock } from '../raft/node/clock.ts';
 import { greet, type CallLimits } from '../raft/transport/call-frames.ts';
 import { ServedCall, type StreamingMethod } from './served-call.ts';
-import type { HeldBytes } from './held-bytes.ts';
+import type { HeldBytes } from '../raft/transport/peer/held-bytes.ts';
 import { notFor, type Plane } from './caller-role.ts';
 
 /** Handlers by the names that their methods have in a service definition. */

@@ -10,7 +10,7 @@ import type { Caller } from '../raft/transport/peer/incoming-connection.ts';
 import { PEER_PROTOCOL } from '../raft/transport/peer/peer-channel.ts';
 import { CALL_GREETING, CALL_PROTOCOL } from '../raft/transport/call-frames.ts';
 import { DirectCalls, type StreamingHandlers } from './direct-calls.ts';
-import { HeldBytes } from './held-bytes.ts';
+import { HeldBytes } from '../raft/transport/peer/held-bytes.ts';
 import { PLANES, type LastPlane, type Plane } from './caller-role.ts';
 import {
   DEFAULT_GRPC_PORT_LIMITS,
@@ -21,7 +21,7 @@ import {
 import { systemErrorCode } from '../../proto/security/system-error.ts';
 import { TlsEntrance, type ServerTls } from './tls-acceptor.ts';
 import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
-import { turnAway } from './reject-connection.ts';
+import { turnAway } from '../raft/transport/peer/reject-connection.ts';
 import type { UnaryHandlers } from './unary-calls.ts';
 import { UnfinishedMessages } from './unfinished-messages.ts';
 

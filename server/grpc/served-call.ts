@@ -12,7 +12,7 @@ import {
   type CallLimits,
 } from '../raft/transport/call-frames.ts';
 import { hangUp } from '../raft/transport/peer/hang-up.ts';
-import type { HeldBytes } from './held-bytes.ts';
+import type { HeldBytes } from '../raft/transport/peer/held-bytes.ts';
 
 /** For a caller that is behind to take its last answers. */
 const LINGER_MS = 10_000;

@@ -6,7 +6,7 @@ import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import type { Clock } from '../../node/clock.ts';
 import type { Logger } from '../../node/logger.ts';
 import { Dialer } from './dialer.ts';
-import { HeldBytes } from '../../../grpc/held-bytes.ts';
+import { HeldBytes } from './held-bytes.ts';
 import { IncomingConnection, type Caller } from './incoming-connection.ts';
 import { OutgoingLink } from './outgoing-link.ts';
 import { PairMap } from './pair-map.ts';
@@ -21,7 +21,7 @@ import type { TrafficEvent } from './traffic-log.ts';
 import type { TransportContext } from './transport-context.ts';
 import { DEFAULT_TRANSPORT_LIMITS } from './transport-limits.ts';
 import type { TransportLimits } from './transport-limits.ts';
-import { turnAway } from '../../../grpc/reject-connection.ts';
+import { turnAway } from './reject-connection.ts';
 import type {
   AddressedMessage,
   PeerAnnouncement,

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
-import type { Clock } from '../raft/node/clock.ts';
-import { FrameEncoder } from '../raft/transport/codec/frame-encoder.ts';
-import { hangUp } from '../raft/transport/peer/hang-up.ts';
+import type { Clock } from '../../node/clock.ts';
+import { FrameEncoder } from '../codec/frame-encoder.ts';
+import { hangUp } from './hang-up.ts';
 
 /** Tells a server that has connected for its frames why nobody takes them, and hangs up. */
 export function turnAway(socket: Socket, reason: string, clock: Pick<Clock, 'after'>): void {
