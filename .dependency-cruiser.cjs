@@ -174,13 +174,7 @@ module.exports = {
       name: 'client',
       comment: 'The client shares only proto/ with the server.',
       from: '^client/',
-      allowed: [
-        GENERATED,
-        MODEL,
-        SECURITY,
-        '^server/raft/transport/call-frames\\.ts$',
-        'node_modules/',
-      ],
+      allowed: [GENERATED, MODEL, SECURITY, 'node_modules/'],
     }),
     layer({
       name: 'controller-runtime',

@@ -23,7 +23,6 @@ export function addServedGroups(port: GrpcPort, groups: ServedGroups): void {
   const streams = createAtomicStreams(groups);
   port.addService(ATOMIC_SERVICE, { ...calls, ...streams });
   port.addUnaryCalls(ATOMIC_SERVICE, calls);
-  port.addDirectCalls(ATOMIC_SERVICE, streams);
   const ofBraft = createBraftService(groups);
   port.addService(BraftServiceService, ofBraft);
   port.addUnaryCalls(BraftServiceService, ofBraft);

@@ -3,11 +3,8 @@ import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import { connectivityState, credentials } from '@grpc/grpc-js';
 import { AtomicServiceClient, MaintenanceServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceClient } from '../../proto/gen/raft/v1/cli.ts';
-import type { PeerId } from '../../proto/model/ids.ts';
-import { peerFields } from '../../proto/model/peer-id.ts';
 import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
-import { connectDirectly } from '../direct-connection.ts';
 
 const CHANNEL_OPTIONS: ChannelOptions = {
   // A server that comes back must be noticed within the failover time, not after seconds.
@@ -56,11 +53,9 @@ type Pooled = {
 /** One connection to each address, opened at first use and kept. The pool owns them. */
 export class ConnectionPool implements Disposable {
   readonly #pooled = new Map<string, Pooled>();
-  readonly #tls: DialingTls | undefined;
   readonly #credentials: ChannelCredentials;
 
   constructor(tls?: DialingTls) {
-    this.#tls = tls;
     this.#credentials = tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls);
   }
 
@@ -100,11 +95,6 @@ export class ConnectionPool implements Disposable {
       };
       look();
     });
-  }
-
-  /** A connection for one direct call, which the caller owns; otherwise see `connectDirectly`. */
-  direct(peer: PeerId): ReturnType<typeof connectDirectly> {
-    return connectDirectly(peerFields(peer), this.#tls);
   }
 
   [Symbol.dispose](): void {

@@ -1,17 +1,14 @@
-import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
-import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { peerAddress } from '../../proto/model/peer-id.ts';
 import type { Batch } from './batch.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import { callMetadata } from '../connection/call-metadata.ts';
-import { DirectCall } from '../direct-call.ts';
 import type { LineageGuard } from '../routing/lineage-guard.ts';
 import type { Failure } from '../routing/retry.ts';
 import { samePeer } from '../routing/route-table.ts';
 import type { ServerFinder } from '../routing/server-finder.ts';
-import { Session, type SessionStream } from './session.ts';
+import { Session } from './session.ts';
 
 /** What the link tells its owner; batches come with the session they were sent on. */
 export type LinkListener = {
@@ -32,9 +29,6 @@ export type LinkOptions = {
   readonly stallMs: number;
   readonly listener: LinkListener;
 };
-
-/** What a session can be opened on. */
-type Way = Socket | 'http2';
 
 /** An address that does not answer is given up after this long. */
 const CONNECT_TIMEOUT_MS = 1_000;
@@ -127,16 +121,13 @@ export class ServerLink implements Disposable {
     this.#search?.abort();
     const search = new AbortController();
     this.#search = search;
-    const { finder } = this.#options;
+    const { finder, pool } = this.#options;
     let peer = hint === undefined ? undefined : await this.#trusted(hint);
     while (!search.signal.aborted) {
       peer ??= await found(finder, search.signal);
       if (peer === undefined) break;
-      const way = await this.#wayTo(peer);
-      if (way !== undefined) {
-        if (this.#open(peer, way, search)) break;
-        if (way !== 'http2') way.destroy();
-      }
+      const isReachable = await pool.reachable(peerAddress(peer), CONNECT_TIMEOUT_MS);
+      if (isReachable && this.#open(peer, search)) break;
       if (this.#search !== search) return;
       finder.suspect(peer);
       peer = undefined;
@@ -150,26 +141,14 @@ export class ServerLink implements Disposable {
     return namedBy === undefined ? undefined : this.#options.finder.trusted(leader, namedBy);
   }
 
-  /** A connection for a direct call, or that it has to be one by HTTP/2; undefined if nobody answers. */
-  async #wayTo(peer: PeerId): Promise<Way | undefined> {
-    const { pool } = this.#options;
-    const way = await pool.direct(peer);
-    if (way !== 'http2') return way;
-    const isReachable = await pool.reachable(peerAddress(peer), CONNECT_TIMEOUT_MS);
-    return isReachable ? way : undefined;
-  }
-
   /** False if the peer has ceased to be a member meanwhile, or another search has begun. */
-  #open(peer: PeerId, way: Way, search: AbortController): boolean {
+  #open(peer: PeerId, search: AbortController): boolean {
     const { pool, group, finder, guard, listener, operationsInFlightMax } = this.#options;
     if (search.signal.aborted || !finder.choose(peer)) return false;
     const address = peerAddress(peer);
     const weigh = guard.ask(address);
     const metadata = callMetadata(group, guard.seen);
-    const stream: SessionStream =
-      way === 'http2'
-        ? pool.to(address).atomic.session(metadata)
-        : new DirectCall(way, AtomicServiceService.session, metadata);
+    const stream = pool.to(address).atomic.session(metadata);
     const session: Session = new Session(stream, {
       operationsMax: operationsInFlightMax,
       listener: {

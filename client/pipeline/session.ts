@@ -10,7 +10,7 @@ import { completeBatch, encodeBatch, type Batch } from './batch.ts';
 import { failureOfCall, failureOfDetail, type CallEnd } from '../errors/failure.ts';
 import type { Failure } from '../routing/retry.ts';
 
-/** What a session uses of a streaming call, however it goes. */
+/** The part of a grpc-js duplex call that a session uses. */
 export type SessionStream = {
   on(event: 'data', listener: (response: SessionResponse) => void): unknown;
   on(event: 'metadata', listener: (metadata: Metadata) => void): unknown;

@@ -8,16 +8,9 @@ import { silentLogger, type Logger } from '../raft/node/logger.ts';
 import { tellFirstByte } from './first-byte.ts';
 import type { Caller } from '../raft/transport/peer/incoming-connection.ts';
 import { PEER_PROTOCOL } from '../raft/transport/peer/peer-channel.ts';
-import { CALL_GREETING, CALL_PROTOCOL } from '../raft/transport/call-frames.ts';
-import { DirectCalls, type StreamingHandlers } from './direct-calls.ts';
 import { HeldBytes } from '../raft/transport/peer/held-bytes.ts';
 import { PLANES, type LastPlane, type Plane } from './caller-role.ts';
-import {
-  DEFAULT_GRPC_PORT_LIMITS,
-  largestMessage,
-  PlaneServer,
-  type GrpcPortLimits,
-} from './role-server.ts';
+import { DEFAULT_GRPC_PORT_LIMITS, PlaneServer, type GrpcPortLimits } from './role-server.ts';
 import { systemErrorCode } from '../../proto/security/system-error.ts';
 import { TlsEntrance, type ServerTls } from './tls-acceptor.ts';
 import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
@@ -52,7 +45,6 @@ export class GrpcPort {
   readonly #peers: GrpcPortOptions['peers'];
   readonly #traffic: TrafficLog;
   readonly #servers: ReadonlyMap<Plane, PlaneServer>;
-  readonly #directCalls: DirectCalls;
   /** With more connections than these only peers are admitted. */
   readonly #clientsMax: number;
   readonly #listener: Listener;
@@ -76,16 +68,6 @@ export class GrpcPort {
       return new PlaneServer(plane, { clock, limits: all, unfinished });
     };
     this.#servers = new Map(planes.map((plane) => [plane, serverOf(plane)]));
-    this.#directCalls = new DirectCalls({
-      clock,
-      held,
-      handshakeTimeoutMs: all.handshakeTimeoutMs,
-      silenceMaxMs: all.keepaliveTimeMs + all.keepaliveTimeoutMs,
-      limits: (plane) => ({
-        messageBytesMax: largestMessage(all, plane),
-        envelopeBytesMax: all.headerBytesMax,
-      }),
-    });
     this.#clientsMax = Math.floor(all.connectionsMax * CLIENTS_SHARE);
     const take = this.#sorter(tls, all.handshakeTimeoutMs);
     this.#listener = createServer((socket) => {
@@ -118,11 +100,6 @@ export class GrpcPort {
     for (const server of this.#servers.values()) server.addUnaryCalls(definition, handlers);
   }
 
-  /** Serves streaming calls of a service that was added for all clients also on connections of their own. */
-  addDirectCalls(definition: ServiceDefinition, handlers: StreamingHandlers): void {
-    this.#directCalls.add(definition, handlers);
-  }
-
   /**
    * Begins to serve; resolves with the port.
    *
@@ -147,7 +124,6 @@ export class GrpcPort {
   async close(graceMs: number): Promise<void> {
     const closed = this.#listener.listening ? once(this.#listener, 'close') : undefined;
     this.#listener.close();
-    this.#directCalls.close();
     const late = Promise.withResolvers<undefined>();
     const cancel = this.#clock.after(graceMs, () => {
       late.resolve(undefined);
@@ -171,7 +147,7 @@ export class GrpcPort {
         admitted: (socket, plane) => {
           const { alpnProtocol: protocol } = socket;
           if (protocol === PEER_PROTOCOL) this.#admitServer(socket, plane);
-          else this.#admit(socket, plane, protocol === CALL_PROTOCOL);
+          else this.#admit(socket, plane);
         },
         refused: (socket, reason) => {
           this.#warn(socket.remoteAddress, reason);
@@ -201,14 +177,13 @@ export class GrpcPort {
       this.#traffic.warn('unencrypted', 'serves a connection without TLS', caller, why);
     }
     if (byte === FRAME) this.#admitServer(socket);
-    else this.#admit(socket, 'peer', byte === CALL_GREETING[0]);
+    else this.#admit(socket, 'peer');
   }
 
   /** Hands a connection to whoever serves its plane, if there is room for it. */
-  #admit(socket: Socket, plane: Plane, isDirect: boolean): void {
+  #admit(socket: Socket, plane: Plane): void {
     if (plane === 'peer' || this.#sockets.size <= this.#clientsMax) {
-      if (isDirect) this.#directCalls.take(socket, plane);
-      else this.#servers.get(plane)?.take(socket);
+      this.#servers.get(plane)?.take(socket);
       return;
     }
     const max = this.#clientsMax;

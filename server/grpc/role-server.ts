@@ -119,10 +119,7 @@ export class PlaneServer {
 }
 
 /** Of those who are told apart from peers by their certificates, and of peers. */
-export function largestMessage(
-  { receiveBytesMax, clientBytesMax }: GrpcPortLimits,
-  plane: Plane,
-): number {
+function largestMessage({ receiveBytesMax, clientBytesMax }: GrpcPortLimits, plane: Plane): number {
   return plane === 'peer' ? receiveBytesMax : clientBytesMax;
 }
 

@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { CALL_PROTOCOL } from '../raft/transport/call-frames.ts';
 import { namesIn } from '../../proto/security/name-rule.ts';
 import { PEER_PROTOCOL } from '../raft/transport/peer/peer-channel.ts';
 import { planeOf, type Plane, type PlaneRules } from './caller-role.ts';
@@ -40,7 +39,7 @@ export class TlsEntrance {
         requestCert: true,
         // Whoever is not believed is turned away in `#admit`, where it is known who it is.
         rejectUnauthorized: false,
-        ALPNProtocols: ['h2', PEER_PROTOCOL, CALL_PROTOCOL],
+        ALPNProtocols: ['h2', PEER_PROTOCOL],
         handshakeTimeout: timeoutMs,
       },
       (socket) => {

@@ -2,13 +2,6 @@ import fc from 'fast-check';
 import { ATOMIC_SERVICE } from '../../server/atomic/service/session-request.ts';
 import { METHODS } from './methods.ts';
 import { framesTo, sessionRequests } from './strangers.ts';
-import {
-  CALL_GREETING,
-  firstFrame,
-  lastFrame,
-  messageFrame,
-  SIGN_OF_LIFE,
-} from '../../server/raft/transport/call-frames.ts';
 import type { Ports, Recordings } from './victim.ts';
 import { mutated, wildMessage } from './wild-bytes.ts';
 
@@ -49,7 +42,6 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     { weight: 12, arbitrary: calls(grpc) },
     call(grpc, ATOMIC_SERVICE.session.path, mutated(sessionRequests())),
     on(grpc, behindLength(mutated(framesTo(peer)))),
-    on(grpc, mutated(sessionRequests().map(directCall))),
     fc.constantFrom(...HEALTH).chain((path) => call(health, path, wildMessage(['']))),
   );
 }
@@ -108,12 +100,6 @@ function behindLength(frame: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array>
     prefix.writeUInt32BE(length ?? bytes.length);
     return Buffer.concat([prefix, bytes]);
   });
-}
-
-/** A session on a connection of its own. */
-function directCall(request: Uint8Array): Buffer {
-  const first = firstFrame({ path: ATOMIC_SERVICE.session.path });
-  return Buffer.concat([CALL_GREETING, first, messageFrame(request), SIGN_OF_LIFE, lastFrame()]);
 }
 
 /** Messages in gRPC's frames: a flag, a length, and what may be as long. */

@@ -14,7 +14,7 @@ import { STOPPING, detailOf, grpcErrorOf, invalid, type Failure } from './failur
 import { OTHER_HISTORY } from './origin.ts';
 import { MESSAGE_BATCHES_MAX } from '../service/session-request.ts';
 
-/** What a session uses of a streaming call, however it came. */
+/** The part of a grpc-js duplex call that a session uses. */
 export type SessionCall = {
   on(event: 'data', listener: (request: SessionRequest) => void): unknown;
   on(event: 'end' | 'drain' | 'cancelled' | 'error' | 'close', listener: () => void): unknown;

@@ -1,11 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { Metadata, status } from '@grpc/grpc-js';
-import { DirectCall } from '../../../client/direct-call.ts';
-import { connectDirectly } from '../../../client/direct-connection.ts';
+import { credentials, status, type ClientDuplexStream } from '@grpc/grpc-js';
 import { Latencies } from '../../../client/testing/latencies.ts';
 import { EXCHANGE } from '../../../client/pipeline/operation.ts';
 import {
-  AtomicServiceService,
+  AtomicServiceClient,
   OperationBatch,
   type BatchResult,
   type SessionRequest,
@@ -40,7 +38,8 @@ export type FloodOutcome = {
 };
 
 type Connection = {
-  readonly call: DirectCall<SessionRequest, SessionResponse>;
+  readonly client: AtomicServiceClient;
+  readonly call: ClientDuplexStream<SessionRequest, SessionResponse>;
   readonly batch: OperationBatch;
   isFull: boolean;
 };
@@ -56,7 +55,7 @@ export async function flood(
   stop: AbortSignal,
 ): Promise<FloodOutcome> {
   using writers = new Writers(plan);
-  for (let made = 0; made < CONNECTIONS; made++) await writers.connect(port);
+  for (let made = 0; made < CONNECTIONS; made++) writers.connect(port);
   return await writers.run(stop);
 }
 
@@ -76,23 +75,23 @@ class Writers implements Disposable {
     this.#plan = plan;
   }
 
-  async connect(port: number): Promise<void> {
-    const socket = await connectDirectly({ host: '127.0.0.1', port }, undefined);
-    if (typeof socket !== 'object') throw new Error(`cannot connect to the leader at port ${port}`);
-    const call: Connection['call'] = new DirectCall(
-      socket,
-      AtomicServiceService.session,
-      new Metadata(),
-    );
-    const connection = { call, batch: batchOf(this.#connections.length), isFull: false };
+  connect(port: number): void {
+    // Without a local pool, grpc-js would put all clients on one connection.
+    const client = new AtomicServiceClient(`127.0.0.1:${port}`, credentials.createInsecure(), {
+      'grpc.use_local_subchannel_pool': 1,
+    });
+    const call = client.session();
+    const connection = { client, call, batch: batchOf(this.#connections.length), isFull: false };
     this.#connections.push(connection);
-    call.on('data', ({ results }) => {
+    call.on('data', ({ results }: SessionResponse) => {
       for (const result of results) this.#count(result);
       this.#send();
     });
     call.on('drain', () => {
       connection.isFull = false;
     });
+    // The status event follows every error and counts it.
+    call.on('error', () => undefined);
     call.on('status', () => {
       this.#failures++;
     });
@@ -118,7 +117,10 @@ class Writers implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const { call } of this.#connections) call.cancel();
+    for (const { client, call } of this.#connections) {
+      call.cancel();
+      client.close();
+    }
   }
 
   /** Shares what is due out over the connections that take more. */

@@ -20,7 +20,6 @@ import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
 import { tlsFromFolder, type TlsSource } from '../../../../proto/security/tls-identity.ts';
 import { otherKey, TestAuthority, writeTlsFolder } from '../../../support/certificates.ts';
 import { addEcho, EchoClient } from '../../../support/echo-service.ts';
-import { addEchoStream, EchoCall } from '../../../support/echo-stream.ts';
 import { RecordingLogger } from '../../../support/transport-host.ts';
 
 const PEERS = '*.c-peer.demo.svc';
@@ -70,7 +69,6 @@ async function serve(
   open.push(port);
   for (const plane of ['peer', 'admin', 'client'] as const)
     addEcho(port, plane, { lastPlane: plane });
-  addEchoStream(port);
   return port.listen('127.0.0.1', 0);
 }
 
@@ -110,21 +108,7 @@ describe('a port with TLS', () => {
     expect(await answers(port, shown(folderOf(names)))).toEqual(expected);
   });
 
-  it.each([
-    ['a server', ['c-0.c-peer.demo.svc'], status.OK],
-    ['a client', ['app-1'], status.OK],
-    ['somebody without names', [], status.PERMISSION_DENIED],
-  ])('takes direct calls of %s as gRPC does', async (_who, names, code) => {
-    const port = await serve(folderOf([PEERS]));
-    const tls = dialing(folderOf(names));
-    const echoes = await EchoCall.open(port, { tls });
-    echoes.call.write(Buffer.from('a'));
-    echoes.call.end();
-    expect(await echoes.end).toMatchObject({ code });
-    expect(echoes.answers).toEqual(code === status.OK ? ['a'] : []);
-  });
-
-  it('harms nobody who may do without TLS when it has none and breaks off', async () => {
+  it('fails calls in prefer mode, without a crash, when a server resets every connection', async () => {
     const server = createPlainServer((socket) => {
       socket.on('error', () => undefined);
       socket.once('data', () => socket.resetAndDestroy());
@@ -132,17 +116,9 @@ describe('a port with TLS', () => {
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    const tls = dialing(folderOf(['app-1']), PEERS, 'prefer');
-    await expect(EchoCall.open(port, { tls })).rejects.toThrow('no direct call');
+    expect(await answers(port, shown(folderOf(['app-1']), PEERS, 'prefer'))).toEqual(NOBODY);
     server.close();
     await once(server, 'close');
-  });
-
-  it('takes no direct call of somebody who is not believed', async () => {
-    const port = await serve(folderOf([PEERS]));
-    const tls = dialing(folderOf(['app-1'], { signer: new TestAuthority('of others') }));
-    await expect(EchoCall.open(port, { tls })).rejects.toThrow('no direct call');
-    await expect(EchoCall.open(port)).rejects.toThrow('no direct call');
   });
 
   it('keeps room for servers when clients leave none', async () => {
