@@ -6,8 +6,8 @@ const resultsFile = env['JEST_RESULTS_FILE'];
 export default {
   testEnvironment: '<rootDir>/scripts/jest-environment.mjs',
   testMatch: ['<rootDir>/test/**/*.test.ts'],
-  // They need a machine of their own: npm run test:cluster.
-  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/test/cluster/'],
+  // These run in `npm run test:cluster` and `npm run test:long`.
+  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/test/cluster/', '<rootDir>/test/long/'],
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
     '\\.ts$': [

@@ -1,6 +1,6 @@
-// Sums the JSON reports of the test runs and says whether everything ran and passed.
+// Sums the JSON reports of the test runs and fails unless every stage and test ran and passed.
 //
-//   node scripts/ci-summary.ts --suites unit,paper report.json ...
+//   node scripts/ci-summary.ts --suites unit,paper report.json --failed-stage verify ...
 //
 // The last line is `N passed, N failed, N skipped`.
 import { readFileSync } from 'node:fs';
@@ -22,17 +22,25 @@ type JestReport = {
 type Totals = { passed: number; failed: number; skipped: number };
 
 const { values, positionals } = parseArgs({
-  options: { suites: { type: 'string', default: '' } },
+  options: {
+    suites: { type: 'string', multiple: true, default: [] },
+    'passed-stage': { type: 'string', multiple: true, default: [] },
+    'failed-stage': { type: 'string', multiple: true, default: [] },
+  },
   allowPositionals: true,
 });
 
 const problems: string[] = [];
 const reports = positionals.map(readReport).filter((report) => report !== undefined);
 const totals = reports.reduce(add, { passed: 0, failed: 0, skipped: 0 });
-// A run without a report has failed as a whole.
+// A missing report counts as one failure.
 totals.failed += positionals.length - reports.length;
+// Stages such as verify report no tests. The last line must still show their failure.
+totals.failed = Math.max(totals.failed, values['failed-stage'].length);
+// If only such stages ran, the line counts stages.
+if (positionals.length === 0) totals.passed = values['passed-stage'].length;
 
-for (const suite of values.suites.split(',').filter(Boolean)) {
+for (const suite of values.suites.flatMap((list) => list.split(','))) {
   const ran = reports.some(({ testResults }) =>
     testResults.some(
       ({ testFilePath, numPassingTests }) =>

@@ -1,0 +1,122 @@
+# shellcheck shell=bash
+# The stage runner of .ci/run and `npm run test:long`. A script that sources this file sets REPORTS
+# (a folder) and STAGES (names, in order), defines a function stage_NAME for each stage, and calls
+# run_stages with its arguments. A stage fails if its function returns a non-zero status.
+
+# Makes a test that lacks a prerequisite fail instead of being skipped.
+export CI=true
+
+selected=()
+summary_arguments=()
+background_groups=()
+
+install_test_tools() {
+  local packages=(prometheus=promtool strace e2fsprogs=mkfs.ext4 nginx haproxy)
+  if [ -z "${CHROMIUM_PATH:-}" ] && ! command -v chromium chromium-browser google-chrome >/dev/null; then
+    packages+=(chromium fonts-dejavu-core=chromium)
+  fi
+  scripts/install-packages.sh "${packages[@]}"
+}
+
+install_fault_tools() {
+  scripts/install-packages.sh iptables=iptables-restore iproute2=tc e2fsprogs=mkfs.ext4
+}
+
+# run_tests SUITES COMMAND...
+# Runs a command that writes a Jest report, and adds the report to the summary. SUITES lists the
+# folders of test/, separated by commas, that must each have a test that passed.
+run_tests() {
+  local report=$REPORTS/$stage.json
+  summary_arguments+=(--suites "$1" "$report")
+  shift
+  JEST_RESULTS_FILE=$report "$@"
+}
+
+is_selected() {
+  [[ " ${selected[*]} " == *" $1 "* ]]
+}
+
+# start_job NAME COMMAND...
+# Starts a command in the background at idle priority, unless the job NAME has been started before.
+start_job() {
+  local log=$REPORTS/$1.log pid_file=$REPORTS/$1.pid
+  shift
+  if [ -e "$pid_file" ]; then return 0; fi
+  if command -v setsid >/dev/null && command -v chrt >/dev/null; then
+    # With autogroup scheduling, priorities only apply within a session, so lower the session's too.
+    setsid bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' -- "$@" \
+      >"$log" 2>&1 </dev/null &
+    background_groups+=("-$!")
+  else
+    nice -n 19 "$@" >"$log" 2>&1 </dev/null &
+  fi
+  echo $! >"$pid_file"
+}
+
+# finish_jobs NAME...
+# Waits for background jobs and prints their output. Fails if one of them failed.
+finish_jobs() {
+  local name status=0
+  for name in "$@"; do
+    wait "$(cat "$REPORTS/$name.pid")" || status=1
+    cat "$REPORTS/$name.log"
+  done
+  return "$status"
+}
+
+# Jobs run in their own sessions, which Ctrl-C does not reach.
+stop_jobs() {
+  kill -- ${background_groups[@]+"${background_groups[@]}"} 2>/dev/null
+  exit 130
+}
+
+# start_simulations CPU_MINUTES
+start_simulations() {
+  start_job simulation npm run --silent simulate -- --cpu-minutes "$1"
+  start_job recovery-simulation npm run --silent simulate -- --cpu-minutes "$1" --recovery
+}
+
+finish_simulations() {
+  finish_jobs simulation recovery-simulation
+}
+
+format_duration() {
+  printf '%d min %02d s' $(($1 / 60)) $(($1 % 60))
+}
+
+select_stages() {
+  local name
+  for name in "$@"; do
+    if [[ " ${STAGES[*]} " != *" $name "* ]]; then
+      echo "unknown stage \"$name\"; give no argument to run all stages, or some of: ${STAGES[*]}" >&2
+      exit 2
+    fi
+  done
+  for name in "${STAGES[@]}"; do
+    if [ $# -eq 0 ] || [[ " $* " == *" $name "* ]]; then selected+=("$name"); fi
+  done
+}
+
+# run_stages [STAGE...]
+# Runs the named stages, or all of them, and continues after a failure. Prints the duration of each
+# stage and, as the last line, `N passed, N failed, N skipped`.
+run_stages() {
+  select_stages "$@"
+  rm -rf "$REPORTS"
+  mkdir -p "$REPORTS"
+  trap stop_jobs INT TERM
+  local stage started result line table=()
+  for stage in "${selected[@]}"; do
+    printf '\n== %s\n' "$stage"
+    started=$SECONDS
+    if "stage_$stage" </dev/null; then result=passed; else result=failed; fi
+    summary_arguments+=("--$result-stage" "$stage")
+    line=$(printf '%-12s %-7s %12s' "$stage" "$result" "$(format_duration $((SECONDS - started)))")
+    echo "== $line"
+    table+=("$line")
+  done
+  printf '\n== Summary\n'
+  printf '%s\n' "${table[@]}"
+  printf '%-20s %12s\n' total "$(format_duration "$SECONDS")"
+  npm run --silent x -- node scripts/ci-summary.ts "${summary_arguments[@]}" </dev/null
+}

@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# Runs the tests and searches that take too long for .ci/run.
+#
+#   npm run test:long                runs all stages
+#   npm run test:long -- STAGE...    runs the named stages
+#
+# The requirements, the last line of output and the exit status are those of .ci/run.
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit
+source scripts/stages.sh
+
+readonly REPORTS=.cache/long
+readonly STAGES=(jest cluster simulation mutants faults fuzz)
+readonly SIMULATION_CPU_MINUTES=4
+
+start_mutants() {
+  start_job mutants npm run --silent mutants
+}
+
+stage_jest() {
+  install_test_tools && run_tests long npm run --silent x -- jest --config jest.long.config.js
+}
+
+# The cluster tests mostly wait, so the searches that are limited by CPU time run at the same time.
+stage_cluster() {
+  if is_selected simulation; then start_simulations "$SIMULATION_CPU_MINUTES"; fi
+  if is_selected mutants; then start_mutants; fi
+  run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
+}
+
+stage_simulation() {
+  start_simulations "$SIMULATION_CPU_MINUTES"
+  finish_simulations
+}
+
+stage_mutants() {
+  start_mutants
+  finish_jobs mutants
+}
+
+stage_faults() {
+  install_fault_tools && run_tests faults npm run --silent test:faults -- --minutes 5
+}
+
+stage_fuzz() {
+  npm run --silent fuzz
+}
+
+run_stages "$@"
