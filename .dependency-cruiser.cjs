@@ -34,7 +34,7 @@ function layer({ name, comment, from, allowed, packages = [] }) {
     name,
     comment,
     severity: 'error',
-    from: { path: from, pathNot: MAIN },
+    from: { path: from, pathNot: '^operator/.*main\\.ts$' },
     to: { pathNot: [from, ...allowed, ...modules], dependencyTypesNot: NODE_BUILTIN },
   };
 }

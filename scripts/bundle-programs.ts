@@ -16,7 +16,7 @@ const PROGRAMS = {
     format: 'cjs',
     assets: 'server/http/*.{css,html,js}',
   },
-  atomic: { entry: 'client/main.ts', format: 'esm' },
+  atomic: { entry: 'server/cli/main.ts', format: 'esm' },
   'atomic-operator': { entry: 'operator/main.ts', format: 'esm' },
 } as const satisfies Readonly<Record<string, Program>>;
 

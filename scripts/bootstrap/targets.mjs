@@ -19,7 +19,7 @@ const TARGETS = {
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },
   cluster: { program: 'node', args: ['test/cluster/main.ts'] },
-  atomic: { program: 'node', args: ['client/main.ts'] },
+  atomic: { program: 'node', args: ['server/cli/main.ts'] },
   'atomic-operator': { program: 'node', args: ['operator/main.ts'] },
   'atomic-server': { program: 'node', args: ['server/main.ts'] },
 };

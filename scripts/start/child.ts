@@ -17,7 +17,7 @@ export type Child = {
 };
 
 const SERVER_PROGRAM = 'server/main.ts';
-const CLIENT_PROGRAM = 'client/main.ts';
+const CLIENT_PROGRAM = 'server/cli/main.ts';
 
 /** Starts a server; what it prints goes to its std.log, after the command that starts it again. */
 export function startServer(server: LocalServer, options: { readonly isNewGroup: boolean }): Child {

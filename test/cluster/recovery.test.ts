@@ -20,7 +20,7 @@ import {
 
 const NAMESPACE = 'recovery-test';
 const MINUTES = 60_000;
-const CLIENT = new URL('../../client/main.ts', import.meta.url).pathname;
+const CLIENT = new URL('../../server/cli/main.ts', import.meta.url).pathname;
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 const recoveries = new RecoveriesUnderTest(cluster);

@@ -56,7 +56,7 @@ describe('a backup', () => {
   it('that was damaged after it was laid out is refused and nothing is written', async () => {
     const from = await backup();
     const dataPath = join(newFolder(), 'data');
-    const laidOut = await runProgram('client/main.ts', [
+    const laidOut = await runProgram('server/cli/main.ts', [
       'admin',
       'restore',
       `--from=${from}`,

@@ -125,7 +125,7 @@ describe('npm run stop', () => {
 
 describe('the counting client', () => {
   it('ends in order when nobody reads its output any more', async () => {
-    const args = ['client/main.ts', 'count', '--conf=127.0.0.1:1', '--json'];
+    const args = ['server/cli/main.ts', 'count', '--conf=127.0.0.1:1', '--json'];
     const client = spawn(process.execPath, args);
     let complaints = '';
     client.stderr.on('data', (chunk: Buffer) => (complaints += chunk.toString()));

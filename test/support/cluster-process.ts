@@ -165,7 +165,7 @@ export class ClusterProcess {
 
   /** Starts the command line client; it is killed with the cluster if it still runs then. */
   inBackground(...args: readonly string[]): Program {
-    const program = startProgram('client/main.ts', args);
+    const program = startProgram('server/cli/main.ts', args);
     this.#programs.push(program);
     return program;
   }

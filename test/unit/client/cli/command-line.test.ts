@@ -7,7 +7,7 @@ import type { BackupResponse } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
 import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
 
-const MAIN = join(import.meta.dirname, '../../../../client/main.ts');
+const MAIN = join(import.meta.dirname, '../../../../server/cli/main.ts');
 const PORT = 23_500;
 const CONF = `--conf=127.0.0.1:${PORT}`;
 /** Nothing listens there. */
