@@ -176,6 +176,12 @@ module.exports = {
       from: '^client/',
       allowed: [GENERATED, MODEL, SECURITY, 'node_modules/'],
     }),
+    forbid(
+      'client-package-is-small',
+      'The client package depends only on the packages in client/package.json.',
+      { path: '^client/index\\.ts$' },
+      { path: 'node_modules/', pathNot: GRPC_PACKAGES, reachable: true },
+    ),
     layer({
       name: 'controller-runtime',
       comment: 'The controller runtime does not depend on the resources of this operator.',

@@ -8,16 +8,6 @@ export {
 } from './atomic-client.ts';
 export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
 export {
-  historyFromJson,
-  HistoryRecorder,
-  historyToJson,
-  type History,
-  type HistoryCall,
-  type HistoryOperation,
-  type HistoryResult,
-  type OpenCall,
-} from './testing/history.ts';
-export {
   MembershipClient,
   type Guard,
   type MemberList,
@@ -41,5 +31,4 @@ export {
   type ReplicaTls,
   type TlsIdentity,
 } from './connection/tls.ts';
-export { judge, operationText, type Verdict, type Violation } from './testing/verdict.ts';
 export { afterPlan, descendsFrom, resetsOf, supersedes } from '../proto/model/lineage-path.ts';

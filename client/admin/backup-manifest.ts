@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { z } from 'zod';
 import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 
@@ -21,6 +22,16 @@ export type BackupManifest = {
   readonly lastIncludedTerm: number;
   readonly files: readonly BackupFile[];
 };
+
+const manifestSchema = z.object({
+  format: z.literal(1),
+  group: z.string(),
+  lastIncludedIndex: z.int(),
+  lastIncludedTerm: z.int(),
+  files: z
+    .array(z.object({ name: z.string().refine(isPlainName), size: z.int(), crc32c: z.string() }))
+    .min(1),
+});
 
 export const MANIFEST_FILE = 'manifest.json';
 
@@ -59,33 +70,9 @@ async function readManifest(path: string): Promise<BackupManifest> {
     const text = `${path}: cannot be read as a backup's manifest: ${reason}`;
     throw new BackupError(`${text}; the folder is no backup, or damaged`, { cause });
   }
-  if (isManifest(manifest)) return manifest;
+  const parsed = manifestSchema.safeParse(manifest);
+  if (parsed.success) return parsed.data;
   throw new BackupError(`${path}: not a manifest of format 1; was it written by a newer version?`);
-}
-
-function isManifest(value: unknown): value is BackupManifest {
-  if (typeof value !== 'object' || value === null) return false;
-  const fields: Readonly<Record<string, unknown>> = { ...value };
-  return (
-    fields['format'] === 1 &&
-    typeof fields['group'] === 'string' &&
-    Number.isSafeInteger(fields['lastIncludedIndex']) &&
-    Number.isSafeInteger(fields['lastIncludedTerm']) &&
-    Array.isArray(fields['files']) &&
-    fields['files'].length > 0 &&
-    fields['files'].every(isFile)
-  );
-}
-
-function isFile(value: unknown): value is BackupFile {
-  if (typeof value !== 'object' || value === null) return false;
-  const { name, size, crc32c }: Readonly<Record<string, unknown>> = { ...value };
-  return (
-    typeof name === 'string' &&
-    isPlainName(name) &&
-    Number.isSafeInteger(size) &&
-    typeof crc32c === 'string'
-  );
 }
 
 async function checkFile(folder: string, file: BackupFile): Promise<void> {

@@ -1,4 +1,5 @@
 import { performance } from 'node:perf_hooks';
+import { z } from 'zod';
 
 /** What a client asked of one register. */
 export type HistoryCall =
@@ -105,78 +106,48 @@ export function historyToJson(history: History): string {
   );
 }
 
-/** @throws Error naming the first thing that is wrong. */
-export function historyFromJson(text: string): History {
-  const value: unknown = JSON.parse(text);
-  const root = fieldsOf(value, 'history');
-  if (root['version'] !== 1) throw new Error('history: expected version 1');
-  const initialValues = listOf(root['initialValues'], 'initialValues').map((pair, at) => {
-    const [key, held] = listOf(pair, `initialValues[${at}]`);
-    return [int64(key, `initialValues[${at}]`), int64(held, `initialValues[${at}]`)] as const;
-  });
-  const operations = listOf(root['operations'], 'operations').map(operationFromJson);
-  return { initialValues: new Map(initialValues), operations };
-}
-
 function int64AsText(_name: string, value: unknown): unknown {
   return typeof value === 'bigint' ? value.toString() : value;
 }
 
-function operationFromJson(value: unknown, at: number): HistoryOperation {
-  const where = `operations[${at}]`;
-  const fields = fieldsOf(value, where);
-  return {
-    process: numberOf(fields['process'], `${where}.process`),
-    key: int64(fields['key'], `${where}.key`),
-    call: callFromJson(fieldsOf(fields['call'], `${where}.call`), `${where}.call`),
-    invokedAt: numberOf(fields['invokedAt'], `${where}.invokedAt`),
-    returnedAt: numberOf(fields['returnedAt'], `${where}.returnedAt`),
-    result: resultFromJson(fieldsOf(fields['result'], `${where}.result`), `${where}.result`),
-  };
-}
+const int64 = z
+  .string()
+  .regex(/^-?\d{1,19}$/, 'expected a 64-bit integer as a decimal string')
+  .transform((text) => BigInt(text));
 
-function callFromJson(fields: Readonly<Record<string, unknown>>, where: string): HistoryCall {
-  const newValue = (): bigint => int64(fields['newValue'], `${where}.newValue`);
-  switch (fields['kind']) {
-    case 'get':
-      return { kind: 'get' };
-    case 'exchange':
-      return { kind: 'exchange', newValue: newValue() };
-    case 'compareExchange': {
-      const expectedValue = int64(fields['expectedValue'], `${where}.expectedValue`);
-      return { kind: 'compareExchange', expectedValue, newValue: newValue() };
-    }
-    default:
-      throw new Error(`${where}.kind: expected get, exchange or compareExchange`);
+const operationSchema = z.object({
+  process: z.number(),
+  key: int64,
+  call: z.discriminatedUnion('kind', [
+    z.object({ kind: z.literal('get') }),
+    z.object({ kind: z.literal('exchange'), newValue: int64 }),
+    z.object({ kind: z.literal('compareExchange'), expectedValue: int64, newValue: int64 }),
+  ]),
+  invokedAt: z.number(),
+  returnedAt: z.number(),
+  result: z.discriminatedUnion('outcome', [
+    z.object({ outcome: z.literal('ok'), oldValue: int64, exchanged: z.boolean().default(false) }),
+    z.object({ outcome: z.literal('failed') }),
+    z.object({ outcome: z.literal('ambiguous') }),
+  ]),
+});
+
+const historySchema = z.object({
+  version: z.literal(1, 'expected version 1'),
+  initialValues: z.array(z.tuple([int64, int64])),
+  operations: z.array(operationSchema),
+});
+
+/**
+ * Parses the output of `historyToJson`.
+ *
+ * @throws Error that names the first invalid field, or SyntaxError if the text is not JSON.
+ */
+export function historyFromJson(text: string): History {
+  const { data, error } = historySchema.safeParse(JSON.parse(text));
+  if (error !== undefined) {
+    const firstIssue = z.prettifyError({ issues: error.issues.slice(0, 1) });
+    throw new Error(`invalid history: ${firstIssue}`, { cause: error });
   }
-}
-
-function resultFromJson(fields: Readonly<Record<string, unknown>>, where: string): HistoryResult {
-  const { outcome } = fields;
-  if (outcome === 'failed' || outcome === 'ambiguous') return { outcome };
-  if (outcome !== 'ok') throw new Error(`${where}.outcome: expected ok, failed or ambiguous`);
-  const oldValue = int64(fields['oldValue'], `${where}.oldValue`);
-  return { outcome, oldValue, exchanged: fields['exchanged'] === true };
-}
-
-function fieldsOf(value: unknown, where: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null) throw new Error(`${where}: expected an object`);
-  return Object.fromEntries(Object.entries(value));
-}
-
-function listOf(value: unknown, where: string): readonly unknown[] {
-  if (!Array.isArray(value)) throw new Error(`${where}: expected a list`);
-  return value;
-}
-
-function numberOf(value: unknown, where: string): number {
-  if (typeof value !== 'number') throw new Error(`${where}: expected a number`);
-  return value;
-}
-
-function int64(value: unknown, where: string): bigint {
-  if (typeof value !== 'string' || !/^-?\d{1,19}$/.test(value)) {
-    throw new Error(`${where}: expected a 64-bit integer as text`);
-  }
-  return BigInt(value);
+  return { initialValues: new Map(data.initialValues), operations: data.operations };
 }

@@ -41,7 +41,12 @@ describe('names', () => {
 
   it('keeps index.ts for the public entries', () => {
     const entries = CODE.filter((file) => basename(file) === 'index.ts');
-    const allowed = ['server/raft/index.ts', 'server/raft/core/index.ts', 'client/index.ts'];
+    const allowed = [
+      'server/raft/index.ts',
+      'server/raft/core/index.ts',
+      'client/index.ts',
+      'client/testing/index.ts',
+    ];
     expect(entries.filter((file) => !allowed.includes(file))).toEqual([]);
   });
 });
