@@ -24,7 +24,6 @@ export {
   type ReplicaStatus,
 } from './admin/replica-client.ts';
 export { RouteTable, type LeaderSelection, type RouteUpdate } from './routing/route-table.ts';
-export { ShardedClient, type ShardedOptions } from './sharded-client.ts';
 export {
   identityFrom,
   type ClientTls,

@@ -7,7 +7,6 @@ import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { RaftServiceService } from '../proto/gen/raft/v1/raft.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { orderFreshStart, quarantineIfOrdered } from './data-dir/fresh-start.ts';
-import { openGroupDisk, type GroupDisk } from './data-dir/group-disk.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
 import { addCounterServices } from './counter-services.ts';
 import { HealthPort } from './observability/health-port.ts';
@@ -65,7 +64,6 @@ export class AtomicServer {
   readonly #metrics: ServerMetrics;
   readonly #reportFailure: (reason: string) => void;
   readonly #requestStop: (reason: string) => void;
-  #disk: GroupDisk | undefined;
   #http: MonitoringHttpServer | undefined;
   #healthPort: HealthPort | undefined;
   #stopping = false;
@@ -133,14 +131,12 @@ export class AtomicServer {
 
   /** What fails now must not keep the ports open. */
   async #closeGroups(): Promise<void> {
-    const inOrder = async (what: string, closed: Promise<void> | undefined): Promise<void> => {
-      await closed?.catch((error: unknown) => {
-        this.#logger.error(`${what} was not closed in order`, { reason: String(error) });
-      });
-    };
-    const nodes = this.#groups.map(({ group, node }) => inOrder(`group ${group}`, node.shutdown()));
-    await Promise.all(nodes);
-    await inOrder('the disk', this.#disk?.close());
+    const shutdowns = this.#groups.map(({ group, node }) =>
+      node.shutdown().catch((error: unknown) => {
+        this.#logger.error(`group ${group} did not shut down cleanly`, { reason: String(error) });
+      }),
+    );
+    await Promise.all(shutdowns);
   }
 
   /** Waits for what the groups have taken in: stepping down now would leave its outcome unknown. */
@@ -158,14 +154,9 @@ export class AtomicServer {
     for (const group of this.#options.groups) {
       await quarantineIfOrdered(group, this.#logger).catch(explained(group.dataPath));
     }
-    const disk = await openGroupDisk(this.#options, this.#logger).catch(
-      explained(this.#options.groups[0].dataPath),
-    );
-    this.#disk = disk;
     for (const group of this.#options.groups) {
       const tools = {
         transport: this.#transport,
-        disk,
         logger: this.#logger,
         credentials: this.#credentials,
         loopDelayMaxMs: () => this.#takeLoopDelay(),

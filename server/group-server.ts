@@ -8,12 +8,12 @@ import { AtomicServiceCore } from './atomic/service/service-core.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
 import { timedFileSystem } from './observability/disk-timing.ts';
 import type { ServerGroup, ServerOptions } from './config/server-options.ts';
-import type { GroupDisk } from './data-dir/group-disk.ts';
 import { HashClient } from './atomic/grpc/hash-client.ts';
 import { SelfCheck } from './atomic/self-check.ts';
 import type { Recorder } from './http/recorded-metrics.ts';
 import { Node, systemClock, type Clock, type Logger, type SnapshotReader } from './raft/index.ts';
 import { lockDirectory } from './raft/storage/fs/directory-lock.ts';
+import { nodeFileSystem } from './raft/storage/fs/node-file-system.ts';
 import { openStorage } from './raft/storage/open-storage.ts';
 import { newCopyId } from './raft/transport/snapshot/copy-id.ts';
 import { restoreIfOrdered } from './data-dir/restore.ts';
@@ -39,7 +39,6 @@ export type GroupServer = {
 /** What the groups of one server share. */
 export type GroupTools = {
   readonly transport: Transport;
-  readonly disk: GroupDisk;
   readonly logger: Logger;
   /** For channels to other servers. */
   readonly credentials: ChannelCredentials;
@@ -67,7 +66,7 @@ export async function startGroup(
   });
   await restoreIfOrdered(group, options, logger);
   const dataPath = resolve(group.dataPath);
-  const fileSystem = timedFileSystem(tools.disk.fileSystem, {
+  const fileSystem = timedFileSystem(nodeFileSystem, {
     directory: `${dataPath}/log`,
     onSync: (durationMs) => {
       tools.recorder.recordLogSync(group.name, durationMs);

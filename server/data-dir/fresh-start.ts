@@ -4,7 +4,7 @@ import * as z from 'zod';
 import type { ServerGroup, ServerOptions } from '../config/server-options.ts';
 import { RaftError, type Incarnation, type Logger } from '../raft/index.ts';
 import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
-import { JOURNAL_ID_FILE } from '../raft/storage/journal-recovery.ts';
+import { JOURNAL_ID_FILE } from '../raft/storage/legacy-journal.ts';
 import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';

@@ -2,7 +2,6 @@ import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { groupDiskToRead } from './group-disk.ts';
 import { RaftError, type NodeStatus } from '../raft/index.ts';
 import { inspectedDisk } from '../raft/node/inspected-disk.ts';
 import { lockHolder } from '../raft/storage/fs/directory-lock.ts';
@@ -46,7 +45,7 @@ export async function inspectDataPath(
 
 /** Reads the data directory of one group, where nobody writes. @throws RaftError EINVAL. */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
-  const content = await readDisk(await groupDiskToRead(directory), directory);
+  const content = await readDisk(nodeFileSystem, directory);
   const { status, damage } = await inspectedDisk(content);
   const facts = { version: packageVersion(), damage, verified: true, stateHash: undefined };
   const { group, peer } = content.identity;

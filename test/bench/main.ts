@@ -4,7 +4,6 @@ import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
 import { measureFailover } from './modes/failover.ts';
 import { measureGoals } from './modes/goals.ts';
-import { GROUPS_MAX, measureGroups } from './modes/groups.ts';
 import { measureLoad } from './modes/load.ts';
 import { measureLoopDelay } from './modes/loop-delay.ts';
 import { measureMemory } from './modes/memory.ts';
@@ -29,7 +28,6 @@ type Flags = {
   readonly of: Dimension;
   readonly overload?: number;
   readonly goals?: true;
-  readonly groups?: readonly number[];
   readonly soak?: number;
   readonly counters: number;
   readonly servers: number;
@@ -76,12 +74,11 @@ const MODES = [
   'memory',
   'snapshot',
   'scale',
-  'groups',
   'overload',
   'soak',
 ] as const;
 /** Those without a counterpart in etcd. */
-const OWN_MODES: readonly string[] = ['snapshot', 'scale', 'groups', 'overload', 'soak'];
+const OWN_MODES: readonly string[] = ['snapshot', 'scale', 'overload', 'soak'];
 /** Flags that only one of them reads. */
 const MODE_OF_FLAG = { of: 'scale', signal: 'failover', counters: 'restart' } as const;
 
@@ -114,9 +111,6 @@ function modeOptions(): readonly Option[] {
       '--scale <list>',
       'throughput with so many of what --of names, as in 1000,1000000',
     ).argParser(numbers(COUNTERS_MAX)),
-    new Option('--groups <list>', 'throughput of so many groups in the same processes').argParser(
-      numbers(GROUPS_MAX),
-    ),
     new Option(
       '--overload <times>',
       'what is answered when so many times the peak is offered',
@@ -198,7 +192,7 @@ function readFlags(): Flags {
 }
 
 function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
-  const { failover, restart, memory, snapshot, scale, groups, overload, soak, counters } = flags;
+  const { failover, restart, memory, snapshot, scale, overload, soak, counters } = flags;
   if (flags.goals === true) return measureGoals(options);
   if (failover !== undefined) return measureFailover({ ...flags, ...options, times: failover });
   if (restart !== undefined) return measureRestart({ ...options, times: restart, counters });
@@ -206,7 +200,6 @@ function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
   if (snapshot !== undefined) return measureLoopDelay({ ...options, counters: snapshot });
   if (scale !== undefined) return measureScale({ ...options, sizes: scale, of: flags.of });
   if (overload !== undefined) return measureOverload({ ...options, times: overload });
-  if (groups !== undefined) return measureGroups({ ...options, counts: groups });
   if (soak !== undefined) return measureSoak({ ...options, minutes: soak });
   return measureLoad({ ...flags, ...options });
 }

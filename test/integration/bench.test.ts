@@ -60,7 +60,6 @@ it.each([
   ['--scale=1,2 --of=servers', { steps: [{ cpuUsPerOp: { followers: 0 } }, { size: 2 }] }],
   ['--scale=16 --of=batch', { steps: [{ size: 16, failures: 0 }] }],
   ['--overload=2 --servers=1', { overloads: [{ failures: 0 }], elections: 0 }],
-  ['--groups=1,3', { steps: [{ groups: 1 }, { groups: 3, failures: 0 }] }],
 ])('%s measures real servers as well', async (mode, data) => {
   const json = join(folder, 'mode.json');
   const { code, stderr } = await runProgram('test/bench/main.ts', [

@@ -1,7 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '../../client/atomic-client.ts';
-import { ShardedClient } from '../../client/sharded-client.ts';
-import { copyFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClusterProcess } from '../support/cluster-process.ts';
 
@@ -30,20 +28,6 @@ describe('two groups in three processes', () => {
     expect(await inGroup('Blue', 'exchange', '7', '2')).toBe('0');
     expect(await inGroup('Red', 'get', '7')).toBe('1');
     expect(await inGroup('Blue', 'get', '7')).toBe('2');
-  });
-
-  it('share the counters of one client out', async () => {
-    await using client = new ShardedClient({
-      servers: cluster.conf,
-      groups: ['Red', 'Blue'],
-      timeoutMs: 5_000,
-    });
-    const ids = [-1n, 10n, 11n];
-    for (const id of ids) await client.exchange(id, id * 2n);
-    expect(await Promise.all(ids.map((id) => client.get(id)))).toEqual([-2n, 20n, 22n]);
-    expect(await inGroup('Red', 'get', '10')).toBe('20');
-    expect(await inGroup('Red', 'get', '11')).toBe('0');
-    expect(await inGroup('Blue', 'get', '11')).toBe('22');
   });
 
   it('answer reads at every member, each as fresh as the last write', async () => {
@@ -76,7 +60,7 @@ describe('two groups in three processes', () => {
   });
 });
 
-describe('two groups of a server that loses its power', () => {
+describe('two groups of a server that is killed', () => {
   let flags = ['--group=Red', '--group=Blue'];
   const alone = new ClusterProcess({ size: 1, firstPort: 25_420, flagsOf: () => flags });
 
@@ -84,21 +68,15 @@ describe('two groups of a server that loses its power', () => {
     await alone.stop();
   }, 30_000);
 
-  it('keep what only their journal had on disk, also when one goes on by itself', async () => {
+  it('keep their writes, also when one group is then served alone', async () => {
     await alone.start();
     const server = alone.server(0);
-    const log = join(server.dataPath, 'Red', 'log');
-    const segment = (await readdir(log)).find((name) => name.startsWith('log_inprogress')) ?? '';
-    const before = join(alone.folder, 'before');
-    await copyFile(join(log, segment), before);
     const written = Array.from({ length: 100 }, (_, at) => BigInt(at));
     {
       await using client = connect({ servers: alone.conf, group: 'Red', timeoutMs: 5_000 });
       for (const id of written) await client.exchange(id, id + 1n);
     }
     await alone.kill(server);
-    // The segment was never synced itself: this is what a power failure may leave of it.
-    await copyFile(before, join(log, segment));
     const inspected = await alone.atomic('admin', 'inspect', server.dataPath);
     expect(inspected.stdout).toMatch(/group Red[^]*log ends at +10\d[^]*verdict +(?! |D)/);
     flags = ['--group=Red', `--data_path=${join(server.dataPath, 'Red')}`];

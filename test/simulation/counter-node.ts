@@ -28,7 +28,6 @@ import type { Jury } from './jury.ts';
 import type { Settings } from './settings.ts';
 import type { SimulatedClock } from './simulated-clock.ts';
 import type { Standing } from './standing.ts';
-import { openJournaledStorage } from '../support/journaled-storage.ts';
 import type { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const GROUP = 'simulated';
@@ -164,9 +163,8 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const { server, clock, jury, settings, bug } = parts;
   const { peer, standing } = server;
   const disk = bug.disk?.(server.disk) ?? server.disk;
-  const openDisk = settings.journaled ? openJournaledStorage : openStorage;
   const open = (): Promise<OpenStorage> =>
-    openDisk(disk, {
+    openStorage(disk, {
       dataPath: DATA_PATH,
       group: GROUP,
       peer,

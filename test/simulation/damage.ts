@@ -1,7 +1,6 @@
 import { crc32c } from '../../proto/model/crc32c.ts';
 import { RECORD_HEADER_BYTES, RecordCursor } from '../../server/raft/encoding/record.ts';
 import { decodeDurableMark } from '../../server/raft/storage/log/durable-mark.ts';
-import { journalPath } from '../../server/raft/storage/journal-recovery.ts';
 import type { SimulatedDisk } from '../support/simulated-disk.ts';
 import type { SimulationRandom } from './random.ts';
 
@@ -25,12 +24,8 @@ export function flipSomeBit(disk: SimulatedDisk, random: SimulationRandom): stri
   return `${path}, bit ${bit}`;
 }
 
-/**
- * How much of a file must be intact: of the open segment, what a mark on disk proves; of a journal
- * nothing, for damage at its end looks like a torn write.
- */
+/** Returns the length of the prefix in which corruption must be detected, in bytes. */
 function provenBytes(disk: SimulatedDisk, path: string): number {
-  if (path === journalPath('')) return 0;
   const bytes = disk.contents(path);
   const [, folder = '', first = ''] = OPEN_SEGMENT.exec(path) ?? [];
   if (folder === '') return bytes.findLastIndex((byte) => byte !== 0) + 1;

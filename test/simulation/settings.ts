@@ -49,8 +49,6 @@ export type Settings = {
   /** Clocks run too fast or slow by up to this share. */
   readonly clockRateError: number;
   readonly segmentBytesMax: number;
-  /** The log shares a journal, as where a server has several groups. */
-  readonly journaled: boolean;
   readonly snapshotLogBytes: number;
   readonly snapshotIntervalMs: number;
   readonly appendBytesMax: number;
@@ -89,7 +87,6 @@ export function drawSettings(seed: number): Settings {
   const sessionsMax = random.chance(0.2) ? 2 : steady.sessionsMax;
   const otherTimeouts = random.chance(0.2);
   const memberReads = new SimulationRandom(seed, 'member reads').chance(0.5);
-  const journaled = new SimulationRandom(seed, 'journal').chance(0.25);
   return {
     ...steady,
     faultKinds,
@@ -98,7 +95,6 @@ export function drawSettings(seed: number): Settings {
     sessionsMax,
     otherTimeouts,
     memberReads,
-    journaled,
   };
 }
 
@@ -141,7 +137,6 @@ export function drawSteadySettings(seed: number): Settings {
     leaderLease,
     memberReads: false,
     clockRateError: random.chance(0.5) ? 0.05 : 0,
-    journaled: false,
     segmentBytesMax: random.pick(SEGMENT_BYTES) ?? 262_144,
     snapshotLogBytes: random.chance(0.5) ? (random.pick(SNAPSHOT_LOG_BYTES) ?? 2_000) : 0,
     snapshotIntervalMs: random.chance(0.3) ? random.integer(500, 10_000) : 0,

@@ -17,9 +17,6 @@ const WRITERS = [
   'server/raft/storage/fs/directory-lock.ts',
   'server/raft/storage/log/durable-mark.ts',
   'server/raft/storage/meta/identity-file.ts',
-  // What several groups share: journal.test.ts damages it.
-  'server/raft/storage/journal.ts',
-  'server/raft/storage/journaled-file-system.ts',
   'server/raft/storage/log/log-files.ts',
   'server/raft/storage/meta/meta-file.ts',
   'server/raft/storage/meta/raft-meta-file.ts',

@@ -1,16 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
 import { crashes } from '../support/crash-points.ts';
-import { DiskUser, type DiskUse, type History } from '../support/disk-user.ts';
+import { DiskUser, type History } from '../support/disk-user.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const repeated = (term: number, count: number): readonly number[] =>
   Array<number>(count).fill(term);
 
 /** A disk that has been in use: 24 entries in three segments, a snapshot at 10, a vote. */
-async function usedDisk(use: DiskUse): Promise<SimulatedDisk> {
+async function usedDisk(): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
-  const user = await DiskUser.start(disk, use);
+  const user = await DiskUser.start(disk);
   await user.vote(5);
   for (let i = 0; i < 8; i++) await user.append(2, 3);
   await user.saveSnapshot(10);
@@ -90,37 +90,34 @@ function expectOnTheWay(found: History, promised: History, next: History): void 
 }
 
 /** What is written after a crash is there at the next start, and nothing else has come back. */
-async function expectToGoOn(user: DiskUser, disk: SimulatedDisk, use: DiskUse): Promise<void> {
+async function expectToGoOn(user: DiskUser, disk: SimulatedDisk): Promise<void> {
   await user.vote(9);
   await user.append(9, 1);
   const written = user.history();
   disk.crashLosingAll();
-  expect((await DiskUser.start(disk, use)).history()).toEqual(written);
+  expect((await DiskUser.start(disk)).history()).toEqual(written);
 }
 
-describe.each<[string, DiskUse]>([
-  ['a disk', {}],
-  ['a disk with a journal', { journaled: true }],
-])('%s, killed before and after each operation that changes it', (_where, use) => {
+describe('a disk, killed before and after each operation that changes it', () => {
   it('the first start of a disk leaves one that starts, as the same from when it was ready', async () => {
     for await (const { disk, acknowledged } of crashes(new SimulatedDisk(), async (it, tell) => {
       tell.ready();
-      await DiskUser.start(it, { ...use, incarnation: 'first' });
+      await DiskUser.start(it, { incarnation: 'first' });
       tell.promised();
     })) {
-      const user = await DiskUser.start(disk, { ...use, incarnation: 'second' });
+      const user = await DiskUser.start(disk, { incarnation: 'second' });
       expect(user.history()).toMatchObject({ terms: [], term: 1, snapshot: 0 });
       if (acknowledged === 1) expect(user.incarnation()).toBe('first');
-      await expectToGoOn(user, disk, use);
+      await expectToGoOn(user, disk);
     }
   });
 
   it('a start that finds the work of a crash leaves all that was promised', async () => {
-    const used = await usedDisk(use);
-    const before = (await DiskUser.start(used, use)).history();
+    const used = await usedDisk();
+    const before = (await DiskUser.start(used)).history();
     for (let seed = 1; seed <= 3; seed++) {
       const disk = used.durableCopy();
-      const user = await DiskUser.start(disk, use);
+      const user = await DiskUser.start(disk);
       disk.fault = ({ type }) => (type === 'sync' ? 'EIO' : undefined);
       await expect(user.append(2, 9)).rejects.toMatchObject({ code: 'EIO' });
       disk.fault = undefined;
@@ -128,18 +125,18 @@ describe.each<[string, DiskUse]>([
       disk.crash(() => prng.next());
       for await (const crashed of crashes(disk, async (it, tell) => {
         tell.ready();
-        await DiskUser.start(it, use);
+        await DiskUser.start(it);
       })) {
-        const found = await DiskUser.start(crashed.disk, use);
+        const found = await DiskUser.start(crashed.disk);
         expectOnTheWay(found.history(), before, { ...before, terms: repeated(2, 33) });
-        await expectToGoOn(found, crashed.disk, use);
+        await expectToGoOn(found, crashed.disk);
       }
     }
   });
 
   it.each(ROWS)('%s leaves all that was promised', async (_, steps, operations) => {
-    const start = await usedDisk(use);
-    const whole = await DiskUser.start(start.durableCopy(), use);
+    const start = await usedDisk();
+    const whole = await DiskUser.start(start.durableCopy());
     const histories = [whole.history()];
     for (const step of steps) {
       await step(whole);
@@ -147,7 +144,7 @@ describe.each<[string, DiskUse]>([
     }
     const interrupted = new Set<string>();
     for await (const { disk, acknowledged, before } of crashes(start, async (it, tell) => {
-      const user = await DiskUser.start(it, use);
+      const user = await DiskUser.start(it);
       tell.ready();
       for (const step of steps) {
         await step(user);
@@ -157,9 +154,9 @@ describe.each<[string, DiskUse]>([
       interrupted.add(before?.split(' ')[0] ?? 'nothing');
       const promised = histories[acknowledged];
       if (promised === undefined) throw new Error('more was promised than there is');
-      const user = await DiskUser.start(disk, use);
+      const user = await DiskUser.start(disk);
       expectOnTheWay(user.history(), promised, histories[acknowledged + 1] ?? promised);
-      await expectToGoOn(user, disk, use);
+      await expectToGoOn(user, disk);
     }
     expect([...interrupted]).toEqual(expect.arrayContaining(operations.split(' ')));
   });

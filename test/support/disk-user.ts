@@ -8,7 +8,6 @@ import { recover } from '../../server/raft/node/node-start.ts';
 import { PersistQueue } from '../../server/raft/node/persist-queue.ts';
 import { openStorage, type OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import { entryAt, peer } from './core-cluster.ts';
-import { openJournaledStorage } from './journaled-storage.ts';
 import { ManualClock } from './manual-clock.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 
@@ -25,8 +24,6 @@ export type History = {
 /** How a disk is opened. */
 export type DiskUse = {
   readonly incarnation?: string;
-  /** By way of a journal, as where several groups share their syncs. */
-  readonly journaled?: boolean;
 };
 
 type Write = Extract<Effect, { type: 'persist' | 'install' }>;
@@ -77,9 +74,8 @@ export class DiskUser {
 
   /** Starts as a node does and reads everything; fails when anything is not as it was written. */
   static async start(disk: SimulatedDisk, use: DiskUse = {}): Promise<DiskUser> {
-    const { incarnation = 'disk', journaled = false } = use;
-    const open = journaled ? openJournaledStorage : openStorage;
-    const storage = await open(disk, {
+    const { incarnation = 'disk' } = use;
+    const storage = await openStorage(disk, {
       dataPath: '/data',
       group: 'Test',
       peer: peer('a'),

@@ -1,5 +1,6 @@
 import { makeDurableDirectory } from './fs/durable-directory.ts';
 import type { FileSystem } from './fs/file-system.ts';
+import { rejectJournaledLog } from './legacy-journal.ts';
 import { openIdentity } from './meta/identity-file.ts';
 import type { IdentityStorage } from './meta/identity-storage.ts';
 import type { LogStorage } from './log/log-storage.ts';
@@ -57,6 +58,7 @@ export async function openStorage(
   const identify = identifier(fileSystem, options);
   let opened: LogStorage | undefined;
   try {
+    await rejectJournaledLog(fileSystem, dataPath);
     // Whose directory it is comes first: nothing of somebody else's may be touched.
     const isKnown = (await fileSystem.stat(`${dataPath}/identity.json`)) !== undefined;
     const known = isKnown ? await identifyRestored(fileSystem, options) : undefined;

@@ -5,6 +5,7 @@ import type { FileSystem } from './fs/file-system.ts';
 import { firstIdentity, readIdentity } from './meta/identity-file.ts';
 import { readLog } from './log/log-recovery.ts';
 import { readRaftMeta } from './meta/raft-meta-file.ts';
+import { rejectJournaledLog } from './legacy-journal.ts';
 import { readSnapshot } from './snapshot/content.ts';
 
 const NOBODY = { group: '', peer: '', clusterId: '', drawIncarnation: () => '' };
@@ -28,6 +29,7 @@ export async function readDisk(fileSystem: FileSystem, dataPath: string): Promis
     }
   };
   // In the order in which a server opens them, so that the first damage is what it would say.
+  await unlessDamaged(rejectJournaledLog(fileSystem, dataPath));
   const identity = await unlessDamaged(readIdentity(fileSystem, dataPath));
   const isMember = identity?.joined === true;
   const { log, damage: ofLog } = await readLog(fileSystem, `${dataPath}/log`, isMember);

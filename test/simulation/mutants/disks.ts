@@ -1,13 +1,11 @@
 import { RecordCursor } from '../../../server/raft/encoding/record.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { FileHandle, FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
-import { journalPath } from '../../../server/raft/storage/journal-recovery.ts';
 import { replaced } from '../bug.ts';
 import { forgeSomeRecord } from '../damage.ts';
 import { POWER_CUTS, type Mutant } from './mutant.ts';
 
 const LOG = '/data/log';
-const JOURNAL = journalPath('');
 const SEGMENT = /\/log_(inprogress_)?\d+/;
 const OPEN_SEGMENT = /\/log_inprogress_/;
 const SPARE = /\/spare_/;
@@ -75,24 +73,9 @@ export const DISKS: readonly Mutant[] = [
     },
   },
   {
-    name: 'keeps a journal and puts nothing back from it',
-    bug: {
-      disk: (disk) =>
-        replaced(disk, {
-          stat: (path) => (path === JOURNAL ? Promise.resolve(undefined) : disk.stat(path)),
-        }),
-    },
-    settings: { ...POWER_CUTS, journaled: true },
-  },
-  {
-    name: 'does not sync its journal',
-    bug: { disk: unsynced(/\/\.journal\//) },
-    settings: { ...POWER_CUTS, journaled: true },
-  },
-  {
-    name: 'writes over a journal before the logs are synced',
+    name: 'does not sync the open segment',
     bug: { disk: unsynced(OPEN_SEGMENT) },
-    settings: { ...POWER_CUTS, journaled: true },
+    settings: POWER_CUTS,
   },
   {
     name: 'does not check its log records',

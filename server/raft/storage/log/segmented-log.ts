@@ -159,7 +159,7 @@ export class SegmentedLog implements LogStorage {
     } finally {
       await this.#factory.close();
       await this.#mark.close();
-      // One that shares a journal may fail: what it lacks is in there.
+      // Acknowledged entries are already synced, so a failed close loses nothing.
       await Promise.allSettled(this.#segments.map(({ file }) => file.close()));
       this.#segments = [];
     }
