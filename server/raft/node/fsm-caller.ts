@@ -1,17 +1,26 @@
 import type { LogEntry } from '../core/entry.ts';
 import { LogIndex, next, type LogId, type Term } from '../../../proto/model/ids.ts';
+import type { Configuration } from '../core/membership.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import { asRaftError, RaftError } from '../../../proto/model/error.ts';
 import type { SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { Clock } from './clock.ts';
 import { EntryIterator } from './entry-iterator.ts';
 import { Fifo } from './fifo.ts';
+import { isThenable, runSteps } from './maybe-async.ts';
 import type { PendingTasks } from './pending.ts';
-import type { LeaderChangeContext, NodeError, StateMachine } from './state-machine.ts';
+import type {
+  CallbackResult,
+  LeaderChangeContext,
+  NodeError,
+  StateMachine,
+} from './state-machine.ts';
 
 /** Entries applied in one go, before the loop may do something else. */
 const APPLY_ENTRIES_MAX = 1_024;
 const READ_BYTES_MAX = 1_048_576;
+
+type DataEntry = Extract<LogEntry, { kind: 'data' }>;
 
 export type FsmPorts<Context> = {
   readonly stateMachine: StateMachine<Context>;
@@ -32,7 +41,7 @@ export type FsmPorts<Context> = {
  */
 export class FsmCaller<Context> {
   readonly #ports: FsmPorts<Context>;
-  readonly #tasks = new Fifo<() => void | Promise<void>>();
+  readonly #tasks = new Fifo<() => unknown>();
   readonly #contextAt = (id: LogId): Context | undefined => this.#ports.pending.contextAt(id);
   /** The commit at the very end of the queue: a later one joins it; nothing may overtake. */
   #lastCommit: { to: LogIndex } | undefined;
@@ -43,6 +52,8 @@ export class FsmCaller<Context> {
   /** The snapshot that the state came from last. */
   #loaded: LogIndex | undefined;
   #error: NodeError | undefined;
+  /** Settles when the latest asynchronous callback has finished; undefined while none runs. */
+  #runningCallback: Promise<void> | undefined;
   #leaderStart: { readonly index: LogIndex; readonly term: Term } | undefined;
   #activity: 'idle' | 'applying' | 'saving' | 'loading' = 'idle';
 
@@ -77,14 +88,14 @@ export class FsmCaller<Context> {
   leaderStart(index: LogIndex, term: Term): void {
     this.enqueue(() => {
       this.#leaderStart = { index, term };
-      this.#announceLeader();
+      return this.#announceLeader();
     });
   }
 
   leaderStop(reason: RaftError): void {
     this.enqueue(() => {
       this.#leaderStart = undefined;
-      this.#ports.stateMachine.onLeaderStop?.(reason);
+      return this.#ports.stateMachine.onLeaderStop?.(reason);
     });
   }
 
@@ -136,28 +147,46 @@ export class FsmCaller<Context> {
   fail(error: NodeError): void {
     if (this.#error !== undefined) return;
     this.#error = error;
-    this.#ports.stateMachine.onError?.(error);
+    const notify = (): CallbackResult => this.#ports.stateMachine.onError?.(error);
+    const running = this.#runningCallback;
+    this.#track(running === undefined ? notify() : running.then(notify));
   }
 
   /** Runs after everything queued; the last call the state machine gets. */
   shutdown(): Promise<void> {
     return new Promise((resolve) => {
-      this.#push(() => {
-        resolve();
-        this.#ports.stateMachine.onShutdown?.();
+      this.#push(async () => {
+        try {
+          // onError is not queued, so it may still be running.
+          if (this.#runningCallback !== undefined) await this.#runningCallback;
+          await this.#ports.stateMachine.onShutdown?.();
+        } finally {
+          resolve();
+        }
       });
       this.#run();
     });
   }
 
-  enqueue(task: () => void): void {
-    this.#push(() => {
-      if (this.#error === undefined) task();
-    });
+  /** Queues a callback. It is skipped if the node fails first. */
+  enqueue(task: () => CallbackResult): void {
+    this.#push(() => (this.#error === undefined ? this.#track(task()) : undefined));
     this.#run();
   }
 
-  #push(task: () => void | Promise<void>, commit?: { to: LogIndex }): void {
+  /** Records an asynchronous callback as running, so that onError cannot overlap it. */
+  #track(result: CallbackResult): CallbackResult {
+    if (!isThenable(result)) return undefined;
+    const promise = Promise.resolve(result);
+    const finished = (): void => {
+      if (this.#runningCallback === running) this.#runningCallback = undefined;
+    };
+    const running = promise.then(finished, finished);
+    this.#runningCallback = running;
+    return promise;
+  }
+
+  #push(task: () => unknown, commit?: { to: LogIndex }): void {
     this.#lastCommit = commit;
     this.#tasks.push(task);
   }
@@ -180,15 +209,15 @@ export class FsmCaller<Context> {
     if (this.#busy) return;
     this.#busy = true;
     for (let task = this.#tasks.take(); task !== undefined; task = this.#tasks.take()) {
-      let outcome: void | Promise<void>;
+      let outcome: unknown;
       try {
         outcome = task();
       } catch (error) {
         this.#stateMachineFailed(error);
         continue;
       }
-      if (outcome === undefined) continue;
-      outcome
+      if (!isThenable(outcome)) continue;
+      Promise.resolve(outcome)
         .catch((error: unknown) => {
           this.#stateMachineFailed(error);
         })
@@ -228,7 +257,8 @@ export class FsmCaller<Context> {
     const to = LogIndex(Math.min(committed, this.#applied + APPLY_ENTRIES_MAX));
     const entries = this.#ports.entries(next(this.#applied), { to, bytesMax: READ_BYTES_MAX });
     if (entries instanceof Promise) return this.#applyRead(entries);
-    this.#applyEntries(entries);
+    const applying = runSteps(this.#applyEntries(entries));
+    if (applying !== undefined) return applying.then(() => this.#applied < committed);
     return this.#applied < committed;
   }
 
@@ -246,41 +276,45 @@ export class FsmCaller<Context> {
       this.#ports.onError({ type: 'log', error: asRaftError(error) });
       return false;
     }
-    this.#applyEntries(entries);
+    await runSteps(this.#applyEntries(entries));
     return true;
   }
 
-  #applyEntries(entries: readonly LogEntry[]): void {
-    let run: Extract<LogEntry, { kind: 'data' }>[] = [];
+  /** Applies entries in log order. Yields the result of each callback to `runSteps`. */
+  *#applyEntries(entries: readonly LogEntry[]): Generator<CallbackResult, void> {
+    let run: DataEntry[] = [];
     for (const entry of entries) {
       if (entry.kind === 'data') {
         run.push(entry);
         continue;
       }
-      if (!this.#applyRun(run)) return;
+      if (!(yield* this.#applyRun(run))) return;
       run = [];
       this.#applied = entry.id.index;
       this.#ports.pending.applied(entry.id);
-      if (entry.kind === 'configuration') this.#applyConfiguration(entry);
+      if (entry.kind === 'configuration') {
+        yield this.#announceConfiguration(entry.configuration.configuration, entry.id.index);
+      }
       this.#ports.onApplied(this.#applied);
-      this.#announceLeader();
+      yield this.#track(this.#announceLeader());
     }
-    if (this.#applyRun(run) && run.length > 0) this.#ports.onApplied(this.#applied);
+    if ((yield* this.#applyRun(run)) && run.length > 0) this.#ports.onApplied(this.#applied);
   }
 
-  /** False when the state machine gave up within the run. */
-  #applyRun(run: readonly Extract<LogEntry, { kind: 'data' }>[]): boolean {
+  /** Passes consecutive data entries to onApply. Returns false if the node has failed. */
+  *#applyRun(run: readonly DataEntry[]): Generator<CallbackResult, boolean> {
+    if (this.#hasFailed()) return false;
     const last = run.at(-1);
     if (last === undefined) return true;
     const { pending, stateMachine } = this.#ports;
     const iterator = new EntryIterator(run, this.#contextAt);
-    stateMachine.onApply(iterator);
+    yield this.#track(stateMachine.onApply(iterator));
     if (iterator.valid()) iterator.setErrorAndRollback(1, 'onApply returned before the end');
     const rollback = iterator.rollback();
     const end = rollback === undefined ? last.id.index : rollback.first - 1;
     for (const { id } of run) if (id.index <= end) pending.applied(id);
     this.#applied = LogIndex(Math.max(this.#applied, end));
-    if (rollback === undefined) return true;
+    if (rollback === undefined) return !this.#hasFailed();
     const text = `the state machine gave up at index ${String(rollback.first)}: ${rollback.reason}`;
     const error = new RaftError('ESTATEMACHINE', text, { outcome: 'unknown' });
     for (const { id } of run) pending.failAt(id.index, error);
@@ -288,17 +322,20 @@ export class FsmCaller<Context> {
     return false;
   }
 
-  #applyConfiguration(entry: Extract<LogEntry, { kind: 'configuration' }>): void {
-    const { configuration } = entry.configuration;
-    if (configuration.outgoing !== undefined) return;
-    this.#ports.stateMachine.onConfigurationCommitted?.(configuration, entry.id.index);
+  #hasFailed(): boolean {
+    return this.#error !== undefined;
   }
 
-  #announceLeader(): void {
+  #announceConfiguration(configuration: Configuration, index: LogIndex): CallbackResult {
+    if (configuration.outgoing !== undefined || this.#hasFailed()) return undefined;
+    return this.#track(this.#ports.stateMachine.onConfigurationCommitted?.(configuration, index));
+  }
+
+  #announceLeader(): CallbackResult {
     const start = this.#leaderStart;
-    if (start === undefined || this.#applied < start.index) return;
+    if (start === undefined || this.#applied < start.index || this.#hasFailed()) return undefined;
     this.#leaderStart = undefined;
-    this.#ports.stateMachine.onLeaderStart?.(start.term);
+    return this.#ports.stateMachine.onLeaderStart?.(start.term);
   }
 
   async #loadFrom(reader: SnapshotReader): Promise<void> {
@@ -310,15 +347,13 @@ export class FsmCaller<Context> {
     if (stateMachine.onSnapshotLoad === undefined) {
       throw new RaftError('ESTATEMACHINE', 'the state machine cannot load snapshots');
     }
-    await stateMachine.onSnapshotLoad(reader);
+    await this.#track(stateMachine.onSnapshotLoad(reader));
     this.#applied = index;
     this.#loaded = index;
     // Tasks of a former leadership that the snapshot covers: done, but with which result is lost.
     const lost = 'a snapshot replaced the state before the result of this task was known';
     pending.failUpTo(index, new RaftError('EPERM', lost, { outcome: 'unknown' }));
-    if (record.configuration.outgoing === undefined) {
-      stateMachine.onConfigurationCommitted?.(record.configuration, configurationIndex);
-    }
+    await this.#announceConfiguration(record.configuration, configurationIndex);
     this.#ports.onApplied(index);
   }
 

@@ -1,75 +1,86 @@
+import type { RaftError } from '../../../proto/model/error.ts';
 import type { LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Configuration } from '../core/membership.ts';
-import type { RaftError } from '../../../proto/model/error.ts';
 import type { SnapshotReader, SnapshotWriter } from '../storage/snapshot/snapshot-storage.ts';
 
+/** The return value of a callback. The node awaits a promise and ignores any other value. */
+export type CallbackResult = unknown;
+
 /**
- * What a user of the library implements (braft StateMachine). All calls of one node come one after
- * another, never concurrently; a returned promise is awaited before the next call.
+ * The replicated state machine that a user of the library implements (braft StateMachine).
  *
- * `Context` is whatever the proposer attached to its task: on the node that proposed an entry the
- * iterator hands it back, so that the entry need not be decoded again.
+ * The node calls one callback at a time and awaits a returned promise before the next call. The
+ * only exception is the part of `onSnapshotSave` after its first `await`. A callback must not wait
+ * for `apply`, `readIndex`, `snapshot` or `shutdown` of its own node, because these wait for the
+ * callback. If a callback throws or rejects, the node fails with ESTATEMACHINE.
+ *
+ * `Context` is the value that the proposer attached to its task. The iterator returns it on the
+ * proposing node, which saves decoding the entry and can carry the result back.
  */
-export type StateMachine<Context> = {
-  /** Applies a run of committed DATA entries (braft on_apply): loop until `valid()` is false. */
-  onApply(iterator: ApplyIterator<Context>): void;
+export type StateMachine<Context = unknown> = {
   /**
-   * Saves a snapshot of the state as of now (braft on_snapshot_save). What happens before the first
-   * await is atomic with respect to onApply; the rest runs beside later calls of onApply.
+   * Applies a batch of committed data entries (braft on_apply). It must consume the whole
+   * iterator. The tasks of these entries resolve after it returns or its promise resolves.
+   */
+  onApply(iterator: ApplyIterator<Context>): CallbackResult;
+  /**
+   * Saves a snapshot of the current state (braft on_snapshot_save). Capture the state before the
+   * first `await`: the rest runs concurrently with later calls of `onApply`.
    */
   onSnapshotSave?(writer: SnapshotWriter): Promise<void>;
   /**
-   * About how large a snapshot would be now: the log causes none before it has grown by as much (dissertation
-   * §5.1.2). Asked often and at any time, also while a snapshot is loaded; must not throw. Not in braft.
+   * Estimates the size of a snapshot in bytes. Log growth triggers no snapshot until the log has
+   * grown by this much (dissertation §5.1.2). Called often, also during other callbacks; must not
+   * throw. Not in braft.
    */
   snapshotBytes?(): number;
-  /** Replaces the state by a snapshot (braft on_snapshot_load); never while leader. */
+  /** Replaces the state with a snapshot (braft on_snapshot_load). Never called on a leader. */
   onSnapshotLoad?(reader: SnapshotReader): Promise<void>;
-  /** This node leads `term` and has applied everything of older terms (braft on_leader_start). */
-  onLeaderStart?(term: Term): void;
-  /** This node no longer leads (braft on_leader_stop). */
-  onLeaderStop?(reason: RaftError): void;
-  /** A stable configuration was committed (braft on_configuration_committed). */
-  onConfigurationCommitted?(configuration: Configuration, index: LogIndex): void;
-  onStartFollowing?(context: LeaderChangeContext): void;
-  onStopFollowing?(context: LeaderChangeContext): void;
-  /** The node stopped working; at most once, and nothing is applied after it (braft on_error). */
-  onError?(error: NodeError): void;
-  /** The last call of all (braft on_shutdown). */
-  onShutdown?(): void;
+  /** This node leads `term` and has applied all entries of older terms (braft on_leader_start). */
+  onLeaderStart?(term: Term): CallbackResult;
+  /** This node is no longer the leader (braft on_leader_stop). */
+  onLeaderStop?(reason: RaftError): CallbackResult;
+  /** A non-joint configuration was committed (braft on_configuration_committed). */
+  onConfigurationCommitted?(configuration: Configuration, index: LogIndex): CallbackResult;
+  /** This node started to follow a leader (braft on_start_following). */
+  onStartFollowing?(context: LeaderChangeContext): CallbackResult;
+  /** This node stopped following a leader (braft on_stop_following). */
+  onStopFollowing?(context: LeaderChangeContext): CallbackResult;
+  /** The node failed and applies no more entries. Called at most once (braft on_error). */
+  onError?(error: NodeError): CallbackResult;
+  /** The node is shutting down. No callback follows this one (braft on_shutdown). */
+  onShutdown?(): CallbackResult;
 };
 
-/** braft LeaderChangeContext. */
+/** The leader that a node started or stopped following (braft LeaderChangeContext). */
 export type LeaderChangeContext = {
   readonly leader: PeerId;
   readonly term: Term;
   readonly reason: RaftError;
 };
 
-/** braft Error: what part failed, and how. */
+/** The component that failed and its error (braft Error). `stable` is the term and vote storage. */
 export type NodeError = {
   readonly type: 'log' | 'stable' | 'snapshot' | 'stateMachine';
   readonly error: RaftError;
 };
 
-/**
- * Walks a run of committed DATA entries (braft Iterator). The promise of a task proposed here
- * resolves after the call of onApply that passed its entry.
- */
-export type ApplyIterator<Context> = {
+/** Iterates over a batch of committed data entries (braft Iterator). */
+export type ApplyIterator<Context = unknown> = {
+  /** Whether the iterator points at an entry. */
   valid(): boolean;
-  /** Moves on; without effect when not valid. */
+  /** Advances to the next entry. Has no effect at the end of the batch. */
   next(): void;
   index(): LogIndex;
   term(): Term;
   data(): Uint8Array;
-  /** The data of the entry so many after the current one; undefined beyond this run. Not in braft. */
+  /** The data `ahead` entries after the current one; undefined past the batch. Not in braft. */
   peek(ahead: number): Uint8Array | undefined;
-  /** What the proposer attached, when this node proposed the entry and still owes an answer. */
+  /** The task's context, if this node proposed the entry and the task is still pending. */
   context(): Context | undefined;
   /**
-   * Stops the node: the last `entries` entries (the current one included) count as not applied, and
-   * their tasks fail with ESTATEMACHINE (braft set_error_and_rollback).
+   * Fails the node. The last `entries` entries, including the current one, count as not applied,
+   * and their tasks fail with ESTATEMACHINE (braft set_error_and_rollback).
    */
   setErrorAndRollback(entries: number, reason: string): void;
 };

@@ -263,3 +263,91 @@ describe('FsmCaller', () => {
     expect(bench.fsm.appliedIndex()).toBe(0);
   });
 });
+
+describe('asynchronous callbacks', () => {
+  /** A state machine whose onApply consumes its batch and then waits until it is released. */
+  function blockedApply(log: LogEntry[]) {
+    const releases: PromiseWithResolvers<void>[] = [];
+    const bench: Bench = new Bench(log, {
+      onApply: async (iterator) => {
+        for (; iterator.valid(); iterator.next()) bench.calls.push(`apply ${iterator.index()}`);
+        const release: PromiseWithResolvers<void> = Promise.withResolvers();
+        releases.push(release);
+        await release.promise;
+      },
+    });
+    return { bench, releases };
+  }
+
+  it('counts a batch as applied, and starts the next, only after onApply resolves', async () => {
+    const { bench, releases } = blockedApply([data(1), configuration(2), data(3), data(4)]);
+    bench.fsm.commit(LogIndex(3));
+    bench.fsm.commit(LogIndex(4));
+    await settled();
+    expect([bench.calls, bench.applied]).toEqual([['apply 1'], []]);
+    releases[0]?.resolve();
+    await settled();
+    expect(bench.calls).toEqual(['apply 1', 'configuration 2', 'apply 3']);
+    expect(bench.fsm.appliedIndex()).toBe(2);
+  });
+
+  it('lets onApply await between entries', async () => {
+    const bench: Bench = new Bench([data(1), data(2)], {
+      onApply: async (iterator) => {
+        for (; iterator.valid(); iterator.next()) await Promise.resolve();
+      },
+    });
+    bench.fsm.commit(LogIndex(2));
+    await settled();
+    expect([bench.applied, bench.errors]).toEqual([[2], []]);
+  });
+
+  it('fails the node when onApply rejects', async () => {
+    const { bench, releases } = blockedApply([data(1), data(2)]);
+    bench.fsm.commit(LogIndex(1));
+    bench.fsm.commit(LogIndex(2));
+    releases[0]?.reject(new Error('database is down'));
+    await settled();
+    expect([bench.calls, bench.applied]).toEqual([['apply 1', 'error'], []]);
+    expect(bench.errors[0]?.error.message).toContain('database is down');
+  });
+
+  it('delays onError and onShutdown until a running onApply has finished', async () => {
+    const { bench, releases } = blockedApply([data(1), configuration(2), data(3)]);
+    bench.fsm.commit(LogIndex(3));
+    bench.fsm.fail({ type: 'log', error: new RaftError('EIO', 'disk failed') });
+    const stopped = bench.fsm.shutdown();
+    await settled();
+    expect(bench.calls).toEqual(['apply 1']);
+    releases[0]?.resolve();
+    await stopped;
+    expect(bench.calls).toEqual(['apply 1', 'error', 'shutdown']);
+  });
+
+  it.each(['onConfigurationCommitted', 'onLeaderStart', 'onLeaderStop'] as const)(
+    'awaits %s before it applies the next entry',
+    async (callback) => {
+      const release = Promise.withResolvers<undefined>();
+      const bench = new Bench([configuration(1), data(2)], { [callback]: () => release.promise });
+      bench.fsm.leaderStart(LogIndex(1), Term(2));
+      bench.fsm.commit(LogIndex(1));
+      bench.fsm.leaderStop(new RaftError('EPERM', 'stepped down'));
+      bench.fsm.commit(LogIndex(2));
+      await settled();
+      expect(bench.calls).not.toContain('apply 2');
+      release.resolve(undefined);
+      await settled();
+      expect(bench.calls).toContain('apply 2');
+    },
+  );
+
+  it('completes a shutdown only after onShutdown resolves', async () => {
+    const release = Promise.withResolvers<undefined>();
+    const bench = new Bench([], { onShutdown: () => release.promise });
+    const stopped = bench.fsm.shutdown().then(() => bench.calls.push('stopped'));
+    await settled();
+    expect(bench.calls).toEqual([]);
+    release.resolve(undefined);
+    await stopped;
+  });
+});
