@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { makeDurableDirectory } from '../../server/raft/storage/fs/durable-directory.ts';
@@ -23,6 +23,20 @@ describe('a folder that is to survive a crash', () => {
     await makeDurableDirectory(nodeFileSystem, path);
     expect(statSync(path).isDirectory()).toBe(true);
   });
+
+  it.each(['data', 'data/', './data', 'data/inner'])(
+    'creates only the directories of the relative path %s',
+    async (path) => {
+      const previous = process.cwd();
+      process.chdir(folder);
+      try {
+        await makeDurableDirectory(nodeFileSystem, path);
+      } finally {
+        process.chdir(previous);
+      }
+      expect(readdirSync(folder)).toEqual(['data']);
+    },
+  );
 
   it('is refused, not waited for, where none can be made', async () => {
     await expect(makeDurableDirectory(nodeFileSystem, '/proc/x/y')).rejects.toThrow(/ENOENT/);

@@ -1,3 +1,4 @@
+import { dirname } from 'node:path/posix';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from './file-system.ts';
 
@@ -9,8 +10,8 @@ import type { FileSystem } from './file-system.ts';
  * @throws RaftError EIO when something else stands there; the file system's error.
  */
 export async function makeDurableDirectory(fileSystem: FileSystem, path: string): Promise<void> {
-  const parent = path.slice(0, path.lastIndexOf('/'));
-  if (parent !== '' && (await fileSystem.stat(parent)) === undefined) {
+  const parent = dirname(path);
+  if (parent !== path && (await fileSystem.stat(parent)) === undefined) {
     await makeDurableDirectory(fileSystem, parent);
   }
   const found = await fileSystem.stat(path);
@@ -18,7 +19,7 @@ export async function makeDurableDirectory(fileSystem: FileSystem, path: string)
   if (found?.directory === false) throw new RaftError('EIO', `${path} is not a folder`);
   if (found === undefined) await fileSystem.makeDirectory(path);
   // Also for one that is there: whoever made it may have been killed before it synced the name.
-  await fileSystem.syncDirectory(parent === '' ? '/' : parent);
+  await fileSystem.syncDirectory(parent);
   // Names inside may likewise stand in memory alone; what is read from here on counts as durable.
   await fileSystem.syncDirectory(path);
 }

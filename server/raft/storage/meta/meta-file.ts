@@ -1,3 +1,4 @@
+import { dirname } from 'node:path/posix';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { damagedFile, storageError } from '../storage-error.ts';
@@ -39,7 +40,7 @@ export async function replaceFile(
       await file.close();
     }
     await fileSystem.rename(temporary, path);
-    await fileSystem.syncDirectory(path.slice(0, path.lastIndexOf('/')));
+    await fileSystem.syncDirectory(dirname(path));
   } catch (error) {
     throw storageError(`cannot save ${path}`, error);
   }
