@@ -5,13 +5,13 @@ import { join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { parse } from 'yaml';
 import { run } from './bed/command.ts';
-import { buildModule } from './bed/programs.ts';
+import { findPrograms } from './bed/programs.ts';
 import { ownCluster } from './support/cluster-access.ts';
 import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
 
 const GOLDEN = join(import.meta.dirname, 'golden');
 const EXAMPLES = resolve(import.meta.dirname, '../../deploy/examples');
-const BUILD_MS = 600_000;
+const INSTALL_MS = 600_000;
 
 type Render = { readonly chart: string; readonly values: object };
 
@@ -84,8 +84,8 @@ const helm = (args: readonly string[], values: object): Promise<string> =>
   run(program, [...args, '--values=-'], { input: JSON.stringify(values) });
 
 beforeAll(async () => {
-  if (ownCluster === undefined) program = await buildModule('helm', console.log);
-}, BUILD_MS);
+  if (ownCluster === undefined) program = join(await findPrograms(['helm'], console.log), 'helm');
+}, INSTALL_MS);
 
 describe.each(Object.entries(RENDERS))('%s', (name, { chart, values }) => {
   it('passes the linter', async () => {

@@ -16,8 +16,8 @@ import { packImages } from './images.ts';
 import { createNetwork, removeNetwork } from './network.ts';
 import { controlGroupsOf, startNode } from './node.ts';
 import { RUN_FOLDER } from './paths.ts';
-import { buildPrograms } from './programs.ts';
-import { requireBed } from './requirements.ts';
+import { ALL_PROGRAMS, findPrograms } from './programs.ts';
+import { prepareMachine } from './requirements.ts';
 import { eventually } from './wait.ts';
 
 const PROGRAMS_FILE = join(RUN_FOLDER, 'programs');
@@ -26,13 +26,13 @@ export type Print = (line: string) => void;
 
 /** Builds what is missing and starts a Kubernetes of `nodes` nodes; resolves when all are Ready. */
 export async function startBed(nodes: number, print: Print): Promise<void> {
-  await requireBed(print);
+  await prepareMachine();
   if (existsSync(PROGRAMS_FILE)) {
     throw new Error('a test cluster runs already; stop it with: npm run cluster:down');
   }
   const addresses = nodeAddresses(nodes);
-  const programs = await buildPrograms(print);
-  await packImages(programs);
+  const programs = await findPrograms(ALL_PROGRAMS, print);
+  await packImages();
   await makeCertificates(addresses);
   mkdirSync(RUN_FOLDER, { recursive: true });
   writeFileSync(PROGRAMS_FILE, programs);

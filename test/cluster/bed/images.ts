@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { run } from './command.ts';
+import { run, succeeds } from './command.ts';
 import { packImage } from './image.ts';
 import { IMAGES_FOLDER } from './paths.ts';
 
@@ -24,6 +24,7 @@ type LockFile = {
   >;
 };
 
+const BUSYBOX = '/bin/busybox';
 const PROJECT = resolve(import.meta.dirname, '../../..');
 /** Name lookups load these at run time: no program lists them. */
 const NAME_SERVICE_LIBRARIES = ['libnss_dns.so.2', 'libnss_files.so.2', 'libresolv.so.2'];
@@ -46,12 +47,11 @@ const SHELL_TOOLS = [
 const ATOMIC = '#!/bin/sh\nexec /usr/bin/node /app/deploy/entrypoint.mjs client "$@"\n';
 
 /** Packs every image that the bed's pods run. */
-export async function packImages(programs: string): Promise<void> {
+export async function packImages(): Promise<void> {
   mkdirSync(IMAGES_FOLDER, { recursive: true });
-  await pack(PAUSE_IMAGE, { Entrypoint: ['/pause'], User: '65535:65535' }, (root) => {
-    cpSync(join(programs, 'pause'), join(root, 'pause'));
-    return Promise.resolve();
-  });
+  // The pause container only has to keep the namespaces of its pod open.
+  const pause = { Entrypoint: [BUSYBOX, 'sleep', String(2 ** 31 - 1)], User: '65535:65535' };
+  await pack(PAUSE_IMAGE, pause, copyBusybox);
   const config = {
     Entrypoint: ['/usr/bin/node', '/app/deploy/entrypoint.mjs'],
     Env: ['PATH=/usr/bin:/bin', 'NODE_ENV=production'],
@@ -67,7 +67,7 @@ async function fillProductImage(root: string): Promise<void> {
     mkdirSync(join(root, folder), { recursive: true });
   }
   await copyProgram(process.execPath, join(root, 'usr/bin/node'), root);
-  copyFileSync('/bin/busybox', join(root, 'bin/busybox'));
+  await copyBusybox(root);
   for (const tool of SHELL_TOOLS) symlinkSync('busybox', join(root, 'bin', tool));
   writeFileSync(join(root, 'usr/bin/atomic'), ATOMIC, { mode: 0o755 });
   writeFileSync(join(root, 'etc/passwd'), 'nonroot:x:65532:65532::/app:/bin/sh\n');
@@ -89,6 +89,14 @@ function productionPackages(): readonly string[] {
   return Object.entries(lock.packages)
     .filter(([folder, { dev, optional }]) => folder !== '' && dev !== true && optional !== true)
     .map(([folder]) => folder);
+}
+
+async function copyBusybox(root: string): Promise<void> {
+  const to = join(root, BUSYBOX);
+  mkdirSync(dirname(to), { recursive: true });
+  const isDynamic = await succeeds('ldd', [BUSYBOX]);
+  if (isDynamic) await copyProgram(BUSYBOX, to, root);
+  else copyFileSync(BUSYBOX, to);
 }
 
 /** Copies a program with the libraries that it is linked to. */

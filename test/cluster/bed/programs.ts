@@ -1,74 +1,110 @@
-import { existsSync, linkSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
-import { buildGoProgram, hashOf } from './go-program.ts';
-import { BED_FOLDER } from './paths.ts';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
+import { run } from './command.ts';
+import { CLUSTER_FOLDER } from './paths.ts';
 
-const SOURCES = join(import.meta.dirname, 'programs');
-const KUBERNETES_VERSION = { git: 'v1.34.4', major: '1', minor: '34' };
-
-/** The module has no program of its own: it names the one to build and all that it needs. */
-const HELM_PROGRAM = 'helm.sh/helm/v4/cmd/helm';
-
-/** The programs inside the one named kubernetes. */
-const LINKS = [
-  'kube-apiserver',
-  'kube-controller-manager',
-  'kube-scheduler',
-  'kube-proxy',
-  'kubelet',
-  'kubectl',
-  'etcd',
+/** The conda-forge packages that are installed if a program is not on the PATH. */
+const CONDA_PACKAGES = [
+  'kubernetes-server=1.34.3',
+  'kubernetes-node=1.34.3',
+  'kubernetes-client=1.34.3',
+  'kubernetes-helm=4.2.0',
+  'etcd=3.4.16',
+  'coredns=1.8.4',
 ];
 
-/** What is built, each from the Go module in the folder of its name. */
-const MODULES = ['pause', 'kubernetes', 'coredns', 'helm'] as const;
+type VersionCheck = {
+  /** Arguments that make the program print its version. */
+  readonly args: readonly string[];
+  readonly accepted: RegExp;
+  /** The accepted versions, for error messages. */
+  readonly description: string;
+};
 
-type Module = (typeof MODULES)[number];
+// One minor version for all components, because Kubernetes limits the version skew between them.
+const KUBERNETES: VersionCheck = { args: ['--version'], accepted: /v1\.34\./, description: '1.34' };
+
+const VERSION_CHECKS = {
+  'kube-apiserver': KUBERNETES,
+  'kube-controller-manager': KUBERNETES,
+  'kube-scheduler': KUBERNETES,
+  'kube-proxy': KUBERNETES,
+  kubelet: KUBERNETES,
+  kubectl: { ...KUBERNETES, args: ['version', '--client'] },
+  helm: { args: ['version', '--short'], accepted: /^v4\./, description: '4' },
+  etcd: { args: ['--version'], accepted: /etcd Version: 3\.[4-9]\./, description: '3.4 or newer' },
+  coredns: {
+    args: ['-version'],
+    accepted: /CoreDNS-1\.([89]|\d\d)\./,
+    description: '1.8 or newer',
+  },
+} satisfies Record<string, VersionCheck>;
+
+export type ProgramName = keyof typeof VERSION_CHECKS;
+
+export const ALL_PROGRAMS = Object.keys(VERSION_CHECKS) as readonly ProgramName[];
+
+const LINKS_FOLDER = join(CLUSTER_FOLDER, 'bin');
 
 /**
- * Builds the programs of the cluster from their Go modules: some ten minutes on two cores, or
- * nothing for those whose sources were built before. Resolves with the folder they are in.
+ * Finds released binaries of the given programs and returns a folder with a link to each.
+ * A suitable version on the PATH is preferred. Otherwise micromamba installs one into the cache.
+ *
+ * @throws Error that lists what to install, if a program is missing and micromamba cannot get it.
  */
-export async function buildPrograms(print: (line: string) => void): Promise<string> {
-  const built = new Map<Module, string>();
-  for (const name of MODULES) built.set(name, await buildModule(name, print));
-  const folder = join(BED_FOLDER, `programs-${hashOf(SOURCES)}`);
-  if (existsSync(folder)) return folder;
-  const unfinished = `${folder}.unfinished`;
-  rmSync(unfinished, { recursive: true, force: true });
-  mkdirSync(unfinished, { recursive: true });
-  for (const [name, program] of built) linkSync(program, join(unfinished, name));
-  for (const name of LINKS) symlinkSync('kubernetes', join(unfinished, name));
-  renameSync(unfinished, folder);
-  return folder;
+export async function findPrograms(
+  names: readonly ProgramName[],
+  print: (line: string) => void,
+): Promise<string> {
+  const onPath = await Promise.all(names.map(findOnPath));
+  const missing = names.filter((_, at) => onPath[at] === undefined);
+  if (missing.length > 0) await installCondaPackages(missing, print);
+  mkdirSync(LINKS_FOLDER, { recursive: true });
+  for (const [at, name] of names.entries()) {
+    const link = join(LINKS_FOLDER, name);
+    rmSync(link, { force: true });
+    symlinkSync(onPath[at] ?? join(condaPrefix(), 'bin', name), link);
+  }
+  return LINKS_FOLDER;
 }
 
-/** Builds one program unless its sources were built before; resolves with its path. */
-export function buildModule(name: Module, print: (line: string) => void): Promise<string> {
-  return buildGoProgram(
-    {
-      name,
-      source: join(SOURCES, name),
-      folder: join(BED_FOLDER, 'built'),
-      ...(name === 'kubernetes' && { linkerFlags: versionFlags() }),
-      ...(name === 'helm' && { main: HELM_PROGRAM }),
-    },
-    print,
-  );
+async function findOnPath(name: ProgramName): Promise<string | undefined> {
+  const { args, accepted } = VERSION_CHECKS[name];
+  for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
+    const path = resolve(folder, name);
+    if (path === join(LINKS_FOLDER, name) || !existsSync(path)) continue;
+    if (accepted.test(await run(path, args).catch(() => ''))) return path;
+  }
+  return undefined;
 }
 
-/** Without these the API server calls itself v0.0.0, which clients refuse. */
-function versionFlags(): string {
-  const values = {
-    gitVersion: KUBERNETES_VERSION.git,
-    gitMajor: KUBERNETES_VERSION.major,
-    gitMinor: KUBERNETES_VERSION.minor,
-    gitTreeState: 'archive',
-    buildDate: '2026-01-01T00:00:00Z',
-  };
-  const packages = ['k8s.io/component-base/version', 'k8s.io/client-go/pkg/version'];
-  const flags = packages.flatMap((name) =>
-    Object.entries(values).map(([key, value]) => `-X ${name}.${key}=${value}`),
-  );
-  return ['-s', '-w', ...flags].join(' ');
+/** The name depends on the versions, so that a change of versions causes a new installation. */
+function condaPrefix(): string {
+  const hash = createHash('sha256').update(CONDA_PACKAGES.join()).digest('hex');
+  return join(CLUSTER_FOLDER, `conda-${hash.slice(0, 12)}`);
+}
+
+async function installCondaPackages(
+  missing: readonly ProgramName[],
+  print: (line: string) => void,
+): Promise<void> {
+  const prefix = condaPrefix();
+  const marker = join(prefix, 'installed');
+  if (existsSync(marker)) return;
+  print(`installing ${CONDA_PACKAGES.join(' ')} with micromamba`);
+  rmSync(prefix, { recursive: true, force: true });
+  const flags = ['--yes', '--quiet', `--prefix=${prefix}`, '--override-channels'];
+  try {
+    await run('micromamba', ['create', ...flags, '--channel=conda-forge', ...CONDA_PACKAGES]);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    const list = missing.map((name) => `\n  - ${name} ${VERSION_CHECKS[name].description}`);
+    throw new Error(
+      `cannot install the programs of the test cluster with micromamba: ${reason}\n` +
+        `Install micromamba, or put these programs on the PATH:${list.join('')}`,
+      { cause: error },
+    );
+  }
+  writeFileSync(marker, '');
 }

@@ -2,15 +2,7 @@ import { KubeConfig } from '@kubernetes/client-node';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import {
-  closeSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,9 +14,10 @@ import {
 } from '../../../operator/api/crd.ts';
 import { ApiClient } from '../../../operator/controller/api-client.ts';
 import type { ResourceType } from '../../../operator/controller/kubernetes-object.ts';
-import { buildModule } from '../bed/programs.ts';
+import { findPrograms, type ProgramName } from '../bed/programs.ts';
 import { eventually } from '../bed/wait.ts';
 
+const PROGRAMS: readonly ProgramName[] = ['etcd', 'kube-apiserver', 'kube-controller-manager'];
 const LOOPBACK = '127.0.0.1';
 const LOG_TAIL_CHARACTERS = 2_000;
 /** What stands behind StatefulSets, evictions, owners and volumes in use; no more than that. */
@@ -49,22 +42,22 @@ export type BareApiServerOptions = {
  * folder. Whoever may read the folder is administrator.
  */
 export class BareApiServer implements AsyncDisposable {
-  readonly #program: string;
+  readonly #programs: string;
   readonly #options: Required<BareApiServerOptions>;
   readonly #folder = mkdtempSync(join(tmpdir(), 'bare-api-server-'));
   readonly #token = randomBytes(16).toString('hex');
   readonly #children: ChildProcess[] = [];
   #url = '';
 
-  private constructor(program: string, options: BareApiServerOptions) {
-    this.#program = program;
+  private constructor(programs: string, options: BareApiServerOptions) {
+    this.#programs = programs;
     this.#options = { authorization: 'AlwaysAllow', controllers: true, ...options };
   }
 
   /** Resolves when the API is served, in which AtomicClusters and recoveries are defined. */
   static async start(options: BareApiServerOptions = {}): Promise<BareApiServer> {
     const print = (line: string): boolean => process.stderr.write(`${line}\n`);
-    const server = new BareApiServer(await buildModule('kubernetes', print), options);
+    const server = new BareApiServer(await findPrograms(PROGRAMS, print), options);
     try {
       await server.#start();
       return server;
@@ -134,11 +127,9 @@ export class BareApiServer implements AsyncDisposable {
   }
 
   /** Starts a program that does not outlive this process, however that ends. */
-  #run(name: string, flags: readonly string[]): void {
-    // The program is many, by the name it is called by.
-    const program = join(this.#folder, name);
-    symlinkSync(this.#program, program);
-    const log = openSync(`${program}.log`, 'w');
+  #run(name: ProgramName, flags: readonly string[]): void {
+    const program = join(this.#programs, name);
+    const log = openSync(join(this.#folder, `${name}.log`), 'w');
     const command = ['--pdeathsig=KILL', program, ...flags];
     // It lives for minutes: time is dearer than memory.
     const env = { ...process.env, GOGC: '400' };

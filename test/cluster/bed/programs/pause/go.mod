@@ -1,3 +1,0 @@
-module atomicraft.dev/test/cluster/pause
-
-go 1.24
