@@ -4,8 +4,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { parse } from 'yaml';
-import { run } from './bed/command.ts';
-import { findPrograms } from './bed/programs.ts';
+import { run } from './environment/command.ts';
+import { findPrograms } from './environment/programs.ts';
 import { ownCluster } from './support/cluster-access.ts';
 import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
 

@@ -21,7 +21,7 @@ import {
   STATEFUL_SETS,
 } from '../../operator/resources/resource-types.ts';
 import { podTemplate, statefulSet } from '../../operator/resources/stateful-set.ts';
-import { eventually } from './bed/wait.ts';
+import { eventually } from './environment/wait.ts';
 import { ELSEWHERE, GuardedApiServer, HERE } from './support/guarded-api-server.ts';
 
 const MINUTES = 60_000;

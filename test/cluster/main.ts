@@ -2,10 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
-import { CONTROL_PLANE_NAMESPACE } from './bed/addresses.ts';
-import { runningPrograms, startBed, stopBed } from './bed/bed.ts';
-import { inNamespace } from './bed/network.ts';
-import { ADMIN_KUBECONFIG } from './bed/paths.ts';
+import { CONTROL_PLANE_NAMESPACE } from './environment/addresses.ts';
+import { runningPrograms, startBed, stopBed } from './environment/test-cluster.ts';
+import { inNamespace } from './environment/network.ts';
+import { ADMIN_KUBECONFIG } from './environment/paths.ts';
 import { crashNode, returnNode } from './support/nodes.ts';
 
 const print = (line: string): void => {

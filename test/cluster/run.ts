@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
-import { startBed, stopBed } from './bed/bed.ts';
+import { startBed, stopBed } from './environment/test-cluster.ts';
 
 const NODES = 3;
 const PROJECT = resolve(import.meta.dirname, '../..');

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { succeeds } from '../cluster/bed/command.ts';
+import { succeeds } from '../cluster/environment/command.ts';
 
 /** Network, mounts and process ids that nobody else sees; gone, with all in them, when it ends. */
 const UNSHARE = [

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
-import { run } from '../cluster/bed/command.ts';
-import { inNamespace } from '../cluster/bed/network.ts';
+import { run } from '../cluster/environment/command.ts';
+import { inNamespace } from '../cluster/environment/network.ts';
 import type { Hosts } from '../support/cluster-process.ts';
 
 /** A server by its number, or where the clients are. */

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path';
 import type { AtomicClient } from '../../../client/atomic-client.ts';
-import { buildGoProgram } from '../../cluster/bed/go-program.ts';
+import { buildGoProgram } from './go-program.ts';
 import { fillBy, firstReadOf, loadBy, patientClient } from './atomicraft-client.ts';
 import { AtomicraftServers, type AtomicraftOptions } from './atomicraft-servers.ts';
 import { EtcdServers } from './etcd-servers.ts';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { CONTROL_PLANE_NAMESPACE } from '../bed/addresses.ts';
-import { runningPrograms } from '../bed/bed.ts';
-import { run } from '../bed/command.ts';
-import { inNamespace } from '../bed/network.ts';
-import { ADMIN_KUBECONFIG } from '../bed/paths.ts';
+import { CONTROL_PLANE_NAMESPACE } from '../environment/addresses.ts';
+import { runningPrograms } from '../environment/test-cluster.ts';
+import { run } from '../environment/command.ts';
+import { inNamespace } from '../environment/network.ts';
+import { ADMIN_KUBECONFIG } from '../environment/paths.ts';
 
 /** Which cluster the tests run on: one of the user's, or the bed. */
 export const ownCluster = process.env['KUBECONFIG'];

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { AtomicClusterStatus } from '../../../operator/api/atomic-cluster.ts';
-import { eventually } from '../bed/wait.ts';
+import { eventually } from '../environment/wait.ts';
 import { apply, get, kubectl } from './kubectl.ts';
 
 /** Nothing that a test waits for takes this long: it hangs. */

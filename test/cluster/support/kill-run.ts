@@ -5,9 +5,9 @@ import type { Logger } from '../../../operator/controller/logger.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ANNOTATIONS, ordinalOf, type ClusterName } from '../../../operator/resources/names.ts';
 import type { ClusterView } from './cluster-view.ts';
-import { MortalOperator } from './mortal-operator.ts';
-import { PlayedGroup } from './played-group.ts';
-import type { QuickTime } from './quick-time.ts';
+import { MortalOperator } from './killable-operator.ts';
+import { PlayedGroup } from './fake-group.ts';
+import type { QuickTime } from './accelerated-time.ts';
 
 const NAME = 'c';
 /** As it should be, for so many looks in a row. */

@@ -1,9 +1,9 @@
-import { nodeAddresses } from '../bed/addresses.ts';
-import { runningPrograms } from '../bed/bed.ts';
-import { restartApiServer } from '../bed/control-plane.ts';
-import { killDaemon } from '../bed/daemon.ts';
-import { nodeDaemon, startNode } from '../bed/node.ts';
-import { eventually } from '../bed/wait.ts';
+import { nodeAddresses } from '../environment/addresses.ts';
+import { runningPrograms } from '../environment/test-cluster.ts';
+import { restartApiServer } from '../environment/control-plane.ts';
+import { killDaemon } from '../environment/daemon.ts';
+import { nodeDaemon, startNode } from '../environment/node.ts';
+import { eventually } from '../environment/wait.ts';
 import { kubectl } from './kubectl.ts';
 
 /** More nodes than any bed has. */

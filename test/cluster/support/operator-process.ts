@@ -2,8 +2,8 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { LOGS_FOLDER } from '../bed/daemon.ts';
-import { PRODUCT_IMAGE } from '../bed/images.ts';
+import { LOGS_FOLDER } from '../environment/daemon.ts';
+import { PRODUCT_IMAGE } from '../environment/images.ts';
 import { reaching } from './cluster-access.ts';
 
 const MAIN = resolve(import.meta.dirname, '../../../operator/main.ts');

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CONTROL_PLANE_IP, nodeAddresses, type NodeAddress } from '../bed/addresses.ts';
-import { run } from '../bed/command.ts';
-import { inNamespace } from '../bed/network.ts';
+import { CONTROL_PLANE_IP, nodeAddresses, type NodeAddress } from '../environment/addresses.ts';
+import { run } from '../environment/command.ts';
+import { inNamespace } from '../environment/network.ts';
 
 const NODES_MAX = 9;
 const CHAINS = ['INPUT', 'OUTPUT', 'FORWARD'];

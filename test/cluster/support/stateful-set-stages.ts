@@ -12,9 +12,9 @@ import {
 import { podTemplate, statefulSet } from '../../../operator/resources/stateful-set.ts';
 import { hashOf, World } from '../../model/kubernetes.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
-import { eventually } from '../bed/wait.ts';
+import { eventually } from '../environment/wait.ts';
 import type { ClusterView } from './cluster-view.ts';
-import { PlayedNodes } from './played-nodes.ts';
+import { PlayedNodes } from './fake-nodes.ts';
 
 const NAME = 'c';
 const MODEL_STEPS_MAX = 300;

@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { PRODUCT_IMAGE } from './bed/images.ts';
-import { eventually } from './bed/wait.ts';
-import { apply, kubectl } from './support/kubectl.ts';
+import { PRODUCT_IMAGE } from '../environment/images.ts';
+import { eventually } from '../environment/wait.ts';
+import { apply, kubectl } from '../support/kubectl.ts';
 
 const NAMESPACE = 'counters';
 const PEERS = [0, 1, 2].map((at) => `counters-${String(at)}.counters-peer.${NAMESPACE}.svc:8300`);

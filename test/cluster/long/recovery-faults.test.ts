@@ -1,26 +1,33 @@
 // A majority is lost in every way that can be arranged: what the plan says is held against the journal
 // of a client that wrote down what it was promised.
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import type { RecoveryStatus } from '../../operator/api/atomic-cluster-recovery.ts';
-import { requires } from '../support/requires.ts';
-import { ownCluster } from './support/cluster-access.ts';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { flipLastBit } from './support/disks.ts';
-import { installDefinition } from './support/install.ts';
-import { Journal } from './support/journal.ts';
-import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
-import { crashNode, loseNode, nodeIs, restartApi, returnAll, returnNode } from './support/nodes.ts';
-import { OperatorProcess } from './support/operator-process.ts';
-import { Partition, runWithHosts } from './support/partition.ts';
+import type { RecoveryStatus } from '../../../operator/api/atomic-cluster-recovery.ts';
+import { requires } from '../../support/requires.ts';
+import { ownCluster } from '../support/cluster-access.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { flipLastBit } from '../support/disks.ts';
+import { installDefinition } from '../support/install.ts';
+import { Journal } from '../support/journal.ts';
+import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
+import {
+  crashNode,
+  loseNode,
+  nodeIs,
+  restartApi,
+  returnAll,
+  returnNode,
+} from '../support/nodes.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
+import { Partition, runWithHosts } from '../support/partition.ts';
 import {
   guardApprovals,
   RecoveriesUnderTest,
   unguardApprovals,
-} from './support/recoveries-under-test.ts';
+} from '../support/recoveries-under-test.ts';
 
 const NAMESPACE = 'recovery-test';
 const MINUTES = 60_000;
-const CLIENT = new URL('../../server/cli/main.ts', import.meta.url).pathname;
+const CLIENT = new URL('../../../server/cli/main.ts', import.meta.url).pathname;
 
 const cluster = new ClusterUnderTest(NAMESPACE);
 const recoveries = new RecoveriesUnderTest(cluster);

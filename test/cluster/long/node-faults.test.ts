@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import { requires } from '../support/requires.ts';
-import { ownCluster } from './support/cluster-access.ts';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { installDefinition } from './support/install.ts';
-import { killing } from './support/killing.ts';
-import { apply, kubectl, restrictedNamespace } from './support/kubectl.ts';
-import { startLoadPod, underLoad } from './support/load.ts';
+import { requires } from '../../support/requires.ts';
+import { ownCluster } from '../support/cluster-access.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installDefinition } from '../support/install.ts';
+import { killing } from '../support/operator-killer.ts';
+import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../support/load.ts';
 import {
   crashNode,
   drain,
@@ -14,8 +14,8 @@ import {
   restartApi,
   returnAll,
   returnNode,
-} from './support/nodes.ts';
-import { OperatorProcess } from './support/operator-process.ts';
+} from '../support/nodes.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'nodes-test';
 const MINUTES = 60_000;

@@ -13,8 +13,8 @@ import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resourc
 import { Judge } from '../../model/judge.ts';
 import { Refused, type Guard, type Server } from '../../model/raft-group.ts';
 import { noResets } from '../../support/operator/no-resets.ts';
-import { refusal, type PlayedGroup } from './played-group.ts';
-import type { QuickTime } from './quick-time.ts';
+import { refusal, type PlayedGroup } from './fake-group.ts';
+import type { QuickTime } from './accelerated-time.ts';
 
 export type MortalOperatorOptions = {
   readonly api: KubernetesApi;

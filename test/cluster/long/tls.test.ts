@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { TestAuthority } from '../support/certificates.ts';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { installDefinition } from './support/install.ts';
-import { apply, refusal, restrictedNamespace } from './support/kubectl.ts';
-import { startLoadPod, underLoad } from './support/load.ts';
-import { OperatorProcess } from './support/operator-process.ts';
+import { TestAuthority } from '../../support/certificates.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installDefinition } from '../support/install.ts';
+import { apply, refusal, restrictedNamespace } from '../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../support/load.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;

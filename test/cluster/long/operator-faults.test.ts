@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { installDefinition } from './support/install.ts';
-import { killing } from './support/killing.ts';
-import { apply, restrictedNamespace } from './support/kubectl.ts';
-import { startLoadPod, underLoad } from './support/load.ts';
-import { OperatorProcess } from './support/operator-process.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installDefinition } from '../support/install.ts';
+import { killing } from '../support/operator-killer.ts';
+import { apply, restrictedNamespace } from '../support/kubectl.ts';
+import { startLoadPod, underLoad } from '../support/load.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'faults-test';
 const MINUTES = 60_000;

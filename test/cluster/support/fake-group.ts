@@ -15,7 +15,7 @@ import {
 } from '../../model/raft-group.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import type { ClusterView } from './cluster-view.ts';
-import { PlayedNodes, type PlayedProcesses } from './played-nodes.ts';
+import { PlayedNodes, type PlayedProcesses } from './fake-nodes.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 
 /** The group takes one step in this time: everybody who can be reached talks. */
