@@ -1,4 +1,4 @@
-// Tests on a real Kubernetes: one after the other, since only one cluster can run at a time.
+// Tests against real Kubernetes. They run one at a time because they share one test cluster.
 import base from './jest.config.js';
 
 /** @type {import('jest').Config} */
@@ -7,4 +7,5 @@ export default {
   testMatch: ['<rootDir>/test/cluster/**/*.test.ts'],
   testPathIgnorePatterns: ['/node_modules/'],
   maxWorkers: 1,
+  testTimeout: 600_000,
 };

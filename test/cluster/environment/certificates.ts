@@ -126,10 +126,10 @@ function writeKubeconfig(name: string): void {
   const config = {
     apiVersion: 'v1',
     kind: 'Config',
-    clusters: [{ name: 'bed', cluster }],
+    clusters: [{ name: 'test', cluster }],
     users: [{ name, user }],
-    contexts: [{ name: 'bed', context: { cluster: 'bed', user: name } }],
-    'current-context': 'bed',
+    contexts: [{ name: 'test', context: { cluster: 'test', user: name } }],
+    'current-context': 'test',
   };
   // JSON is YAML.
   writeFileSync(file(`${name}.kubeconfig`), JSON.stringify(config, undefined, 2));

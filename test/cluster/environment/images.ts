@@ -15,8 +15,8 @@ import { run, succeeds } from './command.ts';
 import { packImage } from './image.ts';
 import { IMAGES_FOLDER } from './paths.ts';
 
-export const PAUSE_IMAGE = 'registry.local/pause:bed';
-export const PRODUCT_IMAGE = 'registry.local/atomicraft:bed';
+export const PAUSE_IMAGE = 'registry.local/pause:test';
+export const PRODUCT_IMAGE = 'registry.local/atomicraft:test';
 
 type LockFile = {
   readonly packages: Readonly<

@@ -48,8 +48,8 @@ if [ ! -e "$loaded" ]; then
     ctr --namespace k8s.io images import --all-platforms "$image" >>"$NODE_FOLDER/images.log" 2>&1
   done
   # A second version for tests of upgrades: the same program under another tag.
-  ctr --namespace k8s.io images tag registry.local/atomicraft:bed \
-    registry.local/atomicraft:bed-next >>"$NODE_FOLDER/images.log" 2>&1
+  ctr --namespace k8s.io images tag registry.local/atomicraft:test \
+    registry.local/atomicraft:test-next >>"$NODE_FOLDER/images.log" 2>&1
   touch "$loaded"
 fi
 start kubelet "$PROGRAMS/kubelet" --config="$NODE_FOLDER/kubelet.json" \

@@ -124,6 +124,8 @@ function kubeletConfiguration({ name }: NodeAddress, folder: string): unknown {
     imageGCHighThresholdPercent: 100,
     nodeStatusUpdateFrequency: '2s',
     nodeLeaseDurationSeconds: 10,
+    // The default of one minute would delay updates of mounted Secrets.
+    syncFrequency: '5s',
     oomScoreAdj: 0,
     serializeImagePulls: false,
   };

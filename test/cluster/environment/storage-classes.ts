@@ -1,5 +1,5 @@
 /** Who makes the bed's volumes. */
-export const PROVISIONER = 'atomicraft.dev/bed';
+export const PROVISIONER = 'atomicraft.dev/test-cluster';
 
 /**
  * Disks that die with their node, which is the default as on most machines of one's own, and disks

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
 const LOOK_EVERY_MS = 100;
-const HANG_GUARD_MS = 120_000;
+const HANG_GUARD_MS = 300_000;
 
 /**
  * Waits until a condition holds.

@@ -95,7 +95,7 @@ const ready = (): Promise<string> =>
 
 afterAll(async () => {
   await kubectl('delete', 'namespace', NAMESPACE);
-}, 120_000);
+});
 
 describe('a cluster of three nodes', () => {
   it('runs a group of three servers of the restricted kind, one on each node', async () => {
@@ -109,12 +109,12 @@ describe('a cluster of three nodes', () => {
       '-o=jsonpath={.items[*].spec.nodeName}',
     );
     expect(nodes.split(' ').sort()).toEqual(['n1', 'n2', 'n3']);
-  }, 180_000);
+  });
 
   it('lets pods on different nodes count together by their names', async () => {
     expect(await client('counters-0', 'exchange', '7', '42')).toBe('0');
     expect(await client('counters-2', 'get', '7')).toBe('42');
-  }, 60_000);
+  });
 
   it('starts a server again that ended; the group goes on meanwhile', async () => {
     const restarts = (): Promise<string> =>
@@ -131,5 +131,5 @@ describe('a cluster of three nodes', () => {
     await eventually('it was started again', async () => (await restarts()) === '1');
     await eventually('three pods are ready', async () => (await ready()) === '3');
     expect(await client('counters-1', 'get', '7', '--timeout-ms=10000')).toBe('43');
-  }, 120_000);
+  });
 });

@@ -77,8 +77,8 @@ async function createAgain(): Promise<void> {
 
 const UNDER_LOAD: readonly Operation[] = [
   { name: 'scales up and down', kills: 4, work: () => scaleTo(5, 3) },
-  { name: 'rolls', kills: 4, work: () => rollTo('bed-next') },
-  { name: 'rolls back', kills: 2, work: () => rollTo('bed') },
+  { name: 'rolls', kills: 4, work: () => rollTo('test-next') },
+  { name: 'rolls back', kills: 2, work: () => rollTo('test') },
   { name: 'meets a deleted leader', kills: 2, work: deleteLeader },
   { name: 'replaces a lost disk', kills: 2, work: replaceDisk },
 ];

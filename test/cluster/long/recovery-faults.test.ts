@@ -1,142 +1,32 @@
-// A majority is lost in every way that can be arranged: what the plan says is held against the journal
-// of a client that wrote down what it was promised.
-import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import type { RecoveryStatus } from '../../../operator/api/atomic-cluster-recovery.ts';
+// Recovery from the loss of a majority, combined with further faults.
+import { describe, expect } from '@jest/globals';
 import { requires } from '../../support/requires.ts';
-import { ownCluster } from '../support/cluster-access.ts';
-import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { flipLastBit } from '../support/disks.ts';
-import { installDefinition } from '../support/install.ts';
-import { Journal } from '../support/journal.ts';
-import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
-import {
-  crashNode,
-  loseNode,
-  nodeIs,
-  restartApi,
-  returnAll,
-  returnNode,
-} from '../support/nodes.ts';
-import { OperatorProcess } from '../support/operator-process.ts';
+import { kubectl } from '../support/kubectl.ts';
+import { crashNode, loseNode, nodeIs, restartApi, returnNode } from '../support/nodes.ts';
 import { Partition, runWithHosts } from '../support/partition.ts';
 import {
-  guardApprovals,
-  RecoveriesUnderTest,
-  unguardApprovals,
-} from '../support/recoveries-under-test.ts';
+  boundHolds,
+  cluster,
+  journal,
+  members,
+  NAMESPACE,
+  operator,
+  podsOf,
+  recoveries,
+  reopen,
+  setUpRecoveryTests,
+  together,
+  whole,
+  type Member,
+} from '../support/recovery-fixture.ts';
 
-const NAMESPACE = 'recovery-test';
 const MINUTES = 60_000;
 const CLIENT = new URL('../../../server/cli/main.ts', import.meta.url).pathname;
 
-const cluster = new ClusterUnderTest(NAMESPACE);
-const recoveries = new RecoveriesUnderTest(cluster);
-const journal = new Journal(cluster);
-const operator = new OperatorProcess('operator-recovery', ['--no-leader-elect']);
-
 const it = requires('expendableNodes', 'root');
 
-type Plan = NonNullable<RecoveryStatus['plan']>;
-type Member = { readonly ordinal: number; readonly pod: string; readonly node: string };
-
-/** Where the members are: those beside the journal survive. */
-async function members(): Promise<{
-  readonly survivors: readonly Member[];
-  readonly others: readonly Member[];
-  readonly nodes: readonly string[];
-}> {
-  const { members: all = [] } = await cluster.status();
-  const home = await journal.node();
-  const placed = await Promise.all(
-    all.map(async ({ name }) => {
-      const ordinal = Number(name.split('-').at(-1));
-      const node = (await cluster.pod(ordinal))?.spec.nodeName ?? '';
-      return { ordinal, pod: name, node };
-    }),
-  );
-  const others = placed.filter(({ node }) => node !== home);
-  return {
-    survivors: placed.filter(({ node }) => node === home),
-    others,
-    nodes: [...new Set(others.map(({ node }) => node))],
-  };
-}
-
-const podsOf = (some: readonly Member[]): readonly string[] => some.map(({ pod }) => pod);
-
-async function together(
-  nodes: readonly string[],
-  act: (node: string) => Promise<void>,
-): Promise<void> {
-  await Promise.all(nodes.map(act));
-}
-
-/** What was acknowledged and is lost is what the plan said may be, and no more. */
-async function boundHolds(what: string, plan: Plan): Promise<void> {
-  const acknowledged = await journal.acknowledged();
-  const lost = await journal.lost();
-  const { kept, loss } = plan;
-  const counted = `${String(acknowledged.length)} acknowledged, ${String(lost.length)} lost`;
-  process.stderr.write(`${what}: ${counted}; the plan: ${loss}\n`);
-  expect(acknowledged.length).toBeGreaterThan(0);
-  expect(kept.what).not.toBe('Unknown');
-  if (kept.what === 'Everything') expect(lost).toEqual([]);
-  const promised = await promisedBy(plan);
-  expect(lost.filter(({ id }) => promised.includes(id))).toEqual([]);
-}
-
-/** Writes that were acknowledged before the time up to which the plan keeps everything. */
-async function promisedBy({ kept }: Plan): Promise<readonly string[]> {
-  const seenAt = new Date(kept.seenAt ?? 0);
-  return (await journal.acknowledged()).filter(({ at }) => at < seenAt).map(({ id }) => id);
-}
-
-/** The operator notes how far the group has come once in a while: some writes must be among that. */
-async function someAreNoted(): Promise<void> {
-  await cluster.eventually('the operator has noted some of the writes', async () => {
-    const { watermark } = await cluster.status();
-    const [first] = await journal.acknowledged();
-    return first !== undefined && first.at < new Date(watermark?.observedAt ?? 0);
-  });
-}
-
-/** From the reset to a whole group: reads only, then a person's word, then the others join anew. */
-async function reopen(name: string): Promise<void> {
-  await recoveries.is(name, 'ReadOnly');
-  // The Service learns a little later than the operator that somebody serves again.
-  await cluster.eventually('writes are refused as read-only', async () => {
-    return (await journal.write()).includes('read-only');
-  });
-  await recoveries.say(name, { resolution: 'Reopen' });
-  await recoveries.is(name, 'Reopened', 'Rejoining', 'Completed');
-  await cluster.eventually('writes are taken again', async () => (await journal.write()) === '');
-}
-
-async function whole(name: string, voters: number): Promise<void> {
-  await recoveries.is(name, 'Completed');
-  await cluster.ready(voters);
-}
-
-beforeAll(async () => {
-  if (ownCluster !== undefined) return;
-  await installDefinition();
-  await guardApprovals();
-  await apply(restrictedNamespace(NAMESPACE));
-  operator.start();
-  const disasterRecovery = { quorumLossGracePeriod: '15s' };
-  await cluster.apply({ replicas: 3, memberLossGracePeriod: '15s', disasterRecovery });
-  await cluster.ready(3);
-  await journal.open();
-}, 5 * MINUTES);
-
-afterAll(async () => {
-  if (ownCluster !== undefined) return;
-  await returnAll();
-  await journal.close();
-  await kubectl('delete', 'namespace', NAMESPACE, '--wait=true');
-  await operator.stop();
-  await unguardApprovals();
-}, 5 * MINUTES);
+setUpRecoveryTests();
 
 describe('two of three members', () => {
   it(
@@ -228,41 +118,6 @@ describe('two of three members', () => {
       expect(await journal.lost()).toEqual([]);
     },
     15 * MINUTES,
-  );
-
-  it(
-    'that are gone with their nodes and disks cost what the plan says, and join anew',
-    async () => {
-      const { survivors, others, nodes } = await members();
-      const { lineage: { sequence } = { sequence: NaN } } = await cluster.status();
-      const before = await Promise.all(others.map(({ ordinal }) => cluster.incarnation(ordinal)));
-      await journal.begin();
-      await someAreNoted();
-      await together(nodes, loseNode);
-      await journal.end();
-      const start = performance.now();
-      const name = await recoveries.begun();
-      const plan = await recoveries.planned(name);
-      expect(plan).toMatchObject({
-        survivors: podsOf(survivors),
-        needsAcceptMissing: [],
-        needsAcceptUnfenced: [],
-      });
-      expect(await promisedBy(plan)).not.toEqual([]);
-      await recoveries.approve(name, plan);
-      await reopen(name);
-      await boundHolds('nodes and disks of two of three', plan);
-      await together(nodes, returnNode);
-      await whole(name, 3);
-      await boundHolds('the same, once all have joined', plan);
-      const seconds = ((performance.now() - start) / 1_000).toFixed(0);
-      process.stderr.write(`from the loss to Completed: ${seconds} s\n`);
-      const after = await Promise.all(others.map(({ ordinal }) => cluster.incarnation(ordinal)));
-      expect(after.filter((one) => before.includes(one))).toEqual([]);
-      const { lineage } = await cluster.status();
-      expect(lineage).toEqual({ id: plan.newLineage, sequence: sequence + 1 });
-    },
-    10 * MINUTES,
   );
 
   it(

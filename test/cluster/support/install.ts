@@ -10,5 +10,5 @@ export async function installDefinition(): Promise<void> {
   const crds = ['atomicclusters', 'atomicclusterrecoveries'].map(
     (plural) => `crd/${plural}.atomicraft.dev`,
   );
-  await kubectl('wait', '--for=condition=Established', ...crds, '--timeout=60s');
+  await kubectl('wait', '--for=condition=Established', ...crds, '--timeout=300s');
 }

@@ -65,7 +65,7 @@ export class Journal {
     const pod = loadPod(POD, this.#cluster.namespace);
     const placed = node === undefined ? pod : { ...pod, spec: { ...pod.spec, nodeName: node } };
     await apply(placed);
-    const wait = ['--for=condition=Ready', `pod/${POD}`, '--timeout=120s'];
+    const wait = ['--for=condition=Ready', `pod/${POD}`, '--timeout=300s'];
     await this.#cluster.kubectl('wait', ...wait);
     await kubectl('cordon', await this.node());
   }

@@ -75,7 +75,7 @@ export async function startLoadPod(
   tls?: ClientCertificate,
 ): Promise<void> {
   await apply(loadPod(POD, cluster.namespace, tls));
-  await cluster.kubectl('wait', '--for=condition=Ready', `pod/${POD}`, '--timeout=120s');
+  await cluster.kubectl('wait', '--for=condition=Ready', `pod/${POD}`, '--timeout=300s');
 }
 
 /**

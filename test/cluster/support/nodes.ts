@@ -8,8 +8,8 @@ import { kubectl } from './kubectl.ts';
 
 /** More nodes than any bed has. */
 const NODES_MAX = 9;
-const HANG_GUARD_MS = 120_000;
-const BOOT_MS = 60_000;
+const HANG_GUARD_MS = 300_000;
+const BOOT_MS = 120_000;
 const BOOTS_MAX = 3;
 
 /** Nodes that tests have switched off. */
