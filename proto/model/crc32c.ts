@@ -1,31 +1,33 @@
 /** The Castagnoli polynomial, bits reversed. */
 const POLYNOMIAL = 0x82f63b78;
 
-/** Eight tables in a row: the k-th holds the checksum of a byte value followed by k zero bytes. */
+/** Eight consecutive tables. Table k holds the CRC of each byte value followed by k zero bytes. */
 const TABLES = makeTables();
 
 /**
- * CRC32C (Castagnoli) of `bytes`, as an unsigned 32-bit number; plain value, not masked.
+ * Returns the CRC32C (Castagnoli) of `bytes` as an unsigned, unmasked 32-bit number.
  *
- * Incremental: pass the result for what came before as `previous`. Slicing by eight in plain code,
- * which for records below about 100 bytes beats every call out of JavaScript.
+ * To checksum incrementally, pass the result for the preceding bytes as `previous`. Uses
+ * slicing-by-8 in JavaScript, which is faster than a native call for records below about 100 bytes.
  */
 export function crc32c(bytes: Uint8Array, previous = 0): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   return update(previous, view, 0, bytes.length) >>> 0;
 }
 
-/** A checksum as text: eight lower-case hex digits, as snapshots and backups state it. */
+/** Formats a checksum as eight lower-case hex digits, as stored in snapshots and backups. */
 export function checksumText(checksum: number): string {
   return checksum.toString(16).padStart(8, '0');
 }
 
-/** CRC32C of the bytes from `start` to before `end`; saves the making of a view. */
+/** Returns the CRC32C of the bytes in `[start, end)` without allocating a view. */
 export function crc32cBetween(view: DataView, start: number, end: number): number {
   return update(0, view, start, end) >>> 0;
 }
 
-/** Signed: an unsigned result would have to be made an object. */
+/**
+ * Returns a signed value, because V8 may have to allocate an unsigned 32-bit result on the heap.
+ */
 function update(previous: number, view: DataView, start: number, end: number): number {
   const tables = TABLES;
   let crc = ~previous;
@@ -43,7 +45,7 @@ function update(previous: number, view: DataView, start: number, end: number): n
   return ~crc;
 }
 
-/** What four bytes of a block give, by the four tables from `first` on. */
+/** Looks up the four bytes of `word` in the four tables that start at offset `first`. */
 function ofWord(tables: Int32Array, first: number, word: number): number {
   return (
     (tables[first + 768 + (word & 0xff)] ?? 0) ^

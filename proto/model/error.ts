@@ -3,17 +3,17 @@ import { RAFT_ERROR_NUMBERS, type RaftErrorCode, type Refusal } from './rejectio
 export type { RaftErrorCode } from './rejection.ts';
 
 /**
- * Why a Raft operation failed: braft's error by name (`code`) and number, and whether the operation
- * certainly did not happen. Callers branch on `code` and `outcome`; the message is for people.
+ * A failed Raft operation, with braft's error name (`code`) and number. Callers should branch on
+ * `code` and `outcome`, not on the message.
  */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
   readonly code: RaftErrorCode;
-  /** braft's or Linux's number of `code`. */
+  /** The numeric value of `code`, from braft or from Linux errno. */
   readonly number: number;
-  /** `unknown`: proposed, may still be committed; repeat only what is idempotent. */
+  /** `unknown` means that the entry may still commit, so retry only idempotent operations. */
   readonly outcome: 'notProposed' | 'unknown';
-  /** The leader to go to instead, when known. */
+  /** The leader at which to retry, if known. */
   readonly leader: string | undefined;
 
   constructor(
@@ -32,14 +32,14 @@ export class RaftError extends Error {
     this.leader = details.leader;
   }
 
-  /** The error form of a refusal by the core. */
+  /** Converts a rejection from the core into an error. */
   static from(refusal: Refusal): RaftError {
     const { code, text, outcome, leader } = refusal;
     return new RaftError(code, text, { outcome, leader });
   }
 }
 
-/** Any failure of a port as the library's error. */
+/** Returns `error` if it is a RaftError; otherwise wraps it in one with code EIO. */
 export function asRaftError(error: unknown): RaftError {
   if (error instanceof RaftError) return error;
   const text = error instanceof Error ? error.message : String(error);

@@ -1,58 +1,58 @@
 import { Lineage } from './ids.ts';
 
 /**
- * The lineage of a group as the path of its resets (operator notes call it history; braft has no such
- * thing): `ROOT` at the first start, and behind it one segment for each reset. `.LEAF` is a planned
- * reset, LEAF the hash of its plan; `~LEAF` a plain reset_peers, LEAF drawn from its voters. So
- * any two disks tell from their paths alone which history came out of which, without a list of
- * terms and indexes that would have to be carried along (Chronicle of Couchbase compares ids the
- * same way; the path adds who descends from whom).
+ * A lineage is a path: the root chosen when the group first starts, followed by one segment per
+ * reset. `.LEAF` is a planned reset, where LEAF is the hash of the plan. `~LEAF` is a plain
+ * reset_peers, where LEAF is derived from the new voters. Two members can therefore determine from
+ * the paths alone whether one lineage descends from the other, without exchanging terms and
+ * indexes. braft has no equivalent. Couchbase's Chronicle compares ids in a similar way, but
+ * without the ancestry.
  */
 
-/** A path that grows longer than this is refused: a group has been reset some sixty times by then. */
+/** Maximum length of a lineage in characters, enough for about sixty resets. */
 export const LINEAGE_LENGTH_MAX = 1_024;
 
 const PLANNED = '.';
 const PLAIN = '~';
 
-/** Of a plan, as it stands in a path. */
+/** Matches a plan hash as it appears in a lineage. */
 export const PLAN_HASH_PATTERN = /^[0-9a-f]{8,64}$/;
 
-/** The history that a planned reset begins. */
+/** Returns the lineage that a planned reset starts. */
 export function afterPlan(before: string, planHash: string): Lineage {
   return Lineage(`${before}${PLANNED}${planHash}`);
 }
 
-/** The history that a plain reset_peers begins; `leaf` is the same on all that are given the same voters. */
+/** Returns the lineage that a plain reset_peers starts. The same voters give the same `leaf`. */
 export function afterPlainReset(before: Lineage, leaf: string): Lineage {
   return Lineage(`${before}${PLAIN}${leaf}`);
 }
 
-/** Whether `later` came out of `earlier` by one reset or more. */
+/** Whether `later` descends from `earlier` through one or more resets. */
 export function descendsFrom(later: string, earlier: string): boolean {
   return later.length > earlier.length && later.startsWith(earlier) && isSegment(later, earlier);
 }
 
 /**
- * Whether whoever holds `earlier` must stand back for `later`: a plan that a person approved has gone
- * on from exactly this history. A plain reset is an act on one server, which a healthy majority need
- * not follow.
+ * Whether members of `earlier` must stop serving in favour of `later`. That requires an approved,
+ * planned reset of exactly `earlier`. A plain reset_peers affects one server and does not supersede
+ * a healthy majority.
  */
 export function supersedes(later: string, earlier: string): boolean {
   return descendsFrom(later, earlier) && later[earlier.length] === PLANNED;
 }
 
-/** How often a group has been reset: one segment of the path for each. */
+/** Returns the number of resets in a lineage, one per segment. */
 export function resetsOf(lineage: string): number {
   return lineage.split(/[.~]/).length - 1;
 }
 
-/** Where an answer comes from: cluster and history, each empty where it is not known. */
+/** The cluster id and lineage of a response. Each is empty if unknown. */
 export type Origin = { readonly clusterId: string; readonly lineage: string };
 
 /**
- * Whether `later` is the history of `earlier`, or came out of it: whoever has seen `earlier` loses
- * nothing there but what the resets in between gave up.
+ * Whether `later` is the same lineage as `earlier` or a descendant of it. If so, a client that has
+ * seen `earlier` loses only the writes that the resets in between discarded.
  */
 export function continues(later: Origin, earlier: Origin): boolean {
   const { clusterId, lineage } = later;

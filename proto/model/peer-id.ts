@@ -1,6 +1,6 @@
 import type { PeerId } from './ids.ts';
 
-/** A peer id that could be read, or one sentence that says what is wrong with it. */
+/** A parsed peer id, or the reason why the text is invalid. */
 export type ParsedPeerId =
   { readonly ok: true; readonly peer: PeerId } | { readonly ok: false; readonly reason: string };
 
@@ -13,12 +13,13 @@ export type PeerFields = {
   readonly role: 'replica' | 'witness';
 };
 
-/** braft's ANY_PEER: lets the group choose. */
+/** braft's ANY_PEER: lets the leader choose the peer. */
 export const ANY_PEER = '0.0.0.0:0:0:0' as PeerId;
 
 /**
- * Reads `host:port[:index[:role]]` into its canonical four-field text (braft PeerId::parse, but
- * host names and bracketed IPv6 are allowed and trailing garbage is not). A trailing colon is fine.
+ * Parses `host:port[:index[:role]]` into the canonical four-field form. Follows braft's
+ * PeerId::parse, but accepts host names and bracketed IPv6 addresses and rejects trailing garbage.
+ * A trailing colon is allowed.
  */
 export function parsePeerId(text: string): ParsedPeerId {
   const match = /^(\[[^\]]*\]|[^:[\]]*):(\d{1,5})(?::(\d{0,9})(?::(\d{0,3}))?)?$/.exec(text.trim());
@@ -34,8 +35,8 @@ export function parsePeerId(text: string): ParsedPeerId {
 }
 
 /**
- * Reads a comma-separated list of peers (braft Configuration::parse_from): empty fields are
- * skipped, a repeated member is refused.
+ * Parses a comma-separated list of peers (braft Configuration::parse_from). Skips empty fields and
+ * rejects duplicates.
  */
 export function parsePeers(
   text: string,
@@ -53,7 +54,7 @@ export function parsePeers(
   return { ok: true, peers };
 }
 
-/** The fields of a canonical peer id. */
+/** Splits a canonical peer id into its fields. */
 export function peerFields(peer: PeerId): PeerFields {
   const address = peerAddress(peer);
   const [index, role] = peer.slice(address.length + 1).split(':');
@@ -67,12 +68,12 @@ export function peerFields(peer: PeerId): PeerFields {
   };
 }
 
-/** Where to dial: `host:port`, with brackets around an IPv6 address. */
+/** Returns the address to dial: `host:port`, with brackets around an IPv6 address. */
 export function peerAddress(peer: PeerId): string {
   return peer.slice(0, peer.lastIndexOf(':', peer.lastIndexOf(':') - 1));
 }
 
-/** Peers in one text, comma separated and sorted: equal sets give equal text. */
+/** Formats peers as a sorted, comma-separated list, so equal sets give equal strings. */
 export function peersText(peers: Iterable<PeerId>): string {
   return [...peers].sort().join(',');
 }
@@ -117,7 +118,9 @@ function canonicalIpv6(text: string): string | undefined {
   return `${hex.slice(0, best.start).join(':')}::${hex.slice(best.start + best.length).join(':')}`;
 }
 
-/** The eight groups of an address, with those that `::` stands for. */
+/**
+ * Returns the eight groups of an IPv6 address with `::` expanded, or undefined if it is invalid.
+ */
 function ipv6Groups(text: string): number[] | undefined {
   const halves = text.split('::').map((half) => (half === '' ? [] : half.split(':')));
   const missing = 8 - halves.flat().length;

@@ -1,8 +1,8 @@
 import type { PeerId } from './ids.ts';
 
 /**
- * braft's error names and numbers (errno.proto; the others are Linux errno values). The names are
- * what callers branch on; the numbers travel on the wire and in exit codes.
+ * braft's error names and numbers (errno.proto; those below 10000 are Linux errno values). Callers
+ * branch on the names; the numbers are used on the wire and in exit codes.
  */
 export const RAFT_ERROR_NUMBERS = {
   EPERM: 1,
@@ -43,15 +43,15 @@ export const RAFT_ERROR_NUMBERS = {
 
 export type RaftErrorCode = keyof typeof RAFT_ERROR_NUMBERS;
 
-/** Why something was refused or changed, as a value (braft Status). */
+/** The reason for a rejected request or a role change (braft Status). */
 export type Refusal = {
   readonly code: RaftErrorCode;
   readonly text: string;
   /**
-   * Whether the request certainly had no effect. `unknown`: it was proposed and may still be
-   * committed by this or another leader; the caller must not repeat it blindly.
+   * `notProposed`: the request had no effect. `unknown`: it was proposed and this or a later leader
+   * may still commit it, so a retry may apply it twice.
    */
   readonly outcome: 'notProposed' | 'unknown';
-  /** Where to go instead, when known. */
+  /** The leader at which to retry, if known. */
   readonly leader?: PeerId;
 };

@@ -1,21 +1,26 @@
 import { checksumText, crc32c } from './crc32c.ts';
 
-/** The content of a file: JSON with a checksum as its last field. */
+/** Encodes `content` as UTF-8 JSON with a `crc32c` checksum as the last field. */
 export function sealedJson(content: object): Uint8Array {
   const sealed = { ...content, crc32c: jsonChecksum(content) };
   return new TextEncoder().encode(`${JSON.stringify(sealed, null, 2)}\n`);
 }
 
-/** Of the other fields in the order in which they stand in the file, without spaces. */
+/** Returns the checksum of `content` as compact JSON, with the fields in their given order. */
 export function jsonChecksum(content: object): string {
   return checksumText(crc32c(new TextEncoder().encode(JSON.stringify(content))));
 }
 
-/** What `sealedJson` was given. @throws Error when it is not what was written. */
+/**
+ * Parses the output of `sealedJson` and returns the content without the checksum.
+ *
+ * @throws Error if the text is not a JSON object or the checksum does not match.
+ */
 export function unsealedJson(text: string): unknown {
   const sealed: unknown = JSON.parse(text);
-  if (typeof sealed !== 'object' || sealed === null) throw new Error('it holds no fields');
+  if (typeof sealed !== 'object' || sealed === null)
+    throw new Error('the content is not a JSON object');
   const { crc32c: checksum, ...content }: { readonly crc32c?: unknown } = sealed;
-  if (checksum !== jsonChecksum(content)) throw new Error('its checksum does not match');
+  if (checksum !== jsonChecksum(content)) throw new Error('the checksum does not match');
   return content;
 }

@@ -10,20 +10,20 @@ import type {
 import type { RaftErrorCode, Refusal } from '../../../proto/model/rejection.ts';
 import type { Change, Leader, RaftState } from './state.ts';
 
-/** What to do with a request to change the membership (braft: the checks before its stages). */
+/** The decision on a membership change request (braft: the checks before its first stage). */
 export type ChangeVerdict =
   | { readonly type: 'refuse'; readonly refusal: Refusal }
-  /** Already so, or already done under this operation id. */
+  /** The configuration already matches, or this operation id has already completed. */
   | {
       readonly type: 'done';
       readonly oldVoters: readonly PeerId[];
       readonly newVoters: readonly PeerId[];
     }
-  /** The same operation is running: wait for it. */
+  /** The same operation is in progress; the caller waits for its result. */
   | { readonly type: 'join'; readonly leader: Leader; readonly running: Change }
   | { readonly type: 'begin'; readonly leader: Leader };
 
-/** Members after the change. */
+/** Returns the voters and learners that result from applying `target` to `current`. */
 export function targetOf(
   current: Configuration,
   target: MembershipChange['target'],
@@ -48,7 +48,10 @@ export function targetOf(
   }
 }
 
-/** Decides about a request without changing anything (braft 4.1; one change at a time, §4.1). */
+/**
+ * Validates a change request without modifying the state. Only one change may run at a time
+ * (dissertation §4.1).
+ */
 export function checkChange(state: RaftState, change: MembershipChange): ChangeVerdict {
   const { role: leader } = state;
   if (leader.type !== 'leader') return notLeader(state);
@@ -69,7 +72,7 @@ export function checkChange(state: RaftState, change: MembershipChange): ChangeV
   return { type: 'begin', leader };
 }
 
-/** Neither members nor fence nor a remembered operation would differ: nothing to write. */
+/** Whether the change leaves the members, the fence and the recorded operations unchanged. */
 function changesNothing(latest: IndexedConfiguration, change: MembershipChange): boolean {
   const { voters, learners } = latest.configuration;
   const target = targetOf(latest.configuration, change.target);
@@ -86,7 +89,7 @@ function notLeader(state: RaftState): ChangeVerdict {
   };
 }
 
-/** A repeat of an operation returns its first result, or waits for it while it runs. */
+/** Handles a retried operation id: returns the first result, or joins the running change. */
 function repeatOf(
   state: RaftState,
   leader: Leader,
@@ -99,10 +102,11 @@ function repeatOf(
   const { configurations, commitIndex } = state;
   const sameId = ({ id }: ConfigurationOperation): boolean => id === operationId;
   if (!configurations.latest().operations.some(sameId)) return undefined;
-  // Written by an earlier leader, perhaps: done once this leader has committed past it.
+  // An earlier leader may have written the entry. The operation is complete once this leader has
+  // committed past it.
   const operation = configurations.at(commitIndex).operations.find(sameId);
   if (operation === undefined || commitIndex < leader.startIndex) {
-    return refuse('EBUSY', 'the operation is not committed yet; ask again');
+    return refuse('EBUSY', 'the operation is not committed yet; retry later');
   }
   const { oldVoters, newVoters } = operation;
   return { type: 'done', oldVoters, newVoters };
@@ -111,13 +115,13 @@ function repeatOf(
 function checkGuards(state: RaftState, change: MembershipChange): ChangeVerdict | undefined {
   const { fence: highest } = state.configurations.latest();
   if (change.fence !== undefined && change.fence < highest) {
-    const text = `fence ${String(change.fence)} is below ${String(highest)}, which was accepted`;
+    const text = `fence ${String(change.fence)} is lower than the highest accepted fence ${String(highest)}`;
     return refuse('ESTALE', text);
   }
   const committed = state.configurations.committedStable(state.commitIndex).index;
   const expected = change.expectedConfigurationIndex;
   if (expected !== undefined && expected !== committed) {
-    const text = `the configuration is the one of index ${String(committed)}, not ${String(expected)}`;
+    const text = `the committed configuration has index ${String(committed)}, not ${String(expected)}`;
     return refuse('ESTALE', text);
   }
   return undefined;
@@ -153,7 +157,7 @@ function without(peers: ReadonlySet<PeerId>, gone: Iterable<PeerId>): ReadonlySe
   return left;
 }
 
-/** Whether two sets hold the same members (the order of voters means nothing, §6). */
+/** Whether two sets hold the same members. The order of voters is irrelevant (§6). */
 export function sameSet(a: ReadonlySet<PeerId>, b: ReadonlySet<PeerId>): boolean {
   return a.size === b.size && [...a].every((peer) => b.has(peer));
 }

@@ -11,9 +11,9 @@ import { reasonOf } from './step-down.ts';
 import { resign } from './transfer.ts';
 
 /**
- * Starts a membership change (§6; dissertation §4.3; braft's stages): first the added voters catch
- * up by replication from this leader alone, then one joint entry if more than one voter differs,
- * then the stable entry.
+ * Starts a membership change (§6; dissertation §4.3), in braft's stages: the leader catches up the
+ * new voters, appends a joint configuration if more than one voter differs, and then appends the
+ * stable configuration.
  */
 export function handleChange(
   state: RaftState,
@@ -35,7 +35,7 @@ export function handleChange(
   beginChange(state, out, leader, request);
 }
 
-/** Moves a change on when its peers have caught up, or ends it when one of them does not. */
+/** Advances a change once all new voters have caught up, or fails it if one times out. */
 export function advanceCatchUp(state: RaftState, out: Outbox, leader: Leader): void {
   const { change } = leader;
   if (change?.stage !== 'catchingUp') return;
@@ -47,7 +47,7 @@ export function advanceCatchUp(state: RaftState, out: Outbox, leader: Leader): v
   writeFirstEntry(state, out, leader, change);
 }
 
-/** A configuration entry was committed: go to the next stage. */
+/** Advances a change to its next stage after a configuration entry has committed. */
 export function advanceChange(state: RaftState, out: Outbox, leader: Leader): void {
   const latest = state.configurations.latest();
   if (latest.index > state.commitIndex || leader.change?.stage === 'catchingUp') return;
@@ -62,14 +62,14 @@ export function advanceChange(state: RaftState, out: Outbox, leader: Leader): vo
   }
   if (leader.change !== undefined) finishChange(state, out, leader, leader.change);
   if (voters.has(state.options.id)) return keepHouse(state, out, leader);
-  // Also a leader that finds its own removal in the log and has only now committed it.
+  // This also covers a leader that inherited its own removal in the log and just committed it.
   const reason = reasonOf('ELEADERREMOVED', 'this node was removed from the group');
   resign(state, out, { wakeSuccessor: true, reason });
 }
 
 /**
- * What a leader owes its configuration between changes: bind members it has heard of to their
- * disks, and raise the format version once every member can read it.
+ * Appends a configuration entry, while no change is in progress, to bind members to their newly
+ * learned incarnations or to raise the format version once every member can read it.
  */
 export function keepHouse(state: RaftState, out: Outbox, leader: Leader): void {
   const latest = state.configurations.latest();
@@ -83,7 +83,10 @@ export function keepHouse(state: RaftState, out: Outbox, leader: Leader): void {
   appendConfiguration(state, out, leader, { ...latest, configuration, formatVersion });
 }
 
-/** The configuration a new leader writes as the first entry of its term, binding who voted. */
+/**
+ * Returns a new leader's first entry: the current configuration, with every member that voted for
+ * the leader bound to its incarnation.
+ */
 export function firstConfiguration(
   state: RaftState,
   voters: ReadonlyMap<PeerId, Incarnation>,
@@ -169,7 +172,7 @@ function finishChange(state: RaftState, out: Outbox, leader: Leader, change: Cha
   syncProgress(state, leader);
 }
 
-/** A joint configuration inherited from an earlier leader, to be finished by this one. */
+/** Reconstructs the change for a joint configuration inherited from an earlier leader. */
 function resumedChange(state: RaftState, outgoing: Configuration['voters']): Change {
   const { configuration, fence, operations } = state.configurations.latest();
   const { voters, learners } = configuration;
@@ -216,12 +219,12 @@ function failCatchUp(
   keepHouse(state, out, leader);
 }
 
-/** The disks this leader has heard from. Its own it has bound with its first entry. */
+/** Looks up the incarnations of followers. The leader's first entry has bound its own. */
 function incarnationLookup(leader: Leader): (peer: PeerId) => Incarnation | undefined {
   return (peer) => leader.progress.get(peer)?.incarnation;
 }
 
-/** The newest format version that every member has announced it can read. */
+/** Returns the highest format version that every member has announced it can read. */
 function commonFormat(state: RaftState, configuration: Configuration): number {
   let common = state.options.formatVersionMax;
   for (const peer of membersOf(configuration)) {

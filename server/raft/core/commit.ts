@@ -6,8 +6,8 @@ import { quorumValue } from './quorum.ts';
 import { configurationOfState, matchIndexOf, type Leader, type RaftState } from './state.ts';
 
 /**
- * Commits what a quorum holds, but only up to an entry of the leader's own term: older entries are
- * committed by the ones after them, never by counting (§5.4.2, figure 8).
+ * Advances the commit index to the highest entry of the leader's own term that a quorum stores.
+ * Entries of earlier terms commit only indirectly, never by counting replicas (§5.4.2, figure 8).
  */
 export function advanceCommitAsLeader(state: RaftState, out: Outbox, leader: Leader): void {
   const held = quorumValue(configurationOfState(state), (peer) =>
@@ -15,13 +15,13 @@ export function advanceCommitAsLeader(state: RaftState, out: Outbox, leader: Lea
   );
   const index = LogIndex(held);
   if (index <= state.commitIndex || state.log.termAt(index) !== state.hardState.term) return;
-  // Only a configuration that was committed moves a change on, or makes due what a leader owes it.
+  // A change or a configuration refresh can only proceed if a configuration entry just committed.
   const before = state.commitIndex;
   commitTo(state, out, index);
   if (state.configurations.latest().index > before) advanceChange(state, out, leader);
 }
 
-/** Raises the commit index, which never falls (figure 2). */
+/** Raises the commit index, which never decreases (figure 2). */
 export function commitTo(state: RaftState, out: Outbox, index: LogIndex): void {
   if (index <= state.commitIndex) return;
   state.commitIndex = index;
@@ -29,9 +29,11 @@ export function commitTo(state: RaftState, out: Outbox, index: LogIndex): void {
   if (state.memberReads.byTicket.size > 0) releaseMemberReads(state, out);
 }
 
-/** This node's own disk has everything up to `lastLog`: its share of the quorum (§5.3). */
+/**
+ * Records that the local log is durable up to `lastLog`, which counts towards the quorum (§5.3).
+ */
 export function handleOwnLogDurable(state: RaftState, out: Outbox, lastLog: LogId): void {
-  // A suffix that was overwritten since says nothing about what stands there now.
+  // Ignore the completion of a write whose entries have been overwritten since.
   if (!state.log.holds(lastLog)) return;
   if (lastLog.index > state.durableIndex) state.durableIndex = lastLog.index;
   const { role: leader } = state;

@@ -1,12 +1,12 @@
 import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Configuration, ConfigurationRecord, IndexedConfiguration } from './membership.ts';
 
-/** A stable configuration of voters alone, nobody bound to a disk yet (§6). */
+/** Returns a stable configuration with no learners and no bound incarnations (§6). */
 export function configurationOf(voters: ReadonlySet<PeerId>): Configuration {
   return { voters, learners: new Set(), incarnations: new Map() };
 }
 
-/** What a group starts from before its first CONFIGURATION entry (braft initial_conf). */
+/** Returns the record that applies before the first CONFIGURATION entry (braft initial_conf). */
 export function initialRecord(voters: ReadonlySet<PeerId>): ConfigurationRecord {
   return { configuration: configurationOf(voters), fence: 0, operations: [], formatVersion: 1 };
 }
@@ -16,15 +16,15 @@ export function isVoter(configuration: Configuration, peer: PeerId): boolean {
   return configuration.voters.has(peer) || configuration.outgoing?.has(peer) === true;
 }
 
-/** All members: voters of both halves, then learners. */
+/** Returns all members: the voters of both halves, then the learners. */
 export function membersOf(configuration: Configuration): ReadonlySet<PeerId> {
   const { voters, outgoing, learners } = configuration;
   return new Set([...voters, ...(outgoing ?? []), ...learners]);
 }
 
 /**
- * Whether an answer of `peer` from the disk `incarnation` may be counted: the member must be bound
- * to that disk, or not bound yet.
+ * Whether a response from `peer` with this `incarnation` may be counted. The member must be bound
+ * to that incarnation or not bound yet.
  */
 export function isBoundTo(
   configuration: Configuration,
@@ -35,7 +35,7 @@ export function isBoundTo(
   return bound === undefined || bound === incarnation;
 }
 
-/** What reset_peers puts in the place of `latest`: other voters, and disks bound as far as known. */
+/** Returns the record with which reset_peers replaces `latest`, keeping the known incarnations. */
 export function resetRecord(
   latest: ConfigurationRecord,
   voters: ReadonlySet<PeerId>,
@@ -44,8 +44,8 @@ export function resetRecord(
   const { configuration, fence, formatVersion } = latest;
   const fresh = initialRecord(voters);
   const kept = [...configuration.incarnations].filter(([peer]) => voters.has(peer));
-  // Disks that found a group together know nothing of each other: they start unbound, as with
-  // initial_conf, or each would refuse the others.
+  // Members that bootstrap a group do not know each other's incarnations. They start unbound, as
+  // with initial_conf; otherwise each would reject the others.
   const founds = configuration.voters.size === 0;
   const incarnations = new Map(founds ? [] : [...kept, [self.id, self.incarnation] as const]);
   return {
@@ -56,7 +56,7 @@ export function resetRecord(
   };
 }
 
-/** The same configuration with disks bound that were not, and nobody bound who is no member. */
+/** Binds unbound members to their known incarnations and drops the bindings of non-members. */
 export function bindMembers(
   configuration: Configuration,
   incarnationOf: (peer: PeerId) => Incarnation | undefined,
@@ -69,64 +69,66 @@ export function bindMembers(
   return { ...configuration, incarnations };
 }
 
-/** How many voters differ: more than one needs joint consensus (§6; dissertation §4.3). */
+/**
+ * Counts added plus removed voters. More than one needs joint consensus (§6; dissertation §4.3).
+ */
 export function votersChanged(a: ReadonlySet<PeerId>, b: ReadonlySet<PeerId>): number {
   const missingFrom = (x: ReadonlySet<PeerId>, y: ReadonlySet<PeerId>): number =>
     [...x].filter((peer) => !y.has(peer)).length;
   return missingFrom(a, b) + missingFrom(b, a);
 }
 
-/** What reset_peers puts in the place of the configuration that the log holds. */
+/** The configuration that reset_peers activates instead of the one in the log. */
 type Override = {
   readonly record: ConfigurationRecord;
   readonly sinceTerm: Term;
-  /** Of a planned reset: where the log ends that the group goes on with. */
+  /** For a planned reset: the last entry of the log that the group must preserve. */
   readonly lastLog?: LogId | undefined;
 };
 
 /**
- * The configurations along the log (braft ConfigurationManager). The newest one in the log is in
- * force from its append on, and the one before it again when it is truncated (§6).
+ * Tracks the configurations in the log (braft ConfigurationManager). A configuration is active as
+ * soon as it is appended. If it is truncated, the previous one becomes active again (§6).
  */
 export class ConfigurationHistory {
-  /** Of the snapshot or initial_conf. */
+  /** The configuration from the snapshot or initial_conf. */
   #base: IndexedConfiguration;
-  /** What follows it in the log. */
+  /** The configuration entries after `#base`, in increasing order of index. */
   #later: readonly IndexedConfiguration[];
   /**
-   * Set by reset_peers: in force on this node alone until the log holds a configuration of
-   * `sinceTerm` or later. What the log brings of older terms belongs to the history left behind.
+   * Set by reset_peers. Active on this node only, until the log holds a configuration of
+   * `sinceTerm` or later. Configurations of earlier terms belong to the previous lineage.
    */
   #override: Override | undefined;
-  /** Where the log took over from the override. */
+  /** Index of the configuration entry that replaced the override, if any. */
   #resumedAt: LogIndex | undefined;
 
-  /** `base` is what the snapshot or initial_conf gives; `entries` follow it in the log. */
+  /** `base` comes from the snapshot or initial_conf; `entries` are those found in the log. */
   constructor(base: IndexedConfiguration, entries: readonly IndexedConfiguration[]) {
     this.#base = base;
     this.#later = entries.filter((entry) => entry.index > base.index);
   }
 
-  /** The configuration in force. */
+  /** Returns the active configuration. */
   latest(): IndexedConfiguration {
     const newest = this.#later.at(-1) ?? this.#base;
     if (this.#override === undefined || this.#resumedAt !== undefined) return newest;
     return { ...this.#override.record, index: newest.index };
   }
 
-  /** The configuration in force at `index`, as a snapshot at `index` must record it. */
+  /** Returns the configuration active at `index`, which a snapshot at `index` must record. */
   at(index: LogIndex): IndexedConfiguration {
     return this.#later.findLast((entry) => entry.index <= index) ?? this.#base;
   }
 
-  /** The configuration in force at `index` and all that follow it, up to the one in force now. */
+  /** Returns the configuration active at `index`, followed by all later ones. */
   since(index: LogIndex): readonly IndexedConfiguration[] {
     if (this.isOverridden()) return [this.latest()];
     const base = this.at(index);
     return [base, ...this.#later.filter((entry) => entry.index > base.index)];
   }
 
-  /** The newest stable configuration at or below `commitIndex`. */
+  /** Returns the latest stable (non-joint) configuration at or below `commitIndex`. */
   committedStable(commitIndex: LogIndex): IndexedConfiguration {
     const stable = this.#later.findLast(
       ({ index, configuration }) => index <= commitIndex && configuration.outgoing === undefined,
@@ -139,7 +141,7 @@ export class ConfigurationHistory {
     this.#follows(entry.index, term);
   }
 
-  /** Undoes configurations from `index` on. Returns whether any was undone. */
+  /** Drops the configurations at and after `index`. Returns whether there were any. */
   truncateFrom(index: LogIndex): boolean {
     const kept = this.#later.filter((entry) => entry.index < index);
     const undone = kept.length < this.#later.length;
@@ -148,13 +150,13 @@ export class ConfigurationHistory {
     return undone;
   }
 
-  /** Forgets what lies before the configuration in force at `index`. */
+  /** Drops the configurations before the one that is active at `index`. */
   compactTo(index: LogIndex): void {
     this.#base = this.at(index);
     this.#later = this.#later.filter((entry) => entry.index > this.#base.index);
   }
 
-  /** A snapshot whose last entry is of `term` replaced the log: its configuration is the base (§7). */
+  /** Restarts from an installed snapshot whose last entry has `term` (§7). */
   restart(base: IndexedConfiguration, term: Term, keepAfter: LogIndex): void {
     this.#base = base;
     this.#later = this.#later.filter((entry) => entry.index > keepAfter);
@@ -162,31 +164,34 @@ export class ConfigurationHistory {
     this.#follows(base.index, term);
   }
 
-  /** Puts a record in force until the log holds a configuration of `sinceTerm` or later. */
+  /** Activates a record until the log holds a configuration of `sinceTerm` or later. */
   override(override: Override): void {
     this.#override = override;
     this.#resumedAt = undefined;
   }
 
-  /** Takes an override back: what the log says is in force again. */
+  /** Removes the override, so that the configuration in the log is active again. */
   endOverride(): void {
     this.#override = undefined;
   }
 
-  /** Whether reset_peers has put a configuration in force that no log entry here has replaced. */
+  /** Whether a reset_peers override is active and no log entry has replaced it yet. */
   isOverridden(): boolean {
     return this.#override !== undefined && this.#resumedAt === undefined;
   }
 
   /**
-   * Where the log of a leader must end at least, by what a planned reset has promised to keep. Once a
-   * leader has written here, this log holds it too.
+   * Returns the last entry that a planned reset requires in any leader's log. Undefined once a new
+   * leader has appended to this log, because this log then contains that entry too.
    */
   leaderLogMin(): LogId | undefined {
     return this.isOverridden() ? this.#override?.lastLog : undefined;
   }
 
-  /** A leader opens its term with the configuration it knows: of that term, it is the new one. */
+  /**
+   * Ends the override at a configuration entry of `sinceTerm` or later. Such an entry reflects the
+   * reset, because every leader starts its term by appending its active configuration.
+   */
   #follows(index: LogIndex, term: Term): void {
     if (this.#override === undefined || term < this.#override.sinceTerm) return;
     this.#resumedAt ??= index;

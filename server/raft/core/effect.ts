@@ -6,25 +6,26 @@ import type { Message, SnapshotMeta } from './message.ts';
 import type { Refusal } from '../../../proto/model/rejection.ts';
 
 /**
- * What the driver must do, in order; but what is to be sent may leave before the rest. The core itself never
- * touches disk, network or clock.
+ * An action that the driver must perform. Effects are performed in order, except that messages may
+ * be sent earlier. The core itself never accesses the disk, the network or the clock.
  *
- * All `persist` and `install` effects of a node form one FIFO; each is answered by a `persisted`
- * event once durable. One with nothing new completes with the last write before it.
+ * All `persist` and `install` effects of a node form one FIFO queue. The driver reports each with a
+ * `persisted` event once it is durable. An empty write completes together with the previous one.
  */
 export type Effect =
   | {
       readonly type: 'persist';
-      /** To be saved first, when present. */
+      /** Saved before the log write, if present. */
       readonly hardState?: HardState;
-      /** Then cut, then append. */
+      /** The truncation, then the append. */
       readonly write: LogWrite;
-      /** Sent only once all of the above is durable: a reply is a promise (figure 2). */
+      /** Messages to send only after the hard state and the write are durable (figure 2). */
       readonly thenSend: readonly Message[];
     }
   /**
-   * Make the downloaded snapshot the newest, then drop the log up to it (all of the log when
-   * `resetLog`), then send; the state machine loads it before any later entry is applied (§7).
+   * Make the downloaded snapshot the latest one, drop the log up to it (the whole log if
+   * `resetLog`), then send `thenSend`. The state machine must load the snapshot before it applies
+   * any later entry (§7).
    */
   | {
       readonly type: 'install';
@@ -33,12 +34,12 @@ export type Effect =
       readonly hardState?: HardState;
       readonly thenSend: readonly Message[];
     }
-  /** Entries before `firstKept` may be deleted from the log, when convenient. */
+  /** Entries before `firstKept` may be deleted from the log at any time. */
   | { readonly type: 'compact'; readonly firstKept: LogIndex }
   | { readonly type: 'send'; readonly message: Message }
   /** Entries up to `index` are committed: apply them in order. */
   | { readonly type: 'commit'; readonly index: LogIndex }
-  /** Read entries from disk for a follower that is behind the in-memory tail. */
+  /** Read entries from disk for a follower that needs entries no longer held in memory. */
   | {
       readonly type: 'fetch';
       readonly peer: PeerId;
@@ -46,14 +47,14 @@ export type Effect =
       readonly to: LogIndex;
       readonly bytesMax: number;
     }
-  /** Offer the newest snapshot to a follower that needs entries we no longer have. */
+  /** Offer the latest snapshot to a follower that needs compacted entries. */
   | {
       readonly type: 'sendSnapshot';
       readonly to: PeerId;
       readonly toIncarnation: Incarnation | undefined;
       readonly term: Term;
     }
-  /** Fetch the files of an offered snapshot from its leader. A newer offer replaces an older. */
+  /** Download an offered snapshot from the leader. A newer offer replaces an older one. */
   | {
       readonly type: 'downloadSnapshot';
       readonly meta: SnapshotMeta;
@@ -61,17 +62,17 @@ export type Effect =
       readonly copyId: string;
     }
   | { readonly type: 'proposed'; readonly ticket: Ticket; readonly id: LogId }
-  /** The read may be answered once `index` is applied (dissertation §6.4). */
+  /** The read may be served once `index` is applied (dissertation §6.4). */
   | {
       readonly type: 'readReady';
       readonly ticket: Ticket;
       readonly index: LogIndex;
-      /** Confirmed by the lease: check the lease again after apply, just before the answer. */
+      /** The lease confirmed the read. Check the lease again just before responding. */
       readonly byLease: boolean;
     }
-  /** A ticket's request was refused. Nothing of it was or will be done unless `refusal` says so. */
+  /** A request was rejected. It has no effect unless `rejection.outcome` is `unknown`. */
   | { readonly type: 'refused'; readonly ticket: Ticket; readonly refusal: Refusal }
-  /** An admin request is done (membership change committed, transfer started, reset done...). */
+  /** An admin request succeeded: a change committed, a transfer started, a reset was applied. */
   | {
       readonly type: 'done';
       readonly ticket: Ticket;
@@ -80,9 +81,9 @@ export type Effect =
       readonly newVoters?: readonly PeerId[];
     }
   | RoleChanged
-  /** The configuration in force changed (appended, truncated, reset, installed). */
+  /** The active configuration changed through an append, a truncation, a reset or a snapshot. */
   | { readonly type: 'configurationChanged'; readonly configuration: IndexedConfiguration }
-  /** Something a person may want to read in the log of the server. */
+  /** A message for the server's log. */
   | {
       readonly type: 'note';
       readonly level: 'info' | 'warn' | 'error';
@@ -101,6 +102,6 @@ export type RoleChanged = {
   readonly leader: PeerId | undefined;
   readonly previousLeader: PeerId | undefined;
   readonly reason: Refusal;
-  /** On becoming leader: the entry of its own term that must be applied before it serves. */
+  /** Set for a leader: the first entry of its term, which must be applied before it serves. */
   readonly startIndex?: LogIndex;
 };

@@ -23,21 +23,26 @@ import type { Candidate, Leader, PreCandidate, RaftState, Tally } from './state.
 import { becomeFollower, reasonOf, setRole } from './step-down.ts';
 
 /**
- * Campaigns; with pre-vote only once it knows that it could win, which touches no term (dissertation
- * §9.6). A node cut off from the others stays at asking and disturbs nobody when it comes back.
+ * Starts a campaign. With pre-vote, the node increments its term only after a quorum has indicated
+ * that it would vote for it, so a partitioned node does not disrupt the group when it rejoins
+ * (dissertation §9.6).
  */
 export function startCampaign(
   state: RaftState,
   out: Outbox,
   options: { readonly triggered: boolean; readonly reason: Refusal },
 ): void {
-  assert(state.role.type !== 'leader', 'a leader campaigns');
+  assert(
+    state.role.type !== 'leader',
+    () => `cannot campaign: already the leader of term ${state.hardState.term}`,
+  );
   resetElectionDeadline(state);
   if (!mayCampaign(state)) {
     setRole(state, out, { role: { type: 'follower' }, leader: undefined, reason: options.reason });
     return;
   }
-  // vote() asks all the same: only that frees those who are loyal to a leader.
+  // vote() always sends pre-votes, because only they make the leader step down and release its
+  // followers from their leases.
   if (!state.options.preVote && !options.triggered) return becomeCandidate(state, out);
   const role: PreCandidate = {
     type: 'preCandidate',
@@ -50,12 +55,15 @@ export function startCampaign(
   askForPreVotes(state, out, role);
 }
 
-/** Asks again those who have not granted: they may have been down or loyal to a dead leader. */
+/**
+ * Sends pre-vote requests to the voters that have not granted one. Called repeatedly, since a voter
+ * may have been down or its lease on a failed leader may have expired since.
+ */
 export function askForPreVotes(state: RaftState, out: Outbox, role: PreCandidate): void {
   role.retryAt = MonotonicMs(state.now + heartbeatIntervalMs(state));
   const { id, incarnation } = state.options;
   const { granted, leaseRejected } = role.tally;
-  // vote() does not free this node from its own loyalty: that leader may hold a lease by it.
+  // vote() does not end this node's own follower lease, on which the leader lease may rely.
   (isSticky(state) ? leaseRejected : granted).set(id, incarnation);
   for (const peer of votersToAsk(state)) {
     if (role.tally.granted.has(peer)) continue;
@@ -72,14 +80,14 @@ export function askForPreVotes(state: RaftState, out: Outbox, role: PreCandidate
   concludePreVote(state, out, role);
 }
 
-/** RequestVote and pre-vote, receiver side (figure 2; §5.4.1; dissertation §4.2.3, §9.6). */
+/** Handles RequestVote and pre-vote (figure 2; §5.4.1; dissertation §4.2.3, §9.6). */
 export function handleVoteRequest(state: RaftState, out: Outbox, request: VoteRequest): void {
   if (!state.joined) return refuseVote(state, out, request, false);
   if (request.preVote) return handlePreVote(state, out, request);
 
   const upToDate = isUpToDate(state, request.lastLog);
   if (isSticky(state) && !namesMyLeader(state, request.disrupted)) {
-    // Not even the term is adopted, or a removed server could depose a healthy leader.
+    // Do not adopt the term either, or a removed server could depose a healthy leader.
     return refuseVote(state, out, request, upToDate);
   }
   if (request.term > state.hardState.term) {
@@ -96,7 +104,7 @@ export function handleVoteRequest(state: RaftState, out: Outbox, request: VoteRe
   grantVote(state, out, request);
 }
 
-/** A vote or pre-vote came back. */
+/** Counts a vote or pre-vote response. */
 export function handleVoteResponse(state: RaftState, out: Outbox, response: VoteResponse): void {
   if (response.term > state.hardState.term && !response.granted) {
     const reason = reasonOf('EHIGHERTERMRESPONSE', `${response.from} is in a higher term`);
@@ -119,12 +127,15 @@ export function handleVoteResponse(state: RaftState, out: Outbox, response: Vote
   }
 }
 
-/** A heartbeat came between vote() and this: the leader has given up for this node all the same. */
+/**
+ * Handles a pre-vote response that arrives after a heartbeat has made this node a follower again.
+ * If the leader has stepped down for this node's vote(), the node still campaigns.
+ */
 function handleLateConsent(state: RaftState, out: Outbox, { disrupted }: VoteResponse): void {
   if (namesMyLeader(state, disrupted) && mayCampaign(state)) becomeCandidate(state, out, disrupted);
 }
 
-/** The leader asks this node to take over (dissertation §3.10; braft timeout_now). */
+/** Campaigns immediately at the leader's request (dissertation §3.10; braft timeout_now). */
 export function handleTimeoutNow(state: RaftState, out: Outbox, request: TimeoutNow): void {
   const current = request.term === state.hardState.term && state.leader === request.from;
   const seen = state.transferSeen.term === request.term ? state.transferSeen.id : 0;
@@ -133,25 +144,29 @@ export function handleTimeoutNow(state: RaftState, out: Outbox, request: Timeout
 }
 
 /**
- * A leader that lives connects again at once, which takes a few round trips. So nobody waits for a whole
- * timeout when it has hung up; those who still hear it refuse the pre-votes of others (dissertation §9.6).
+ * Shortens the election timeout when the leader disconnects, because a live leader reconnects
+ * within a few round trips. Voters that still hear from the leader reject the resulting pre-votes
+ * (dissertation §9.6).
  */
 export function handlePeerHungUp(state: RaftState, peer: PeerId): void {
   const { role, leader, options, leaderHungUpAt } = state;
   if (role.type !== 'follower' || leader !== peer || leaderHungUpAt !== undefined) return;
-  // A lease counts on loyalty for as long as was promised.
+  // A leader lease relies on the full follower lease, so do not shorten it if leases are enabled.
   if (!options.preVote || options.leaderLease) return;
   state.leaderHungUpAt = state.now;
   const deadline = state.now + hungUpPatienceMs(state) * (1 + state.prng.next());
   state.electionDeadline = MonotonicMs(Math.min(state.electionDeadline, deadline));
 }
 
-/** This node's own vote is on disk now, which is when it counts (figure 2). */
+/** Counts the candidate's own vote once it is durable (figure 2). */
 export function handleOwnVoteDurable(state: RaftState, out: Outbox): void {
   const { role, hardState, durableHardState } = state;
   if (role.type !== 'candidate' || role.tally.granted.has(state.options.id)) return;
   if (durableHardState.term !== hardState.term) return;
-  assert(hardState.votedFor === state.options.id, 'a candidate that did not vote for itself');
+  assert(
+    hardState.votedFor === state.options.id,
+    () => `the candidate of term ${hardState.term} voted for ${hardState.votedFor ?? 'no node'}`,
+  );
   role.tally.granted.set(state.options.id, state.options.incarnation);
   concludeVote(state, out, role);
 }
@@ -161,14 +176,14 @@ function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLea
   const term = Term(state.hardState.term + 1);
   state.hardState = { term, votedFor: id, votedIncarnation: incarnation };
   out.hardStateChanged();
-  // Votes are answered at once or not at all: a split vote need not cost a whole timeout (§5.2).
+  // Voters respond immediately or not at all, so retry a split vote before a full timeout (§5.2).
   const share = CANDIDATE_PATIENCE_MIN + state.prng.next() * CANDIDATE_PATIENCE_SPREAD;
   state.electionDeadline = MonotonicMs(state.now + share * state.timing.electionTimeoutMs);
   const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${String(term)}`);
   const role = { type: 'candidate' as const, tally: emptyTally() };
   setRole(state, out, { role, leader: undefined, reason });
   for (const peer of votersToAsk(state)) {
-    // Durably: a candidate that forgot its own term could lead the same term twice.
+    // Persist the term first: a candidate that lost it in a crash could lead the same term twice.
     out.sendDurably({
       ...envelope(state, peer),
       type: 'voteRequest',
@@ -209,8 +224,8 @@ function becomeLeader(state: RaftState, out: Outbox, votes: Tally['granted']): v
     const progress = leader.progress.get(peer);
     if (progress !== undefined) progress.incarnation = incarnation;
   }
-  // An entry of the own term commits everything before it (§5.4.2, §8); like braft it is the
-  // configuration, so that the group's members are never older than its leader.
+  // Committing an entry of the new term commits all earlier entries (§5.4.2, §8). As in braft, that
+  // entry is the configuration, so the latest configuration always has the leader's term.
   const entryId = { term: state.hardState.term, index: startIndex };
   appendAsLeader(state, out, leader, [{ kind: 'configuration', id: entryId, configuration }]);
   startRound(state, out, leader);
@@ -234,7 +249,7 @@ function handlePreVote(state: RaftState, out: Outbox, request: VoteRequest): voi
   }
 }
 
-/** Whether the leader this node follows, or is, is the one that has given up. */
+/** Whether `disrupted` names this node's current leader (possibly itself) and term. */
 function namesMyLeader(state: RaftState, disrupted: DisruptedLeader | undefined): boolean {
   return (
     disrupted !== undefined &&
@@ -293,7 +308,7 @@ function voteAnswer(
 
 function record(tally: Tally, response: VoteResponse): void {
   const { from, fromIncarnation } = response;
-  // Two disks that claim the same unbound member: the first one heard keeps its say.
+  // If two incarnations respond as the same unbound member, count only the first.
   const heard = tally.granted.get(from) ?? tally.leaseRejected.get(from);
   if (heard !== undefined && heard !== fromIncarnation) return;
   if (response.granted) tally.granted.set(from, fromIncarnation);
@@ -302,7 +317,7 @@ function record(tally: Tally, response: VoteResponse): void {
 
 function concludePreVote(state: RaftState, out: Outbox, role: PreCandidate): void {
   const { granted, leaseRejected } = role.tally;
-  // Loyalty to a leader that has shown itself to have given up is no refusal.
+  // Once the leader has stepped down, rejections caused only by its lease count as grants.
   const gaveUp = role.disrupted !== undefined;
   const inFavour = (peer: PeerId): boolean =>
     granted.has(peer) || (gaveUp && leaseRejected.has(peer));
@@ -331,7 +346,7 @@ function emptyTally(): Tally {
   return { granted: new Map<PeerId, Incarnation>(), leaseRejected: new Map() };
 }
 
-/** How long a candidate waits for votes, as a share of the election timeout. */
+/** A candidate waits for votes for MIN to MIN + SPREAD times the election timeout. */
 const CANDIDATE_PATIENCE_MIN = 0.3;
 const CANDIDATE_PATIENCE_SPREAD = 0.5;
 

@@ -4,8 +4,9 @@ import type { ConfigurationRecord } from './membership.ts';
 /**
  * One entry of the replicated log (§5.3). braft numbers the kinds NO_OP 1, DATA 2, CONFIGURATION 3.
  *
- * `record` caches the entry's encoded bytes (encoding/record.ts): they carry no index, so the same
- * bytes go to the leader's log, to every follower and into their logs. Ports set it once.
+ * `record` caches the encoded entry (encoding/record.ts) and is set once, by the storage or the
+ * transport. A record contains no index, so the leader's log, the messages and the followers' logs
+ * all use the same bytes.
  */
 export type LogEntry =
   | { readonly kind: 'noOp'; readonly id: LogId; record?: Uint8Array }
@@ -17,14 +18,14 @@ export type LogEntry =
       record?: Uint8Array;
     };
 
-/** Bytes an entry counts for in flight and batch limits: its payload plus a fixed overhead. */
+/** Returns an entry's size for the in-flight and batch limits: payload plus a fixed overhead. */
 export function entryBytes(entry: LogEntry): number {
   return ENTRY_OVERHEAD_BYTES + (entry.kind === 'data' ? entry.data.length : 0);
 }
 
 const ENTRY_OVERHEAD_BYTES = 24;
 
-/** A change to the log: first cut everything from `truncateFrom` on, then append `entries`. */
+/** A log update: first remove the entries at and after `truncateFrom`, then append `entries`. */
 export type LogWrite = {
   readonly truncateFrom?: LogIndex;
   readonly entries: readonly LogEntry[];

@@ -10,26 +10,26 @@ import type {
 import type { MembershipChange } from './membership.ts';
 import type { Message, SnapshotMeta } from './message.ts';
 
-/** Names a caller's request; the answering effect carries it back. Never reused by a driver. */
+/** Identifies a request; the effect with its result repeats the id. A driver never reuses one. */
 export type Ticket = number;
 
 /** One task to replicate (braft Task). */
 export type Proposal = {
   readonly ticket: Ticket;
   readonly data: Uint8Array;
-  /** Refuse unless the leader is still in this term (braft expected_term). */
+  /** Reject the proposal unless the leader is still in this term (braft expected_term). */
   readonly expectedTerm?: Term;
 };
 
 /**
- * What may happen to a node. `now` is when the driver saw it; only `tick` makes timers fire, so a
- * stalled loop that first drains its inbox hears its leader before it doubts it.
+ * An input to the core. `now` is the time at which the driver observed the event. Only `tick` fires
+ * timers, so after a stall the driver can deliver queued heartbeats before an election timeout.
  */
 export type Event =
   | {
       readonly type: 'tick';
       readonly now: MonotonicMs;
-      /** How much later than planned this tick comes; added to deadlines, never to a lease. */
+      /** How late this tick is. Extends timeouts, but never a lease. */
       readonly lateByMs: number;
     }
   | { readonly type: 'message'; readonly now: MonotonicMs; readonly message: Message }
@@ -40,25 +40,25 @@ export type Event =
       readonly ticket: Ticket;
       readonly consistency: ReadConsistency;
     }
-  /** Everything handed to `persist` up to this entry is durable; `hardState` names what is saved. */
+  /** All `persist` writes up to `lastLog` are durable; `hardState` is the saved hard state. */
   | { readonly type: 'persisted'; readonly lastLog: LogId; readonly hardState: HardState }
   | { readonly type: 'applied'; readonly index: LogIndex }
-  /** Entries asked for by a `fetch` effect; undefined when they could not be read any more. */
+  /** The result of a `fetch` effect. `entries` is undefined if they could not be read. */
   | {
       readonly type: 'fetched';
       readonly peer: PeerId;
       readonly entries: readonly LogEntry[] | undefined;
     }
-  /** A snapshot of our own was saved and is durable: the log before it may go. */
+  /** A local snapshot is durable, so the log before it may be compacted. */
   | { readonly type: 'snapshotSaved'; readonly meta: SnapshotMeta }
-  /** The files of an offered snapshot have arrived in the temporary folder, checked and synced. */
+  /** An offered snapshot has been downloaded to the temporary directory, verified and synced. */
   | ({ readonly type: 'snapshotDownloaded' } & OfferedSnapshot)
   | ({ readonly type: 'snapshotDownloadFailed' } & OfferedSnapshot)
-  /** The snapshot a `sendSnapshot` effect asked for could not be offered. */
+  /** The driver could not perform a `sendSnapshot` effect. */
   | { readonly type: 'snapshotSendFailed'; readonly peer: PeerId }
   /** The transport lost its connection to a peer; messages in flight may be lost. */
   | { readonly type: 'peerUnreachable'; readonly peer: PeerId }
-  /** The connection by which a peer asked this node broke. */
+  /** The inbound connection from a peer was closed. */
   | { readonly type: 'peerHungUp'; readonly peer: PeerId }
   /** A peer announced which format versions it can read. */
   | {
@@ -74,8 +74,8 @@ export type Event =
       readonly change: MembershipChange;
     }
   /**
-   * braft reset_peers: this node alone adopts `voters` and `term`, without consensus. Everything
-   * that is written from then on is of a later term.
+   * braft reset_peers: only this node adopts `voters` and `term`, without consensus. Every entry
+   * written afterwards has a later term.
    */
   | {
       readonly type: 'resetPeers';
@@ -83,19 +83,21 @@ export type Event =
       readonly ticket: Ticket;
       readonly voters: ReadonlySet<PeerId>;
       readonly term: Term;
-      /** Nobody may lead these voters with a log that ends before this. */
+      /** A leader of these voters must have a log at least this up to date. */
       readonly lastLog?: LogId;
     }
-  /** Takes a reset back of which the log holds nothing yet: the log's configuration is in force. */
+  /** Rolls back a reset that no log entry reflects yet, restoring the log's configuration. */
   | { readonly type: 'undoReset'; readonly now: MonotonicMs; readonly ticket: Ticket }
-  /** braft transfer_leadership_to; undefined target: the most up-to-date follower (ANY_PEER). */
+  /**
+   * braft transfer_leadership_to. Without a target, picks the most up-to-date follower (ANY_PEER).
+   */
   | {
       readonly type: 'transferLeadership';
       readonly now: MonotonicMs;
       readonly ticket: Ticket;
       readonly target: PeerId | undefined;
     }
-  /** braft vote(): campaign soon, in spite of a healthy leader. */
+  /** braft vote(): campaign even though the leader is healthy. */
   | {
       readonly type: 'campaign';
       readonly now: MonotonicMs;
@@ -110,24 +112,28 @@ export type Event =
       readonly clockDriftMaxMs: number;
     }
   | { readonly type: 'setReadonly'; readonly now: MonotonicMs; readonly readonly: boolean }
-  /** Whether the disk has room for more than is in the log. */
+  /** Reports whether the disk has free space for more entries. */
   | { readonly type: 'setSpace'; readonly hasSpace: boolean }
-  /** Leave leadership for good (shutdown, error), waking the best successor when asked to. */
+  /**
+   * Step down because of a shutdown or an error. `wakeSuccessor` makes a follower campaign at once.
+   */
   | { readonly type: 'resign'; readonly now: MonotonicMs; readonly wakeSuccessor: boolean };
 
 /**
- * How a read is confirmed. `lease` answers without a round while the leader lease is valid; else as
- * linearizable. `member` is as linearizable, and need not ask the leader itself.
+ * How a read is confirmed.
+ * - `linearizable`: the leader confirms its leadership with a heartbeat round.
+ * - `lease`: skips the round while the leader lease is valid; otherwise like `linearizable`.
+ * - `member`: linearizable, but any member may serve it after getting the leader's read index.
  */
 export type ReadConsistency = 'linearizable' | 'lease' | 'member';
 
-/** Which of the snapshots that were offered: a later leader may offer one that ends at the same entry. */
+/** Identifies a snapshot offer. `copyId` distinguishes offers that end at the same entry. */
 export type OfferedSnapshot = { readonly meta: SnapshotMeta; readonly copyId: string };
 
-/** What must survive a crash besides the log: forgetting it lets a node vote twice (figure 2). */
+/** Persistent state besides the log. A node that lost it could vote twice in a term (figure 2). */
 export type HardState = {
   readonly term: Term;
   readonly votedFor: PeerId | undefined;
-  /** The disk of the candidate voted for. */
+  /** The incarnation of the candidate that received the vote. */
   readonly votedIncarnation: Incarnation | undefined;
 };

@@ -15,7 +15,7 @@ import { replyEnvelope, type Outbox } from './outbox.ts';
 import { loyalMs, resetElectionDeadline, TRANSFER_FORGOTTEN, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf } from './step-down.ts';
 
-/** AppendEntries, receiver side (figure 2). */
+/** Handles AppendEntries (figure 2). */
 export function handleAppendRequest(state: RaftState, out: Outbox, request: AppendRequest): void {
   if (!followLeader(state, out, request)) {
     return answer(state, out, request, refusal(state, request));
@@ -28,13 +28,14 @@ export function handleAppendRequest(state: RaftState, out: Outbox, request: Appe
   appendAsFollower(state, out, write);
   const matchIndex = LogIndex(previous.index + entries.length);
   answer(state, out, request, { accepted: true, matchIndex });
-  // Only up to matchIndex: what lies beyond it may still belong to a deposed leader (§5.3).
+  // Commit only up to matchIndex: later entries may still be from a deposed leader (§5.3).
   commitTo(state, out, LogIndex(Math.min(request.commitIndex, matchIndex)));
 }
 
 /**
- * What is committed is never compared or rewritten: it counts as it stands here, and only what follows it is
- * taken. Nothing is, if the leader has another entry in that place, as after a careless reset of the peers.
+ * Strips the committed prefix from a request, since committed entries are never compared or
+ * rewritten. If the leader has a different entry at the commit index, as can happen after an unsafe
+ * reset_peers, all entries of the request are dropped.
  */
 function afterCommitted(
   { commitIndex, log }: RaftState,
@@ -48,7 +49,7 @@ function afterCommitted(
   return { previous: { index: commitIndex, term }, entries: isSame ? entries.slice(count) : [] };
 }
 
-/** A heartbeat: the leader is alive, a round wants an echo, the commit index may have moved. */
+/** Handles a heartbeat: follows the leader, updates the commit index and acknowledges the round. */
 export function handleHeartbeatRequest(
   state: RaftState,
   out: Outbox,
@@ -62,7 +63,7 @@ export function handleHeartbeatRequest(
   const answer: Message = {
     ...replyEnvelope(state, request),
     type: 'heartbeatResponse',
-    // Round 0 was never asked: an answer from another term confirms nothing.
+    // Rounds start at 1, so a response to a stale or conflicting leader confirms no round.
     round: followed ? request.round : 0,
     transferId: followed ? request.transferId : 0,
     readonly: state.readonly,
@@ -70,12 +71,12 @@ export function handleHeartbeatRequest(
     loyalMs: loyalMs(state),
     hasSpace: state.hasSpace,
   };
-  // A disk without this term could forget after a crash that it has promised to be loyal.
+  // Persist the term first. Otherwise the node could restart without its follower lease.
   if (state.durableHardState.term < state.hardState.term) out.sendDurably(answer);
   else out.send(answer);
 }
 
-/** InstallSnapshot, receiver side (figure 13): fetch the files first, then replace the log. */
+/** Handles InstallSnapshot (figure 13) by starting the download. The log is replaced afterwards. */
 export function handleInstallSnapshotRequest(
   state: RaftState,
   out: Outbox,
@@ -93,14 +94,14 @@ export function handleInstallSnapshotRequest(
   }
   const { downloading } = state;
   const { meta, from, copyId } = request;
-  // Another leader's offer takes its place: the one before may never answer again.
+  // An offer from a different leader replaces the download, as the old leader may be gone.
   const isSame = downloading?.meta.lastIncluded.index === lastIncluded.index;
   if (isSame && downloading.from === from) return;
   state.downloading = { meta, from, copyId };
   out.add({ type: 'downloadSnapshot', meta, from, copyId });
 }
 
-/** The files have arrived: replace the log by the snapshot unless the log overtook it (§7). */
+/** Installs a downloaded snapshot, unless the commit index has reached it in the meantime (§7). */
 export function handleSnapshotDownloaded(
   state: RaftState,
   out: Outbox,
@@ -111,7 +112,7 @@ export function handleSnapshotDownloaded(
   state.downloading = undefined;
   resetElectionDeadline(state);
   if (meta.lastIncluded.index <= state.commitIndex || state.role.type === 'leader') return;
-  // An entry that matches the snapshot's last proves that the rest of the log follows it (§7).
+  // If the log contains the snapshot's last entry, the entries after it remain valid (§7).
   const resetLog = !state.log.holds(meta.lastIncluded);
   const base = { ...meta.configuration, index: meta.configurationIndex };
   if (resetLog) {
@@ -141,8 +142,8 @@ function isDownloading({ downloading }: RaftState, { meta, copyId }: OfferedSnap
 }
 
 /**
- * Accepts the sender as leader of its term. False when it is not: an older term, or a second leader
- * in this one, which is reported and never obeyed (braft ELEADERCONFLICT).
+ * Accepts the sender as the leader of its term. Returns false if the term is stale, or if the term
+ * already has a different leader; that conflict is also logged (braft ELEADERCONFLICT).
  */
 function followLeader(
   state: RaftState,
@@ -155,7 +156,7 @@ function followLeader(
   const { leader } = state;
   if (sameTerm && leader !== undefined && leader !== from) {
     const fields = { term, leader, other: from };
-    out.note('error', 'two leaders in one term: the second one is refused', fields);
+    out.note('error', 'two leaders in one term; rejecting the second', fields);
     return false;
   }
   if (!sameTerm || leader === undefined || state.role.type !== 'follower') {
@@ -169,7 +170,9 @@ function followLeader(
   return true;
 }
 
-/** Splits `entries` at the first one the log lacks or disagrees with (figure 2, steps 3 and 4). */
+/**
+ * Returns the write that starts at the first missing or conflicting entry (figure 2, steps 3-4).
+ */
 function reconcile(state: RaftState, entries: readonly LogEntry[]): LogWrite {
   for (const [position, entry] of entries.entries()) {
     const ours = state.log.termAt(entry.id.index);
@@ -209,7 +212,7 @@ function answer(
     outcome,
     readonly: state.readonly,
   };
-  // Acceptance promises that the entries are on disk; a refusal promises nothing.
+  // An acceptance asserts that the entries are durable. A rejection need not wait for the disk.
   if (outcome.accepted) out.sendDurably(reply);
   else out.send(reply);
 }

@@ -1,24 +1,26 @@
 /**
- * The Raft core's public entry, for programs that drive it themselves: tests that were written for
- * another implementation, model checkers, simulators. Nodes need none of this.
+ * The public entry point of the Raft core, for programs that drive it directly: test suites written
+ * for other implementations, model checkers and simulators. Running a node does not require it.
  *
- * A driver keeps one `RaftState` for each node, hands it one event after the other, and carries out
- * the effects in order:
+ * A driver keeps one `RaftState` per node, passes it one event at a time, and performs the effects
+ * in order:
  *
  *     const state = createState({ ...CORE_DEFAULTS, id, incarnation, seed }, recovered);
  *     for (const effect of step(state, event)) ...
  *
- * - `persist`, `install`: one queue for both; `MemoryStorage.write` makes one durable. Then send its
- *   `thenSend`, and give its `persisted` event to `step`. Before that a crash loses the write.
- * - `send`: may be lost, repeated and reordered.
- * - `commit`: apply, then say so by `applied`.
- * - `fetch`: answer with what `MemoryStorage.read` returns.
- * - `sendSnapshot`: send an `installSnapshotRequest` of `state.snapshot`, or say `snapshotSendFailed`.
- * - `downloadSnapshot`: answer with `snapshotDownloaded` or `snapshotDownloadFailed`.
- * - all others tell what happened.
+ * - `persist`, `install`: put both in one queue. `MemoryStorage.write` makes a write durable; until
+ *   then a crash loses it. Then send its `thenSend` and pass the `persisted` event to `step`.
+ * - `send`: messages may be lost, duplicated and reordered.
+ * - `commit`: apply the entries, then report `applied`.
+ * - `fetch`: pass the result of `MemoryStorage.read` to `step`.
+ * - `sendSnapshot`: send an `installSnapshotRequest` for `state.snapshot`, or report
+ *   `snapshotSendFailed`.
+ * - `downloadSnapshot`: report `snapshotDownloaded` or `snapshotDownloadFailed`.
+ * - All other effects are notifications.
  *
- * Time passes by `tick` alone. One at `state.electionDeadline` makes a node campaign (§5.2). A leader
- * sends heartbeats ten times in an election timeout: `electionTimeoutMs: 10` counts in them.
+ * Only `tick` fires timers. A tick at `state.electionDeadline` starts a campaign (§5.2). A leader
+ * sends ten heartbeats per election timeout, so with `electionTimeoutMs: 10` one millisecond is one
+ * heartbeat interval.
  */
 export { step } from './step.ts';
 export { createState, type RaftState } from './state.ts';

@@ -27,7 +27,7 @@ import { heartbeatIntervalMs, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf } from './step-down.ts';
 import { advanceTransfer, expireTransfer } from './transfer.ts';
 
-/** Appends the accepted tasks as one run of entries (§5.3; braft apply). */
+/** Appends the accepted proposals as one batch of entries (§5.3; braft apply). */
 export function handlePropose(state: RaftState, out: Outbox, proposals: readonly Proposal[]): void {
   const refusal = refusalToPropose(state);
   const { role: leader } = state;
@@ -38,7 +38,7 @@ export function handlePropose(state: RaftState, out: Outbox, proposals: readonly
     if (refusal !== undefined) {
       out.refuse(ticket, refusal);
     } else if (expectedTerm !== undefined && expectedTerm !== term) {
-      const text = `expected term ${String(expectedTerm)}, but it is ${String(term)}`;
+      const text = `expected term ${String(expectedTerm)}, but the current term is ${String(term)}`;
       out.refuse(ticket, reasonOf('EPERM', text));
     } else {
       index = next(index);
@@ -50,7 +50,7 @@ export function handlePropose(state: RaftState, out: Outbox, proposals: readonly
   if (leader.type === 'leader' && entries.length > 0) appendAsLeader(state, out, leader, entries);
 }
 
-/** A follower answered an append (figure 2, leader rules; §5.3). */
+/** Handles a follower's response to AppendEntries (figure 2, leader rules; §5.3). */
 export function handleAppendResponse(
   state: RaftState,
   out: Outbox,
@@ -69,7 +69,9 @@ export function handleAppendResponse(
   }
 }
 
-/** A follower echoed a round (dissertation §6.4); also the moment to notice lost messages. */
+/**
+ * Records a follower's acknowledgement of a round (dissertation §6.4) and checks for lost appends.
+ */
 export function handleHeartbeatResponse(
   state: RaftState,
   out: Outbox,
@@ -87,7 +89,7 @@ export function handleHeartbeatResponse(
   resumeSending(state, out, progress, response.installing);
 }
 
-/** A follower installed the offered snapshot, or did not need it (§7). */
+/** Handles a follower's report that it installed the snapshot or did not need it (§7). */
 export function handleInstallSnapshotResponse(
   state: RaftState,
   out: Outbox,
@@ -97,7 +99,7 @@ export function handleInstallSnapshotResponse(
   if (heard !== undefined && response.accepted) accept(state, out, heard, response.matchIndex);
 }
 
-/** Entries read from disk for a follower that is behind the memory of this leader. */
+/** Sends entries that were read from disk for a lagging follower. */
 export function handleFetched(
   state: RaftState,
   out: Outbox,
@@ -111,23 +113,25 @@ export function handleFetched(
     replicate(state, out, progress);
     return;
   }
-  // The read came to nothing (compacted, overwritten, damaged): look again at the next heartbeat.
+  // The entries were compacted, overwritten or corrupt. Retry after the next heartbeat.
   becomeProbe(progress);
   progress.probing = true;
 }
 
-/** The connection to a follower broke: what was in flight may be lost. */
+/** Handles a broken connection to a follower, which may have lost the messages in flight. */
 export function handlePeerUnreachable(state: RaftState, peer: PeerId): void {
   const { role: leader } = state;
   const progress = leader.type === 'leader' ? leader.progress.get(peer) : undefined;
   if (progress === undefined) return;
   progress.consecutiveErrors++;
   if (progress.mode === 'replicate') becomeProbe(progress);
-  // Do not knock at every broken connection: the next heartbeat's answer reopens the probe.
+  // Pause probing until the next heartbeat response, instead of retrying on every failure.
   if (progress.mode === 'probe') progress.probing = true;
 }
 
-/** The snapshot could not be offered: try again from the log or with the next heartbeat. */
+/**
+ * Returns to probing after a snapshot could not be offered. The next heartbeat triggers a retry.
+ */
 export function handleSnapshotSendFailed(state: RaftState, peer: PeerId): void {
   const { role: leader } = state;
   const progress = leader.type === 'leader' ? leader.progress.get(peer) : undefined;
@@ -136,12 +140,18 @@ export function handleSnapshotSendFailed(state: RaftState, peer: PeerId): void {
   progress.probing = true;
 }
 
-/** Heartbeats, check quorum, expiry of transfers and catch-ups (§5.2; dissertation §6.2). */
+/**
+ * Runs the leader's timers: heartbeats, check quorum, and the transfer and catch-up timeouts (§5.2;
+ * dissertation §6.2).
+ */
 export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateByMs: number): void {
   if (lateByMs > 0) forgiveSilence(leader, lateByMs);
   if (state.options.checkQuorum && !heardQuorum(state, leader)) {
     const { term } = state.hardState;
-    const reason = reasonOf('ERAFTTIMEDOUT', 'a majority of the group has been silent too long');
+    const reason = reasonOf(
+      'ERAFTTIMEDOUT',
+      'no response from a majority within the election timeout',
+    );
     return becomeFollower(state, out, { term, leader: undefined, reason });
   }
   if (state.now >= leader.nextHeartbeatAt) startRound(state, out, leader);
@@ -151,7 +161,10 @@ export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateBy
 
 type Heard = { readonly leader: Leader; readonly progress: Progress };
 
-/** Checks who answers and in which term; an answer of a higher term ends this leadership (§5.1). */
+/**
+ * Validates the sender and term of a response and records the contact. Returns undefined if the
+ * response must be ignored. A higher term makes the leader step down (§5.1).
+ */
 function hear(state: RaftState, out: Outbox, response: Message): Heard | undefined {
   if (response.term > state.hardState.term) {
     const reason = reasonOf('EHIGHERTERMRESPONSE', `${response.from} is in a higher term`);
@@ -181,7 +194,7 @@ function accept(state: RaftState, out: Outbox, heard: Heard, matchIndex: LogInde
   if (progress.nextIndex <= progress.matchIndex) progress.nextIndex = next(progress.matchIndex);
   if (advanced) advanceCommitAsLeader(state, out, leader);
   if (state.role !== leader) return;
-  // What was committed may have been the last entry that this member had a part in.
+  // The commit may have removed this member from the configuration.
   if (leader.progress.has(progress.peer)) replicate(state, out, progress);
   advanceTransfer(state, out, leader);
   advanceCatchUp(state, out, leader);
@@ -195,13 +208,14 @@ function handleRefusal(
   const { previousIndex, hint } = outcome;
   if (progress.mode === 'snapshot' || previousIndex <= progress.matchIndex) return;
   if (progress.mode === 'replicate') {
-    // Of many requests on their way only a check counts, or each late refusal would send all of them again.
+    // Only the rejection of a loss check counts. Otherwise every late rejection of a pipelined
+    // request would resend the whole window.
     if (previousIndex === progress.checkedAfter) becomeProbe(progress);
     return;
   }
   if (previousIndex !== progress.nextIndex - 1) return;
-  // Skip in one step over everything that cannot match: entries the follower lacks, and those of
-  // ours whose term is above what it can hold there (§5.3).
+  // Skip all entries that cannot match in one step: those the follower lacks, and those whose term
+  // is above the follower's term at that index (§5.3).
   const candidate = state.log.lastIdNotAbove(hint.index, hint.term).index;
   const nextIndex = Math.min(previousIndex, candidate + 1);
   progress.nextIndex = LogIndex(Math.max(nextIndex, progress.matchIndex + 1));
@@ -222,7 +236,7 @@ function resumeSending(
   replicate(state, out, progress);
 }
 
-/** Reads cause rounds far more often than the answers to appends can come: not each is a check. */
+/** Limits the rate of loss checks, as reads can start rounds faster than appends complete. */
 function timeToCheck(state: RaftState, progress: Progress): boolean {
   return state.now >= progress.checkedAt + heartbeatIntervalMs(state) / 2;
 }
@@ -261,7 +275,7 @@ function refusalToPropose(state: RaftState): Refusal | undefined {
   return undefined;
 }
 
-/** Time this node itself slept through is no silence of its followers. */
+/** Excludes the time for which this node was stalled from its followers' timeouts. */
 function forgiveSilence(leader: Leader, lateByMs: number): void {
   for (const progress of leader.progress.values()) {
     progress.lastContact = MonotonicMs(progress.lastContact + lateByMs);

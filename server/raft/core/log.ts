@@ -1,27 +1,31 @@
-import { assert } from './assert.ts';
+import { assert, fail } from './assert.ts';
 import { entryBytes, type LogEntry } from './entry.ts';
 import { LogIndex, next, Term, type LogId } from '../../../proto/model/ids.ts';
 import type { RecoveredLog, TermRun } from './recovered.ts';
 
-/** What a recovered log knows of the entry before its first. */
+/** The id of the entry before the first one in the log. Term 0 means that the term is unknown. */
 type Boundary = LogId;
 
 /** Limits of one append request. */
 export type SliceLimits = { readonly to: LogIndex; readonly bytesMax: number };
 
 /**
- * The log as the core sees it (§5.3): the term of every entry as runs, and the newest entries in
- * memory. Older ones are on disk only and are fetched by the driver when a follower needs them.
+ * The core's view of the log (§5.3): the terms of all entries, run-length encoded, and the most
+ * recent entries in memory. The driver fetches older entries from disk when a follower needs them.
  */
 export class RaftLog {
+  /** Covers `#firstIndex..#lastIndex`. Both `first` and `term` strictly increase. */
   #runs: TermRun[];
+  /** Index of the first entry. Never above `#lastIndex + 1`, which means that the log is empty. */
   #firstIndex: LogIndex;
   #lastIndex: LogIndex;
-  /** The entry before the first one, whose term is still known (§7: lastIncluded). */
+  /** The entry at `#firstIndex - 1`, kept for matching after compaction (§7: lastIncluded). */
   #boundary: Boundary;
+  /** The entries `#recentFirst..#lastIndex`, without gaps. Includes all that are not durable yet. */
   #recent: LogEntry[] = [];
-  /** Index of `#recent[0]`; lastIndex + 1 when nothing is in memory. */
+  /** Index of `#recent[0]`. Always within `#firstIndex..#lastIndex + 1`. */
   #recentFirst: LogIndex;
+  /** The sum of `entryBytes` over `#recent`. */
   #recentBytes = 0;
 
   constructor(recovered: RecoveredLog, snapshot: LogId | undefined) {
@@ -42,14 +46,14 @@ export class RaftLog {
     return this.#lastIndex;
   }
 
-  /** Where this log ends: what elections compare (§5.4.1). */
+  /** Returns the id of the last entry, which elections compare (§5.4.1). */
   lastId(): LogId {
     const term = this.termAt(this.#lastIndex);
-    assert(term !== undefined, 'the last entry has no known term');
+    if (term === undefined) fail(`the term of the last entry ${this.#lastIndex} is unknown`);
     return { index: this.#lastIndex, term };
   }
 
-  /** The term at `index`, or undefined when it lies outside what is known. */
+  /** Returns the term at `index`, or undefined if the entry is compacted or beyond the log. */
   termAt(index: LogIndex): Term | undefined {
     if (index === 0) return Term(0);
     if (index === this.#boundary.index) {
@@ -59,12 +63,12 @@ export class RaftLog {
     return this.#runs[this.#runPosition(index)]?.term;
   }
 
-  /** Whether the entry `id` is here (figure 2, AppendEntries step 2). */
+  /** Whether the log contains the entry `id` (figure 2, AppendEntries step 2). */
   holds(id: LogId): boolean {
     return this.termAt(id.index) === id.term;
   }
 
-  /** The last entry at or before `index` whose term is at most `term`: the hint of §5.3. */
+  /** Returns the last entry at or before `index` with at most `term`: the conflict hint (§5.3). */
   lastIdNotAbove(index: LogIndex, term: Term): LogId {
     const position = this.#runs.findLastIndex((run) => run.first <= index && run.term <= term);
     const run = this.#runs[position];
@@ -79,9 +83,14 @@ export class RaftLog {
 
   append(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
-      assert(entry.id.index === this.#lastIndex + 1, 'an entry does not follow the last one');
+      if (entry.id.index !== this.#lastIndex + 1) {
+        fail(`cannot append entry ${entry.id.index}: the log ends at ${this.#lastIndex}`);
+      }
       const lastRun = this.#runs.at(-1);
-      assert(lastRun === undefined || lastRun.term <= entry.id.term, 'terms fall along the log');
+      if (lastRun !== undefined && lastRun.term > entry.id.term) {
+        const { index, term } = entry.id;
+        fail(`cannot append entry ${index} of term ${term} after an entry of term ${lastRun.term}`);
+      }
       if (lastRun?.term !== entry.id.term) {
         this.#runs.push({ first: entry.id.index, term: entry.id.term });
       }
@@ -91,9 +100,12 @@ export class RaftLog {
     }
   }
 
-  /** Drops every entry from `index` on (figure 2, AppendEntries step 3). */
+  /** Drops the entries at and after `index` (figure 2, AppendEntries step 3). */
   truncateFrom(index: LogIndex): void {
-    assert(index >= this.#firstIndex && index <= this.#lastIndex, 'truncation outside the log');
+    assert(
+      index >= this.#firstIndex && index <= this.#lastIndex,
+      () => `cannot truncate at ${index}: the log holds ${this.#firstIndex}..${this.#lastIndex}`,
+    );
     this.#lastIndex = LogIndex(index - 1);
     this.#runs = this.#runs.filter((run) => run.first < index);
     const kept = Math.max(0, index - this.#recentFirst);
@@ -101,13 +113,16 @@ export class RaftLog {
     if (this.#recentFirst > index) this.#recentFirst = index;
   }
 
-  /** Entries from..to inclusive, or undefined when not all of them are in memory. */
+  /** Returns the entries `from..to` inclusive, or undefined unless all of them are in memory. */
   slice(from: LogIndex, to: LogIndex): readonly LogEntry[] | undefined {
     if (from < this.#recentFirst || to > this.#lastIndex) return undefined;
     return this.#recent.slice(from - this.#recentFirst, to - this.#recentFirst + 1);
   }
 
-  /** As many entries from `from` as fit, at least one; undefined when `from` is not in memory. */
+  /**
+   * Returns as many entries starting at `from` as fit the limits, but at least one regardless of
+   * its size. Returns undefined if `from` is no longer in memory.
+   */
   batchFrom(from: LogIndex, limits: SliceLimits): readonly LogEntry[] | undefined {
     if (from < this.#recentFirst) return undefined;
     let position = from - this.#recentFirst;
@@ -115,19 +130,22 @@ export class RaftLog {
     const end = Math.min(limits.to, this.#lastIndex) - this.#recentFirst;
     for (let bytes = 0; position <= end; position++) {
       const entry = this.#recent[position];
-      assert(entry !== undefined, 'a hole in the recent entries');
+      if (entry === undefined) fail(`entry ${this.#recentFirst + position} is missing from memory`);
       bytes += entryBytes(entry);
       if (bytes > limits.bytesMax && position > start) break;
     }
     return this.#recent.slice(start, position);
   }
 
-  /** Forgets entries below `firstKept`; they are covered by a snapshot (§7). */
+  /** Drops the entries before `firstKept`, which a snapshot covers (§7). */
   compactTo(firstKept: LogIndex): void {
     if (firstKept <= this.#firstIndex) return;
     const before = LogIndex(firstKept - 1);
     const term = this.termAt(before);
-    assert(term !== undefined, 'compaction beyond the log');
+    assert(
+      term !== undefined,
+      () => `cannot compact to ${firstKept}: the log holds ${this.#firstIndex}..${this.#lastIndex}`,
+    );
     this.#boundary = { index: before, term };
     const kept = firstKept <= this.#lastIndex ? this.#runs.slice(this.#runPosition(firstKept)) : [];
     this.#runs = kept.map((run) => ({ ...run, first: LogIndex(Math.max(run.first, firstKept)) }));
@@ -135,7 +153,7 @@ export class RaftLog {
     this.#dropRecentBefore(firstKept);
   }
 
-  /** The log is empty and continues after `boundary` (§7, InstallSnapshot step 7). */
+  /** Empties the log; the next entry follows `boundary` (§7, InstallSnapshot step 7). */
   reset(boundary: LogId): void {
     this.#boundary = boundary;
     this.#firstIndex = next(boundary.index);
@@ -146,7 +164,10 @@ export class RaftLog {
     this.#recentFirst = this.#firstIndex;
   }
 
-  /** Lets go of entries up to `index`, which are durable and applied, once they exceed `bytesMax`. */
+  /**
+   * Shrinks the in-memory entries to `bytesMax` once they exceed twice that size. Only evicts
+   * entries up to `index`, which must be durable and applied.
+   */
   evict(index: LogIndex, bytesMax: number): void {
     if (this.#recentBytes <= 2 * bytesMax) return;
     let bytes = this.#recentBytes;
@@ -167,14 +188,14 @@ export class RaftLog {
     this.#recentFirst = index;
   }
 
-  /** Position of the run that covers `index`: the last one that starts at or before it. */
+  /** Returns the position of the run that covers `index`, by binary search. */
   #runPosition(index: LogIndex): number {
     let low = 0;
     let high = this.#runs.length - 1;
     while (low < high) {
       const middle = (low + high + 1) >> 1;
       const run = this.#runs[middle];
-      assert(run !== undefined, 'a hole in the runs of terms');
+      if (run === undefined) fail(`term run ${middle} of ${this.#runs.length} is missing`);
       if (run.first <= index) low = middle;
       else high = middle - 1;
     }

@@ -5,18 +5,18 @@ import { envelope, type Outbox } from './outbox.ts';
 import type { Refusal } from '../../../proto/model/rejection.ts';
 import { heartbeatIntervalMs, type RaftState } from './state.ts';
 
-/** Heartbeat intervals after which a question that is not answered is taken for lost. */
+/** Number of heartbeat intervals after which a read index request is resent. */
 const PATIENCE = 2;
 
 const UNANSWERED: Refusal = {
   code: 'ERAFTTIMEDOUT',
   outcome: 'notProposed',
-  text: 'the leader did not answer in time, or this member lags behind it',
+  text: 'the leader did not respond in time, or this member lags behind it',
 };
 
 /**
- * Asks the leader for the read index (dissertation §6.4). The member answers from its own state once it knows
- * that index to be committed, and has applied it.
+ * Requests a read index from the leader (dissertation §6.4). The member serves the read from its
+ * own state machine once it has committed and applied that index.
  */
 export function askLeaderForRead(
   state: RaftState,
@@ -30,7 +30,8 @@ export function askLeaderForRead(
   } else {
     read.askedAt = now;
   }
-  // A process that starts anew begins its tickets again: an answer to the one before is none to it.
+  // Request ids restart with the process. The random epoch prevents a response to an earlier
+  // process from matching a new request.
   memberReads.epoch ??= Math.floor(state.prng.next() * Number.MAX_SAFE_INTEGER);
   const { epoch } = memberReads;
   out.send({ ...envelope(state, leader), type: 'readIndexRequest', ticket, epoch });
@@ -48,7 +49,7 @@ export function handleReadIndexResponse(
   releaseMemberReads(state, out);
 }
 
-/** Passes on the reads whose index is committed. One that is not may yet be cut off the log. */
+/** Releases the reads whose index is committed. Uncommitted entries could still be truncated. */
 export function releaseMemberReads({ commitIndex, memberReads }: RaftState, out: Outbox): void {
   for (const [ticket, { index }] of memberReads.byTicket) {
     if (index === undefined || index > commitIndex) continue;
@@ -57,7 +58,7 @@ export function releaseMemberReads({ commitIndex, memberReads }: RaftState, out:
   }
 }
 
-/** Asks again what may have been lost, and gives up what has waited for an election timeout. */
+/** Resends requests that may have been lost, and rejects reads after an election timeout. */
 export function tickMemberReads(state: RaftState, out: Outbox): void {
   const { now, leader, memberReads, timing } = state;
   const lostSince = MonotonicMs(now - PATIENCE * heartbeatIntervalMs(state));

@@ -1,48 +1,48 @@
 import type { Incarnation, LogIndex, PeerId } from '../../../proto/model/ids.ts';
 
 /**
- * Who belongs to the group, as written in one CONFIGURATION entry (§6; dissertation §4).
- * In force on a node from the moment it is appended there, and no longer when truncated (§6).
+ * The members of a group, as stored in one CONFIGURATION entry (§6; dissertation §4). A node uses a
+ * configuration from the moment it appends the entry, unless the entry is later truncated.
  */
 export type Configuration = {
   readonly voters: ReadonlySet<PeerId>;
-  /** The voters of the configuration being left; present only in joint consensus (§6). */
+  /** The voters of the old configuration; present only during joint consensus (§6). */
   readonly outgoing?: ReadonlySet<PeerId>;
-  /** Members that receive the log but are never counted (dissertation §4.2.1). */
+  /** Members that receive the log but do not count towards a quorum (dissertation §4.2.1). */
   readonly learners: ReadonlySet<PeerId>;
   /**
-   * The disk each member is bound to. A response counts only if it comes from that disk; a member
-   * absent here is not bound yet and counts with the first disk heard in the leader's term.
+   * The incarnation (disk) to which each member is bound. Only responses from that incarnation
+   * count. For a member that is not bound yet, a leader counts the first incarnation that responds.
    */
   readonly incarnations: ReadonlyMap<PeerId, Incarnation>;
 };
 
-/** A configuration and the fields that travel with it through the log and snapshots. */
+/** A configuration and the metadata stored with it in the log and in snapshots. */
 export type ConfigurationRecord = {
   readonly configuration: Configuration;
-  /** The highest fencing token accepted so far; a change with a lower one is refused. 0: none. */
+  /** The highest fencing token accepted so far, or 0. A change with a lower token is rejected. */
   readonly fence: number;
-  /** The last operations (at most 64, oldest first), so that a repeat returns the first result. */
+  /** The latest operations (at most 64, oldest first), so that a retry returns the first result. */
   readonly operations: readonly ConfigurationOperation[];
-  /** The active format version: the newest layout that may be written (never falls). */
+  /** The active format version: the newest data format that may be written. Never decreases. */
   readonly formatVersion: number;
 };
 
-/** One finished or running membership operation, remembered by its id. */
+/** A completed or running membership operation, recorded under its id. */
 export type ConfigurationOperation = {
   readonly id: string;
-  /** The voters before and after, as the caller was or will be told. */
+  /** The voters before and after the operation, as returned to the caller. */
   readonly oldVoters: readonly PeerId[];
   readonly newVoters: readonly PeerId[];
 };
 
-/** How many operation ids a ConfigurationRecord keeps. */
+/** Maximum number of operations that a ConfigurationRecord keeps. */
 export const CONFIGURATION_OPERATIONS_MAX = 64;
 
-/** A configuration with the index of the entry (or snapshot) that brought it. 0: initial_conf. */
+/** A configuration record with the index of its log entry; 0 for initial_conf. */
 export type IndexedConfiguration = ConfigurationRecord & { readonly index: LogIndex };
 
-/** What a caller asks of the group's membership (braft: add_peer, remove_peer, change_peers). */
+/** A membership change request (braft: add_peer, remove_peer, change_peers). */
 export type MembershipChange = {
   readonly target:
     | { readonly type: 'addVoter'; readonly peer: PeerId }
@@ -51,12 +51,12 @@ export type MembershipChange = {
     | { readonly type: 'addLearner'; readonly peer: PeerId }
     | { readonly type: 'removeLearner'; readonly peer: PeerId }
     | { readonly type: 'promoteLearner'; readonly peer: PeerId }
-    /** Same members, a new fencing token: an operator takes over. */
+    /** Keeps the members and records a new fencing token, when an operator takes over. */
     | { readonly type: 'claimOperator' };
-  /** Refuse unless this is the index of the last committed, stable configuration. */
+  /** Reject the change unless the latest committed, stable configuration has this index. */
   readonly expectedConfigurationIndex?: LogIndex;
-  /** Refuse if lower than the highest fence accepted so far. */
+  /** Reject the change if this token is lower than the highest one accepted so far. */
   readonly fence?: number;
-  /** Makes the call idempotent: a repeat returns the first result and writes nothing. */
+  /** Makes the request idempotent: a retry returns the first result and writes nothing. */
   readonly operationId?: string;
 };

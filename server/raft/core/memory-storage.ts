@@ -8,18 +8,18 @@ import type { Recovered, RecoveredLog, TermRun } from './recovered.ts';
 type Write = Extract<Effect, { readonly type: 'persist' | 'install' }>;
 type Fetch = Extract<Effect, { readonly type: 'fetch' }>;
 
-/** What a disk holds before its node starts. */
+/** The initial content of a MemoryStorage. */
 export type MemoryContent = {
-  /** Consecutive, the first one right after the snapshot or before it. */
+  /** Consecutive entries that start no later than right after the snapshot. */
   readonly entries?: readonly LogEntry[];
   readonly snapshot?: SnapshotMeta;
   readonly hardState?: HardState;
 };
 
 /**
- * A disk in memory for a core that is driven by hand (Raft paper, figure 2: persistent state). It does
- * what `persist`, `install` and `fetch` ask for and answers with the event that `step` waits for.
- * Nothing is ever compacted.
+ * In-memory persistent state (Raft paper, figure 2) for programs that drive the core directly.
+ * Performs `persist`, `install` and `fetch` effects and returns the event to pass to `step`. It
+ * does not implement `compact`.
  */
 export class MemoryStorage {
   entries: LogEntry[];
@@ -36,7 +36,7 @@ export class MemoryStorage {
     };
   }
 
-  /** Makes a write durable. Its `thenSend` may leave from now on. */
+  /** Makes a write durable. The caller may then send its `thenSend` messages. */
   write(effect: Write): Extract<Event, { readonly type: 'persisted' }> {
     this.hardState = effect.hardState ?? this.hardState;
     if (effect.type === 'install') {
@@ -53,7 +53,7 @@ export class MemoryStorage {
     return { type: 'persisted', lastLog: this.#lastLog(), hardState: this.hardState };
   }
 
-  /** As many of the entries asked for as fit, at least one. */
+  /** Returns the requested entries up to the byte limit, but at least one. */
   read({ peer, from, to, bytesMax }: Fetch): Extract<Event, { readonly type: 'fetched' }> {
     let bytes = 0;
     const entries = this.entries.filter((entry) => {
@@ -64,7 +64,7 @@ export class MemoryStorage {
     return { type: 'fetched', peer, entries };
   }
 
-  /** What a node that starts from this disk finds on it. */
+  /** Returns the state that a node recovers when it starts from this storage. */
   recovered(): Pick<Recovered, 'hardState' | 'log' | 'snapshot'> {
     return { hardState: this.hardState, log: this.#recoveredLog(), snapshot: this.snapshot };
   }

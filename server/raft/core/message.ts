@@ -3,29 +3,29 @@ import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/
 import type { ConfigurationRecord } from './membership.ts';
 
 /**
- * What every message says about its two ends. `term` is the sender's current term, except in a
- * pre-vote request, where it is the term the sender would campaign in (dissertation §9.6).
+ * The fields common to all messages. `term` is the sender's current term, except in a pre-vote
+ * request, where it is the term in which the sender would campaign (dissertation §9.6).
  */
 type Envelope = {
   readonly term: Term;
   readonly from: PeerId;
   readonly fromIncarnation: Incarnation;
   readonly to: PeerId;
-  /** The disk the sender means; undefined while the sender does not know one. */
+  /** The incarnation of the intended recipient; undefined if the sender does not know it. */
   readonly toIncarnation: Incarnation | undefined;
 };
 
 /**
- * Why a voter may answer although it hears a leader: that leader gave up, by a transfer or because
- * it was asked to vote (braft: DisruptedLeader; dissertation §3.10).
+ * A leader that stepped down for a transfer or for vote(). Its followers may vote for another
+ * candidate despite their follower leases (braft: DisruptedLeader; dissertation §3.10).
  */
 export type DisruptedLeader = { readonly leader: PeerId; readonly term: Term };
 
-/** What a snapshot stands for (§7, figure 13). */
+/** The last entry and the configuration that a snapshot covers (§7, figure 13). */
 export type SnapshotMeta = {
   readonly lastIncluded: LogId;
   readonly configuration: ConfigurationRecord;
-  /** Index of the entry that brought the configuration; 0 for initial_conf. */
+  /** Index of the configuration's log entry; 0 for initial_conf. */
   readonly configurationIndex: LogIndex;
 };
 
@@ -34,7 +34,7 @@ export type VoteRequest = Envelope & {
   readonly type: 'voteRequest';
   readonly preVote: boolean;
   readonly lastLog: LogId;
-  /** A person asked for this campaign by `vote()`: the leader itself may grant and step down. */
+  /** The campaign was started by `vote()`: the leader itself may grant it and step down. */
   readonly triggered: boolean;
   readonly disrupted?: DisruptedLeader;
 };
@@ -42,16 +42,16 @@ export type VoteRequest = Envelope & {
 export type VoteResponse = Envelope & {
   readonly type: 'voteResponse';
   readonly preVote: boolean;
-  /** The term of the request answered; tells apart answers to older campaigns. */
+  /** The term of the request, used to ignore responses to earlier campaigns. */
   readonly requestTerm: Term;
   readonly granted: boolean;
-  /** Refused only because the voter hears a leader (leader stickiness, dissertation §4.2.3). */
+  /** Rejected only because of the follower lease (leader stickiness, dissertation §4.2.3). */
   readonly rejectedByLease: boolean;
-  /** The voter was that leader and has just given up. */
+  /** Set if the voter was the leader and stepped down for this request. */
   readonly disrupted?: DisruptedLeader;
 };
 
-/** AppendEntries with a log position to match (figure 2). May carry no entries: a probe. */
+/** AppendEntries (figure 2). A request without entries probes for the match index. */
 export type AppendRequest = Envelope & {
   readonly type: 'appendRequest';
   readonly previous: LogId;
@@ -62,29 +62,31 @@ export type AppendRequest = Envelope & {
 export type AppendResponse = Envelope & {
   readonly type: 'appendResponse';
   readonly outcome: AppendOutcome;
-  /** This follower is in read-only mode: send it no further DATA entries. */
+  /** The follower is in read-only mode, so the leader must stop sending it DATA entries. */
   readonly readonly: boolean;
 };
 
-/** A refusal carries the hint that lets the leader skip back in one round trip (§5.3). */
+/**
+ * The result of an append. A rejection has a hint that lets the leader skip many entries (§5.3).
+ */
 export type AppendOutcome =
   | { readonly accepted: true; readonly matchIndex: LogIndex }
   | {
       readonly accepted: false;
-      /** The refused request's previous index: names which probe is answered. */
+      /** The `previous.index` of the rejected request, which identifies that request. */
       readonly previousIndex: LogIndex;
-      /** Where to try next: the follower's last entry whose term is not above the request's. */
+      /** Where to probe next: the follower's last entry whose term is not above `previous.term`. */
       readonly hint: LogId;
     };
 
-/** Keeps authority, confirms reads and carries the commit index; promises nothing about logs. */
+/** Maintains leadership, confirms reads and carries the commit index. Does not compare logs. */
 export type HeartbeatRequest = Envelope & {
   readonly type: 'heartbeatRequest';
-  /** Never beyond what this follower is known to hold. */
+  /** Never above the follower's match index. */
   readonly commitIndex: LogIndex;
-  /** Id of the newest read round, never reused within a term (dissertation §6.4). */
+  /** Id of the latest read round, never reused within a term (dissertation §6.4). */
   readonly round: number;
-  /** Voids every TimeoutNow of this term with a lower id. */
+  /** Invalidates every TimeoutNow of this term that has a lower id. */
   readonly transferId: number;
 };
 
@@ -93,44 +95,44 @@ export type HeartbeatResponse = Envelope & {
   readonly round: number;
   readonly transferId: number;
   readonly readonly: boolean;
-  /** The follower is fetching or loading a snapshot; the leader need not offer it again. */
+  /** The follower is downloading a snapshot, so the leader need not offer it again. */
   readonly installing: boolean;
-  /** For so long after the round was sent it elects nobody else: what a lease may count on. */
+  /** How long after the round was sent the follower will not vote for another candidate. */
   readonly loyalMs: number;
-  /** Its disk has room for more entries: it may take over from a leader that has none. */
+  /** The follower has free disk space, so it can take over from a leader whose disk is full. */
   readonly hasSpace: boolean;
 };
 
-/** Offers a snapshot; the follower fetches its files by `copyId` (§7; braft's uri). */
+/** Offers a snapshot. The follower downloads its files using `copyId` (§7; braft's uri). */
 export type InstallSnapshotRequest = Envelope & {
   readonly type: 'installSnapshotRequest';
   readonly meta: SnapshotMeta;
-  /** Unguessable id under which the sender serves the snapshot's files for a while. */
+  /** Unguessable id under which the sender temporarily serves the snapshot's files. */
   readonly copyId: string;
 };
 
 export type InstallSnapshotResponse = Envelope & {
   readonly type: 'installSnapshotResponse';
   readonly accepted: boolean;
-  /** Everything up to here is durable on the follower; meaningful when accepted. */
+  /** If accepted, the follower has durably stored everything up to this index. */
   readonly matchIndex: LogIndex;
 };
 
-/** Tells the target of a transfer to campaign at once (dissertation §3.10). */
+/** Tells the transferee to campaign immediately (dissertation §3.10). */
 export type TimeoutNow = Envelope & {
   readonly type: 'timeoutNow';
   readonly transferId: number;
 };
 
-/** A member wants to answer a read itself and asks how far it must have applied (dissertation §6.4). */
+/** Requests the index that a member must apply before it serves a read (dissertation §6.4). */
 export type ReadIndexRequest = Envelope & {
   readonly type: 'readIndexRequest';
-  /** Names the question, together with the run of the process that asks. */
+  /** Identifies the request, together with `epoch`, which differs for each run of the process. */
   readonly ticket: number;
   readonly epoch: number;
 };
 
-/** Confirmed by a quorum after the question had come. */
+/** A read index that a quorum confirmed after the request arrived. */
 export type ReadIndexResponse = Envelope & {
   readonly type: 'readIndexResponse';
   readonly ticket: number;
@@ -138,7 +140,7 @@ export type ReadIndexResponse = Envelope & {
   readonly index: LogIndex;
 };
 
-/** What one peer says to another (§5). */
+/** A message between two peers (§5). */
 export type Message =
   | VoteRequest
   | VoteResponse

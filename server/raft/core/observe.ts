@@ -5,7 +5,7 @@ import { configurationOfState, type RaftState } from './state.ts';
 
 export { isLeaseValid, leaseState } from './reads.ts';
 
-/** A leader's view of its peers, members apart from those being caught up (braft get_status). */
+/** Returns the leader's progress for members and for peers still catching up (braft get_status). */
 export function followersOf(state: RaftState): {
   readonly members: readonly Progress[];
   readonly catchingUp: readonly Progress[];
@@ -19,18 +19,18 @@ export function followersOf(state: RaftState): {
   };
 }
 
-/** The stage of the membership change under way, in braft's words. */
+/** Returns the stage of the current membership change, using braft's stage names. */
 export function changeStage(state: RaftState): 'none' | 'catchingUp' | 'joint' | 'stable' {
   const { role } = state;
   return role.type === 'leader' ? (role.change?.stage ?? 'none') : 'none';
 }
 
-/** Whether new tasks are refused: this node, or a majority of its group, is read-only (braft). */
+/** Whether proposals are rejected because this node or a majority is read-only (as in braft). */
 export function isReadonly(state: RaftState): boolean {
   return state.readonly || (state.role.type === 'leader' && state.role.majorityReadonly);
 }
 
-/** When the node's timers fire next; undefined: not running in this role (§5.2). */
+/** Returns when each timer fires next; undefined if it does not run in this role (§5.2). */
 export function deadlines(state: RaftState): {
   readonly election: MonotonicMs | undefined;
   readonly vote: MonotonicMs | undefined;

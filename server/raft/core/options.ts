@@ -1,37 +1,37 @@
 import type { Incarnation, PeerId } from '../../../proto/model/ids.ts';
 
-/** How a node behaves. Durations are milliseconds. */
+/** Settings of the Raft core. Durations are in milliseconds. */
 export type CoreOptions = {
   readonly id: PeerId;
   readonly incarnation: Incarnation;
   /** Seed of the randomised election timeouts (§5.2). */
   readonly seed: number;
   readonly electionTimeoutMs: number;
-  /** Asks whether a campaign could be won before it starts one (dissertation §9.6). */
+  /** Run a pre-vote round before incrementing the term (dissertation §9.6). */
   readonly preVote: boolean;
   /**
-   * A leader that hears no majority steps down, and who hears a leader refuses to vote
-   * (dissertation §6.2, §4.2.3).
+   * A leader steps down if it does not hear from a majority, and a voter that recently heard from a
+   * leader rejects vote requests (dissertation §6.2, §4.2.3).
    */
   readonly checkQuorum: boolean;
-  /** Counts only where leases are on. */
+  /** Safety margin added to the follower lease. Used only with `leaderLease`. */
   readonly clockDriftMaxMs: number;
-  /** Needs `checkQuorum`: the lease rests on the loyalty of those who answered. */
+  /** Enables lease reads. Requires `checkQuorum`, which provides the follower leases. */
   readonly leaderLease: boolean;
-  /** Silence after which catching up a new peer fails; 0: the election timeout. */
+  /** Catch-up fails if a new peer does not respond for this long; 0 means the election timeout. */
   readonly catchUpTimeoutMs: number;
   readonly catchUpTotalTimeoutMs: number;
   readonly catchUpMarginEntries: number;
   readonly appendBytesMax: number;
   readonly inFlightEntriesMax: number;
   readonly inFlightBytesMax: number;
-  /** Entries kept in memory for followers beyond what must be there, in bytes. */
+  /** Target size in bytes of the applied entries that stay in memory for lagging followers. */
   readonly recentBytesMax: number;
-  /** Newest format version this program can read. */
+  /** The highest format version that this program can read. */
   readonly formatVersionMax: number;
 };
 
-/** What a node does unless it is told otherwise. */
+/** Default values of the core options. */
 export const CORE_DEFAULTS: Omit<CoreOptions, 'id' | 'incarnation' | 'seed'> = {
   electionTimeoutMs: 1_000,
   preVote: true,

@@ -1,4 +1,4 @@
-import { assert } from './assert.ts';
+import { assert, fail } from './assert.ts';
 import type { Effect } from './effect.ts';
 import type { LogEntry } from './entry.ts';
 import type { Ticket } from './event.ts';
@@ -8,9 +8,9 @@ import type { Refusal } from '../../../proto/model/rejection.ts';
 import { configurationOfState, type RaftState } from './state.ts';
 
 /**
- * Collects what one step asks of the driver, so that a step makes at most one persist and nothing
- * that promises durability can leave before it (Raft paper, figure 2: "updated on stable storage
- * before responding to RPCs").
+ * Collects the effects of one step. It merges all writes into at most one `persist` and holds back
+ * the messages that depend on it (Raft paper, figure 2: "updated on stable storage before
+ * responding to RPCs").
  */
 export class Outbox {
   readonly #effects: Effect[] = [];
@@ -25,14 +25,14 @@ export class Outbox {
     this.#effects.push(effect);
   }
 
-  /** Sends at once: the message promises nothing about this node's disk. */
+  /** Sends a message that does not depend on a pending log write. */
   send(message: Message): void {
-    // A term or vote changed in this same step: what it leads to must not outrun it.
+    // If this step changed the term or vote, the message must wait until that is durable.
     if (this.#hardStateChanged) this.#thenSend.push(message);
     else this.#effects.push({ type: 'send', message });
   }
 
-  /** Sends once everything written so far, in this step and before, is durable. */
+  /** Sends a message once all writes of this step and of earlier steps are durable. */
   sendDurably(message: Message): void {
     this.#thenSend.push(message);
   }
@@ -41,7 +41,7 @@ export class Outbox {
     this.#hardStateChanged = true;
   }
 
-  /** Entries appended to the in-memory log in this step. */
+  /** Records entries that this step appended to the in-memory log. */
   append(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
       this.#entries.push(entry);
@@ -50,7 +50,10 @@ export class Outbox {
   }
 
   truncate(from: LogIndex): void {
-    assert(this.#truncateFrom === undefined && this.#entries.length === 0, 'two cuts in one step');
+    assert(
+      this.#truncateFrom === undefined && this.#entries.length === 0,
+      () => `cannot truncate at ${from}: this step has already changed the log`,
+    );
     this.#truncateFrom = from;
   }
 
@@ -75,12 +78,14 @@ export class Outbox {
     this.#effects.push({ type: 'note', level, message, fields });
   }
 
-  /** The step's effects: what must become durable first, then the rest in order. */
+  /** Returns the step's effects: the write first, then the others in order. */
   finish(state: RaftState): Effect[] {
     const hardState = this.#hardStateChanged ? { hardState: state.hardState } : {};
     const effects: Effect[] = [];
     if (this.#install !== undefined) {
-      assert(this.#entries.length === 0, 'entries appended while a snapshot is installed');
+      if (this.#entries.length > 0) {
+        fail(`cannot append ${this.#entries.length} entries in a step that installs a snapshot`);
+      }
       effects.push({ type: 'install', ...this.#install, ...hardState, thenSend: this.#thenSend });
     } else if (this.#mustPersist()) {
       const truncateFrom = this.#truncateFrom;
@@ -106,7 +111,7 @@ export class Outbox {
   }
 }
 
-/** The ends and the term of a message from this node to `to`. */
+/** Returns the sender, recipient and term fields of a message from this node to `to`. */
 export function envelope(
   state: RaftState,
   to: PeerId,
@@ -120,7 +125,7 @@ export function envelope(
   };
 }
 
-/** The ends and the term of an answer to `request`. */
+/** Returns the sender, recipient and term fields of a response to `request`. */
 export function replyEnvelope(
   state: RaftState,
   request: Message,
@@ -128,7 +133,7 @@ export function replyEnvelope(
   return { ...envelope(state, request.from), toIncarnation: request.fromIncarnation };
 }
 
-/** The disk a peer is bound to, or the one this leader has heard from. */
+/** Returns the incarnation to which a peer is bound, or else the one that this leader has seen. */
 function knownIncarnation(state: RaftState, peer: PeerId): Incarnation | undefined {
   const bound = configurationOfState(state).incarnations.get(peer);
   if (bound !== undefined || state.role.type !== 'leader') return bound;

@@ -1,13 +1,13 @@
 /**
- * A small seeded generator (splitmix32), kept in the state so that chance is an input like any
- * other: the same seed and events give the same elections (randomised timeouts, §5.2).
+ * A small seeded generator (splitmix32) for the randomised election timeouts (§5.2). It is part of
+ * the state, so the same seed and events always produce the same elections.
  */
 export type Prng = {
-  /** The next number in [0, 1). */
+  /** Returns the next number in [0, 1). */
   next(): number;
 };
 
-/** A generator that repeats itself for the same `seed`. */
+/** Creates a generator whose sequence depends only on `seed`. */
 export function createPrng(seed: number): Prng {
   let state = seed >>> 0;
   return {

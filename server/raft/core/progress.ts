@@ -7,50 +7,54 @@ import {
 } from '../../../proto/model/ids.ts';
 
 /**
- * What a leader knows of one follower (figure 2: nextIndex, matchIndex) and how it sends to it
- * (dissertation §10.2.1; braft Replicator).
+ * The leader's replication state for one follower (figure 2: nextIndex, matchIndex; dissertation
+ * §10.2.1; braft Replicator). The modes are:
  *
- * - probe: the match point is unknown; one request at a time.
- * - replicate: pipelined; `nextIndex` runs ahead of the answers.
- * - snapshot: needs entries that are gone; nothing is sent until it has installed a snapshot.
+ * - probe: the match index is unknown, so the leader sends one request at a time.
+ * - replicate: the leader pipelines requests up to the in-flight limits.
+ * - snapshot: the follower needs compacted entries, so appends pause until it installs a snapshot.
  */
 export type Progress = {
   readonly peer: PeerId;
   mode: 'probe' | 'replicate' | 'snapshot';
-  /** The disk this leader has heard from; pinned for its term while the member is not bound. */
+  /** The first acceptable incarnation that responded. Never changes once set. */
   incarnation: Incarnation | undefined;
+  /** The last entry known to be durable on the follower. Never decreases or exceeds the leader's log. */
   matchIndex: LogIndex;
+  /** Next entry to send. Always above `matchIndex`; runs ahead of responses in replicate mode. */
   nextIndex: LogIndex;
-  /** A probe is on its way: wait for its answer, or for a heartbeat's a while later. */
+  /** A probe is in flight. Appends pause until its response or a later heartbeat response. */
   probing: boolean;
-  /** Entries are being read from disk for this follower. */
+  /** A `fetch` is outstanding for this follower. Appends pause until it completes. */
   fetching: boolean;
+  /** The unacknowledged appends. Empty unless the mode is `replicate`. */
   readonly inFlight: InFlight;
-  /** When an answer last came; leader start before the first. */
+  /** Time of the last response. Starts at the creation of this progress. */
   lastContact: MonotonicMs;
-  /** Whether any answer came in this leadership. */
+  /** Whether the follower has responded to this leader at all. */
   answered: boolean;
-  /** When lost messages were last looked for, and the match index then: unchanged means a loss. */
+  /** Time and match index of the last loss check. An unchanged match index suggests a loss. */
   checkedAt: MonotonicMs;
   matchAtCheck: LogIndex;
-  /** The entry before the empty request that was last sent to find a loss; undefined: none is open. */
+  /** The previous index of the outstanding loss check (an empty append), if there is one. */
   checkedAfter: LogIndex | undefined;
-  /** Newest read round the follower echoed. */
+  /** The highest read round that the follower acknowledged. Never decreases. */
   ackedRound: number;
-  /** For how long after a round it elects nobody else, in its own words. */
+  /** The follower lease duration from the follower's last heartbeat response. */
   loyalMs: number;
-  /** Its disk has room, in its own words. */
+  /** Whether the follower reported free disk space in its last heartbeat response. */
   hasSpace: boolean;
-  /** Newest transfer id the follower echoed. */
+  /** The highest transfer id that the follower acknowledged. Never decreases. */
   ackedTransfer: number;
-  /** First index not sent to a follower in read-only mode; 0: writable (braft readonly_index). */
+  /** First index withheld from a read-only follower; 0 if it is writable (braft readonly_index). */
   readonlyIndex: number;
+  /** Connection failures since the last response. */
   consecutiveErrors: number;
   /** When the snapshot was last offered. */
   snapshotOfferedAt: MonotonicMs;
 };
 
-/** A follower that a new leader has not heard of yet: try the end of the own log first. */
+/** Creates the progress of a new follower, which is first probed at the end of the leader's log. */
 export function createProgress(
   peer: PeerId,
   start: { readonly lastIndex: LogIndex; readonly now: MonotonicMs },
@@ -79,7 +83,7 @@ export function createProgress(
   };
 }
 
-/** Back to probing from right after the match point (after a refusal or a broken connection). */
+/** Switches to probing right after the match index, after a rejection or a broken connection. */
 export function becomeProbe(progress: Progress): void {
   progress.mode = 'probe';
   progress.probing = false;
@@ -88,7 +92,7 @@ export function becomeProbe(progress: Progress): void {
   progress.inFlight.clear();
 }
 
-/** The match point is known: send ahead. */
+/** Switches to pipelining once the match index is known. */
 export function becomeReplicate(progress: Progress): void {
   progress.mode = 'replicate';
   progress.probing = false;
@@ -97,7 +101,7 @@ export function becomeReplicate(progress: Progress): void {
   progress.inFlight.clear();
 }
 
-/** Requests sent and not answered, as a window that bounds entries and bytes (braft flying). */
+/** A window of unacknowledged appends that counts their entries and bytes (braft flying). */
 export class InFlight {
   #requests: { readonly last: LogIndex; readonly entries: number; readonly bytes: number }[] = [];
   #entries = 0;
@@ -117,7 +121,7 @@ export class InFlight {
     this.#bytes += size.bytes;
   }
 
-  /** An answer covers everything up to `index`. */
+  /** Releases the requests whose entries are all at or below `index`. */
   freeTo(index: LogIndex): void {
     let freed = 0;
     for (const request of this.#requests) {

@@ -1,13 +1,13 @@
-import { assert } from './assert.ts';
+import { assert, fail } from './assert.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { Configuration } from './membership.ts';
 
 type Voters = Pick<Configuration, 'voters' | 'outgoing'>;
 
 /**
- * The highest value that every required majority has reached: with match indexes, what a leader may
- * commit (§5.3); with acknowledged rounds, what it may read (dissertation §6.4). In joint
- * consensus both halves must have reached it (§6).
+ * Returns the highest value that a majority has reached: the commit index for match indexes (§5.3),
+ * or the confirmed round for acknowledged rounds (dissertation §6.4). In joint consensus, a
+ * majority of each half must have reached it (§6).
  */
 export function quorumValue(configuration: Voters, valueOf: (peer: PeerId) => number): number {
   const incoming = majorityValue(configuration.voters, valueOf);
@@ -15,14 +15,14 @@ export function quorumValue(configuration: Voters, valueOf: (peer: PeerId) => nu
   return Math.min(incoming, majorityValue(configuration.outgoing, valueOf));
 }
 
-/** Whether the peers that satisfy `holds` form every required majority. */
+/** Whether the peers that satisfy `holds` form a majority (of both halves, in joint consensus). */
 export function hasQuorum(configuration: Voters, holds: (peer: PeerId) => boolean): boolean {
   return quorumValue(configuration, (peer) => (holds(peer) ? 1 : 0)) === 1;
 }
 
 function majorityValue(voters: ReadonlySet<PeerId>, valueOf: (peer: PeerId) => number): number {
-  assert(voters.size > 0, 'a quorum of no voters');
-  // Asked for at every answer of a follower: a few numbers are in order before sort has begun.
+  assert(voters.size > 0, 'cannot compute a quorum: there are no voters');
+  // This runs for every response. For so few values, insertion sort is faster than Array.sort.
   const descending: number[] = [];
   for (const voter of voters) {
     const value = valueOf(voter);
@@ -34,8 +34,8 @@ function majorityValue(voters: ReadonlySet<PeerId>, valueOf: (peer: PeerId) => n
     }
     descending[at] = value;
   }
-  // In a descending list the middle element is reached by itself and all before it: a majority.
+  // The middle element and all larger ones before it make up a majority.
   const value = descending[Math.floor(voters.size / 2)];
-  assert(value !== undefined, 'majority position out of range');
+  if (value === undefined) fail(`only ${descending.length} values for ${voters.size} voters`);
   return value;
 }

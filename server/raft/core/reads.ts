@@ -9,12 +9,12 @@ import { configurationOfState, heartbeatIntervalMs, progressOf } from './state.t
 import type { Leader, RaftState, Reader } from './state.ts';
 import { reasonOf } from './step-down.ts';
 
-/** Rounds under way above which further reads wait and share the next one. */
+/** Maximum number of outstanding rounds with readers. Further reads wait and share a round. */
 const READ_ROUNDS_MAX = 4;
 
 /**
- * A read (dissertation §6.4): answered by a `readReady` effect once a quorum has confirmed the leader in a
- * round that started after the read arrived.
+ * Handles a read (dissertation §6.4). Emits `readReady` once a quorum has confirmed the leader in a
+ * round that started after the read arrived, or immediately for a lease read under a valid lease.
  */
 export function handleRead(
   state: RaftState,
@@ -41,7 +41,7 @@ export function handleRead(
   joinRound(state, out, { leader, reader: ticket });
 }
 
-/** A member asks for itself. Who does not lead says nothing: the member hears who does. */
+/** Handles a member's read index request. A non-leader ignores it; the member retries. */
 export function handleReadIndexRequest(
   state: RaftState,
   out: Outbox,
@@ -61,14 +61,14 @@ function joinRound(
 }
 
 /**
- * Sends a heartbeat with a fresh round id to every follower. Whatever reads wait join this round;
- * its echo by a quorum proves that nobody else led when it was sent.
+ * Sends a heartbeat with a new round id to every follower and attaches the waiting reads to it.
+ * Acknowledgement by a quorum proves that there was no newer leader when the round was sent.
  */
 export function startRound(state: RaftState, out: Outbox, leader: Leader): void {
   leader.round++;
   leader.nextHeartbeatAt = nextHeartbeatAt(state);
-  // Everything committed by earlier leaders lies before the own first entry, so that index is
-  // enough even before it is committed (§8).
+  // Everything that earlier leaders committed precedes this leader's first entry, so its index is a
+  // safe read index even before it commits (§8).
   const readIndex = LogIndex(Math.max(state.commitIndex, leader.startIndex));
   const readers = leader.waitingReads;
   leader.waitingReads = [];
@@ -87,8 +87,8 @@ export function startRound(state: RaftState, out: Outbox, leader: Leader): void 
 }
 
 /**
- * The leaders of all groups in a process send their heartbeats at the same moments, so that they share
- * frames. A tick that comes a little early is in time.
+ * Aligns heartbeats to multiples of the interval, so that the transport can batch the heartbeats of
+ * all groups in a process. Tolerates a tick that is slightly early.
  */
 function nextHeartbeatAt(state: RaftState): MonotonicMs {
   const interval = heartbeatIntervalMs(state);
@@ -96,7 +96,7 @@ function nextHeartbeatAt(state: RaftState): MonotonicMs {
   return MonotonicMs((Math.floor((state.now + early) / interval) + 1) * interval - early);
 }
 
-/** Answers the reads of every round that a quorum has echoed, and extends the lease. */
+/** Releases the reads of every round that a quorum has acknowledged, and extends the lease. */
 export function confirmRounds(state: RaftState, out: Outbox, leader: Leader): void {
   const { id } = state.options;
   const confirmed = quorumValue(configurationOfState(state), (peer) =>
@@ -118,7 +118,7 @@ export function isLeaseValid(state: RaftState, now: MonotonicMs): boolean {
   return leaseState(state, now) === 'valid';
 }
 
-/** The lease as braft names its states. */
+/** Returns the state of the leader lease, using braft's names. */
 export function leaseState(
   state: RaftState,
   now: MonotonicMs,
@@ -132,15 +132,17 @@ export function leaseState(
 }
 
 /**
- * How long nobody else can be elected after `round`. While another election timeout is rolled out, its
- * voters are loyal for different times: the shortest counts.
+ * Returns how long after `round` no other leader can be elected. Follower leases differ while a new
+ * election timeout is being rolled out, so the shortest one applies.
  */
 function loyaltySince(leader: Leader, round: number): number {
   const loyal = [...leader.progress.values()].filter(({ ackedRound }) => ackedRound >= round);
   return Math.min(...loyal.map(({ loyalMs }) => loyalMs), Infinity);
 }
 
-/** Whether a quorum has answered within the last election timeout (check quorum; dissertation §6.2). */
+/**
+ * Whether a quorum responded within the last election timeout (check quorum; dissertation §6.2).
+ */
 export function heardQuorum(state: RaftState, leader: Leader): boolean {
   const { id } = state.options;
   const since = state.now - state.timing.electionTimeoutMs;
@@ -168,15 +170,18 @@ function roundsWithReaders({ rounds }: Leader): number {
   return rounds.filter(({ readers }) => readers.length > 0).length;
 }
 
-/** While its followers are silent a leader keeps few rounds: an older one joins a younger one. */
+/** Bounds the number of rounds while followers do not respond, by merging the two oldest. */
 function mergeOldestRounds(leader: Leader): void {
   const [oldest, second, ...rest] = leader.rounds;
-  assert(oldest !== undefined && second !== undefined, 'no two rounds to merge');
+  assert(
+    oldest !== undefined && second !== undefined,
+    () => `cannot merge two rounds: the leader has ${leader.rounds.length}`,
+  );
   leader.rounds = [{ ...second, readers: [...oldest.readers, ...second.readers] }, ...rest];
 }
 
 function isLeaseBlocked(leader: Leader): boolean {
-  // A target that is no longer a member blocks too: nothing says that it will not campaign yet.
+  // A transferee that is no longer a member also blocks the lease, since it may still campaign.
   return [...leader.leaseBlockedBy].some(
     ([peer, transferId]) => (leader.progress.get(peer)?.ackedTransfer ?? 0) < transferId,
   );

@@ -6,7 +6,7 @@ import { becomeProbe, createProgress, type Progress } from './progress.ts';
 import { hasQuorum } from './quorum.ts';
 import { configurationOfState, counts, progressOf, type Leader, type RaftState } from './state.ts';
 
-/** Gives every member but this node a progress, and forgets those who are no longer wanted. */
+/** Makes the leader track exactly the other members and the peers that are catching up. */
 export function syncProgress(state: RaftState, leader: Leader): void {
   const wanted = new Set(membersOf(configurationOfState(state)));
   for (const peer of leader.change?.added ?? []) wanted.add(peer);
@@ -18,7 +18,7 @@ export function syncProgress(state: RaftState, leader: Leader): void {
   }
 }
 
-/** Appends entries to the leader's own log and sends them on (§5.3). */
+/** Appends entries to the leader's log and replicates them (§5.3). */
 export function appendAsLeader(
   state: RaftState,
   out: Outbox,
@@ -32,7 +32,7 @@ export function appendAsLeader(
     const { index, term } = entry.id;
     state.configurations.append({ ...entry.configuration, index }, term);
     raiseReadonlyIndexes(leader, index);
-    // Others may have a say now, who promised nothing yet.
+    // The new configuration may have voters that have not granted a follower lease yet.
     leader.leaseMs = 0;
     syncProgress(state, leader);
     evaluateReadonly(state, leader);
@@ -49,14 +49,14 @@ export function evaluateReadonly(state: RaftState, leader: Leader): void {
   leader.majorityReadonly = !writable;
 }
 
-/** Sends whatever each follower lacks and its window allows. */
+/** Sends each follower its missing entries, as far as its in-flight window allows. */
 export function replicateToAll(state: RaftState, out: Outbox, leader: Leader): void {
   for (const progress of leader.progress.values()) replicate(state, out, progress);
 }
 
 /**
- * Sends to one follower what it lacks: pipelined once the match point is known, one probe at a time
- * before, a snapshot when the entries are gone (§5.3, §7; dissertation §10.2.1).
+ * Sends a follower its missing entries: one probe at a time until the match index is known, then
+ * pipelined. Offers a snapshot if the entries are compacted (§5.3, §7; dissertation §10.2.1).
  */
 export function replicate(state: RaftState, out: Outbox, progress: Progress): void {
   if (progress.mode === 'snapshot' || progress.fetching || progress.probing) return;
@@ -69,10 +69,10 @@ export function replicate(state: RaftState, out: Outbox, progress: Progress): vo
   }
 }
 
-/** Asks for the match point again with an empty append: some message may have been lost. */
+/** Sends a loss check: an empty append that the follower rejects if it missed an earlier one. */
 export function probeAgain(state: RaftState, out: Outbox, progress: Progress): void {
   const { checkedAfter, matchIndex, nextIndex } = progress;
-  // An answer may take longer than it is until the next check: the open one is repeated.
+  // A response can take longer than the check interval, so resend an outstanding check unchanged.
   const isOpen = checkedAfter !== undefined && checkedAfter > matchIndex;
   const before = isOpen && state.log.termAt(checkedAfter) ? checkedAfter : previous(nextIndex);
   const term = state.log.termAt(before);
@@ -81,12 +81,12 @@ export function probeAgain(state: RaftState, out: Outbox, progress: Progress): v
     sendAppend(state, out, progress, { term, index: before, entries: [] });
     return;
   }
-  // What was in flight has been compacted meanwhile: start over, which may take a snapshot.
+  // The entries in flight have been compacted. Probe again, which may lead to a snapshot.
   becomeProbe(progress);
   replicate(state, out, progress);
 }
 
-/** Sends entries that were read from disk; false when they are not what this follower needs. */
+/** Sends entries that were read from disk. Returns false if they are missing or outdated. */
 export function sendFetched(
   state: RaftState,
   out: Outbox,
@@ -103,7 +103,7 @@ export function sendFetched(
   return current && sendAppend(state, out, progress, { term, index: before, entries });
 }
 
-/** Offers the newest snapshot and sends nothing else until it is installed (§7). */
+/** Offers the latest snapshot and pauses appends until the follower has installed it (§7). */
 export function offerSnapshot(state: RaftState, out: Outbox, progress: Progress): void {
   progress.mode = 'snapshot';
   progress.inFlight.clear();
@@ -112,19 +112,19 @@ export function offerSnapshot(state: RaftState, out: Outbox, progress: Progress)
   out.add({ type: 'sendSnapshot', to, toIncarnation, term });
 }
 
-/** Whether an answer comes from the disk this leader counts for that member; pins the first. */
+/** Whether a response comes from the member's expected incarnation. Pins the first one seen. */
 export function acceptsAnswerFrom(
   state: RaftState,
   progress: Progress,
   incarnation: Incarnation,
 ): boolean {
   if (!counts(state, progress.peer, incarnation)) return false;
-  // A member that comes back with another disk has left the group before, and has a new progress.
+  // A member must be removed before it can rejoin with a new disk, which resets its progress.
   progress.incarnation ??= incarnation;
   return progress.incarnation === incarnation;
 }
 
-/** The next entries that fit into one request, or an empty one when there are none. */
+/** Sends the next batch, which may be empty. Returns false if it needs a snapshot or a fetch. */
 function sendNext(state: RaftState, out: Outbox, progress: Progress): boolean {
   const before = previous(progress.nextIndex);
   const term = state.log.termAt(before);
@@ -183,20 +183,20 @@ function windowOpen(state: RaftState, progress: Progress): boolean {
   return inFlight.entries() < inFlightEntriesMax && inFlight.bytes() < inFlightBytesMax;
 }
 
-/** The last entry that may go to this follower: a read-only one gets no further DATA. */
+/** Returns the last index that the follower may receive, which is limited while it is read-only. */
 function sendableEnd(state: RaftState, progress: Progress): LogIndex {
   const last = state.log.lastIndex();
   return progress.readonlyIndex === 0 ? last : LogIndex(Math.min(last, progress.readonlyIndex - 1));
 }
 
-/** Configurations reach read-only followers too, with the DATA before them: logs have no holes. */
+/** Lets a configuration entry reach read-only followers, along with the entries before it. */
 function raiseReadonlyIndexes(leader: Leader, index: LogIndex): void {
   for (const progress of leader.progress.values()) {
     if (progress.readonlyIndex > 0) progress.readonlyIndex = index + 1;
   }
 }
 
-/** The time an offered snapshot has to show a sign of life before it is offered again. */
+/** Whether a snapshot offer is older than the election timeout and may be sent again. */
 export function snapshotOfferExpired(state: RaftState, progress: Progress): boolean {
   return state.now >= progress.snapshotOfferedAt + state.timing.electionTimeoutMs;
 }

@@ -7,13 +7,13 @@ import { becomeFollower, reasonOf } from './step-down.ts';
 type Reset = Extract<Event, { type: 'resetPeers' }>;
 type Undo = Extract<Event, { type: 'undoReset' }>;
 
-/** braft reset_peers, and what takes it back. */
+/** Handles braft's reset_peers and its rollback. */
 export function handleReset(state: RaftState, out: Outbox, event: Reset | Undo): void {
   if (event.type === 'resetPeers') resetPeers(state, out, event);
   else undoReset(state, out, event);
 }
 
-/** This node alone adopts the new voters, in a new term. */
+/** Adopts the new voters in a new term, on this node only. */
 function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
   const { ticket, voters, term, lastLog } = event;
   const latest = state.configurations.latest();
@@ -29,7 +29,7 @@ function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
     [...voters].every((peer) => configuration.voters.has(peer));
   if (!same) {
     if (term <= state.hardState.term) {
-      const text = `the term is ${String(state.hardState.term)} by now; try again`;
+      const text = `the term has advanced to ${String(state.hardState.term)}; retry the reset`;
       return out.refuse(ticket, reasonOf('EBUSY', text));
     }
     const record = resetRecord(latest, voters, state.options);
@@ -41,10 +41,10 @@ function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
   out.add({ type: 'done', ticket });
 }
 
-/** Goes back to the configuration of the log; the term stays, for it may have been voted in. */
+/** Restores the log's configuration. The term is kept, as this node may have voted in it. */
 function undoReset(state: RaftState, out: Outbox, { ticket }: Undo): void {
   if (!state.configurations.isOverridden()) {
-    const text = 'the log holds an entry of the new history';
+    const text = 'cannot roll back the reset: the log holds an entry of the new lineage';
     return out.refuse(ticket, reasonOf('EPERM', text));
   }
   state.configurations.endOverride();

@@ -1,4 +1,4 @@
-import { assert } from './assert.ts';
+import { assert, fail } from './assert.ts';
 import {
   ConfigurationHistory,
   initialRecord,
@@ -25,59 +25,61 @@ import { createPrng, type Prng } from './prng.ts';
 import type { Progress } from './progress.ts';
 import type { Recovered } from './recovered.ts';
 
-/** Votes for one campaign: who granted it and from which disk. */
+/** The votes of one campaign, with the incarnation of each voter. */
 export type Tally = {
   readonly granted: Map<PeerId, Incarnation>;
-  /** Refused only for hearing a leader; these count once that leader has given up. */
+  /**
+   * Voters that rejected only because of their follower lease. Counted if the leader steps down.
+   */
   readonly leaseRejected: Map<PeerId, Incarnation>;
 };
 
 export type PreCandidate = {
   readonly type: 'preCandidate';
   readonly tally: Tally;
-  /** A person asked for it: vote(). */
+  /** Whether vote() started this campaign. */
   readonly triggered: boolean;
-  /** When to ask again those who have not granted. */
+  /** When to resend the request to the voters that have not granted it. */
   retryAt: MonotonicMs;
   disrupted: DisruptedLeader | undefined;
 };
 
 export type Candidate = { readonly type: 'candidate'; readonly tally: Tally };
 
-/** Who waits for a read index: a caller of this node, or a member that has asked. */
+/** A read that waits for its read index: a local request, or a request from another member. */
 export type Reader = Ticket | ReadIndexRequest;
 
-/** A read at a member that does not lead, from its question to its leader on. */
+/** A pending read on a member that is not the leader. */
 export type MemberRead = {
   readonly since: MonotonicMs;
   askedAt: MonotonicMs;
-  /** What the leader answered: the read may see no less than this. */
+  /** The read index from the leader; undefined until the leader has responded. */
   index: LogIndex | undefined;
 };
 
-/** A read round under way (dissertation §6.4). */
+/** A heartbeat round that a quorum has not acknowledged yet (dissertation §6.4). */
 export type ReadRound = {
   readonly round: number;
   readonly sentAt: MonotonicMs;
-  /** What a read answered by this round must see applied. */
+  /** The index that must be applied before the reads of this round are served. */
   readonly readIndex: LogIndex;
   readonly readers: readonly Reader[];
 };
 
-/** A leadership transfer under way (dissertation §3.10). */
+/** A leadership transfer in progress (dissertation §3.10). */
 export type Transfer = {
   readonly target: PeerId;
   readonly deadline: MonotonicMs;
   sent: boolean;
 };
 
-/** A membership change under way (braft's stages). */
+/** A membership change in progress, with braft's stages. */
 export type Change = {
   stage: 'catchingUp' | 'joint' | 'stable';
-  /** Callers to be told; empty when a new leader finishes what an old one began. */
+  /** The requests that wait for the result. Empty if inherited from an earlier leader. */
   readonly tickets: Ticket[];
   readonly target: Pick<Configuration, 'voters' | 'learners'>;
-  /** Members to be caught up before anything is written to the log. */
+  /** The new voters, which must catch up before the change is written to the log. */
   readonly added: ReadonlySet<PeerId>;
   readonly fence: number;
   readonly operation: ConfigurationOperation | undefined;
@@ -87,24 +89,31 @@ export type Change = {
 
 export type Leader = {
   readonly type: 'leader';
-  /** The entry of the leader's own term; nothing is served before it is committed (§8). */
+  /** Index of the first entry of this term. No read is served before it is applied (§8). */
   readonly startIndex: LogIndex;
+  /** One entry per other member and per peer that is catching up; none for the leader itself. */
   readonly progress: Map<PeerId, Progress>;
-  /** What this node's own disk holds. */
+  /** The leader's own match index: the last durable entry. Never above the last log index. */
   selfMatch: LogIndex;
   nextHeartbeatAt: MonotonicMs;
-  /** Id of the newest round; never reused within the term. */
+  /** Id of the latest round. Increases by one per round and is never reused within the term. */
   round: number;
+  /** The unconfirmed rounds, oldest first. */
   rounds: ReadRound[];
-  /** Reads that wait for a place among the rounds under way. */
+  /** Reads that wait for the next round, because too many rounds are outstanding. */
   waitingReads: Reader[];
-  /** Send time of the newest confirmed round: the lease runs from here. */
+  /** Send time of the latest confirmed round, at which the lease starts. */
   leaseStart: MonotonicMs;
-  /** For how long the voters that confirmed it elect nobody else. */
+  /** The shortest follower lease among the peers that acknowledged that round. */
   leaseMs: number;
+  /** Changes with each new leadership and each aborted transfer (braft lease_epoch). */
   leaseEpoch: number;
-  /** After failed transfers the lease needs these peers to void their old TimeoutNow first. */
+  /**
+   * The transfer id that the target of each failed transfer must acknowledge, which invalidates its
+   * TimeoutNow. The lease is not valid until all have done so.
+   */
   readonly leaseBlockedBy: Map<PeerId, number>;
+  /** Increases whenever a transfer starts or is aborted. */
   transferId: number;
   transfer: Transfer | undefined;
   change: Change | undefined;
@@ -113,50 +122,60 @@ export type Leader = {
 
 export type RoleState = { readonly type: 'follower' } | PreCandidate | Candidate | Leader;
 
-/** Everything one node knows, grouped as in the paper's figure 2. Mutated in place by `step`. */
+/** The complete state of one node (Raft paper, figure 2). `step` mutates it in place. */
 export type RaftState = {
   readonly options: CoreOptions;
   readonly prng: Prng;
   timing: { electionTimeoutMs: number; clockDriftMaxMs: number };
+  /** The latest time of any event. Never decreases. */
   now: MonotonicMs;
+  /** The term never decreases, and the vote is set at most once per term. */
   hardState: HardState;
-  /** What `persisted` events have reported: the vote on disk counts, the one in memory does not. */
+  /** The hard state last reported by `persisted`. Its term is never above `hardState.term`. */
   durableHardState: HardState;
+  /** The last log entry known to be durable. Decreases only when the log is truncated or reset. */
   durableIndex: LogIndex;
   readonly log: RaftLog;
   readonly configurations: ConfigurationHistory;
+  /** The highest index known to be committed. Never decreases and never exceeds the last index. */
   commitIndex: LogIndex;
+  /** The highest index that the state machine has applied. Never above `commitIndex`. */
   appliedIndex: LogIndex;
   snapshot: SnapshotMeta | undefined;
-  /** False: an empty disk that no leader has addressed yet. */
+  /** False for an empty disk that no leader has addressed yet. Such a node never votes. */
   joined: boolean;
   readonly: boolean;
-  /** Its disk has room for more entries, as far as is known. */
+  /** Whether the disk had free space at the last `setSpace` event. */
   hasSpace: boolean;
   role: RoleState;
+  /** The leader of the current term, if known. This node's own id while it is the leader. */
   leader: PeerId | undefined;
-  /** When a leader was last heard; -Infinity: never. Carries stickiness (dissertation §4.2.3). */
+  /**
+   * Time of the last message from a leader, or -Infinity. Starts the follower lease (leader
+   * stickiness, dissertation §4.2.3).
+   */
   lastLeaderContact: MonotonicMs;
-  /** When its connection to this node broke; undefined: never, or it was heard again. */
+  /** When the leader's connection closed. Cleared by the next message from a leader. */
   leaderHungUpAt: MonotonicMs | undefined;
-  /** Until when a leader was promised loyalty under timeouts that are not in force any more. */
+  /** End of a follower lease granted before a restart or before the timeouts changed. */
   loyalUntil: MonotonicMs;
   electionDeadline: MonotonicMs;
-  /** Highest transfer id seen in heartbeats, and the term of that leader. */
+  /** The highest transfer id seen in heartbeats, and the term of those heartbeats. */
   transferSeen: { term: Term; id: number };
-  /** The snapshot whose files are being fetched, and from whom. */
+  /** The snapshot being downloaded and its sender. The node does not campaign while it is set. */
   downloading: (OfferedSnapshot & { readonly from: PeerId }) | undefined;
-  /** Reads of this member's own; `epoch` is drawn with the first one. */
+  /** Pending reads that this node serves as a non-leader. The first read picks a random `epoch`. */
   readonly memberReads: {
     epoch: number | undefined;
     readonly byTicket: Map<Ticket, MemberRead>;
   };
-  /** Newest format version each peer has announced, by disk. */
+  /** The highest format version that each peer has announced. */
   readonly announcedFormats: Map<PeerId, number>;
+  /** The last `leaseEpoch` assigned. Only increases. */
   leaseEpochs: number;
 };
 
-/** A node as it starts: always a follower (§5.2). */
+/** Creates the state of a starting node, which is always a follower (§5.2). */
 export function createState(options: CoreOptions, recovered: Recovered): RaftState {
   const { now, hardState, log, snapshot } = recovered;
   const base: IndexedConfiguration =
@@ -164,14 +183,17 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
       ? { ...initialRecord(recovered.initialVoters), index: LogIndex(0) }
       : { ...snapshot.configuration, index: snapshot.configurationIndex };
   const applied = snapshot?.lastIncluded.index ?? LogIndex(log.firstIndex - 1);
-  assert(log.lastIndex >= applied, 'the snapshot lies beyond the log');
-  assert(options.checkQuorum || !options.leaderLease, 'a leader lease without check quorum');
+  assert(
+    log.lastIndex >= applied,
+    () => `the snapshot ends at ${applied}, after the last log index ${log.lastIndex}`,
+  );
+  assert(options.checkQuorum || !options.leaderLease, 'leaderLease requires checkQuorum');
   const prng = createPrng(options.seed);
   const { electionTimeoutMs, clockDriftMaxMs } = options;
   const never = MonotonicMs(Number.NEGATIVE_INFINITY);
-  // Whoever holds a lease may count on what this voter promised before it stopped.
+  // A leader lease may still rely on a follower lease that this node granted before it stopped.
   const { loyalMs: promisedMs = 0 } = recovered;
-  // Otherwise it waits for no more than a live leader's heartbeats: the whole group may have been off.
+  // Otherwise wait only long enough to hear a live leader, as the whole group may be restarting.
   const timing = { electionTimeoutMs, clockDriftMaxMs };
   const firstWaitMs = Math.max(promisedMs, 2 * heartbeatIntervalMs({ timing }));
   return {
@@ -204,7 +226,7 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
   };
 }
 
-/** The configurations of log and snapshot, and what a reset put in their place. */
+/** Rebuilds the configurations from the snapshot, the log and a recorded reset. */
 function configurationsOf(
   options: CoreOptions,
   { log, reset, snapshot }: Recovered,
@@ -215,7 +237,7 @@ function configurationsOf(
   const termOf = (index: LogIndex): Term | undefined =>
     log.termRuns.findLast(({ first }) => first <= index)?.term;
   const since = (term: Term | undefined): boolean => term !== undefined && term >= reset.term;
-  // Of whichever term a leader writes, its first entry is the configuration.
+  // Every leader's first entry is a configuration, so checking configuration entries is enough.
   const resumed =
     since(snapshot?.lastIncluded.term) ||
     log.configurations.some(({ index }) => since(termOf(index)));
@@ -225,28 +247,25 @@ function configurationsOf(
   return history;
 }
 
-/** The configuration in force: the newest in the log, committed or not (§6). */
+/** Returns the active configuration: the latest one in the log, committed or not (§6). */
 export function configurationOfState(state: RaftState): Configuration {
   return state.configurations.latest().configuration;
 }
 
-/**
- * Whether an answer from this disk counts. A voter whose disk is not bound yet counts with the disk
- * that was heard first in this leadership.
- */
+/** Whether the active configuration binds `peer` to this incarnation, or does not bind it yet. */
 export function counts(state: RaftState, peer: PeerId, incarnation: Incarnation): boolean {
   return isBoundTo(configurationOfState(state), peer, incarnation);
 }
 
-/** Whether this node, with the disk it has, votes in the configuration in force. */
+/** Whether this node, with its current incarnation, is a voter in the active configuration. */
 export function selfIsVoter(state: RaftState): boolean {
   const { id, incarnation } = state.options;
   return isVoter(configurationOfState(state), id) && counts(state, id, incarnation);
 }
 
 /**
- * Whether this node is left out of a configuration that it does not know to be committed. It must
- * go on campaigning: the entry may be on no other disk, and then nobody else can be elected
+ * Whether this node was removed by a configuration that it does not know to be committed. It must
+ * continue to campaign: if the entry is only in its own log, it may be the only electable node
  * (dissertation §4.2.2).
  */
 function selfIsLeaving(state: RaftState): boolean {
@@ -258,7 +277,10 @@ function selfIsLeaving(state: RaftState): boolean {
     .some((one) => isVoter(one.configuration, id) && isBoundTo(one.configuration, id, incarnation));
 }
 
-/** May this node campaign? Not as a learner, a stranger, an empty disk or half a snapshot. */
+/**
+ * Whether this node may campaign. Learners, non-members, nodes that have not joined and nodes that
+ * are downloading a snapshot may not.
+ */
 export function mayCampaign(state: RaftState): boolean {
   const eligible = selfIsVoter(state) || selfIsLeaving(state);
   const isWhole = state.downloading === undefined && isUpToDate(state, state.log.lastId());
@@ -266,8 +288,8 @@ export function mayCampaign(state: RaftState): boolean {
 }
 
 /**
- * Whether a log that ends at `lastLog` may lead as far as this node knows (§5.4.1): it holds what this
- * one does, and what a planned reset of the peers has promised to keep.
+ * Whether a log that ends at `lastLog` is at least as up to date as this node's log (§5.4.1) and as
+ * the log that a planned reset must preserve.
  */
 export function isUpToDate({ log, configurations }: RaftState, lastLog: LogId): boolean {
   const min = configurations.leaderLogMin();
@@ -275,41 +297,42 @@ export function isUpToDate({ log, configurations }: RaftState, lastLog: LogId): 
   return isKept && compareLogIds(lastLog, log.lastId()) >= 0;
 }
 
-/** How long a voter stays loyal to a leader it has heard (dissertation §4.2.3, §6.4.1). */
+/** Returns how long a voter rejects votes after hearing a leader (dissertation §4.2.3, §6.4.1). */
 export function patienceMs(state: RaftState): number {
   const { electionTimeoutMs, clockDriftMaxMs } = state.timing;
   return electionTimeoutMs + (state.options.leaderLease ? clockDriftMaxMs : 0);
 }
 
 /**
- * What a voter tells its leader: for so long after this answer's round was sent nobody else is elected
- * with its vote. 0: a lease may not count on it. The clock drift is left out, as a margin.
+ * Returns the follower lease to report to the leader: how long after a round was sent this node
+ * will not vote for another candidate. It is 0 if leases are disabled, and excludes the clock drift
+ * as a safety margin.
  */
 export function loyalMs(state: RaftState): number {
   const { leaderLease, electionTimeoutMs } = state.options;
-  // No more than what a restart would find on the disk.
+  // Never more than the configured timeout, which is the value that survives a restart.
   return leaderLease ? Math.min(electionTimeoutMs, state.timing.electionTimeoutMs) : 0;
 }
 
-/** How long a leader that has hung up may take to be heard again. */
+/** Returns how long a follower waits for a disconnected leader to reconnect. */
 export function hungUpPatienceMs(state: RaftState): number {
   return Math.max(2 * heartbeatIntervalMs(state), RECONNECT_MS);
 }
 
-/** Until when this node is loyal to the leader it follows. */
+/** Returns the time at which this node's follower lease expires. */
 function loyaltyEnd(state: RaftState): number {
   const { lastLeaderContact, leaderHungUpAt = Infinity } = state;
   const patient = lastLeaderContact + patienceMs(state);
   return Math.max(state.loyalUntil, Math.min(patient, leaderHungUpAt + hungUpPatienceMs(state)));
 }
 
-/** Whether a leader was heard so recently that votes against it are refused. */
+/** Whether this node rejects votes because it is the leader or recently heard from one. */
 export function isSticky(state: RaftState): boolean {
   if (!state.options.checkQuorum) return false;
   return state.role.type === 'leader' || state.now < loyaltyEnd(state);
 }
 
-/** Other timeouts from now on; what a leader was promised before still holds. */
+/** Changes the timeouts without shortening a follower lease that was already granted. */
 export function setTiming(state: RaftState, timing: RaftState['timing']): void {
   state.loyalUntil = MonotonicMs(loyaltyEnd(state));
   state.timing = timing;
@@ -319,32 +342,32 @@ export function heartbeatIntervalMs({ timing }: Pick<RaftState, 'timing'>): numb
   return Math.max(1, Math.floor(timing.electionTimeoutMs / HEARTBEATS_PER_ELECTION_TIMEOUT));
 }
 
-/** A new randomised election deadline: between one and one and a half patiences (§5.2). */
+/** Sets the election deadline to the leader timeout plus up to half an election timeout (§5.2). */
 export function resetElectionDeadline(state: RaftState): void {
   const patience = patienceMs(state);
   const random = state.prng.next() * (state.timing.electionTimeoutMs / 2);
   state.electionDeadline = MonotonicMs(state.now + patience + random);
 }
 
-/** Everything a leader knows of its own and its followers' logs, as one lookup. */
+/** Returns the match index of a follower or of the leader itself. */
 export function matchIndexOf(state: RaftState, leader: Leader, peer: PeerId): LogIndex {
   return peer === state.options.id ? leader.selfMatch : progressOf(leader, peer).matchIndex;
 }
 
-/** What a leader knows of a member, or of a peer that it catches up: there always is one. */
+/** Returns the progress of a member or of a peer that is catching up, which always exists. */
 export function progressOf(leader: Leader, peer: PeerId): Progress {
   const progress = leader.progress.get(peer);
-  assert(progress !== undefined, 'a leader has no progress of a member');
+  if (progress === undefined) fail(`the leader has no progress for ${peer}`);
   return progress;
 }
 
 /**
- * After a restart nobody knows which transfers of that term were given up: none is obeyed until a
- * heartbeat says where they stand.
+ * The transfer id after a restart. The node cannot know which transfers of the term were aborted,
+ * so it ignores TimeoutNow until a heartbeat reports the current id.
  */
 export const TRANSFER_FORGOTTEN = Number.POSITIVE_INFINITY;
 
-/** A living leader may need as long to connect again, however short the timeouts are. */
+/** Minimum time allowed for a live leader to reconnect, however short the timeouts are. */
 const RECONNECT_MS = 100;
 
 /** braft raft_election_heartbeat_factor. */

@@ -4,20 +4,20 @@ import type { Outbox } from './outbox.ts';
 import type { Refusal, RaftErrorCode } from '../../../proto/model/rejection.ts';
 import { resetElectionDeadline, type Leader, type RaftState, type RoleState } from './state.ts';
 
-/** A reason for a role change, as a value. */
+/** Creates the reason for a role change or for rejecting a request that was not proposed. */
 export function reasonOf(code: RaftErrorCode, text: string): Refusal {
   return { code, text, outcome: 'notProposed' };
 }
 
-/** The role in the words of effects and status: a leader that hands over is `transferring`. */
+/** Returns the role as effects and status report it; a leader in a transfer is `transferring`. */
 export function roleName(role: RoleState): Role {
   if (role.type === 'leader' && role.transfer !== undefined) return 'transferring';
   return role.type;
 }
 
 /**
- * Becomes a follower of `leader` (or of nobody yet) in `term`, the only way down from any role
- * (§5.1; braft step_down). A leader's reads are refused and its change is left to its successor.
+ * Becomes a follower in `term`, with `leader` undefined if it is unknown (§5.1; braft step_down). A
+ * leader rejects its pending reads and leaves its membership change to the next leader.
  */
 export function becomeFollower(
   state: RaftState,
@@ -32,7 +32,7 @@ export function becomeFollower(
   if (term > state.hardState.term) {
     state.hardState = { term, votedFor: undefined, votedIncarnation: undefined };
     out.hardStateChanged();
-    // The same leader may lead again, and lack what it had when it answered.
+    // Read indexes of the old term are unsafe, even if the same node is elected again.
     refuseMemberReads(state, out);
   }
   const { role } = state;
@@ -42,7 +42,7 @@ export function becomeFollower(
   if (role.type !== 'follower') resetElectionDeadline(state);
 }
 
-/** Writes role and known leader, and reports the change if there is one. */
+/** Sets the role and the known leader, and emits `roleChanged` if either differs. */
 export function setRole(
   state: RaftState,
   out: Outbox,
@@ -59,7 +59,7 @@ export function setRole(
   reportRole(state, out, before, change.reason);
 }
 
-/** Starts or ends a leader's transfer, which its users see as another role (braft TRANSFERRING). */
+/** Starts or ends a transfer, which is reported as a role change (braft TRANSFERRING). */
 export function setTransfer(
   state: RaftState,
   out: Outbox,
@@ -94,7 +94,7 @@ function reportRole(
   });
 }
 
-/** Whoever was asked does not lead any more, or leads without being known to. */
+/** Rejects the pending member reads, because the leader or the term has changed. */
 function refuseMemberReads({ memberReads }: RaftState, out: Outbox): void {
   for (const ticket of memberReads.byTicket.keys()) {
     out.refuse(ticket, reasonOf('EPERM', 'the leader changed'));
@@ -108,7 +108,7 @@ function failLeaderRequests(leader: Leader, out: Outbox): void {
   for (const reader of readers) if (typeof reader === 'number') out.refuse(reader, steppedDown);
   const { change } = leader;
   if (change === undefined) return;
-  // Before the first entry of the change nothing was written; after it a successor may finish it.
+  // During catch-up nothing has been written. After that, the next leader may finish the change.
   const outcome = change.stage === 'catchingUp' ? 'notProposed' : 'unknown';
   for (const ticket of change.tickets) out.refuse(ticket, { ...steppedDown, outcome });
 }

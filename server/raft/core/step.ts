@@ -41,8 +41,8 @@ import { reasonOf } from './step-down.ts';
 import { handleTransfer, resign } from './transfer.ts';
 
 /**
- * Takes one event and returns what must be done about it, in order. Synchronous and deterministic:
- * the same state and events give the same effects, bit for bit (§5, figure 2).
+ * Applies one event to the state and returns the resulting effects in order (§5, figure 2).
+ * Synchronous and deterministic: the same state and events always produce the same effects.
  */
 export function step(state: RaftState, event: Event): Effect[] {
   const out = new Outbox();
@@ -120,7 +120,7 @@ function handleRequestOrSnapshot(state: RaftState, out: Outbox, event: Unhandled
   }
 }
 
-/** What concerns this node alone: a person's orders, and its disk. */
+/** Handles events that affect only this node: local admin commands and disk space. */
 function handleOrder(
   state: RaftState,
   out: Outbox,
@@ -177,7 +177,7 @@ function handleMessage(state: RaftState, out: Outbox, message: Message): void {
 function handleTick(state: RaftState, out: Outbox, lateByMs: number): void {
   const { role } = state;
   if (role.type === 'leader') return tickLeader(state, out, role, lateByMs);
-  // Time this node slept through does not count as silence of its leader.
+  // Time for which this node was stalled does not count towards the election timeout.
   state.electionDeadline = MonotonicMs(state.electionDeadline + lateByMs);
   if (state.now >= state.electionDeadline) {
     const text =
@@ -197,7 +197,9 @@ function handleApplied(state: RaftState, index: Index): void {
   state.log.evict(safe, state.options.recentBytesMax);
 }
 
-/** A snapshot of our own: keep one interval of log behind it for slow followers (§7; braft). */
+/**
+ * Compacts the log up to the previous snapshot, keeping the rest for slow followers (§7; braft).
+ */
 function handleSnapshotSaved(state: RaftState, out: Outbox, meta: SnapshotMeta): void {
   const previous = state.snapshot?.lastIncluded.index ?? LogIndex(0);
   if (meta.lastIncluded.index <= previous) return;
@@ -218,14 +220,14 @@ function handleAnnounced(
   if (state.role.type === 'leader') keepHouse(state, out, state.role);
 }
 
-/** braft vote(): campaign at the next tick, in spite of a leader that is heard. */
+/** Handles braft's vote(): campaigns even though the leader is healthy. */
 function handleCampaign(
   state: RaftState,
   out: Outbox,
   event: Extract<Event, { type: 'campaign' }>,
 ): void {
   const { ticket, electionTimeoutMs } = event;
-  // A node that asks for pre-votes is a follower still, to its users as in braft.
+  // A pre-candidate still counts as a follower, as in braft.
   if (state.role.type !== 'follower' && state.role.type !== 'preCandidate') {
     return out.refuse(ticket, reasonOf('EPERM', 'is not follower'));
   }
@@ -237,7 +239,7 @@ function handleCampaign(
   out.add({ type: 'done', ticket });
   startCampaign(state, out, {
     triggered: true,
-    reason: reasonOf('ERAFTTIMEDOUT', 'a vote was asked for'),
+    reason: reasonOf('ERAFTTIMEDOUT', 'vote() was called'),
   });
 }
 
@@ -250,7 +252,7 @@ function handleTiming(
   resetElectionDeadline(state);
   const { role: leader } = state;
   if (leader.type !== 'leader') return;
-  // The followers were silent for as long as the old timing let them.
+  // Restart the followers' timeouts, since their last contact followed the old heartbeat interval.
   for (const progress of leader.progress.values()) progress.lastContact = state.now;
   leader.nextHeartbeatAt = state.now;
 }
@@ -260,4 +262,4 @@ function handleReadonly(state: RaftState, readonly: boolean): void {
   if (state.role.type === 'leader') evaluateReadonly(state, state.role);
 }
 
-const QUITTING = reasonOf('ESHUTDOWN', 'this node is going to quit');
+const QUITTING = reasonOf('ESHUTDOWN', 'this node is shutting down');

@@ -9,14 +9,16 @@ import type { Refusal } from '../../../proto/model/rejection.ts';
 import type { RaftState } from './state.ts';
 import { roleName } from './step-down.ts';
 
-/** The text form of what a core says and holds: one line for each thing, equal for equal things. */
+/**
+ * Deterministic one-line descriptions of messages, effects and state, for transcripts and traces.
+ */
 
-/** Entry 3 of term 2 is `3@2`. */
+/** Formats a log id: entry 3 of term 2 is `3@2`. */
 export const idText = ({ index, term }: LogId): string => `${String(index)}@${String(term)}`;
 
 /**
- * Voters, joint halves as `new<-old` (§6), learners after a plus, members with a known disk in
- * brackets.
+ * Formats a configuration as `voters<-outgoing+learners[bound members]`. The outgoing voters appear
+ * only in joint consensus (§6).
  */
 export function configurationText(configuration: Configuration): string {
   const { voters, outgoing, learners, incarnations } = configuration;
@@ -25,7 +27,7 @@ export function configurationText(configuration: Configuration): string {
   return `${peersText(voters)}${half}${others}[${peersText(incarnations.keys())}]`;
 }
 
-/** What an entry holds, after its id. */
+/** Formats an entry as its id followed by its content. */
 export function entryText(entry: LogEntry): string {
   switch (entry.kind) {
     case 'noOp':
@@ -39,13 +41,13 @@ export function entryText(entry: LogEntry): string {
   }
 }
 
-/** A message in short: its name, then what only it says. */
+/** Formats a message as its name followed by its fields, without sender and recipient. */
 export function messageText(message: Message): string {
   const name = messageName(message);
   return `${name.padEnd(15)} ${detailsOf(message).join(' ')}`.trimEnd();
 }
 
-/** A short name for each kind of message. */
+/** Returns the short name of a message's type. */
 export function messageName(message: Message): string {
   const { type } = message;
   if (type === 'voteRequest') return message.preVote ? 'preVote' : 'vote';
@@ -53,7 +55,7 @@ export function messageName(message: Message): string {
   return type.replace('Request', '').replace('Response', 'Reply').replace('installS', 's');
 }
 
-/** An effect as `what` and details. */
+/** Formats an effect as a short name and its details. */
 export function effectText(effect: Effect): readonly [what: string, details: string] {
   switch (effect.type) {
     case 'send':
@@ -80,7 +82,7 @@ export function effectText(effect: Effect): readonly [what: string, details: str
   }
 }
 
-/** All that matters of one node, in one line. */
+/** Formats a node's role, hard state, log, commit index and configuration as one line. */
 export function statusText(state: RaftState): string {
   const { log, hardState, commitIndex, durableIndex } = state;
   const { index, configuration } = state.configurations.latest();
@@ -99,7 +101,7 @@ function peersText(peers: Iterable<PeerId>): string {
   return [...peers].sort().join(',');
 }
 
-/** Printable ASCII as it is, any other byte as `\xNN`. */
+/** Keeps printable ASCII and escapes every other byte as a hexadecimal code. */
 function dataText(data: Uint8Array): string {
   const characterOf = (byte: number): string =>
     byte >= 0x20 && byte < 0x7f
@@ -119,7 +121,7 @@ function detailsOf(message: Message): string[] {
       ];
     case 'voteResponse': {
       const answer = message.granted ? 'granted' : 'refused';
-      const loyal = message.rejectedByLease ? ['for hearing a leader'] : [];
+      const loyal = message.rejectedByLease ? ['by follower lease'] : [];
       return [term, answer, ...loyal, ...disruptedText(message.disrupted)];
     }
     case 'appendRequest': {
@@ -131,7 +133,7 @@ function detailsOf(message: Message): string[] {
       const { outcome } = message;
       const readonly = message.readonly ? ['read-only'] : [];
       if (outcome.accepted) return [term, `match=${String(outcome.matchIndex)}`, ...readonly];
-      const refused = `refused after=${String(outcome.previousIndex)}`;
+      const refused = `rejected after=${String(outcome.previousIndex)}`;
       return [term, refused, `try=${idText(outcome.hint)}`, ...readonly];
     }
     default:
@@ -183,7 +185,7 @@ function transferText(id: number): string[] {
 
 function disruptedText(disrupted: DisruptedLeader | undefined): string[] {
   if (disrupted === undefined) return [];
-  return [`(${disrupted.leader} of term ${String(disrupted.term)} gave up)`];
+  return [`(${disrupted.leader} of term ${String(disrupted.term)} stepped down)`];
 }
 
 function writeText(
@@ -195,7 +197,7 @@ function writeText(
     parts.push(`snapshot ${idText(effect.meta.lastIncluded)} ${log}`);
   } else {
     const { truncateFrom, entries } = effect.write;
-    if (truncateFrom !== undefined) parts.push(`cut from ${String(truncateFrom)}`);
+    if (truncateFrom !== undefined) parts.push(`truncate from ${String(truncateFrom)}`);
     if (entries.length > 0) parts.push(entries.map(entryText).join(', '));
   }
   const held = effect.thenSend.length;
@@ -228,7 +230,7 @@ function answerText(effect: Answer): readonly [what: string, details: string] {
       return ['proposed', `${ticketText(effect.ticket)} as ${idText(effect.id)}`];
     case 'readReady': {
       const how = effect.byLease ? ' by lease' : '';
-      return ['read', `${ticketText(effect.ticket)} answered at ${String(effect.index)}${how}`];
+      return ['read', `${ticketText(effect.ticket)} ready at ${String(effect.index)}${how}`];
     }
     case 'refused':
       return ['refused', `${ticketText(effect.ticket)} ${refusalText(effect.refusal)}`];
@@ -258,7 +260,7 @@ function roleText(effect: RoleChanged): string {
   return `${change}, term ${String(term)}, leader ${leader ?? '-'} (${reason.text})`;
 }
 
-const ticketText = (ticket: number): string => `ticket ${String(ticket)}`;
+const ticketText = (ticket: number): string => `request ${String(ticket)}`;
 
 function refusalText(refusal: Refusal): string {
   const outcome = refusal.outcome === 'unknown' ? ', outcome unknown' : '';

@@ -8,8 +8,8 @@ import { configurationOfState, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf, setTransfer } from './step-down.ts';
 
 /**
- * Hands leadership to `target`, or to the most up-to-date follower (dissertation §3.10; braft
- * transfer_leadership_to). Answered when the transfer has started, not when it has succeeded.
+ * Transfers leadership to `target`, or to the most up-to-date follower (dissertation §3.10; braft
+ * transfer_leadership_to). The request completes when the transfer starts, not when it succeeds.
  */
 export function handleTransfer(
   state: RaftState,
@@ -48,13 +48,14 @@ export function advanceTransfer(state: RaftState, out: Outbox, leader: Leader): 
 }
 
 /**
- * Gives up a transfer that took too long: this node leads on in the same term. Returns whether it
- * did.
+ * Aborts a transfer that has timed out; the node remains leader in the same term. Returns whether
+ * it aborted one.
  */
 export function expireTransfer(state: RaftState, out: Outbox, leader: Leader): boolean {
   const { transfer } = leader;
   if (transfer === undefined || state.now < transfer.deadline) return false;
-  // A higher id voids the TimeoutNow that may still be on its way; the lease waits for that.
+  // A higher id invalidates a delayed TimeoutNow. The lease is blocked until the target
+  // acknowledges that id.
   leader.transferId++;
   leader.leaseBlockedBy.set(transfer.target, leader.transferId);
   leader.leaseEpoch = ++state.leaseEpochs;
@@ -64,8 +65,8 @@ export function expireTransfer(state: RaftState, out: Outbox, leader: Leader): b
 }
 
 /**
- * Steps down and lets the most up-to-date follower campaign at once (braft: wakeup_candidate), so
- * that a shutdown costs one round trip and not an election timeout.
+ * Steps down. With `wakeSuccessor`, tells the most up-to-date follower to campaign immediately
+ * (braft: wakeup_candidate), so that a shutdown does not cost an election timeout.
  */
 export function resign(
   state: RaftState,
@@ -102,7 +103,7 @@ function chooseTarget(
 ): { readonly progress: Progress } | { readonly code: RaftErrorCode; readonly text: string } {
   if (target === undefined) {
     const progress = mostUpToDate(state, leader);
-    const text = 'no follower can take over: none has answered lately';
+    const text = 'cannot transfer leadership: no follower has responded recently';
     return progress === undefined ? { code: 'EHOSTUNREACH', text } : { progress };
   }
   const progress = leader.progress.get(target);
@@ -110,7 +111,7 @@ function chooseTarget(
     return { code: 'EINVAL', text: `${target} is not a voter of this group` };
   }
   const reachable = isReachable(state, progress);
-  if (!reachable) return { code: 'EHOSTUNREACH', text: `${target} does not answer` };
+  if (!reachable) return { code: 'EHOSTUNREACH', text: `${target} is not responding` };
   return { progress };
 }
 

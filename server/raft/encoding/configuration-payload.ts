@@ -6,38 +6,40 @@ import type { SnapshotMeta } from '../core/message.ts';
 import { parsePeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 
-/** The part of a configuration that braft knows, and ours beside it. */
+/** braft's configuration fields plus the Atomicraft extension. */
 type ConfigurationFields = Pick<braft.ConfigurationPBMeta, 'peers' | 'oldPeers' | 'extension'>;
 
 /**
- * A configuration as the payload of its log entry (braft ConfigurationPBMeta). Members are sorted,
- * so equal configurations give equal bytes; what braft lacks is written only where it is in use.
+ * Encodes the payload of a CONFIGURATION entry (braft ConfigurationPBMeta). Members are sorted, so
+ * equal configurations give equal bytes. The extension is omitted if it is empty.
  */
 export function encodeConfiguration(record: ConfigurationRecord): Uint8Array {
   return braft.ConfigurationPBMeta.encode(fieldsOf(record)).finish();
 }
 
 /**
- * Reads the payload of a CONFIGURATION entry.
+ * Decodes the payload of a CONFIGURATION entry.
  *
- * @throws RaftError EIO when it is no configuration.
+ * @throws RaftError EIO if the payload is not a valid configuration.
  */
 export function decodeConfiguration(payload: Uint8Array): ConfigurationRecord {
   return recordFrom(decoded(() => braft.ConfigurationPBMeta.decode(payload), 'a configuration'));
 }
 
-/** A snapshot's meta as braft's message, for `__raft_snapshot_meta` and for InstallSnapshot. */
+/**
+ * Converts snapshot metadata to braft's message, for `__raft_snapshot_meta` and InstallSnapshot.
+ */
 export function snapshotMetaToMessage(meta: SnapshotMeta): braft.SnapshotMeta {
   return {
     lastIncludedIndex: meta.lastIncluded.index,
     lastIncludedTerm: meta.lastIncluded.term,
     ...fieldsOf(meta.configuration),
-    // Absent in braft's own files, where it reads as 0.
+    // braft's own files lack this field, so it defaults to 0.
     configurationIndex: meta.configurationIndex === 0 ? undefined : meta.configurationIndex,
   };
 }
 
-/** @throws RaftError EIO when a required field is missing or a member is no peer id. */
+/** @throws RaftError EIO if a required field is missing or a peer id is invalid. */
 export function snapshotMetaFromMessage(message: braft.SnapshotMeta): SnapshotMeta {
   const { lastIncludedIndex: index, lastIncludedTerm: term } = message;
   if (index === undefined || term === undefined) {
@@ -120,7 +122,7 @@ function decoded<T>(decode: () => T, what: string): T {
   try {
     return decode();
   } catch (cause) {
-    throw unreadable(what, 'it is no valid message', cause);
+    throw unreadable(what, 'the message is malformed', cause);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * MurmurHash3_x86_32 with seed 0: braft's checksum of records (type 0) on processors without a
- * CRC32C instruction. Only read, never written.
+ * MurmurHash3_x86_32 with seed 0: braft's record checksum (type 0) on processors without a CRC32C
+ * instruction. Used only to verify existing records; new records use CRC32C.
  */
 export function murmurHash3(bytes: Uint8Array): number {
   const tail = bytes.length & 3;

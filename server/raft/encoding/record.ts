@@ -27,13 +27,13 @@ const CHECKSUM_CRC32C = 1;
 const KINDS = ['noOp', 'data', 'configuration'] as const;
 const NO_PAYLOAD = new Uint8Array(0);
 
-/** The record of an entry; made on first use and kept in `entry.record`. Never to be changed. */
+/** Returns the encoded record of an entry, cached in `entry.record`. Do not modify the result. */
 export function recordOf(entry: LogEntry): Uint8Array {
   entry.record ??= encodeRecord(entry);
   return entry.record;
 }
 
-/** Bytes of the record of an entry. */
+/** Returns the size in bytes of an entry's record. */
 export function recordBytes(entry: LogEntry): number {
   if (entry.record !== undefined) return entry.record.length;
   if (entry.kind === 'data') return RECORD_HEADER_BYTES + entry.data.length;
@@ -41,11 +41,11 @@ export function recordBytes(entry: LogEntry): number {
 }
 
 /**
- * The entries of consecutive records, the first of which is entry `firstIndex`. An all-zero header
- * ends them. Entries hold views of `bytes`, which must not change any more.
+ * Decodes consecutive records, starting with entry `firstIndex`, up to the end of `bytes` or an
+ * all-zero header. The entries hold views of `bytes`, which must not be modified afterwards.
  *
- * @param dataOnly - leaves `record` out of DATA entries.
- * @throws RaftError EIO when a record is cut short, damaged or of an unknown kind.
+ * @param dataOnly - omits `record` from DATA entries.
+ * @throws RaftError EIO if a record is truncated, corrupt or of an unknown kind.
  */
 export function decodeRecords(
   bytes: Uint8Array,
@@ -65,23 +65,25 @@ export function decodeRecords(
 }
 
 /**
- * Walks over records without making an object for each. The fields describe the record on which
- * the last `advance` came to rest.
+ * Iterates over records without allocating an object for each. The fields describe the record that
+ * the last `advance` reached.
  */
 export class RecordCursor {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #buffer: ArrayBufferLike;
   readonly #byteOffset: number;
-  /** Where the record starts; after 'end', 'short' and 'damaged' where the next one would. */
+  /**
+   * Offset of the record. After 'end', 'short' or 'corrupt', the offset at which reading stopped.
+   */
   start = 0;
-  /** Where the record ends and the next begins. */
+  /** Offset of the end of the record, where the next one starts. */
   end = 0;
   term = 0;
   kind: LogEntry['kind'] = 'noOp';
-  /** What is wrong, after 'short' or 'damaged'. */
+  /** Describes the error after 'short' or 'corrupt'. */
   problem = '';
-  /** After 'damaged': the header is intact, but of a kind that only a newer program writes. */
+  /** Set after 'corrupt' if the header is intact but uses a format from a newer version. */
   isForeign = false;
   #payloadChecksum = 0;
   #checksumType = CHECKSUM_CRC32C;
@@ -95,10 +97,10 @@ export class RecordCursor {
   }
 
   /**
-   * Goes to the next record and checks its header.
-   *
-   * `end`: nothing more, or an all-zero header. `short`: the bytes end within a header or payload.
-   * `damaged`: the header checksum does not match or the header makes no sense.
+   * Moves to the next record and validates its header. Besides `record`, the results are:
+   * - `end`: there are no more bytes, or the header is all zero.
+   * - `short`: the bytes end inside a header or payload.
+   * - `corrupt`: the header's checksum does not match or a field is invalid.
    */
   advance(): 'record' | 'end' | 'short' | 'damaged' {
     const bytes = this.#bytes;
@@ -109,13 +111,13 @@ export class RecordCursor {
     if (fault !== undefined) return fault;
     if (this.end > bytes.length) {
       this.end = this.start;
-      this.problem = 'the payload is cut short';
+      this.problem = 'the payload is truncated';
       return 'short';
     }
     return 'record';
   }
 
-  /** Whether the payload has the checksum that its header tells. */
+  /** Whether the payload matches the checksum in the header. */
   payloadIsIntact(): boolean {
     const { start, end } = this;
     if (end - start === RECORD_HEADER_BYTES) return this.#payloadChecksum === 0;
@@ -123,9 +125,9 @@ export class RecordCursor {
   }
 
   /**
-   * The record as an entry, with views of the bytes.
+   * Returns the current record as an entry that holds views of the bytes.
    *
-   * @throws RaftError EIO when a configuration cannot be read.
+   * @throws RaftError EIO if the payload of a CONFIGURATION record is invalid.
    */
   entry(index: LogIndex, dataOnly = false): LogEntry {
     const { kind, start, end } = this;
@@ -144,7 +146,7 @@ export class RecordCursor {
     }
   }
 
-  /** What a record of this kind holds. @throws RaftError EIO when it cannot be read. */
+  /** Decodes the current CONFIGURATION record. @throws RaftError EIO if it is invalid. */
   configuration(): ConfigurationRecord {
     return decodeConfiguration(this.#payload());
   }
@@ -153,13 +155,13 @@ export class RecordCursor {
     return this.#between(this.start + RECORD_HEADER_BYTES, this.end);
   }
 
-  /** As `subarray`, which takes longer. */
+  /** Equivalent to `subarray`, but faster. */
   #between(start: number, end: number): Uint8Array {
     return new Uint8Array(this.#buffer, this.#byteOffset + start, end - start);
   }
 
   #endOrShort(): 'end' | 'short' {
-    this.problem = 'the header is cut short';
+    this.problem = 'the header is truncated';
     for (let at = this.start; at < this.#bytes.length; at++) {
       if (this.#bytes[at] !== 0) return 'short';
     }
@@ -169,7 +171,7 @@ export class RecordCursor {
   #readHeader(): 'end' | 'damaged' | undefined {
     const { start } = this;
     const headerChecksum = this.#view.getUint32(start + 20);
-    // No header of braft or ours is all zero: the kind is at least 1.
+    // A valid header is never all zero, because the kind is at least 1.
     if (headerChecksum === 0 && this.#headerIsZero()) return 'end';
     const meta = this.#view.getUint32(start + 8);
     this.#checksumType = (meta >>> 16) & 0xff;
