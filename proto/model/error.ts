@@ -1,4 +1,4 @@
-import { RAFT_ERROR_NUMBERS, type RaftErrorCode, type Refusal } from './rejection.ts';
+import { RAFT_ERROR_NUMBERS, type RaftErrorCode, type Rejection } from './rejection.ts';
 
 export type { RaftErrorCode } from './rejection.ts';
 
@@ -33,8 +33,8 @@ export class RaftError extends Error {
   }
 
   /** Converts a rejection from the core into an error. */
-  static from(refusal: Refusal): RaftError {
-    const { code, text, outcome, leader } = refusal;
+  static from(rejection: Rejection): RaftError {
+    const { code, text, outcome, leader } = rejection;
     return new RaftError(code, text, { outcome, leader });
   }
 }

@@ -23,13 +23,13 @@ export const ANY_PEER = '0.0.0.0:0:0:0' as PeerId;
  */
 export function parsePeerId(text: string): ParsedPeerId {
   const match = /^(\[[^\]]*\]|[^:[\]]*):(\d{1,5})(?::(\d{0,9})(?::(\d{0,3}))?)?$/.exec(text.trim());
-  if (match === null) return wrong(text, 'expected host:port[:index[:role]]');
+  if (match === null) return invalid(text, 'expected host:port[:index[:role]]');
   const host = canonicalHost(String(match[1]));
-  if (host === undefined) return wrong(text, 'the host is neither a name nor an IP address');
+  if (host === undefined) return invalid(text, 'the host is neither a name nor an IP address');
   const port = Number(match[2]);
-  if (port > 65_535) return wrong(text, 'the port is above 65535');
+  if (port > 65_535) return invalid(text, 'the port is above 65535');
   const role = Number(match[4] ?? 0);
-  if (role > 1) return wrong(text, 'the role must be 0 (replica) or 1 (witness)');
+  if (role > 1) return invalid(text, 'the role must be 0 (replica) or 1 (witness)');
   const index = Number(match[3] ?? 0);
   return { ok: true, peer: `${host}:${String(port)}:${String(index)}:${String(role)}` as PeerId };
 }
@@ -48,7 +48,7 @@ export function parsePeers(
     if (field.trim() === '') continue;
     const parsed = parsePeerId(field);
     if (!parsed.ok) return parsed;
-    if (peers.has(parsed.peer)) return wrong(field, 'the same peer is listed twice');
+    if (peers.has(parsed.peer)) return invalid(field, 'the same peer is listed twice');
     peers.add(parsed.peer);
   }
   return { ok: true, peers };
@@ -78,7 +78,7 @@ export function peersText(peers: Iterable<PeerId>): string {
   return [...peers].sort().join(',');
 }
 
-function wrong(text: string, why: string): { readonly ok: false; readonly reason: string } {
+function invalid(text: string, why: string): { readonly ok: false; readonly reason: string } {
   return { ok: false, reason: `"${text.slice(0, 100)}" is not a peer id: ${why}` };
 }
 

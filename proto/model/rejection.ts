@@ -44,7 +44,7 @@ export const RAFT_ERROR_NUMBERS = {
 export type RaftErrorCode = keyof typeof RAFT_ERROR_NUMBERS;
 
 /** The reason for a rejected request or a role change (braft Status). */
-export type Refusal = {
+export type Rejection = {
   readonly code: RaftErrorCode;
   readonly text: string;
   /**

@@ -43,7 +43,7 @@ class Group {
 
   propose(number: number, text: string): void {
     const data = new TextEncoder().encode(text);
-    this.#give(number, { type: 'propose', now: this.#now, proposals: [{ ticket: 1, data }] });
+    this.#give(number, { type: 'propose', now: this.#now, proposals: [{ requestId: 1, data }] });
   }
 
   /** Starts it again from its disk. */

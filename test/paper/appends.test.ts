@@ -84,7 +84,7 @@ const ROWS: readonly Row[] = [
     previous: [4, 3],
     terms: [3],
     commit: 5,
-    answer: 'refused',
+    answer: 'rejected',
     log: LOG,
     committed: 0,
   },
@@ -93,7 +93,7 @@ const ROWS: readonly Row[] = [
     previous: [3, 3],
     terms: [3],
     commit: 4,
-    answer: 'refused',
+    answer: 'rejected',
     log: LOG,
     committed: 0,
   },
@@ -123,7 +123,7 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
     });
     const [reply] = cluster.messages;
     const outcome = reply?.type === 'appendResponse' ? reply.outcome : undefined;
-    const answer = outcome?.accepted === true ? `match ${String(outcome.matchIndex)}` : 'refused';
+    const answer = outcome?.accepted === true ? `match ${String(outcome.matchIndex)}` : 'rejected';
     expect(answer).toBe(row.answer);
     expect(termsOf(cluster, 'b')).toEqual(row.log);
     expect(cluster.state('b').commitIndex).toBe(row.committed);
@@ -221,12 +221,12 @@ describe('§5.3 what a majority holds is committed, with all before it', () => {
     cluster.elect('a');
     cluster.run(300);
     cluster.isolate('a');
-    const ticket = cluster.read('a');
+    const requestId = cluster.read('a');
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.change('a', { target: { type: 'removeVoter', peer: peer('b') } });
     cluster.run(200);
-    expect(cluster.answers.get(ticket)).toMatchObject({ type: 'read' });
+    expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     expect(cluster.leaderOf('a').rounds).toEqual([]);
   });
 });

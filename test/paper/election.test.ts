@@ -244,7 +244,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
       });
       cluster.settle();
     };
-    cluster.restart('b', { loyalMs: 1_000 });
+    cluster.restart('b', { followerLeaseMs: 1_000 });
     for (const preVote of [true, false]) ask(preVote);
     cluster.now += 1_000;
     ask(true);
@@ -254,12 +254,12 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
   });
 
   it('a group that was off as a whole elects within an election timeout, unless it promised a lease', () => {
-    for (const loyalMs of [0, 1_000]) {
+    for (const followerLeaseMs of [0, 1_000]) {
       const cluster = new CoreCluster('abc');
       cluster.elect('a');
-      for (const letter of 'abc') cluster.restart(letter, { loyalMs });
+      for (const letter of 'abc') cluster.restart(letter, { followerLeaseMs });
       // A leader that lives would have sent two heartbeats by then.
-      cluster.run(Math.max(loyalMs, 200) - 10);
+      cluster.run(Math.max(followerLeaseMs, 200) - 10);
       expect(cluster.leaders()).toEqual([]);
       cluster.run(510);
       expect(cluster.leaders()).toHaveLength(1);
@@ -336,6 +336,6 @@ const isOfC = ({ from, to }: Message): boolean => [from, to].includes(peer('c'))
 /** The connections by which leader a asked these voters break. */
 function hangUp(cluster: CoreCluster, voters: string): void {
   for (const letter of voters) {
-    cluster.event(letter, { type: 'peerHungUp', peer: peer('a') });
+    cluster.event(letter, { type: 'peerDisconnected', peer: peer('a') });
   }
 }

@@ -20,12 +20,12 @@ describe('membership', () => {
     cluster.deliver = ({ type }) => type !== 'appendResponse';
     cluster.elect('a');
     const early = cluster.change('a', remove('d'));
-    expect(cluster.answers.get(early)).toMatchObject({ refusal: { code: 'EBUSY' } });
+    expect(cluster.results.get(early)).toMatchObject({ rejection: { code: 'EBUSY' } });
     cluster.heal();
     cluster.run(300);
     const late = cluster.change('a', remove('d'));
     cluster.settle();
-    expect(cluster.answers.get(late)).toMatchObject({ type: 'done' });
+    expect(cluster.results.get(late)).toMatchObject({ type: 'done' });
   });
 
   it.each([
@@ -89,7 +89,7 @@ describe('membership', () => {
     const target = { type: 'addVoter', peer: peer('z') } as const;
     cluster.change('a', { target, operationId: 'second' });
     const repeat = cluster.change('a', remove('d', 'first'));
-    expect(cluster.answers.get(repeat)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
+    expect(cluster.results.get(repeat)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
   });
 
   it('a repeated operation that an earlier leader left unfinished waits for its end', () => {
@@ -110,10 +110,10 @@ describe('membership', () => {
     cluster.run(4_000);
     const [leader = 'nobody'] = cluster.leaders();
     const repeat = cluster.change(leader, change);
-    expect(cluster.answers.get(repeat)).toBeUndefined();
+    expect(cluster.results.get(repeat)).toBeUndefined();
     cluster.heal();
     cluster.run(500);
-    expect(cluster.answers.get(repeat)).toEqual({ type: 'done', newVoters: ['b', 'd', 'e'] });
+    expect(cluster.results.get(repeat)).toEqual({ type: 'done', newVoters: ['b', 'd', 'e'] });
   });
 
   const isStableEntry = (message: Message): boolean =>
@@ -181,7 +181,7 @@ describe('leases', () => {
     cluster.settle();
     expect(cluster.leaders()).toEqual(['a']);
     const read = cluster.read('a', 'lease');
-    expect(cluster.answers.get(read)).toMatchObject({ type: 'read' });
+    expect(cluster.results.get(read)).toMatchObject({ type: 'read' });
     cluster.run(3_000);
     expect(cluster.leaders()).toHaveLength(1);
     expect(cluster.leaders()).not.toContain('a');

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { Ticket } from '../../server/raft/core/event.ts';
+import type { RequestId } from '../../server/raft/core/event.ts';
 import type { Message } from '../../server/raft/core/message.ts';
 import { CoreCluster, letterOf, peer } from '../support/core-cluster.ts';
 
@@ -8,12 +8,12 @@ function votersOf(cluster: CoreCluster, letter: string): string {
   return [...configuration.voters].map(letterOf).sort().join('');
 }
 
-function changeVoters(cluster: CoreCluster, leader: string, letters: string): Ticket {
+function changeVoters(cluster: CoreCluster, leader: string, letters: string): RequestId {
   const voters = new Set(letters.split('').map(peer));
   return cluster.change(leader, { target: { type: 'changeVoters', voters } });
 }
 
-function removeItself(cluster: CoreCluster, leader: string): Ticket {
+function removeItself(cluster: CoreCluster, leader: string): RequestId {
   return cluster.change(leader, { target: { type: 'removeVoter', peer: peer(leader) } });
 }
 
@@ -38,9 +38,9 @@ describe('dissertation §4.2.2 removing the current leader', () => {
   ])('of %s: it hands over in one round trip', (_, before, after) => {
     const cluster = new CoreCluster(before);
     cluster.elect('a');
-    const ticket = removeItself(cluster, 'a');
+    const requestId = removeItself(cluster, 'a');
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'done', newVoters: after.split('') });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'done', newVoters: after.split('') });
     expect(cluster.leaders()).toHaveLength(1);
     expect(after).toContain(cluster.leaders()[0]);
     expectService(cluster, after);
@@ -54,14 +54,14 @@ describe('dissertation §4.2.2 removing the current leader', () => {
     cluster.elect('a');
     cluster.run(300);
     cluster.node('b').diskIsFast = false;
-    const ticket = removeItself(cluster, 'a');
+    const requestId = removeItself(cluster, 'a');
     cluster.settle();
     expect(cluster.leaders()).toEqual(['a']);
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.node('b').diskIsFast = true;
     cluster.flushDisk('b');
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toMatchObject({ type: 'done' });
+    expect(cluster.results.get(requestId)).toMatchObject({ type: 'done' });
     expectService(cluster, after);
   });
 
@@ -88,10 +88,10 @@ describe('dissertation §4.2.2 removing the current leader', () => {
     cluster.run(300);
     cluster.nodes.delete(down);
     cluster.isolate('a');
-    const ticket = removeItself(cluster, 'a');
+    const requestId = removeItself(cluster, 'a');
     cluster.run(1_200);
-    const refusal = { code: 'EPERM', outcome: 'unknown' };
-    expect(cluster.answers.get(ticket)).toMatchObject({ type: 'refused', refusal });
+    const rejection = { code: 'EPERM', outcome: 'unknown' };
+    expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected', rejection });
     cluster.heal();
     cluster.run(5_000);
     const [leader = 'nobody'] = cluster.leaders();

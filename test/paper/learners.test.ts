@@ -13,9 +13,9 @@ function withLearner(voters: string): CoreCluster {
 }
 
 function change(cluster: CoreCluster, target: MembershipChange['target']): void {
-  const ticket = cluster.change('a', { target });
+  const requestId = cluster.change('a', { target });
   cluster.run(500);
-  expect(cluster.answers.get(ticket)).toMatchObject({ type: 'done' });
+  expect(cluster.results.get(requestId)).toMatchObject({ type: 'done' });
 }
 
 const inForce = (cluster: CoreCluster, letter: string): string =>
@@ -40,9 +40,9 @@ describe('dissertation §4.2.1: a learner', () => {
   it('confirms no read', () => {
     const cluster = withLearner('ab');
     cluster.deliver = ({ from }) => from !== peer('b');
-    const ticket = cluster.read('a');
+    const requestId = cluster.read('a');
     cluster.run(300);
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
   it('that is removed gets nothing more', () => {

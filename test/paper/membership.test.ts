@@ -15,10 +15,13 @@ describe('§6 cluster membership changes', () => {
     const cluster = new CoreCluster('abc', { joining: ['d'] });
     cluster.elect('a');
     const before = cluster.state('a').log.lastIndex();
-    const ticket = cluster.change('a', { target: { type: 'addVoter', peer: peer('d') } });
+    const requestId = cluster.change('a', { target: { type: 'addVoter', peer: peer('d') } });
     cluster.settle();
     cluster.run(300);
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c', 'd'] });
+    expect(cluster.results.get(requestId)).toEqual({
+      type: 'done',
+      newVoters: ['a', 'b', 'c', 'd'],
+    });
     const added = cluster.state('a').configurations.latest();
     expect(added.index).toBeGreaterThan(before);
     expect(cluster.state('d').joined).toBe(true);
@@ -31,10 +34,10 @@ describe('§6 cluster membership changes', () => {
     cluster.elect('a');
     cluster.run(300);
     const before = cluster.state('a').log.lastIndex();
-    const ticket = cluster.change('a', { target: { type: 'addVoter', peer: peer('z') } });
+    const requestId = cluster.change('a', { target: { type: 'addVoter', peer: peer('z') } });
     cluster.run(3_000);
-    const refusal = { code: 'ECATCHUP', outcome: 'notProposed' };
-    expect(cluster.answers.get(ticket)).toMatchObject({ type: 'refused', refusal });
+    const rejection = { code: 'ECATCHUP', outcome: 'notProposed' };
+    expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected', rejection });
     expect(cluster.state('a').log.lastIndex()).toBe(before);
     expect(cluster.leaders()).toEqual(['a']);
   });
@@ -44,13 +47,13 @@ describe('§6 cluster membership changes', () => {
     cluster.elect('a');
     cluster.change('a', { target: { type: 'addVoter', peer: peer('z') } });
     const second = cluster.change('a', { target: { type: 'removeVoter', peer: peer('c') } });
-    expect(cluster.answers.get(second)).toMatchObject({ refusal: { code: 'EBUSY' } });
+    expect(cluster.results.get(second)).toMatchObject({ rejection: { code: 'EBUSY' } });
   });
 
   it('changing several voters passes through joint consensus', () => {
     const cluster = new CoreCluster('abc', { joining: ['d', 'e'] });
     cluster.elect('a');
-    const ticket = cluster.change('a', {
+    const requestId = cluster.change('a', {
       target: { type: 'changeVoters', voters: peersOf('ade') },
     });
     let sawJoint = false;
@@ -60,7 +63,7 @@ describe('§6 cluster membership changes', () => {
     };
     cluster.run(500);
     expect(sawJoint).toBe(true);
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'done', newVoters: ['a', 'd', 'e'] });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'done', newVoters: ['a', 'd', 'e'] });
   });
 
   it('in joint consensus the old majority alone commits nothing', () => {
@@ -102,24 +105,24 @@ describe('§6 cluster membership changes', () => {
     cluster.elect('a');
     cluster.run(300);
     cluster.propose('a', 'before');
-    const ticket = cluster.change('a', { target: { type: 'removeVoter', peer: peer('c') } });
+    const requestId = cluster.change('a', { target: { type: 'removeVoter', peer: peer('c') } });
     const { index } = cluster.state('a').configurations.latest();
     cluster.deliver = (message) =>
       message.type !== 'appendRequest' || message.entries.every(({ id }) => id.index < index);
     cluster.settle();
     expect(cluster.committed('a')).toEqual(['before']);
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.heal();
     cluster.run(500);
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'done', newVoters: ['a', 'b'] });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'done', newVoters: ['a', 'b'] });
   });
 
   it('a leader that removes itself hands over once the entry is committed', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
-    const ticket = cluster.change('a', { target: { type: 'removeVoter', peer: peer('a') } });
+    const requestId = cluster.change('a', { target: { type: 'removeVoter', peer: peer('a') } });
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'done', newVoters: ['b', 'c'] });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'done', newVoters: ['b', 'c'] });
     expect(cluster.leaders()).toHaveLength(1);
     expect(cluster.leaders()).not.toContain('a');
   });
@@ -154,8 +157,8 @@ describe('§6 cluster membership changes', () => {
   it('the last voter cannot be removed', () => {
     const cluster = new CoreCluster('a');
     cluster.elect('a');
-    const ticket = cluster.change('a', { target: { type: 'removeVoter', peer: peer('a') } });
-    expect(cluster.answers.get(ticket)).toMatchObject({ refusal: { code: 'EINVAL' } });
+    const requestId = cluster.change('a', { target: { type: 'removeVoter', peer: peer('a') } });
+    expect(cluster.results.get(requestId)).toMatchObject({ rejection: { code: 'EINVAL' } });
   });
 
   it('a learner receives the log and is never counted (dissertation §4.2.1)', () => {
@@ -183,7 +186,7 @@ describe('§6 cluster membership changes', () => {
     cluster.run(500);
     const before = cluster.state('b').log.lastIndex();
     const repeat = cluster.change('b', change);
-    expect(cluster.answers.get(repeat)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c', 'd'] });
+    expect(cluster.results.get(repeat)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c', 'd'] });
     expect(cluster.state('b').log.lastIndex()).toBe(before);
   });
 
@@ -231,11 +234,11 @@ describe('§6 cluster membership changes', () => {
     cluster.deliver = ({ type }) => type !== 'appendResponse';
     cluster.elect('b');
     const early = cluster.change('b', change);
-    expect(cluster.answers.get(early)).toMatchObject({ refusal: { code: 'EBUSY' } });
+    expect(cluster.results.get(early)).toMatchObject({ rejection: { code: 'EBUSY' } });
     cluster.heal();
     cluster.run(300);
     const late = cluster.change('b', change);
-    expect(cluster.answers.get(late)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
+    expect(cluster.results.get(late)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
   });
 
   it('a lower fence and an outdated configuration index are refused', () => {
@@ -244,7 +247,7 @@ describe('§6 cluster membership changes', () => {
     cluster.run(300);
     const claimed = cluster.change('a', { target: { type: 'claimOperator' }, fence: 5 });
     cluster.settle();
-    expect(cluster.answers.get(claimed)).toMatchObject({ type: 'done' });
+    expect(cluster.results.get(claimed)).toMatchObject({ type: 'done' });
     const target = { type: 'removeVoter', peer: peer('c') } as const;
     const stale = cluster.change('a', { target, fence: 4 });
     const outdated = cluster.change('a', {
@@ -252,8 +255,8 @@ describe('§6 cluster membership changes', () => {
       fence: 5,
       expectedConfigurationIndex: LogIndex(1),
     });
-    expect(cluster.answers.get(stale)).toMatchObject({ refusal: { code: 'ESTALE' } });
-    expect(cluster.answers.get(outdated)).toMatchObject({ refusal: { code: 'ESTALE' } });
+    expect(cluster.results.get(stale)).toMatchObject({ rejection: { code: 'ESTALE' } });
+    expect(cluster.results.get(outdated)).toMatchObject({ rejection: { code: 'ESTALE' } });
   });
 });
 
@@ -275,11 +278,11 @@ describe('dissertation §3.10 leadership transfer', () => {
     cluster.deliver = (message) => message.type !== 'timeoutNow';
     cluster.transfer('a', 'c');
     const during = cluster.propose('a', 'x');
-    expect(cluster.answers.get(during)).toMatchObject({ refusal: { code: 'EBUSY' } });
+    expect(cluster.results.get(during)).toMatchObject({ rejection: { code: 'EBUSY' } });
     cluster.run(1_100);
     expect(cluster.leaders()).toEqual(['a']);
     const after = cluster.propose('a', 'y');
-    expect(cluster.answers.get(after)).toMatchObject({ type: 'proposed' });
+    expect(cluster.results.get(after)).toMatchObject({ type: 'proposed' });
   });
 
   it('a TimeoutNow of a transfer that was given up is void', () => {
@@ -349,9 +352,9 @@ describe('braft reset_peers', () => {
     cluster.resetPeers('a', 'a');
     cluster.run(3_000);
     expect(cluster.leaders()).toEqual(['a']);
-    const ticket = cluster.change('a', { target: { type: 'addVoter', peer: peer('d') } });
+    const requestId = cluster.change('a', { target: { type: 'addVoter', peer: peer('d') } });
     cluster.run(500);
-    expect(cluster.answers.get(ticket)).toMatchObject({ newVoters: ['a', 'd'] });
+    expect(cluster.results.get(requestId)).toMatchObject({ newVoters: ['a', 'd'] });
     expect(cluster.committed('d')).toEqual(['kept']);
   });
 });
@@ -363,8 +366,8 @@ describe('braft reset_peers, too late', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('c').hardState;
-    cluster.event('c', { type: 'resetPeers', now, ticket: 1, voters: peersOf('c'), term });
-    expect(cluster.answers.get(1)).toMatchObject({ refusal: { code: 'EBUSY' } });
+    cluster.event('c', { type: 'resetPeers', now, requestId: 1, voters: peersOf('c'), term });
+    expect(cluster.results.get(1)).toMatchObject({ rejection: { code: 'EBUSY' } });
     expect(votersOf(cluster, 'c')).toBe('abc');
   });
 
@@ -375,8 +378,8 @@ describe('braft reset_peers, too late', () => {
     cluster.resetPeers('c', 'c');
     cluster.run(3_000);
     expect(cluster.leaders()).toContain('c');
-    cluster.event('c', { type: 'undoReset', now, ticket: 99 });
-    expect(cluster.answers.get(99)).toMatchObject({ refusal: { code: 'EPERM' } });
+    cluster.event('c', { type: 'undoReset', now, requestId: 99 });
+    expect(cluster.results.get(99)).toMatchObject({ rejection: { code: 'EPERM' } });
     expect(votersOf(cluster, 'c')).toBe('c');
   });
 });
@@ -420,11 +423,11 @@ describe('braft read-only mode', () => {
     setReadonly('c', true);
     cluster.run(300);
     const refused = cluster.propose('a', 'x');
-    expect(cluster.answers.get(refused)).toMatchObject({ refusal: { code: 'EREADONLY' } });
+    expect(cluster.results.get(refused)).toMatchObject({ rejection: { code: 'EREADONLY' } });
     setReadonly('c', false);
     cluster.run(300);
     const accepted = cluster.propose('a', 'y');
-    expect(cluster.answers.get(accepted)).toMatchObject({ type: 'proposed' });
+    expect(cluster.results.get(accepted)).toMatchObject({ type: 'proposed' });
     cluster.run(200);
     expect(cluster.committed('c')).toEqual(['y']);
     expect(cluster.committed('b')).toEqual([]);
@@ -443,10 +446,10 @@ describe('braft read-only mode', () => {
     }
     cluster.run(300);
     const refused = cluster.propose('a', 'x');
-    expect(cluster.answers.get(refused)).toMatchObject({ refusal: { code: 'EREADONLY' } });
+    expect(cluster.results.get(refused)).toMatchObject({ rejection: { code: 'EREADONLY' } });
     cluster.change('a', { target: { type: 'removeVoter', peer: peer('d') } });
     cluster.settle();
     const accepted = cluster.propose('a', 'y');
-    expect(cluster.answers.get(accepted)).toMatchObject({ type: 'proposed' });
+    expect(cluster.results.get(accepted)).toMatchObject({ type: 'proposed' });
   });
 });

@@ -119,11 +119,11 @@ describe('what each option is for', () => {
     cluster.run(20_000);
     expect(cluster.leaderOf('a').round).toBeGreaterThan(200);
     expect(cluster.leaderOf('a').rounds.length).toBeLessThanOrEqual(64);
-    for (const ticket of tickets) expect(cluster.answers.get(ticket)).toBeUndefined();
+    for (const requestId of tickets) expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.heal();
     cluster.run(200);
-    for (const ticket of tickets) {
-      expect(cluster.answers.get(ticket)).toMatchObject({ type: 'read' });
+    for (const requestId of tickets) {
+      expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     }
   });
 

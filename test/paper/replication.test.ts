@@ -282,9 +282,9 @@ describe('§7 and dissertation §4.2.1: a newcomer and a compacted log', () => {
       saveSnapshot(cluster, 'a');
     }
     expect(cluster.state('a').log.firstIndex()).toBeGreaterThan(1);
-    const ticket = cluster.change('a', { target: { type: 'addVoter', peer: peer('d') } });
+    const requestId = cluster.change('a', { target: { type: 'addVoter', peer: peer('d') } });
     cluster.run(3_000);
-    expect(cluster.answers.get(ticket)).toMatchObject({ type: 'done' });
+    expect(cluster.results.get(requestId)).toMatchObject({ type: 'done' });
     expect(cluster.state('d').commitIndex).toBe(cluster.state('a').commitIndex);
   });
 });
@@ -293,10 +293,10 @@ describe('dissertation §6.4 linearizable reads', () => {
   it('a read waits for a round that started after it, echoed by a majority', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
-    const ticket = cluster.read('a');
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    const requestId = cluster.read('a');
+    expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'read', index: 2 });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'read', index: 2 });
   });
 
   it('a deposed leader that was cut off answers no read', () => {
@@ -306,11 +306,11 @@ describe('dissertation §6.4 linearizable reads', () => {
     cluster.elect('b');
     cluster.propose('b', 'newer');
     cluster.settle();
-    const ticket = cluster.read('a');
+    const requestId = cluster.read('a');
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.run(2_000);
-    expect(cluster.answers.get(ticket)).toMatchObject({ type: 'refused' });
+    expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected' });
   });
 
   it('an echo of an earlier round confirms no later read', () => {
@@ -328,8 +328,8 @@ describe('dissertation §6.4 linearizable reads', () => {
     cluster.settle();
     cluster.heal();
     for (const echo of echoes) cluster.receive(echo as Parameters<typeof cluster.receive>[0]);
-    expect(cluster.answers.get(early)).toMatchObject({ type: 'read' });
-    expect(cluster.answers.get(late)).toBeUndefined();
+    expect(cluster.results.get(early)).toMatchObject({ type: 'read' });
+    expect(cluster.results.get(late)).toBeUndefined();
   });
 
   it('a lease read is answered at once within the lease and not after it', () => {
@@ -337,13 +337,13 @@ describe('dissertation §6.4 linearizable reads', () => {
     cluster.elect('a');
     cluster.run(200);
     const quick = cluster.read('a', 'lease');
-    expect(cluster.answers.get(quick)).toMatchObject({ type: 'read' });
+    expect(cluster.results.get(quick)).toMatchObject({ type: 'read' });
     cluster.isolate('a');
     cluster.now += 990;
     cluster.tick('a');
     cluster.now += 20;
     const late = cluster.read('a', 'lease');
-    expect(cluster.answers.get(late)).toBeUndefined();
+    expect(cluster.results.get(late)).toBeUndefined();
   });
 
   it('the lease ends when a transfer starts, before the target may know', () => {
@@ -351,8 +351,8 @@ describe('dissertation §6.4 linearizable reads', () => {
     cluster.elect('a');
     cluster.run(200);
     cluster.transfer('a', 'c');
-    const ticket = cluster.read('a', 'lease');
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    const requestId = cluster.read('a', 'lease');
+    expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
   describe('after transfers that failed, the lease waits until every target has heard so', () => {
@@ -375,19 +375,19 @@ describe('dissertation §6.4 linearizable reads', () => {
     ])('%s', (_, targets) => {
       const cluster = leaseAfterFailedTransfers(targets);
       const early = cluster.read('a', 'lease');
-      expect(cluster.answers.get(early)).toBeUndefined();
+      expect(cluster.results.get(early)).toBeUndefined();
       cluster.heal();
       cluster.run(200);
       const late = cluster.read('a', 'lease');
-      expect(cluster.answers.get(late)).toMatchObject({ type: 'read' });
+      expect(cluster.results.get(late)).toMatchObject({ type: 'read' });
     });
 
     it('a target that has left the configuration since may still act on its TimeoutNow', () => {
       const cluster = leaseAfterFailedTransfers('c');
       cluster.change('a', { target: { type: 'removeVoter', peer: peer('c') } });
       cluster.run(200);
-      const ticket = cluster.read('a', 'lease');
-      expect(cluster.answers.get(ticket)).toBeUndefined();
+      const requestId = cluster.read('a', 'lease');
+      expect(cluster.results.get(requestId)).toBeUndefined();
     });
   });
 });

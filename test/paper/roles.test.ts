@@ -141,11 +141,11 @@ describe('§8 what only a leader can do', () => {
 
   it.each(Object.keys(asks))('%s is refused by a follower, which names its leader', (what) => {
     const cluster = new CoreCluster('abc');
-    const refusalOf = (): unknown => cluster.answers.get(asks[what]?.(cluster) ?? 0);
-    const refusal = { code: 'EPERM', outcome: 'notProposed' };
-    expect(refusalOf()).toMatchObject({ refusal });
-    expect(refusalOf()).not.toHaveProperty('refusal.leader');
+    const refusalOf = (): unknown => cluster.results.get(asks[what]?.(cluster) ?? 0);
+    const rejection = { code: 'EPERM', outcome: 'notProposed' };
+    expect(refusalOf()).toMatchObject({ rejection });
+    expect(refusalOf()).not.toHaveProperty('rejection.leader');
     cluster.elect('a');
-    expect(refusalOf()).toMatchObject({ refusal: { ...refusal, leader: peer('a') } });
+    expect(refusalOf()).toMatchObject({ rejection: { ...rejection, leader: peer('a') } });
   });
 });

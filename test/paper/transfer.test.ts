@@ -20,10 +20,10 @@ describe('dissertation §3.10: who can be handed the leadership, by whom', () =>
     ['a follower, by another one', 'b', 'c', 'EPERM'],
   ])('%s', (_, by, to, code) => {
     const cluster = group();
-    const ticket = cluster.transfer(by, to);
+    const requestId = cluster.transfer(by, to);
     cluster.settle();
-    const expected = code === undefined ? { type: 'done' } : { refusal: { code } };
-    expect(cluster.answers.get(ticket)).toMatchObject(expected);
+    const expected = code === undefined ? { type: 'done' } : { rejection: { code } };
+    expect(cluster.results.get(requestId)).toMatchObject(expected);
     expect(cluster.leaders()).toEqual([code === undefined ? to : 'a']);
   });
 
@@ -46,8 +46,8 @@ describe('dissertation §3.10: who can be handed the leadership, by whom', () =>
       cluster.change('a', { target: { type: 'removeVoter', peer: peer('b') } }),
       cluster.propose('a', 'x'),
     ];
-    for (const ticket of refused) {
-      expect(cluster.answers.get(ticket)).toMatchObject({ refusal: { code: 'EBUSY' } });
+    for (const requestId of refused) {
+      expect(cluster.results.get(requestId)).toMatchObject({ rejection: { code: 'EBUSY' } });
     }
   });
 

@@ -59,7 +59,7 @@ export class ReachedBranches {
       const isJoint = event.meta.configuration.configuration.outgoing !== undefined;
       if (isJoint) this.#reach('a snapshot is saved in joint consensus');
     }
-    const hungUp = event.type === 'peerHungUp' && state.leaderHungUpAt !== undefined;
+    const hungUp = event.type === 'peerDisconnected' && state.leaderDisconnectedAt !== undefined;
     if (hungUp) this.#reach('a leader hangs up on a follower');
     for (const effect of step.effects) this.#look(step, effect);
   };
@@ -78,8 +78,8 @@ export class ReachedBranches {
         return this.#reach(
           effect.byLease ? 'a read is answered by lease' : 'a read waits for its round',
         );
-      case 'refused':
-        return effect.refusal.code === 'ECATCHUP'
+      case 'rejected':
+        return effect.rejection.code === 'ECATCHUP'
           ? this.#reach('a change of members fails')
           : undefined;
       case 'roleChanged':

@@ -81,7 +81,7 @@ it('only the newest one is kept', async () => {
 
 it.each([
   ['gone', undefined, 'there is no complete safety copy, the reset cannot be undone'],
-  ['another text', '{}', 'its checksum does not match'],
+  ['another text', '{}', 'the checksum does not match'],
   ['no text', '\0', 'cannot read'],
 ])('a copy whose list is %s brings nothing back, and nothing is changed', async (_, list, text) => {
   const disk = new SimulatedDisk();

@@ -20,8 +20,8 @@ import {
   type RaftState,
   type ReadConsistency,
   type Recovered,
-  type Refusal,
-  type Ticket,
+  type Rejection,
+  type RequestId,
 } from '../../server/raft/core/index.ts';
 import type { Leader } from '../../server/raft/core/state.ts';
 
@@ -36,7 +36,7 @@ export const NOTHING_TO_TELL = {
   transferId: 0,
   readonly: false,
   installing: false,
-  loyalMs: 0,
+  followerLeaseMs: 0,
   hasSpace: true,
 };
 
@@ -77,12 +77,12 @@ export function diskWith(terms: readonly number[], term = terms.at(-1) ?? 1): Me
   return new MemoryStorage({ entries, hardState });
 }
 
-/** What a caller was told about its ticket. */
+/** What a caller was told about its requestId. */
 export type Answer =
   | { readonly type: 'proposed'; readonly index: LogIndex }
   | { readonly type: 'read'; readonly index: LogIndex }
   | { readonly type: 'done'; readonly newVoters: readonly string[] }
-  | { readonly type: 'refused'; readonly refusal: Refusal };
+  | { readonly type: 'rejected'; readonly rejection: Rejection };
 
 /** One node of a test group: its core, and a disk that holds what was persisted. */
 export class CoreNode {
@@ -132,7 +132,7 @@ export type ClusterOptions = {
 export class CoreCluster {
   readonly nodes = new Map<string, CoreNode>();
   readonly messages: Message[] = [];
-  readonly answers = new Map<Ticket, Answer>();
+  readonly results = new Map<RequestId, Answer>();
   readonly trace: string[] = [];
   /** Return false to lose a message. */
   deliver: (message: Message) => boolean = () => true;
@@ -273,50 +273,55 @@ export class CoreCluster {
     this.leaderOf(letter);
   }
 
-  propose(letter: string, text: string, expectedTerm?: Term): Ticket {
-    const ticket = ++this.#tickets;
+  propose(letter: string, text: string, expectedTerm?: Term): RequestId {
+    const requestId = ++this.#tickets;
     const data = new TextEncoder().encode(text);
     const expected = expectedTerm === undefined ? {} : { expectedTerm };
-    const proposals = [{ ticket, data, ...expected }];
+    const proposals = [{ requestId, data, ...expected }];
     this.event(letter, { type: 'propose', now: MonotonicMs(this.now), proposals });
-    return ticket;
+    return requestId;
   }
 
-  read(letter: string, consistency: ReadConsistency = 'linearizable'): Ticket {
-    const ticket = ++this.#tickets;
-    this.event(letter, { type: 'read', now: MonotonicMs(this.now), ticket, consistency });
-    return ticket;
+  read(letter: string, consistency: ReadConsistency = 'linearizable'): RequestId {
+    const requestId = ++this.#tickets;
+    this.event(letter, { type: 'read', now: MonotonicMs(this.now), requestId, consistency });
+    return requestId;
   }
 
-  change(letter: string, change: MembershipChange): Ticket {
-    const ticket = ++this.#tickets;
-    this.event(letter, { type: 'changeMembership', now: MonotonicMs(this.now), ticket, change });
-    return ticket;
+  change(letter: string, change: MembershipChange): RequestId {
+    const requestId = ++this.#tickets;
+    this.event(letter, { type: 'changeMembership', now: MonotonicMs(this.now), requestId, change });
+    return requestId;
   }
 
-  transfer(letter: string, target: string | undefined): Ticket {
-    const ticket = ++this.#tickets;
+  transfer(letter: string, target: string | undefined): RequestId {
+    const requestId = ++this.#tickets;
     const to = target === undefined ? undefined : peer(target);
     const now = MonotonicMs(this.now);
-    this.event(letter, { type: 'transferLeadership', now, ticket, target: to });
-    return ticket;
+    this.event(letter, { type: 'transferLeadership', now, requestId, target: to });
+    return requestId;
   }
 
-  campaign(letter: string, electionTimeoutMs = 1_000): Ticket {
-    const ticket = ++this.#tickets;
-    this.event(letter, { type: 'campaign', now: MonotonicMs(this.now), ticket, electionTimeoutMs });
-    return ticket;
+  campaign(letter: string, electionTimeoutMs = 1_000): RequestId {
+    const requestId = ++this.#tickets;
+    this.event(letter, {
+      type: 'campaign',
+      now: MonotonicMs(this.now),
+      requestId,
+      electionTimeoutMs,
+    });
+    return requestId;
   }
 
   /** `lastLog`: nobody may lead these voters with less. */
-  resetPeers(letter: string, voters: string, lastLog?: LogId): Ticket {
-    const ticket = ++this.#tickets;
+  resetPeers(letter: string, voters: string, lastLog?: LogId): RequestId {
+    const requestId = ++this.#tickets;
     const peers = new Set(voters.split('').map(peer));
     const term = Term(this.node(letter).state.hardState.term + 1);
     const now = MonotonicMs(this.now);
     const kept = lastLog === undefined ? {} : { lastLog };
-    this.event(letter, { type: 'resetPeers', now, ticket, voters: peers, term, ...kept });
-    return ticket;
+    this.event(letter, { type: 'resetPeers', now, requestId, voters: peers, term, ...kept });
+    return requestId;
   }
 
   /** Cuts `letters` off from the rest. */
@@ -395,14 +400,14 @@ export class CoreCluster {
 
   #recordAnswer(node: CoreNode, effect: Effect): void {
     if (effect.type === 'proposed') {
-      this.answers.set(effect.ticket, { type: 'proposed', index: effect.id.index });
+      this.results.set(effect.requestId, { type: 'proposed', index: effect.id.index });
     } else if (effect.type === 'readReady') {
-      this.answers.set(effect.ticket, { type: 'read', index: effect.index });
-    } else if (effect.type === 'refused') {
-      this.answers.set(effect.ticket, { type: 'refused', refusal: effect.refusal });
+      this.results.set(effect.requestId, { type: 'read', index: effect.index });
+    } else if (effect.type === 'rejected') {
+      this.results.set(effect.requestId, { type: 'rejected', rejection: effect.rejection });
     } else if (effect.type === 'done') {
       const newVoters = (effect.newVoters ?? []).map(letterOf).sort();
-      this.answers.set(effect.ticket, { type: 'done', newVoters });
+      this.results.set(effect.requestId, { type: 'done', newVoters });
     } else if (effect.type === 'roleChanged') {
       const { previousRole, role, term } = effect;
       this.trace.push(`${node.letter}: ${previousRole} -> ${role}, term ${String(term)}`);

@@ -1,4 +1,4 @@
-import type { Ticket } from '../../server/raft/core/event.ts';
+import type { RequestId } from '../../server/raft/core/event.ts';
 import { MonotonicMs, previous, type LogIndex } from '../../proto/model/ids.ts';
 import type { MembershipChange } from '../../server/raft/core/membership.ts';
 import type { Message } from '../../server/raft/core/message.ts';
@@ -37,7 +37,7 @@ export class FaultyRun {
   readonly #leaderByTerm = new Map<number, string>();
   readonly #committedTerms = new Map<number, number>();
   #highestCommitted = 0;
-  #reads: { readonly ticket: Ticket; readonly floor: number }[] = [];
+  #reads: { readonly requestId: RequestId; readonly floor: number }[] = [];
 
   constructor(seed: number) {
     this.#prng = createPrng(seed);
@@ -187,19 +187,19 @@ export class FaultyRun {
     if (leader === undefined) return;
     const floor = this.#highestCommitted;
     const how = this.#leases && this.#happens(0.7) ? 'lease' : 'linearizable';
-    this.#reads.push({ ticket: this.cluster.read(leader, how), floor });
+    this.#reads.push({ requestId: this.cluster.read(leader, how), floor });
     this.#checkReads();
   }
 
   /** A read must see all that was committed when it was asked (dissertation §6.4). */
   #checkReads(): void {
-    const { answers } = this.cluster;
-    for (const { ticket, floor } of this.#reads) {
-      const answer = answers.get(ticket);
+    const { results: answers } = this.cluster;
+    for (const { requestId, floor } of this.#reads) {
+      const answer = answers.get(requestId);
       if (answer?.type !== 'read' || answer.index >= floor) continue;
       this.violations.push(`a read at ${String(answer.index)} after ${String(floor)}`);
     }
-    this.#reads = this.#reads.filter(({ ticket }) => !answers.has(ticket));
+    this.#reads = this.#reads.filter(({ requestId }) => !answers.has(requestId));
   }
 
   /** One leader a term (§5.2), and what one node takes for committed all do (§5.4.3). */

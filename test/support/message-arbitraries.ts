@@ -132,7 +132,7 @@ export const messagesByType = {
       transferId: number,
       readonly: fc.boolean(),
       installing: fc.boolean(),
-      loyalMs: number,
+      followerLeaseMs: number,
       hasSpace: fc.boolean(),
     }),
   ),
@@ -168,8 +168,11 @@ export const messagesByType = {
     fc.record({ accepted: fc.boolean(), matchIndex: index }),
   ),
   timeoutNow: kind('timeoutNow', fc.record({ transferId: number })),
-  readIndexRequest: kind('readIndexRequest', fc.record({ ticket: number, epoch: number })),
-  readIndexResponse: kind('readIndexResponse', fc.record({ ticket: number, epoch: number, index })),
+  readIndexRequest: kind('readIndexRequest', fc.record({ requestId: number, epoch: number })),
+  readIndexResponse: kind(
+    'readIndexResponse',
+    fc.record({ requestId: number, epoch: number, index }),
+  ),
 } satisfies { readonly [Type in Message['type']]: fc.Arbitrary<Extract<Message, { type: Type }>> };
 
 /** A message of any kind with its address. */

@@ -142,7 +142,7 @@ export class Transcript {
       // hangup <letter> <letters>: the second ones lose the connection on which the first one asked them.
       hangup: ([other = '', letters = '']) => {
         for (const letter of letters) {
-          this.#cluster().event(letter, { type: 'peerHungUp', peer: peer(other) });
+          this.#cluster().event(letter, { type: 'peerDisconnected', peer: peer(other) });
         }
       },
     };

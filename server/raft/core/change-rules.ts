@@ -7,12 +7,12 @@ import type {
   IndexedConfiguration,
   MembershipChange,
 } from './membership.ts';
-import type { RaftErrorCode, Refusal } from '../../../proto/model/rejection.ts';
+import type { RaftErrorCode, Rejection } from '../../../proto/model/rejection.ts';
 import type { Change, Leader, RaftState } from './state.ts';
 
 /** The decision on a membership change request (braft: the checks before its first stage). */
 export type ChangeVerdict =
-  | { readonly type: 'refuse'; readonly refusal: Refusal }
+  | { readonly type: 'reject'; readonly rejection: Rejection }
   /** The configuration already matches, or this operation id has already completed. */
   | {
       readonly type: 'done';
@@ -55,13 +55,13 @@ export function targetOf(
 export function checkChange(state: RaftState, change: MembershipChange): ChangeVerdict {
   const { role: leader } = state;
   if (leader.type !== 'leader') return notLeader(state);
-  const repeated = repeatOf(state, leader, change);
-  if (repeated !== undefined) return repeated;
-  if (leader.transfer !== undefined) return refuse('EBUSY', 'is transferring leadership');
+  const retried = checkRetry(state, leader, change);
+  if (retried !== undefined) return retried;
+  if (leader.transfer !== undefined) return reject('EBUSY', 'is transferring leadership');
   const latest = state.configurations.latest();
   const settled = state.commitIndex >= leader.startIndex && latest.index <= state.commitIndex;
   if (leader.change !== undefined || !settled) {
-    return refuse('EBUSY', 'is doing another configuration change');
+    return reject('EBUSY', 'is doing another configuration change');
   }
   const invalid = checkGuards(state, change) ?? checkTarget(latest.configuration, change.target);
   if (invalid !== undefined) return invalid;
@@ -84,13 +84,13 @@ function changesNothing(latest: IndexedConfiguration, change: MembershipChange):
 function notLeader(state: RaftState): ChangeVerdict {
   const known = state.leader === undefined ? {} : { leader: state.leader };
   return {
-    type: 'refuse',
-    refusal: { code: 'EPERM', text: 'Not leader', outcome: 'notProposed', ...known },
+    type: 'reject',
+    rejection: { code: 'EPERM', text: 'Not leader', outcome: 'notProposed', ...known },
   };
 }
 
 /** Handles a retried operation id: returns the first result, or joins the running change. */
-function repeatOf(
+function checkRetry(
   state: RaftState,
   leader: Leader,
   change: MembershipChange,
@@ -106,7 +106,7 @@ function repeatOf(
   // committed past it.
   const operation = configurations.at(commitIndex).operations.find(sameId);
   if (operation === undefined || commitIndex < leader.startIndex) {
-    return refuse('EBUSY', 'the operation is not committed yet; retry later');
+    return reject('EBUSY', 'the operation is not committed yet; retry later');
   }
   const { oldVoters, newVoters } = operation;
   return { type: 'done', oldVoters, newVoters };
@@ -116,13 +116,13 @@ function checkGuards(state: RaftState, change: MembershipChange): ChangeVerdict 
   const { fence: highest } = state.configurations.latest();
   if (change.fence !== undefined && change.fence < highest) {
     const text = `fence ${String(change.fence)} is lower than the highest accepted fence ${String(highest)}`;
-    return refuse('ESTALE', text);
+    return reject('ESTALE', text);
   }
   const committed = state.configurations.committedStable(state.commitIndex).index;
   const expected = change.expectedConfigurationIndex;
   if (expected !== undefined && expected !== committed) {
     const text = `the committed configuration has index ${String(committed)}, not ${String(expected)}`;
-    return refuse('ESTALE', text);
+    return reject('ESTALE', text);
   }
   return undefined;
 }
@@ -132,28 +132,28 @@ function checkTarget(
   target: MembershipChange['target'],
 ): ChangeVerdict | undefined {
   const { voters } = targetOf(current, target);
-  if (voters.size === 0) return refuse('EINVAL', 'a group needs at least one voter');
+  if (voters.size === 0) return reject('EINVAL', 'a group needs at least one voter');
   if (target.type === 'addLearner' && isVoter(current, target.peer)) {
-    return refuse('EINVAL', `${target.peer} is a voter; remove it before it can be a learner`);
+    return reject('EINVAL', `${target.peer} is a voter; remove it before it can be a learner`);
   }
   if (target.type === 'promoteLearner' && !current.learners.has(target.peer)) {
     const isVoterNow = current.voters.has(target.peer);
-    return isVoterNow ? undefined : refuse('EINVAL', `${target.peer} is not a learner`);
+    return isVoterNow ? undefined : reject('EINVAL', `${target.peer} is not a learner`);
   }
   return undefined;
 }
 
-function refuse(code: RaftErrorCode, text: string): ChangeVerdict {
-  return { type: 'refuse', refusal: { code, text, outcome: 'notProposed' } };
+function reject(code: RaftErrorCode, text: string): ChangeVerdict {
+  return { type: 'reject', rejection: { code, text, outcome: 'notProposed' } };
 }
 
 function withPeer(peers: ReadonlySet<PeerId>, peer: PeerId): ReadonlySet<PeerId> {
   return new Set([...peers, peer]);
 }
 
-function without(peers: ReadonlySet<PeerId>, gone: Iterable<PeerId>): ReadonlySet<PeerId> {
+function without(peers: ReadonlySet<PeerId>, removed: Iterable<PeerId>): ReadonlySet<PeerId> {
   const left = new Set(peers);
-  for (const peer of gone) left.delete(peer);
+  for (const peer of removed) left.delete(peer);
   return left;
 }
 

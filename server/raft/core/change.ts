@@ -1,5 +1,5 @@
 import { bindMembers, membersOf, votersChanged } from './configuration.ts';
-import type { Ticket } from './event.ts';
+import type { RequestId } from './event.ts';
 import { next, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { CONFIGURATION_OPERATIONS_MAX } from './membership.ts';
 import type { Configuration, ConfigurationRecord, MembershipChange } from './membership.ts';
@@ -18,18 +18,18 @@ import { resign } from './transfer.ts';
 export function handleChange(
   state: RaftState,
   out: Outbox,
-  request: { readonly ticket: Ticket; readonly change: MembershipChange },
+  request: { readonly requestId: RequestId; readonly change: MembershipChange },
 ): void {
-  const { ticket, change } = request;
+  const { requestId, change } = request;
   const verdict = checkChange(state, change);
-  if (verdict.type === 'refuse') return out.refuse(ticket, verdict.refusal);
+  if (verdict.type === 'reject') return out.reject(requestId, verdict.rejection);
   if (verdict.type === 'done') {
     const { oldVoters, newVoters } = verdict;
-    return out.add({ type: 'done', ticket, oldVoters, newVoters });
+    return out.add({ type: 'done', requestId, oldVoters, newVoters });
   }
   const { leader } = verdict;
   if (verdict.type === 'join') {
-    verdict.running.tickets.push(ticket);
+    verdict.running.requestIds.push(requestId);
     return;
   }
   beginChange(state, out, leader, request);
@@ -61,7 +61,7 @@ export function advanceChange(state: RaftState, out: Outbox, leader: Leader): vo
     return;
   }
   if (leader.change !== undefined) finishChange(state, out, leader, leader.change);
-  if (voters.has(state.options.id)) return keepHouse(state, out, leader);
+  if (voters.has(state.options.id)) return refreshConfiguration(state, out, leader);
   // This also covers a leader that inherited its own removal in the log and just committed it.
   const reason = reasonOf('ELEADERREMOVED', 'this node was removed from the group');
   resign(state, out, { wakeSuccessor: true, reason });
@@ -71,11 +71,11 @@ export function advanceChange(state: RaftState, out: Outbox, leader: Leader): vo
  * Appends a configuration entry, while no change is in progress, to bind members to their newly
  * learned incarnations or to raise the format version once every member can read it.
  */
-export function keepHouse(state: RaftState, out: Outbox, leader: Leader): void {
+export function refreshConfiguration(state: RaftState, out: Outbox, leader: Leader): void {
   const latest = state.configurations.latest();
-  const quiet = leader.change === undefined && leader.transfer === undefined;
+  const idle = leader.change === undefined && leader.transfer === undefined;
   const settled = state.commitIndex >= leader.startIndex && latest.index <= state.commitIndex;
-  if (!quiet || !settled || latest.configuration.outgoing !== undefined) return;
+  if (!idle || !settled || latest.configuration.outgoing !== undefined) return;
   const configuration = bindMembers(latest.configuration, incarnationLookup(leader));
   const formatVersion = Math.max(latest.formatVersion, commonFormat(state, latest.configuration));
   const bound = configuration.incarnations.size > latest.configuration.incarnations.size;
@@ -102,7 +102,7 @@ function beginChange(
   state: RaftState,
   out: Outbox,
   leader: Leader,
-  request: { readonly ticket: Ticket; readonly change: MembershipChange },
+  request: { readonly requestId: RequestId; readonly change: MembershipChange },
 ): void {
   const latest = state.configurations.latest();
   const target = targetOf(latest.configuration, request.change.target);
@@ -112,7 +112,7 @@ function beginChange(
   const newVoters = [...target.voters];
   const change: Change = {
     stage: 'catchingUp',
-    tickets: [request.ticket],
+    requestIds: [request.requestId],
     target,
     added: new Set(added),
     fence: fence ?? latest.fence,
@@ -166,8 +166,8 @@ function appendConfiguration(
 function finishChange(state: RaftState, out: Outbox, leader: Leader, change: Change): void {
   leader.change = undefined;
   const newVoters = [...change.target.voters];
-  for (const ticket of change.tickets) {
-    out.add({ type: 'done', ticket, oldVoters: change.oldVoters, newVoters });
+  for (const requestId of change.requestIds) {
+    out.add({ type: 'done', requestId, oldVoters: change.oldVoters, newVoters });
   }
   syncProgress(state, leader);
 }
@@ -180,7 +180,7 @@ function resumedChange(state: RaftState, outgoing: Configuration['voters']): Cha
   const isOfThisChange = newest !== undefined && sameSet(new Set(newest.newVoters), voters);
   return {
     stage: 'joint',
-    tickets: [],
+    requestIds: [],
     target: { voters, learners },
     added: new Set(),
     fence,
@@ -200,8 +200,8 @@ function catchUpVerdict(
   const { catchUpMarginEntries, catchUpTimeoutMs, catchUpTotalTimeoutMs } = state.options;
   const close = progress.matchIndex + catchUpMarginEntries >= state.log.lastIndex();
   if (close && progress.mode === 'replicate') return 'caughtUp';
-  const patience = catchUpTimeoutMs === 0 ? state.timing.electionTimeoutMs : catchUpTimeoutMs;
-  const silent = state.now - Math.max(progress.lastContact, change.startedAt) > patience;
+  const timeoutMs = catchUpTimeoutMs === 0 ? state.timing.electionTimeoutMs : catchUpTimeoutMs;
+  const silent = state.now - Math.max(progress.lastContact, change.startedAt) > timeoutMs;
   const tooLong = state.now - change.startedAt > catchUpTotalTimeoutMs;
   return silent || tooLong ? 'failed' : 'waiting';
 }
@@ -215,8 +215,8 @@ function failCatchUp(
   leader.change = undefined;
   syncProgress(state, leader);
   const reason = reasonOf('ECATCHUP', `Peer ${peer} failed to catch up`);
-  for (const ticket of change.tickets) out.refuse(ticket, reason);
-  keepHouse(state, out, leader);
+  for (const requestId of change.requestIds) out.reject(requestId, reason);
+  refreshConfiguration(state, out, leader);
 }
 
 /** Looks up the incarnations of followers. The leader's first entry has bound its own. */

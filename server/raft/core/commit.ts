@@ -26,7 +26,7 @@ export function commitTo(state: RaftState, out: Outbox, index: LogIndex): void {
   if (index <= state.commitIndex) return;
   state.commitIndex = index;
   out.add({ type: 'commit', index });
-  if (state.memberReads.byTicket.size > 0) releaseMemberReads(state, out);
+  if (state.memberReads.byRequestId.size > 0) releaseMemberReads(state, out);
 }
 
 /**

@@ -46,8 +46,8 @@ export function resetRecord(
   const kept = [...configuration.incarnations].filter(([peer]) => voters.has(peer));
   // Members that bootstrap a group do not know each other's incarnations. They start unbound, as
   // with initial_conf; otherwise each would reject the others.
-  const founds = configuration.voters.size === 0;
-  const incarnations = new Map(founds ? [] : [...kept, [self.id, self.incarnation] as const]);
+  const bootstraps = configuration.voters.size === 0;
+  const incarnations = new Map(bootstraps ? [] : [...kept, [self.id, self.incarnation] as const]);
   return {
     ...fresh,
     fence,
@@ -90,7 +90,7 @@ type Override = {
  * Tracks the configurations in the log (braft ConfigurationManager). A configuration is active as
  * soon as it is appended. If it is truncated, the previous one becomes active again (§6).
  */
-export class ConfigurationHistory {
+export class ConfigurationManager {
   /** The configuration from the snapshot or initial_conf. */
   #base: IndexedConfiguration;
   /** The configuration entries after `#base`, in increasing order of index. */
@@ -138,7 +138,7 @@ export class ConfigurationHistory {
 
   append(entry: IndexedConfiguration, term: Term): void {
     this.#later = [...this.#later, entry];
-    this.#follows(entry.index, term);
+    this.#resumeAt(entry.index, term);
   }
 
   /** Drops the configurations at and after `index`. Returns whether there were any. */
@@ -161,7 +161,7 @@ export class ConfigurationHistory {
     this.#base = base;
     this.#later = this.#later.filter((entry) => entry.index > keepAfter);
     if (this.#resumedAt !== undefined && this.#resumedAt <= keepAfter) this.#resumedAt = undefined;
-    this.#follows(base.index, term);
+    this.#resumeAt(base.index, term);
   }
 
   /** Activates a record until the log holds a configuration of `sinceTerm` or later. */
@@ -192,7 +192,7 @@ export class ConfigurationHistory {
    * Ends the override at a configuration entry of `sinceTerm` or later. Such an entry reflects the
    * reset, because every leader starts its term by appending its active configuration.
    */
-  #follows(index: LogIndex, term: Term): void {
+  #resumeAt(index: LogIndex, term: Term): void {
     if (this.#override === undefined || term < this.#override.sinceTerm) return;
     this.#resumedAt ??= index;
   }

@@ -1,9 +1,9 @@
 import type { LogWrite } from './entry.ts';
-import type { HardState, Ticket } from './event.ts';
+import type { HardState, RequestId } from './event.ts';
 import type { Incarnation, LogId, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { IndexedConfiguration } from './membership.ts';
 import type { Message, SnapshotMeta } from './message.ts';
-import type { Refusal } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../proto/model/rejection.ts';
 
 /**
  * An action that the driver must perform. Effects are performed in order, except that messages may
@@ -61,21 +61,21 @@ export type Effect =
       readonly from: PeerId;
       readonly copyId: string;
     }
-  | { readonly type: 'proposed'; readonly ticket: Ticket; readonly id: LogId }
+  | { readonly type: 'proposed'; readonly requestId: RequestId; readonly id: LogId }
   /** The read may be served once `index` is applied (dissertation §6.4). */
   | {
       readonly type: 'readReady';
-      readonly ticket: Ticket;
+      readonly requestId: RequestId;
       readonly index: LogIndex;
       /** The lease confirmed the read. Check the lease again just before responding. */
       readonly byLease: boolean;
     }
   /** A request was rejected. It has no effect unless `rejection.outcome` is `unknown`. */
-  | { readonly type: 'refused'; readonly ticket: Ticket; readonly refusal: Refusal }
+  | { readonly type: 'rejected'; readonly requestId: RequestId; readonly rejection: Rejection }
   /** An admin request succeeded: a change committed, a transfer started, a reset was applied. */
   | {
       readonly type: 'done';
-      readonly ticket: Ticket;
+      readonly requestId: RequestId;
       /** For membership changes: the voters before and after. */
       readonly oldVoters?: readonly PeerId[];
       readonly newVoters?: readonly PeerId[];
@@ -101,7 +101,7 @@ export type RoleChanged = {
   readonly term: Term;
   readonly leader: PeerId | undefined;
   readonly previousLeader: PeerId | undefined;
-  readonly reason: Refusal;
+  readonly reason: Rejection;
   /** Set for a leader: the first entry of its term, which must be applied before it serves. */
   readonly startIndex?: LogIndex;
 };

@@ -7,13 +7,13 @@ import type { DisruptedLeader, TimeoutNow, VoteRequest, VoteResponse } from './m
 import { envelope, replyEnvelope, type Outbox } from './outbox.ts';
 import { hasQuorum } from './quorum.ts';
 import { startRound } from './reads.ts';
-import type { Refusal } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../proto/model/rejection.ts';
 import { appendAsLeader, syncProgress } from './replication.ts';
 import {
   configurationOfState,
   counts,
   heartbeatIntervalMs,
-  hungUpPatienceMs,
+  reconnectTimeoutMs,
   isSticky,
   isUpToDate,
   mayCampaign,
@@ -30,7 +30,7 @@ import { becomeFollower, reasonOf, setRole } from './step-down.ts';
 export function startCampaign(
   state: RaftState,
   out: Outbox,
-  options: { readonly triggered: boolean; readonly reason: Refusal },
+  options: { readonly triggered: boolean; readonly reason: Rejection },
 ): void {
   assert(
     state.role.type !== 'leader',
@@ -52,14 +52,14 @@ export function startCampaign(
     disrupted: undefined,
   };
   setRole(state, out, { role, leader: undefined, reason: options.reason });
-  askForPreVotes(state, out, role);
+  requestPreVotes(state, out, role);
 }
 
 /**
  * Sends pre-vote requests to the voters that have not granted one. Called repeatedly, since a voter
  * may have been down or its lease on a failed leader may have expired since.
  */
-export function askForPreVotes(state: RaftState, out: Outbox, role: PreCandidate): void {
+export function requestPreVotes(state: RaftState, out: Outbox, role: PreCandidate): void {
   role.retryAt = MonotonicMs(state.now + heartbeatIntervalMs(state));
   const { id, incarnation } = state.options;
   const { granted, leaseRejected } = role.tally;
@@ -82,13 +82,13 @@ export function askForPreVotes(state: RaftState, out: Outbox, role: PreCandidate
 
 /** Handles RequestVote and pre-vote (figure 2; §5.4.1; dissertation §4.2.3, §9.6). */
 export function handleVoteRequest(state: RaftState, out: Outbox, request: VoteRequest): void {
-  if (!state.joined) return refuseVote(state, out, request, false);
+  if (!state.joined) return rejectVote(state, out, request, false);
   if (request.preVote) return handlePreVote(state, out, request);
 
   const upToDate = isUpToDate(state, request.lastLog);
   if (isSticky(state) && !namesMyLeader(state, request.disrupted)) {
     // Do not adopt the term either, or a removed server could depose a healthy leader.
-    return refuseVote(state, out, request, upToDate);
+    return rejectVote(state, out, request, upToDate);
   }
   if (request.term > state.hardState.term) {
     const reason = reasonOf('EHIGHERTERMREQUEST', `${request.from} campaigns in a higher term`);
@@ -99,7 +99,7 @@ export function handleVoteRequest(state: RaftState, out: Outbox, request: VoteRe
     state.hardState.votedFor === request.from &&
     state.hardState.votedIncarnation === request.fromIncarnation;
   if (request.term < state.hardState.term || !upToDate || !(free || repeated)) {
-    return refuseVote(state, out, request, false);
+    return rejectVote(state, out, request, false);
   }
   grantVote(state, out, request);
 }
@@ -123,7 +123,7 @@ export function handleVoteResponse(state: RaftState, out: Outbox, response: Vote
     record(role.tally, response);
     concludeVote(state, out, role);
   } else if (role.type === 'follower') {
-    handleLateConsent(state, out, response);
+    handleLatePreVote(state, out, response);
   }
 }
 
@@ -131,7 +131,7 @@ export function handleVoteResponse(state: RaftState, out: Outbox, response: Vote
  * Handles a pre-vote response that arrives after a heartbeat has made this node a follower again.
  * If the leader has stepped down for this node's vote(), the node still campaigns.
  */
-function handleLateConsent(state: RaftState, out: Outbox, { disrupted }: VoteResponse): void {
+function handleLatePreVote(state: RaftState, out: Outbox, { disrupted }: VoteResponse): void {
   if (namesMyLeader(state, disrupted) && mayCampaign(state)) becomeCandidate(state, out, disrupted);
 }
 
@@ -148,13 +148,13 @@ export function handleTimeoutNow(state: RaftState, out: Outbox, request: Timeout
  * within a few round trips. Voters that still hear from the leader reject the resulting pre-votes
  * (dissertation §9.6).
  */
-export function handlePeerHungUp(state: RaftState, peer: PeerId): void {
-  const { role, leader, options, leaderHungUpAt } = state;
-  if (role.type !== 'follower' || leader !== peer || leaderHungUpAt !== undefined) return;
+export function handlePeerDisconnected(state: RaftState, peer: PeerId): void {
+  const { role, leader, options, leaderDisconnectedAt } = state;
+  if (role.type !== 'follower' || leader !== peer || leaderDisconnectedAt !== undefined) return;
   // A leader lease relies on the full follower lease, so do not shorten it if leases are enabled.
   if (!options.preVote || options.leaderLease) return;
-  state.leaderHungUpAt = state.now;
-  const deadline = state.now + hungUpPatienceMs(state) * (1 + state.prng.next());
+  state.leaderDisconnectedAt = state.now;
+  const deadline = state.now + reconnectTimeoutMs(state) * (1 + state.prng.next());
   state.electionDeadline = MonotonicMs(Math.min(state.electionDeadline, deadline));
 }
 
@@ -177,7 +177,7 @@ function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLea
   state.hardState = { term, votedFor: id, votedIncarnation: incarnation };
   out.hardStateChanged();
   // Voters respond immediately or not at all, so retry a split vote before a full timeout (§5.2).
-  const share = CANDIDATE_PATIENCE_MIN + state.prng.next() * CANDIDATE_PATIENCE_SPREAD;
+  const share = CANDIDATE_TIMEOUT_MIN + state.prng.next() * CANDIDATE_TIMEOUT_SPREAD;
   state.electionDeadline = MonotonicMs(state.now + share * state.timing.electionTimeoutMs);
   const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${String(term)}`);
   const role = { type: 'candidate' as const, tally: emptyTally() };
@@ -234,18 +234,18 @@ function becomeLeader(state: RaftState, out: Outbox, votes: Tally['granted']): v
 function handlePreVote(state: RaftState, out: Outbox, request: VoteRequest): void {
   const upToDate = isUpToDate(state, request.lastLog);
   if (request.term <= state.hardState.term || !upToDate) {
-    return refuseVote(state, out, request, false);
+    return rejectVote(state, out, request, false);
   }
   const { id } = state.options;
   const { term } = state.hardState;
   if (request.triggered && state.role.type === 'leader') {
     const reason = reasonOf('ETRANSFERLEADERSHIP', `${request.from} was asked to take over`);
     becomeFollower(state, out, { term, leader: undefined, reason });
-    answerVote(state, out, request, { granted: true, disrupted: { leader: id, term } });
+    sendVoteResponse(state, out, request, { granted: true, disrupted: { leader: id, term } });
   } else if (isSticky(state) && !namesMyLeader(state, request.disrupted)) {
-    refuseVote(state, out, request, true);
+    rejectVote(state, out, request, true);
   } else {
-    answerVote(state, out, request, { granted: true });
+    sendVoteResponse(state, out, request, { granted: true });
   }
 }
 
@@ -268,10 +268,10 @@ function grantVote(state: RaftState, out: Outbox, request: VoteRequest): void {
     becomeFollower(state, out, { term, leader: undefined, reason });
   }
   resetElectionDeadline(state);
-  out.sendDurably({ ...replyEnvelope(state, request), ...voteAnswer(request, true) });
+  out.sendDurably({ ...replyEnvelope(state, request), ...voteResponseFields(request, true) });
 }
 
-function refuseVote(
+function rejectVote(
   state: RaftState,
   out: Outbox,
   request: VoteRequest,
@@ -279,26 +279,26 @@ function refuseVote(
 ): void {
   out.send({
     ...replyEnvelope(state, request),
-    ...voteAnswer(request, false),
+    ...voteResponseFields(request, false),
     rejectedByLease,
   });
 }
 
-function answerVote(
+function sendVoteResponse(
   state: RaftState,
   out: Outbox,
   request: VoteRequest,
-  answer: { readonly granted: boolean; readonly disrupted?: DisruptedLeader },
+  result: { readonly granted: boolean; readonly disrupted?: DisruptedLeader },
 ): void {
-  const disrupted = answer.disrupted === undefined ? {} : { disrupted: answer.disrupted };
+  const disrupted = result.disrupted === undefined ? {} : { disrupted: result.disrupted };
   out.send({
     ...replyEnvelope(state, request),
-    ...voteAnswer(request, answer.granted),
+    ...voteResponseFields(request, result.granted),
     ...disrupted,
   });
 }
 
-function voteAnswer(
+function voteResponseFields(
   request: VoteRequest,
   granted: boolean,
 ): Pick<VoteResponse, 'type' | 'preVote' | 'requestTerm' | 'granted' | 'rejectedByLease'> {
@@ -318,9 +318,9 @@ function record(tally: Tally, response: VoteResponse): void {
 function concludePreVote(state: RaftState, out: Outbox, role: PreCandidate): void {
   const { granted, leaseRejected } = role.tally;
   // Once the leader has stepped down, rejections caused only by its lease count as grants.
-  const gaveUp = role.disrupted !== undefined;
+  const leaderSteppedDown = role.disrupted !== undefined;
   const inFavour = (peer: PeerId): boolean =>
-    granted.has(peer) || (gaveUp && leaseRejected.has(peer));
+    granted.has(peer) || (leaderSteppedDown && leaseRejected.has(peer));
   if (hasQuorum(configurationOfState(state), inFavour)) {
     becomeCandidate(state, out, role.disrupted);
   }
@@ -347,7 +347,7 @@ function emptyTally(): Tally {
 }
 
 /** A candidate waits for votes for MIN to MIN + SPREAD times the election timeout. */
-const CANDIDATE_PATIENCE_MIN = 0.3;
-const CANDIDATE_PATIENCE_SPREAD = 0.5;
+const CANDIDATE_TIMEOUT_MIN = 0.3;
+const CANDIDATE_TIMEOUT_SPREAD = 0.5;
 
 const NEVER = MonotonicMs(Number.NEGATIVE_INFINITY);

@@ -11,11 +11,11 @@ import type { MembershipChange } from './membership.ts';
 import type { Message, SnapshotMeta } from './message.ts';
 
 /** Identifies a request; the effect with its result repeats the id. A driver never reuses one. */
-export type Ticket = number;
+export type RequestId = number;
 
 /** One task to replicate (braft Task). */
 export type Proposal = {
-  readonly ticket: Ticket;
+  readonly requestId: RequestId;
   readonly data: Uint8Array;
   /** Reject the proposal unless the leader is still in this term (braft expected_term). */
   readonly expectedTerm?: Term;
@@ -37,7 +37,7 @@ export type Event =
   | {
       readonly type: 'read';
       readonly now: MonotonicMs;
-      readonly ticket: Ticket;
+      readonly requestId: RequestId;
       readonly consistency: ReadConsistency;
     }
   /** All `persist` writes up to `lastLog` are durable; `hardState` is the saved hard state. */
@@ -59,7 +59,7 @@ export type Event =
   /** The transport lost its connection to a peer; messages in flight may be lost. */
   | { readonly type: 'peerUnreachable'; readonly peer: PeerId }
   /** The inbound connection from a peer was closed. */
-  | { readonly type: 'peerHungUp'; readonly peer: PeerId }
+  | { readonly type: 'peerDisconnected'; readonly peer: PeerId }
   /** A peer announced which format versions it can read. */
   | {
       readonly type: 'peerAnnounced';
@@ -70,7 +70,7 @@ export type Event =
   | {
       readonly type: 'changeMembership';
       readonly now: MonotonicMs;
-      readonly ticket: Ticket;
+      readonly requestId: RequestId;
       readonly change: MembershipChange;
     }
   /**
@@ -80,28 +80,28 @@ export type Event =
   | {
       readonly type: 'resetPeers';
       readonly now: MonotonicMs;
-      readonly ticket: Ticket;
+      readonly requestId: RequestId;
       readonly voters: ReadonlySet<PeerId>;
       readonly term: Term;
       /** A leader of these voters must have a log at least this up to date. */
       readonly lastLog?: LogId;
     }
   /** Rolls back a reset that no log entry reflects yet, restoring the log's configuration. */
-  | { readonly type: 'undoReset'; readonly now: MonotonicMs; readonly ticket: Ticket }
+  | { readonly type: 'undoReset'; readonly now: MonotonicMs; readonly requestId: RequestId }
   /**
    * braft transfer_leadership_to. Without a target, picks the most up-to-date follower (ANY_PEER).
    */
   | {
       readonly type: 'transferLeadership';
       readonly now: MonotonicMs;
-      readonly ticket: Ticket;
+      readonly requestId: RequestId;
       readonly target: PeerId | undefined;
     }
   /** braft vote(): campaign even though the leader is healthy. */
   | {
       readonly type: 'campaign';
       readonly now: MonotonicMs;
-      readonly ticket: Ticket;
+      readonly requestId: RequestId;
       readonly electionTimeoutMs: number;
     }
   /** braft reset_election_timeout_ms, both forms (the caller has computed the drift). */

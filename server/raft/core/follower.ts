@@ -12,22 +12,27 @@ import type {
 } from './message.ts';
 import { releaseMemberReads } from './member-reads.ts';
 import { replyEnvelope, type Outbox } from './outbox.ts';
-import { loyalMs, resetElectionDeadline, TRANSFER_FORGOTTEN, type RaftState } from './state.ts';
+import {
+  followerLeaseMs,
+  resetElectionDeadline,
+  TRANSFER_FORGOTTEN,
+  type RaftState,
+} from './state.ts';
 import { becomeFollower, reasonOf } from './step-down.ts';
 
 /** Handles AppendEntries (figure 2). */
 export function handleAppendRequest(state: RaftState, out: Outbox, request: AppendRequest): void {
   if (!followLeader(state, out, request)) {
-    return answer(state, out, request, refusal(state, request));
+    return respond(state, out, request, rejectionOf(state, request));
   }
   const { previous, entries } = afterCommitted(state, request);
   if (!state.log.holds(previous)) {
-    return answer(state, out, request, refusal(state, request));
+    return respond(state, out, request, rejectionOf(state, request));
   }
   const write = reconcile(state, entries);
   appendAsFollower(state, out, write);
   const matchIndex = LogIndex(previous.index + entries.length);
-  answer(state, out, request, { accepted: true, matchIndex });
+  respond(state, out, request, { accepted: true, matchIndex });
   // Commit only up to matchIndex: later entries may still be from a deposed leader (§5.3).
   commitTo(state, out, LogIndex(Math.min(request.commitIndex, matchIndex)));
 }
@@ -57,10 +62,10 @@ export function handleHeartbeatRequest(
 ): void {
   const followed = followLeader(state, out, request);
   if (followed) {
-    noteTransferId(state, request);
+    recordTransferId(state, request);
     commitTo(state, out, LogIndex(Math.min(request.commitIndex, state.log.lastIndex())));
   }
-  const answer: Message = {
+  const respond: Message = {
     ...replyEnvelope(state, request),
     type: 'heartbeatResponse',
     // Rounds start at 1, so a response to a stale or conflicting leader confirms no round.
@@ -68,12 +73,12 @@ export function handleHeartbeatRequest(
     transferId: followed ? request.transferId : 0,
     readonly: state.readonly,
     installing: state.downloading !== undefined,
-    loyalMs: loyalMs(state),
+    followerLeaseMs: followerLeaseMs(state),
     hasSpace: state.hasSpace,
   };
   // Persist the term first. Otherwise the node could restart without its follower lease.
-  if (state.durableHardState.term < state.hardState.term) out.sendDurably(answer);
-  else out.send(answer);
+  if (state.durableHardState.term < state.hardState.term) out.sendDurably(respond);
+  else out.send(respond);
 }
 
 /** Handles InstallSnapshot (figure 13) by starting the download. The log is replaced afterwards. */
@@ -127,7 +132,7 @@ export function handleSnapshotDownloaded(
   state.commitIndex = meta.lastIncluded.index;
   out.install(meta, resetLog);
   releaseMemberReads(state, out);
-  answerInstalled(state, out, meta);
+  respondInstalled(state, out, meta);
 }
 
 export function handleSnapshotDownloadFailed(state: RaftState, offer: OfferedSnapshot): void {
@@ -165,7 +170,7 @@ function followLeader(
   }
   if (request.toIncarnation === state.options.incarnation) state.joined = true;
   state.lastLeaderContact = state.now;
-  state.leaderHungUpAt = undefined;
+  state.leaderDisconnectedAt = undefined;
   resetElectionDeadline(state);
   return true;
 }
@@ -200,7 +205,7 @@ function appendAsFollower(state: RaftState, out: Outbox, write: LogWrite): void 
   }
 }
 
-function answer(
+function respond(
   state: RaftState,
   out: Outbox,
   request: AppendRequest,
@@ -217,13 +222,13 @@ function answer(
   else out.send(reply);
 }
 
-function refusal(state: RaftState, request: AppendRequest): AppendOutcome {
+function rejectionOf(state: RaftState, request: AppendRequest): AppendOutcome {
   const { index, term } = request.previous;
   const hint: LogId = state.log.lastIdNotAbove(index, term);
   return { accepted: false, previousIndex: index, hint };
 }
 
-function answerInstalled(state: RaftState, out: Outbox, meta: SnapshotMeta): void {
+function respondInstalled(state: RaftState, out: Outbox, meta: SnapshotMeta): void {
   const { leader } = state;
   if (leader === undefined) return;
   const { term } = state.hardState;
@@ -240,7 +245,7 @@ function answerInstalled(state: RaftState, out: Outbox, meta: SnapshotMeta): voi
   });
 }
 
-function noteTransferId(state: RaftState, request: HeartbeatRequest): void {
+function recordTransferId(state: RaftState, request: HeartbeatRequest): void {
   const { term, transferId } = request;
   const { transferSeen: seen } = state;
   const known = seen.term === term && seen.id !== TRANSFER_FORGOTTEN;

@@ -46,8 +46,8 @@ export {
 } from '../../../proto/model/ids.ts';
 export type { Effect } from './effect.ts';
 export type { LogEntry } from './entry.ts';
-export type { Event, HardState, Proposal, ReadConsistency, Ticket } from './event.ts';
+export type { Event, HardState, Proposal, ReadConsistency, RequestId } from './event.ts';
 export type { Configuration, ConfigurationRecord, MembershipChange } from './membership.ts';
 export type { Message, SnapshotMeta } from './message.ts';
 export type { Recovered } from './recovered.ts';
-export type { Refusal } from '../../../proto/model/rejection.ts';
+export type { Rejection } from '../../../proto/model/rejection.ts';

@@ -1,4 +1,4 @@
-import { advanceCatchUp, keepHouse } from './change.ts';
+import { advanceCatchUp, refreshConfiguration } from './change.ts';
 import { advanceCommitAsLeader } from './commit.ts';
 import type { LogEntry } from './entry.ts';
 import type { Proposal } from './event.ts';
@@ -12,13 +12,13 @@ import type {
 import type { Outbox } from './outbox.ts';
 import { becomeProbe, becomeReplicate, type Progress } from './progress.ts';
 import { confirmRounds, heardQuorum, startRound } from './reads.ts';
-import type { RaftErrorCode, Refusal } from '../../../proto/model/rejection.ts';
+import type { RaftErrorCode, Rejection } from '../../../proto/model/rejection.ts';
 import {
-  acceptsAnswerFrom,
+  acceptsResponseFrom,
   appendAsLeader,
   evaluateReadonly,
   offerSnapshot,
-  probeAgain,
+  sendLossCheck,
   replicate,
   sendFetched,
   snapshotOfferExpired,
@@ -29,22 +29,22 @@ import { advanceTransfer, expireTransfer } from './transfer.ts';
 
 /** Appends the accepted proposals as one batch of entries (§5.3; braft apply). */
 export function handlePropose(state: RaftState, out: Outbox, proposals: readonly Proposal[]): void {
-  const refusal = refusalToPropose(state);
+  const rejection = proposalRejection(state);
   const { role: leader } = state;
   const entries: LogEntry[] = [];
   const { term } = state.hardState;
   let index = state.log.lastIndex();
-  for (const { ticket, data, expectedTerm } of proposals) {
-    if (refusal !== undefined) {
-      out.refuse(ticket, refusal);
+  for (const { requestId, data, expectedTerm } of proposals) {
+    if (rejection !== undefined) {
+      out.reject(requestId, rejection);
     } else if (expectedTerm !== undefined && expectedTerm !== term) {
       const text = `expected term ${String(expectedTerm)}, but the current term is ${String(term)}`;
-      out.refuse(ticket, reasonOf('EPERM', text));
+      out.reject(requestId, reasonOf('EPERM', text));
     } else {
       index = next(index);
       const id = { term, index };
       entries.push({ kind: 'data', id, data });
-      out.add({ type: 'proposed', ticket, id });
+      out.add({ type: 'proposed', requestId, id });
     }
   }
   if (leader.type === 'leader' && entries.length > 0) appendAsLeader(state, out, leader, entries);
@@ -56,15 +56,15 @@ export function handleAppendResponse(
   out: Outbox,
   response: AppendResponse,
 ): void {
-  const heard = hear(state, out, response);
-  if (heard === undefined) return;
-  const { leader, progress } = heard;
+  const responder = acceptResponse(state, out, response);
+  if (responder === undefined) return;
+  const { leader, progress } = responder;
   updateReadonly(state, leader, progress, response.readonly);
   const { outcome } = response;
   if (outcome.accepted) {
-    accept(state, out, heard, outcome.matchIndex);
+    accept(state, out, responder, outcome.matchIndex);
   } else {
-    handleRefusal(state, progress, outcome);
+    handleAppendRejection(state, progress, outcome);
     replicate(state, out, progress);
   }
 }
@@ -77,11 +77,11 @@ export function handleHeartbeatResponse(
   out: Outbox,
   response: HeartbeatResponse,
 ): void {
-  const heard = hear(state, out, response);
-  if (heard === undefined) return;
-  const { leader, progress } = heard;
+  const responder = acceptResponse(state, out, response);
+  if (responder === undefined) return;
+  const { leader, progress } = responder;
   progress.ackedRound = Math.max(progress.ackedRound, response.round);
-  progress.loyalMs = response.loyalMs;
+  progress.followerLeaseMs = response.followerLeaseMs;
   progress.hasSpace = response.hasSpace;
   progress.ackedTransfer = Math.max(progress.ackedTransfer, response.transferId);
   updateReadonly(state, leader, progress, response.readonly);
@@ -95,8 +95,9 @@ export function handleInstallSnapshotResponse(
   out: Outbox,
   response: InstallSnapshotResponse,
 ): void {
-  const heard = hear(state, out, response);
-  if (heard !== undefined && response.accepted) accept(state, out, heard, response.matchIndex);
+  const responder = acceptResponse(state, out, response);
+  if (responder !== undefined && response.accepted)
+    accept(state, out, responder, response.matchIndex);
 }
 
 /** Sends entries that were read from disk for a lagging follower. */
@@ -145,7 +146,7 @@ export function handleSnapshotSendFailed(state: RaftState, peer: PeerId): void {
  * dissertation §6.2).
  */
 export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateByMs: number): void {
-  if (lateByMs > 0) forgiveSilence(leader, lateByMs);
+  if (lateByMs > 0) discountStall(leader, lateByMs);
   if (state.options.checkQuorum && !heardQuorum(state, leader)) {
     const { term } = state.hardState;
     const reason = reasonOf(
@@ -155,17 +156,17 @@ export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateBy
     return becomeFollower(state, out, { term, leader: undefined, reason });
   }
   if (state.now >= leader.nextHeartbeatAt) startRound(state, out, leader);
-  if (expireTransfer(state, out, leader)) keepHouse(state, out, leader);
+  if (expireTransfer(state, out, leader)) refreshConfiguration(state, out, leader);
   advanceCatchUp(state, out, leader);
 }
 
-type Heard = { readonly leader: Leader; readonly progress: Progress };
+type Responder = { readonly leader: Leader; readonly progress: Progress };
 
 /**
  * Validates the sender and term of a response and records the contact. Returns undefined if the
  * response must be ignored. A higher term makes the leader step down (§5.1).
  */
-function hear(state: RaftState, out: Outbox, response: Message): Heard | undefined {
+function acceptResponse(state: RaftState, out: Outbox, response: Message): Responder | undefined {
   if (response.term > state.hardState.term) {
     const reason = reasonOf('EHIGHERTERMRESPONSE', `${response.from} is in a higher term`);
     becomeFollower(state, out, { term: response.term, leader: undefined, reason });
@@ -175,17 +176,17 @@ function hear(state: RaftState, out: Outbox, response: Message): Heard | undefin
   if (leader.type !== 'leader' || response.term < state.hardState.term) return undefined;
   const progress = leader.progress.get(response.from);
   if (progress === undefined) return undefined;
-  const firstHeard = progress.incarnation === undefined;
-  if (!acceptsAnswerFrom(state, progress, response.fromIncarnation)) return undefined;
+  const firstResponse = progress.incarnation === undefined;
+  if (!acceptsResponseFrom(state, progress, response.fromIncarnation)) return undefined;
   progress.lastContact = state.now;
-  progress.answered = true;
+  progress.responded = true;
   progress.consecutiveErrors = 0;
-  if (firstHeard) keepHouse(state, out, leader);
+  if (firstResponse) refreshConfiguration(state, out, leader);
   return { leader, progress };
 }
 
-function accept(state: RaftState, out: Outbox, heard: Heard, matchIndex: LogIndex): void {
-  const { leader, progress } = heard;
+function accept(state: RaftState, out: Outbox, responder: Responder, matchIndex: LogIndex): void {
+  const { leader, progress } = responder;
   const advanced = matchIndex > progress.matchIndex;
   if (advanced) progress.matchIndex = matchIndex;
   progress.inFlight.freeTo(progress.matchIndex);
@@ -200,7 +201,7 @@ function accept(state: RaftState, out: Outbox, heard: Heard, matchIndex: LogInde
   advanceCatchUp(state, out, leader);
 }
 
-function handleRefusal(
+function handleAppendRejection(
   state: RaftState,
   progress: Progress,
   outcome: Extract<AppendResponse['outcome'], { accepted: false }>,
@@ -232,7 +233,7 @@ function resumeSending(
     if (!installing && snapshotOfferExpired(state, progress)) offerSnapshot(state, out, progress);
     return;
   }
-  if (timeToCheck(state, progress)) lookForLosses(state, out, progress);
+  if (timeToCheck(state, progress)) checkForLoss(state, out, progress);
   replicate(state, out, progress);
 }
 
@@ -241,13 +242,13 @@ function timeToCheck(state: RaftState, progress: Progress): boolean {
   return state.now >= progress.checkedAt + heartbeatIntervalMs(state) / 2;
 }
 
-function lookForLosses(state: RaftState, out: Outbox, progress: Progress): void {
+function checkForLoss(state: RaftState, out: Outbox, progress: Progress): void {
   const { matchIndex, matchAtCheck } = progress;
   const stuck = progress.inFlight.entries() > 0 && matchIndex === matchAtCheck;
   progress.checkedAt = state.now;
   progress.matchAtCheck = matchIndex;
   if (progress.mode === 'probe') progress.probing = false;
-  else if (stuck) probeAgain(state, out, progress);
+  else if (stuck) sendLossCheck(state, out, progress);
 }
 
 function updateReadonly(
@@ -261,22 +262,22 @@ function updateReadonly(
   evaluateReadonly(state, leader);
 }
 
-function refusalToPropose(state: RaftState): Refusal | undefined {
+function proposalRejection(state: RaftState): Rejection | undefined {
   const { role } = state;
   const known = state.leader === undefined ? {} : { leader: state.leader };
-  const refuse = (code: RaftErrorCode, text: string): Refusal => ({
+  const reject = (code: RaftErrorCode, text: string): Rejection => ({
     ...reasonOf(code, text),
     ...known,
   });
-  if (role.type !== 'leader') return refuse('EPERM', 'is not leader');
-  if (role.transfer !== undefined) return refuse('EBUSY', 'is transferring leadership');
-  if (state.readonly) return refuse('EREADONLY', 'this node is in read-only mode');
-  if (role.majorityReadonly) return refuse('EREADONLY', 'a majority is in read-only mode');
+  if (role.type !== 'leader') return reject('EPERM', 'is not leader');
+  if (role.transfer !== undefined) return reject('EBUSY', 'is transferring leadership');
+  if (state.readonly) return reject('EREADONLY', 'this node is in read-only mode');
+  if (role.majorityReadonly) return reject('EREADONLY', 'a majority is in read-only mode');
   return undefined;
 }
 
 /** Excludes the time for which this node was stalled from its followers' timeouts. */
-function forgiveSilence(leader: Leader, lateByMs: number): void {
+function discountStall(leader: Leader, lateByMs: number): void {
   for (const progress of leader.progress.values()) {
     progress.lastContact = MonotonicMs(progress.lastContact + lateByMs);
   }

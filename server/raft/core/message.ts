@@ -98,7 +98,7 @@ export type HeartbeatResponse = Envelope & {
   /** The follower is downloading a snapshot, so the leader need not offer it again. */
   readonly installing: boolean;
   /** How long after the round was sent the follower will not vote for another candidate. */
-  readonly loyalMs: number;
+  readonly followerLeaseMs: number;
   /** The follower has free disk space, so it can take over from a leader whose disk is full. */
   readonly hasSpace: boolean;
 };
@@ -128,14 +128,14 @@ export type TimeoutNow = Envelope & {
 export type ReadIndexRequest = Envelope & {
   readonly type: 'readIndexRequest';
   /** Identifies the request, together with `epoch`, which differs for each run of the process. */
-  readonly ticket: number;
+  readonly requestId: number;
   readonly epoch: number;
 };
 
 /** A read index that a quorum confirmed after the request arrived. */
 export type ReadIndexResponse = Envelope & {
   readonly type: 'readIndexResponse';
-  readonly ticket: number;
+  readonly requestId: number;
   readonly epoch: number;
   readonly index: LogIndex;
 };

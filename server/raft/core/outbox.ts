@@ -1,10 +1,10 @@
 import { assert, fail } from './assert.ts';
 import type { Effect } from './effect.ts';
 import type { LogEntry } from './entry.ts';
-import type { Ticket } from './event.ts';
+import type { RequestId } from './event.ts';
 import type { Incarnation, LogIndex, PeerId } from '../../../proto/model/ids.ts';
 import type { Message, SnapshotMeta } from './message.ts';
-import type { Refusal } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../proto/model/rejection.ts';
 import { configurationOfState, type RaftState } from './state.ts';
 
 /**
@@ -66,8 +66,8 @@ export class Outbox {
     this.#configurationChanged = true;
   }
 
-  refuse(ticket: Ticket, refusal: Refusal): void {
-    this.#effects.push({ type: 'refused', ticket, refusal });
+  reject(requestId: RequestId, rejection: Rejection): void {
+    this.#effects.push({ type: 'rejected', requestId, rejection });
   }
 
   note(
@@ -89,8 +89,8 @@ export class Outbox {
       effects.push({ type: 'install', ...this.#install, ...hardState, thenSend: this.#thenSend });
     } else if (this.#mustPersist()) {
       const truncateFrom = this.#truncateFrom;
-      const cut = truncateFrom === undefined ? {} : { truncateFrom };
-      const write = { entries: this.#entries, ...cut };
+      const truncation = truncateFrom === undefined ? {} : { truncateFrom };
+      const write = { entries: this.#entries, ...truncation };
       effects.push({ type: 'persist', write, thenSend: this.#thenSend, ...hardState });
     }
     for (const effect of this.#effects) effects.push(effect);

@@ -32,7 +32,7 @@ export type Progress = {
   /** Time of the last response. Starts at the creation of this progress. */
   lastContact: MonotonicMs;
   /** Whether the follower has responded to this leader at all. */
-  answered: boolean;
+  responded: boolean;
   /** Time and match index of the last loss check. An unchanged match index suggests a loss. */
   checkedAt: MonotonicMs;
   matchAtCheck: LogIndex;
@@ -41,7 +41,7 @@ export type Progress = {
   /** The highest read round that the follower acknowledged. Never decreases. */
   ackedRound: number;
   /** The follower lease duration from the follower's last heartbeat response. */
-  loyalMs: number;
+  followerLeaseMs: number;
   /** Whether the follower reported free disk space in its last heartbeat response. */
   hasSpace: boolean;
   /** The highest transfer id that the follower acknowledged. Never decreases. */
@@ -69,12 +69,12 @@ export function createProgress(
     fetching: false,
     inFlight: new InFlight(),
     lastContact: start.now,
-    answered: false,
+    responded: false,
     checkedAt: start.now,
     matchAtCheck: LogIndex(0),
     checkedAfter: undefined,
     ackedRound: 0,
-    loyalMs: 0,
+    followerLeaseMs: 0,
     hasSpace: false,
     ackedTransfer: 0,
     readonlyIndex: 0,

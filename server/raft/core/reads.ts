@@ -1,7 +1,7 @@
 import { assert } from './assert.ts';
 import { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
-import type { ReadConsistency, Ticket } from './event.ts';
-import { askLeaderForRead } from './member-reads.ts';
+import type { ReadConsistency, RequestId } from './event.ts';
+import { requestReadIndex } from './member-reads.ts';
 import type { ReadIndexRequest } from './message.ts';
 import { envelope, replyEnvelope, type Outbox } from './outbox.ts';
 import { hasQuorum, quorumValue } from './quorum.ts';
@@ -19,26 +19,26 @@ const READ_ROUNDS_MAX = 4;
 export function handleRead(
   state: RaftState,
   out: Outbox,
-  request: { readonly ticket: Ticket; readonly consistency: ReadConsistency },
+  request: { readonly requestId: RequestId; readonly consistency: ReadConsistency },
 ): void {
   const { role: leader } = state;
-  const { ticket } = request;
+  const { requestId } = request;
   if (leader.type !== 'leader') {
     if (request.consistency === 'member' && state.leader !== undefined) {
-      askLeaderForRead(state, out, { ticket, leader: state.leader });
+      requestReadIndex(state, out, { requestId, leader: state.leader });
       return;
     }
     const text = request.consistency === 'member' ? 'no leader is known' : 'is not leader';
-    const refusal = reasonOf('EPERM', text);
+    const rejection = reasonOf('EPERM', text);
     const known = state.leader === undefined ? {} : { leader: state.leader };
-    out.refuse(ticket, { ...refusal, ...known });
+    out.reject(requestId, { ...rejection, ...known });
     return;
   }
   if (request.consistency === 'lease' && isLeaseValid(state, state.now)) {
-    out.add({ type: 'readReady', ticket, index: state.commitIndex, byLease: true });
+    out.add({ type: 'readReady', requestId, index: state.commitIndex, byLease: true });
     return;
   }
-  joinRound(state, out, { leader, reader: ticket });
+  joinRound(state, out, { leader, reader: requestId });
 }
 
 /** Handles a member's read index request. A non-leader ignores it; the member retries. */
@@ -105,8 +105,9 @@ export function confirmRounds(state: RaftState, out: Outbox, leader: Leader): vo
   const open = leader.rounds.findIndex((round) => round.round > confirmed);
   for (const round of leader.rounds.splice(0, open === -1 ? leader.rounds.length : open)) {
     leader.leaseStart = round.sentAt;
-    leader.leaseMs = loyaltySince(leader, round.round);
-    for (const reader of round.readers) answer(state, out, { reader, index: round.readIndex });
+    leader.leaseMs = shortestFollowerLease(leader, round.round);
+    for (const reader of round.readers)
+      releaseReader(state, out, { reader, index: round.readIndex });
   }
   if (leader.waitingReads.length > 0 && roundsWithReaders(leader) < READ_ROUNDS_MAX) {
     startRound(state, out, leader);
@@ -135,9 +136,11 @@ export function leaseState(
  * Returns how long after `round` no other leader can be elected. Follower leases differ while a new
  * election timeout is being rolled out, so the shortest one applies.
  */
-function loyaltySince(leader: Leader, round: number): number {
-  const loyal = [...leader.progress.values()].filter(({ ackedRound }) => ackedRound >= round);
-  return Math.min(...loyal.map(({ loyalMs }) => loyalMs), Infinity);
+function shortestFollowerLease(leader: Leader, round: number): number {
+  const acknowledged = [...leader.progress.values()].filter(
+    ({ ackedRound }) => ackedRound >= round,
+  );
+  return Math.min(...acknowledged.map(({ followerLeaseMs }) => followerLeaseMs), Infinity);
 }
 
 /**
@@ -152,18 +155,18 @@ export function heardQuorum(state: RaftState, leader: Leader): boolean {
   );
 }
 
-function answer(
+function releaseReader(
   state: RaftState,
   out: Outbox,
   { reader, index }: { readonly reader: Reader; readonly index: LogIndex },
 ): void {
   if (typeof reader === 'number') {
-    out.add({ type: 'readReady', ticket: reader, index, byLease: false });
+    out.add({ type: 'readReady', requestId: reader, index, byLease: false });
     return;
   }
-  const { ticket, epoch } = reader;
-  const ends = replyEnvelope(state, reader);
-  out.send({ ...ends, type: 'readIndexResponse', ticket, epoch, index });
+  const { requestId, epoch } = reader;
+  const header = replyEnvelope(state, reader);
+  out.send({ ...header, type: 'readIndexResponse', requestId, epoch, index });
 }
 
 function roundsWithReaders({ rounds }: Leader): number {

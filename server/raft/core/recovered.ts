@@ -38,5 +38,5 @@ export type Recovered = {
   /** False for an empty disk, which must not vote until a leader addresses its incarnation. */
   readonly joined: boolean;
   /** The longest follower lease that this node may have granted before it restarted; default 0. */
-  readonly loyalMs?: number;
+  readonly followerLeaseMs?: number;
 };

@@ -8,12 +8,12 @@ import { configurationOfState, counts, progressOf, type Leader, type RaftState }
 
 /** Makes the leader track exactly the other members and the peers that are catching up. */
 export function syncProgress(state: RaftState, leader: Leader): void {
-  const wanted = new Set(membersOf(configurationOfState(state)));
-  for (const peer of leader.change?.added ?? []) wanted.add(peer);
-  wanted.delete(state.options.id);
-  for (const peer of leader.progress.keys()) if (!wanted.has(peer)) leader.progress.delete(peer);
+  const tracked = new Set(membersOf(configurationOfState(state)));
+  for (const peer of leader.change?.added ?? []) tracked.add(peer);
+  tracked.delete(state.options.id);
+  for (const peer of leader.progress.keys()) if (!tracked.has(peer)) leader.progress.delete(peer);
   const start = { lastIndex: state.log.lastIndex(), now: state.now };
-  for (const peer of wanted) {
+  for (const peer of tracked) {
     if (!leader.progress.has(peer)) leader.progress.set(peer, createProgress(peer, start));
   }
 }
@@ -70,7 +70,7 @@ export function replicate(state: RaftState, out: Outbox, progress: Progress): vo
 }
 
 /** Sends a loss check: an empty append that the follower rejects if it missed an earlier one. */
-export function probeAgain(state: RaftState, out: Outbox, progress: Progress): void {
+export function sendLossCheck(state: RaftState, out: Outbox, progress: Progress): void {
   const { checkedAfter, matchIndex, nextIndex } = progress;
   // A response can take longer than the check interval, so resend an outstanding check unchanged.
   const isOpen = checkedAfter !== undefined && checkedAfter > matchIndex;
@@ -113,7 +113,7 @@ export function offerSnapshot(state: RaftState, out: Outbox, progress: Progress)
 }
 
 /** Whether a response comes from the member's expected incarnation. Pins the first one seen. */
-export function acceptsAnswerFrom(
+export function acceptsResponseFrom(
   state: RaftState,
   progress: Progress,
   incarnation: Incarnation,

@@ -15,14 +15,14 @@ export function handleReset(state: RaftState, out: Outbox, event: Reset | Undo):
 
 /** Adopts the new voters in a new term, on this node only. */
 function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
-  const { ticket, voters, term, lastLog } = event;
+  const { requestId, voters, term, lastLog } = event;
   const latest = state.configurations.latest();
   const { configuration } = latest;
   const busy = state.role.type === 'leader' && state.role.change !== undefined;
   if (voters.size === 0) {
-    return out.refuse(ticket, reasonOf('EINVAL', 'new_peers is empty'));
+    return out.reject(requestId, reasonOf('EINVAL', 'new_peers is empty'));
   }
-  if (busy) return out.refuse(ticket, reasonOf('EBUSY', 'is changing the configuration'));
+  if (busy) return out.reject(requestId, reasonOf('EBUSY', 'is changing the configuration'));
   const same =
     configuration.outgoing === undefined &&
     configuration.voters.size === voters.size &&
@@ -30,7 +30,7 @@ function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
   if (!same) {
     if (term <= state.hardState.term) {
       const text = `the term has advanced to ${String(state.hardState.term)}; retry the reset`;
-      return out.refuse(ticket, reasonOf('EBUSY', text));
+      return out.reject(requestId, reasonOf('EBUSY', text));
     }
     const record = resetRecord(latest, voters, state.options);
     state.configurations.override({ record, sinceTerm: term, lastLog });
@@ -38,19 +38,19 @@ function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
     becomeFollower(state, out, { term, leader: undefined, reason: RESET });
     out.configurationChanged();
   }
-  out.add({ type: 'done', ticket });
+  out.add({ type: 'done', requestId });
 }
 
 /** Restores the log's configuration. The term is kept, as this node may have voted in it. */
-function undoReset(state: RaftState, out: Outbox, { ticket }: Undo): void {
+function undoReset(state: RaftState, out: Outbox, { requestId }: Undo): void {
   if (!state.configurations.isOverridden()) {
     const text = 'cannot roll back the reset: the log holds an entry of the new lineage';
-    return out.refuse(ticket, reasonOf('EPERM', text));
+    return out.reject(requestId, reasonOf('EPERM', text));
   }
   state.configurations.endOverride();
   becomeFollower(state, out, { term: state.hardState.term, leader: undefined, reason: RESET });
   out.configurationChanged();
-  out.add({ type: 'done', ticket });
+  out.add({ type: 'done', requestId });
 }
 
 const RESET = reasonOf('ESETPEER', 'the peers were reset');

@@ -1,13 +1,13 @@
 import { assert, fail } from './assert.ts';
 import {
-  ConfigurationHistory,
+  ConfigurationManager,
   initialRecord,
   resetRecord,
   isBoundTo,
   isVoter,
   membersOf,
 } from './configuration.ts';
-import type { HardState, OfferedSnapshot, Ticket } from './event.ts';
+import type { HardState, OfferedSnapshot, RequestId } from './event.ts';
 import {
   compareLogIds,
   LogIndex,
@@ -47,12 +47,12 @@ export type PreCandidate = {
 export type Candidate = { readonly type: 'candidate'; readonly tally: Tally };
 
 /** A read that waits for its read index: a local request, or a request from another member. */
-export type Reader = Ticket | ReadIndexRequest;
+export type Reader = RequestId | ReadIndexRequest;
 
 /** A pending read on a member that is not the leader. */
 export type MemberRead = {
   readonly since: MonotonicMs;
-  askedAt: MonotonicMs;
+  requestedAt: MonotonicMs;
   /** The read index from the leader; undefined until the leader has responded. */
   index: LogIndex | undefined;
 };
@@ -77,7 +77,7 @@ export type Transfer = {
 export type Change = {
   stage: 'catchingUp' | 'joint' | 'stable';
   /** The requests that wait for the result. Empty if inherited from an earlier leader. */
-  readonly tickets: Ticket[];
+  readonly requestIds: RequestId[];
   readonly target: Pick<Configuration, 'voters' | 'learners'>;
   /** The new voters, which must catch up before the change is written to the log. */
   readonly added: ReadonlySet<PeerId>;
@@ -136,7 +136,7 @@ export type RaftState = {
   /** The last log entry known to be durable. Decreases only when the log is truncated or reset. */
   durableIndex: LogIndex;
   readonly log: RaftLog;
-  readonly configurations: ConfigurationHistory;
+  readonly configurations: ConfigurationManager;
   /** The highest index known to be committed. Never decreases and never exceeds the last index. */
   commitIndex: LogIndex;
   /** The highest index that the state machine has applied. Never above `commitIndex`. */
@@ -156,9 +156,9 @@ export type RaftState = {
    */
   lastLeaderContact: MonotonicMs;
   /** When the leader's connection closed. Cleared by the next message from a leader. */
-  leaderHungUpAt: MonotonicMs | undefined;
+  leaderDisconnectedAt: MonotonicMs | undefined;
   /** End of a follower lease granted before a restart or before the timeouts changed. */
-  loyalUntil: MonotonicMs;
+  followerLeaseUntil: MonotonicMs;
   electionDeadline: MonotonicMs;
   /** The highest transfer id seen in heartbeats, and the term of those heartbeats. */
   transferSeen: { term: Term; id: number };
@@ -167,7 +167,7 @@ export type RaftState = {
   /** Pending reads that this node serves as a non-leader. The first read picks a random `epoch`. */
   readonly memberReads: {
     epoch: number | undefined;
-    readonly byTicket: Map<Ticket, MemberRead>;
+    readonly byRequestId: Map<RequestId, MemberRead>;
   };
   /** The highest format version that each peer has announced. */
   readonly announcedFormats: Map<PeerId, number>;
@@ -192,10 +192,10 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
   const { electionTimeoutMs, clockDriftMaxMs } = options;
   const never = MonotonicMs(Number.NEGATIVE_INFINITY);
   // A leader lease may still rely on a follower lease that this node granted before it stopped.
-  const { loyalMs: promisedMs = 0 } = recovered;
+  const { followerLeaseMs: grantedMs = 0 } = recovered;
   // Otherwise wait only long enough to hear a live leader, as the whole group may be restarting.
   const timing = { electionTimeoutMs, clockDriftMaxMs };
-  const firstWaitMs = Math.max(promisedMs, 2 * heartbeatIntervalMs({ timing }));
+  const firstWaitMs = Math.max(grantedMs, 2 * heartbeatIntervalMs({ timing }));
   return {
     options,
     prng,
@@ -215,12 +215,12 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
     role: { type: 'follower' },
     leader: undefined,
     lastLeaderContact: never,
-    leaderHungUpAt: undefined,
-    loyalUntil: MonotonicMs(now + promisedMs),
+    leaderDisconnectedAt: undefined,
+    followerLeaseUntil: MonotonicMs(now + grantedMs),
     electionDeadline: MonotonicMs(now + firstWaitMs + prng.next() * (electionTimeoutMs / 2)),
     transferSeen: { term: hardState.term, id: TRANSFER_FORGOTTEN },
     downloading: undefined,
-    memberReads: { epoch: undefined, byTicket: new Map() },
+    memberReads: { epoch: undefined, byRequestId: new Map() },
     announcedFormats: new Map(),
     leaseEpochs: 0,
   };
@@ -231,9 +231,9 @@ function configurationsOf(
   options: CoreOptions,
   { log, reset, snapshot }: Recovered,
   base: IndexedConfiguration,
-): ConfigurationHistory {
-  const history = new ConfigurationHistory(base, log.configurations);
-  if (reset === undefined) return history;
+): ConfigurationManager {
+  const manager = new ConfigurationManager(base, log.configurations);
+  if (reset === undefined) return manager;
   const termOf = (index: LogIndex): Term | undefined =>
     log.termRuns.findLast(({ first }) => first <= index)?.term;
   const since = (term: Term | undefined): boolean => term !== undefined && term >= reset.term;
@@ -241,10 +241,10 @@ function configurationsOf(
   const resumed =
     since(snapshot?.lastIncluded.term) ||
     log.configurations.some(({ index }) => since(termOf(index)));
-  if (resumed) return history;
+  if (resumed) return manager;
   const { voters, term: sinceTerm, lastLog } = reset;
-  history.override({ record: resetRecord(history.latest(), voters, options), sinceTerm, lastLog });
-  return history;
+  manager.override({ record: resetRecord(manager.latest(), voters, options), sinceTerm, lastLog });
+  return manager;
 }
 
 /** Returns the active configuration: the latest one in the log, committed or not (§6). */
@@ -298,7 +298,7 @@ export function isUpToDate({ log, configurations }: RaftState, lastLog: LogId): 
 }
 
 /** Returns how long a voter rejects votes after hearing a leader (dissertation §4.2.3, §6.4.1). */
-export function patienceMs(state: RaftState): number {
+export function leaderTimeoutMs(state: RaftState): number {
   const { electionTimeoutMs, clockDriftMaxMs } = state.timing;
   return electionTimeoutMs + (state.options.leaderLease ? clockDriftMaxMs : 0);
 }
@@ -308,33 +308,36 @@ export function patienceMs(state: RaftState): number {
  * will not vote for another candidate. It is 0 if leases are disabled, and excludes the clock drift
  * as a safety margin.
  */
-export function loyalMs(state: RaftState): number {
+export function followerLeaseMs(state: RaftState): number {
   const { leaderLease, electionTimeoutMs } = state.options;
   // Never more than the configured timeout, which is the value that survives a restart.
   return leaderLease ? Math.min(electionTimeoutMs, state.timing.electionTimeoutMs) : 0;
 }
 
 /** Returns how long a follower waits for a disconnected leader to reconnect. */
-export function hungUpPatienceMs(state: RaftState): number {
+export function reconnectTimeoutMs(state: RaftState): number {
   return Math.max(2 * heartbeatIntervalMs(state), RECONNECT_MS);
 }
 
 /** Returns the time at which this node's follower lease expires. */
-function loyaltyEnd(state: RaftState): number {
-  const { lastLeaderContact, leaderHungUpAt = Infinity } = state;
-  const patient = lastLeaderContact + patienceMs(state);
-  return Math.max(state.loyalUntil, Math.min(patient, leaderHungUpAt + hungUpPatienceMs(state)));
+function followerLeaseEnd(state: RaftState): number {
+  const { lastLeaderContact, leaderDisconnectedAt = Infinity } = state;
+  const timeoutAt = lastLeaderContact + leaderTimeoutMs(state);
+  return Math.max(
+    state.followerLeaseUntil,
+    Math.min(timeoutAt, leaderDisconnectedAt + reconnectTimeoutMs(state)),
+  );
 }
 
 /** Whether this node rejects votes because it is the leader or recently heard from one. */
 export function isSticky(state: RaftState): boolean {
   if (!state.options.checkQuorum) return false;
-  return state.role.type === 'leader' || state.now < loyaltyEnd(state);
+  return state.role.type === 'leader' || state.now < followerLeaseEnd(state);
 }
 
 /** Changes the timeouts without shortening a follower lease that was already granted. */
 export function setTiming(state: RaftState, timing: RaftState['timing']): void {
-  state.loyalUntil = MonotonicMs(loyaltyEnd(state));
+  state.followerLeaseUntil = MonotonicMs(followerLeaseEnd(state));
   state.timing = timing;
 }
 
@@ -344,9 +347,9 @@ export function heartbeatIntervalMs({ timing }: Pick<RaftState, 'timing'>): numb
 
 /** Sets the election deadline to the leader timeout plus up to half an election timeout (§5.2). */
 export function resetElectionDeadline(state: RaftState): void {
-  const patience = patienceMs(state);
+  const timeoutMs = leaderTimeoutMs(state);
   const random = state.prng.next() * (state.timing.electionTimeoutMs / 2);
-  state.electionDeadline = MonotonicMs(state.now + patience + random);
+  state.electionDeadline = MonotonicMs(state.now + timeoutMs + random);
 }
 
 /** Returns the match index of a follower or of the leader itself. */

@@ -1,11 +1,11 @@
 import type { Role } from './effect.ts';
 import type { MonotonicMs, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Outbox } from './outbox.ts';
-import type { Refusal, RaftErrorCode } from '../../../proto/model/rejection.ts';
+import type { Rejection, RaftErrorCode } from '../../../proto/model/rejection.ts';
 import { resetElectionDeadline, type Leader, type RaftState, type RoleState } from './state.ts';
 
 /** Creates the reason for a role change or for rejecting a request that was not proposed. */
-export function reasonOf(code: RaftErrorCode, text: string): Refusal {
+export function reasonOf(code: RaftErrorCode, text: string): Rejection {
   return { code, text, outcome: 'notProposed' };
 }
 
@@ -25,7 +25,7 @@ export function becomeFollower(
   change: {
     readonly term: Term;
     readonly leader: PeerId | undefined;
-    readonly reason: Refusal;
+    readonly reason: Rejection;
   },
 ): void {
   const { term, leader, reason } = change;
@@ -33,7 +33,7 @@ export function becomeFollower(
     state.hardState = { term, votedFor: undefined, votedIncarnation: undefined };
     out.hardStateChanged();
     // Read indexes of the old term are unsafe, even if the same node is elected again.
-    refuseMemberReads(state, out);
+    rejectMemberReads(state, out);
   }
   const { role } = state;
   if (role.type === 'leader') failLeaderRequests(role, out);
@@ -49,11 +49,11 @@ export function setRole(
   change: {
     readonly role: RoleState;
     readonly leader: PeerId | undefined;
-    readonly reason: Refusal;
+    readonly reason: Rejection;
   },
 ): void {
   const before = { role: roleName(state.role), leader: state.leader };
-  if (change.leader !== state.leader) refuseMemberReads(state, out);
+  if (change.leader !== state.leader) rejectMemberReads(state, out);
   state.role = change.role;
   state.leader = change.leader;
   reportRole(state, out, before, change.reason);
@@ -66,7 +66,7 @@ export function setTransfer(
   change: {
     readonly leader: Leader;
     readonly transfer: Leader['transfer'];
-    readonly reason: Refusal;
+    readonly reason: Rejection;
   },
 ): void {
   const before = { role: roleName(change.leader), leader: state.leader };
@@ -78,7 +78,7 @@ function reportRole(
   state: RaftState,
   out: Outbox,
   before: { readonly role: Role; readonly leader: PeerId | undefined },
-  reason: Refusal,
+  reason: Rejection,
 ): void {
   const role = roleName(state.role);
   if (role === before.role && state.leader === before.leader) return;
@@ -95,22 +95,22 @@ function reportRole(
 }
 
 /** Rejects the pending member reads, because the leader or the term has changed. */
-function refuseMemberReads({ memberReads }: RaftState, out: Outbox): void {
-  for (const ticket of memberReads.byTicket.keys()) {
-    out.refuse(ticket, reasonOf('EPERM', 'the leader changed'));
+function rejectMemberReads({ memberReads }: RaftState, out: Outbox): void {
+  for (const requestId of memberReads.byRequestId.keys()) {
+    out.reject(requestId, reasonOf('EPERM', 'the leader changed'));
   }
-  memberReads.byTicket.clear();
+  memberReads.byRequestId.clear();
 }
 
 function failLeaderRequests(leader: Leader, out: Outbox): void {
   const steppedDown = reasonOf('EPERM', 'leader stepped down');
   const readers = [...leader.waitingReads, ...leader.rounds.flatMap((round) => round.readers)];
-  for (const reader of readers) if (typeof reader === 'number') out.refuse(reader, steppedDown);
+  for (const reader of readers) if (typeof reader === 'number') out.reject(reader, steppedDown);
   const { change } = leader;
   if (change === undefined) return;
   // During catch-up nothing has been written. After that, the next leader may finish the change.
   const outcome = change.stage === 'catchingUp' ? 'notProposed' : 'unknown';
-  for (const ticket of change.tickets) out.refuse(ticket, { ...steppedDown, outcome });
+  for (const requestId of change.requestIds) out.reject(requestId, { ...steppedDown, outcome });
 }
 
 const NEVER = Number.NEGATIVE_INFINITY as MonotonicMs;

@@ -1,11 +1,11 @@
 import { unreachable } from './assert.ts';
-import { handleChange, keepHouse } from './change.ts';
+import { handleChange, refreshConfiguration } from './change.ts';
 import { handleOwnLogDurable } from './commit.ts';
 import type { Effect } from './effect.ts';
 import {
-  askForPreVotes,
+  requestPreVotes,
   handleOwnVoteDurable,
-  handlePeerHungUp,
+  handlePeerDisconnected,
   handleTimeoutNow,
   handleVoteRequest,
   handleVoteResponse,
@@ -71,8 +71,8 @@ function handleEvent(state: RaftState, out: Outbox, event: Event): void {
       return handleFetched(state, out, event);
     case 'peerUnreachable':
       return handlePeerUnreachable(state, event.peer);
-    case 'peerHungUp':
-      return handlePeerHungUp(state, event.peer);
+    case 'peerDisconnected':
+      return handlePeerDisconnected(state, event.peer);
     case 'peerAnnounced':
       return handleAnnounced(state, out, event);
     default:
@@ -92,7 +92,7 @@ type Unhandled = Exclude<
       | 'applied'
       | 'fetched'
       | 'peerUnreachable'
-      | 'peerHungUp'
+      | 'peerDisconnected'
       | 'peerAnnounced';
   }
 >;
@@ -114,14 +114,14 @@ function handleRequestOrSnapshot(state: RaftState, out: Outbox, event: Unhandled
     case 'campaign':
       return handleCampaign(state, out, event);
     case 'resign':
-      return resign(state, out, { wakeSuccessor: event.wakeSuccessor, reason: QUITTING });
+      return resign(state, out, { wakeSuccessor: event.wakeSuccessor, reason: SHUTTING_DOWN });
     default:
-      return handleOrder(state, out, event);
+      return handleLocalEvent(state, out, event);
   }
 }
 
 /** Handles events that affect only this node: local admin commands and disk space. */
-function handleOrder(
+function handleLocalEvent(
   state: RaftState,
   out: Outbox,
   event: Extract<
@@ -186,7 +186,7 @@ function handleTick(state: RaftState, out: Outbox, lateByMs: number): void {
         : `lost connection to leader ${state.leader}`;
     startCampaign(state, out, { triggered: false, reason: reasonOf('ERAFTTIMEDOUT', text) });
   } else if (role.type === 'preCandidate' && state.now >= role.retryAt) {
-    askForPreVotes(state, out, role);
+    requestPreVotes(state, out, role);
   }
   tickMemberReads(state, out);
 }
@@ -217,7 +217,7 @@ function handleAnnounced(
   event: Extract<Event, { type: 'peerAnnounced' }>,
 ): void {
   state.announcedFormats.set(event.peer, event.formatVersionMax);
-  if (state.role.type === 'leader') keepHouse(state, out, state.role);
+  if (state.role.type === 'leader') refreshConfiguration(state, out, state.role);
 }
 
 /** Handles braft's vote(): campaigns even though the leader is healthy. */
@@ -226,17 +226,17 @@ function handleCampaign(
   out: Outbox,
   event: Extract<Event, { type: 'campaign' }>,
 ): void {
-  const { ticket, electionTimeoutMs } = event;
+  const { requestId, electionTimeoutMs } = event;
   // A pre-candidate still counts as a follower, as in braft.
   if (state.role.type !== 'follower' && state.role.type !== 'preCandidate') {
-    return out.refuse(ticket, reasonOf('EPERM', 'is not follower'));
+    return out.reject(requestId, reasonOf('EPERM', 'is not follower'));
   }
   const sum = state.timing.electionTimeoutMs + state.timing.clockDriftMaxMs;
   if (electionTimeoutMs > sum) {
-    return out.refuse(ticket, reasonOf('EINVAL', 'the election timeout is too long'));
+    return out.reject(requestId, reasonOf('EINVAL', 'the election timeout is too long'));
   }
   setTiming(state, { electionTimeoutMs, clockDriftMaxMs: sum - electionTimeoutMs });
-  out.add({ type: 'done', ticket });
+  out.add({ type: 'done', requestId });
   startCampaign(state, out, {
     triggered: true,
     reason: reasonOf('ERAFTTIMEDOUT', 'vote() was called'),
@@ -262,4 +262,4 @@ function handleReadonly(state: RaftState, readonly: boolean): void {
   if (state.role.type === 'leader') evaluateReadonly(state, state.role);
 }
 
-const QUITTING = reasonOf('ESHUTDOWN', 'this node is shutting down');
+const SHUTTING_DOWN = reasonOf('ESHUTDOWN', 'this node is shutting down');

@@ -5,7 +5,7 @@ import type { HardState } from './event.ts';
 import type { LogId, PeerId } from '../../../proto/model/ids.ts';
 import type { Configuration } from './membership.ts';
 import type { DisruptedLeader, HeartbeatResponse, Message } from './message.ts';
-import type { Refusal } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../proto/model/rejection.ts';
 import type { RaftState } from './state.ts';
 import { roleName } from './step-down.ts';
 
@@ -78,7 +78,7 @@ export function effectText(effect: Effect): readonly [what: string, details: str
       return ['download', `snapshot ${idText(lastIncluded)} from ${effect.from}`];
     }
     default:
-      return answerText(effect);
+      return notificationText(effect);
   }
 }
 
@@ -120,9 +120,9 @@ function detailsOf(message: Message): string[] {
         ...disruptedText(message.disrupted),
       ];
     case 'voteResponse': {
-      const answer = message.granted ? 'granted' : 'refused';
-      const loyal = message.rejectedByLease ? ['by follower lease'] : [];
-      return [term, answer, ...loyal, ...disruptedText(message.disrupted)];
+      const result = message.granted ? 'granted' : 'rejected';
+      const lease = message.rejectedByLease ? ['by follower lease'] : [];
+      return [term, result, ...lease, ...disruptedText(message.disrupted)];
     }
     case 'appendRequest': {
       const entries = message.entries.map(entryText).join(', ');
@@ -133,17 +133,17 @@ function detailsOf(message: Message): string[] {
       const { outcome } = message;
       const readonly = message.readonly ? ['read-only'] : [];
       if (outcome.accepted) return [term, `match=${String(outcome.matchIndex)}`, ...readonly];
-      const refused = `rejected after=${String(outcome.previousIndex)}`;
-      return [term, refused, `try=${idText(outcome.hint)}`, ...readonly];
+      const rejected = `rejected after=${String(outcome.previousIndex)}`;
+      return [term, rejected, `try=${idText(outcome.hint)}`, ...readonly];
     }
     default:
-      return [term, ...quietDetailsOf(message)];
+      return [term, ...otherDetailsOf(message)];
   }
 }
 
-type Spoken = 'voteRequest' | 'voteResponse' | 'appendRequest' | 'appendResponse';
+type VoteOrAppend = 'voteRequest' | 'voteResponse' | 'appendRequest' | 'appendResponse';
 
-function quietDetailsOf(message: Exclude<Message, { type: Spoken }>): string[] {
+function otherDetailsOf(message: Exclude<Message, { type: VoteOrAppend }>): string[] {
   switch (message.type) {
     case 'heartbeatRequest': {
       const transfer = transferText(message.transferId);
@@ -151,28 +151,28 @@ function quietDetailsOf(message: Exclude<Message, { type: Spoken }>): string[] {
     }
     case 'heartbeatResponse': {
       const { round, transferId } = message;
-      return [`round=${String(round)}`, ...transferText(transferId), ...standingOf(message)];
+      return [`round=${String(round)}`, ...transferText(transferId), ...followerFlagsOf(message)];
     }
     case 'installSnapshotRequest': {
       const { lastIncluded, configuration } = message.meta;
       return [`${idText(lastIncluded)} ${configurationText(configuration.configuration)}`];
     }
     case 'installSnapshotResponse':
-      return [message.accepted ? `match=${String(message.matchIndex)}` : 'refused'];
+      return [message.accepted ? `match=${String(message.matchIndex)}` : 'rejected'];
     case 'timeoutNow':
       return transferText(message.transferId);
     case 'readIndexRequest':
-      return [ticketText(message.ticket)];
+      return [requestText(message.requestId)];
     case 'readIndexResponse':
-      return [ticketText(message.ticket), `index=${String(message.index)}`];
+      return [requestText(message.requestId), `index=${String(message.index)}`];
     default:
       return unreachable(message);
   }
 }
 
-function standingOf(response: HeartbeatResponse): string[] {
+function followerFlagsOf(response: HeartbeatResponse): string[] {
   return [
-    ...(response.loyalMs > 0 ? [`loyal=${String(response.loyalMs)}`] : []),
+    ...(response.followerLeaseMs > 0 ? [`lease=${String(response.followerLeaseMs)}`] : []),
     ...(response.hasSpace ? [] : ['full']),
     ...(response.readonly ? ['read-only'] : []),
     ...(response.installing ? ['installing'] : []),
@@ -209,7 +209,7 @@ function hardStateText({ term, votedFor }: HardState): string {
   return `term=${String(term)} vote=${votedFor ?? '-'}`;
 }
 
-type Answer = Exclude<
+type Notification = Exclude<
   Effect,
   {
     type:
@@ -224,18 +224,18 @@ type Answer = Exclude<
   }
 >;
 
-function answerText(effect: Answer): readonly [what: string, details: string] {
+function notificationText(effect: Notification): readonly [what: string, details: string] {
   switch (effect.type) {
     case 'proposed':
-      return ['proposed', `${ticketText(effect.ticket)} as ${idText(effect.id)}`];
+      return ['proposed', `${requestText(effect.requestId)} as ${idText(effect.id)}`];
     case 'readReady': {
       const how = effect.byLease ? ' by lease' : '';
-      return ['read', `${ticketText(effect.ticket)} ready at ${String(effect.index)}${how}`];
+      return ['read', `${requestText(effect.requestId)} ready at ${String(effect.index)}${how}`];
     }
-    case 'refused':
-      return ['refused', `${ticketText(effect.ticket)} ${refusalText(effect.refusal)}`];
+    case 'rejected':
+      return ['rejected', `${requestText(effect.requestId)} ${rejectionText(effect.rejection)}`];
     case 'done':
-      return ['done', `${ticketText(effect.ticket)}${doneText(effect)}`];
+      return ['done', `${requestText(effect.requestId)}${doneText(effect)}`];
     case 'roleChanged':
       return ['role', roleText(effect)];
     case 'configurationChanged': {
@@ -260,10 +260,10 @@ function roleText(effect: RoleChanged): string {
   return `${change}, term ${String(term)}, leader ${leader ?? '-'} (${reason.text})`;
 }
 
-const ticketText = (ticket: number): string => `request ${String(ticket)}`;
+const requestText = (requestId: number): string => `request ${String(requestId)}`;
 
-function refusalText(refusal: Refusal): string {
-  const outcome = refusal.outcome === 'unknown' ? ', outcome unknown' : '';
-  const leader = refusal.leader === undefined ? '' : `, leader ${refusal.leader}`;
-  return `${refusal.code} ${refusal.text}${leader}${outcome}`;
+function rejectionText(rejection: Rejection): string {
+  const outcome = rejection.outcome === 'unknown' ? ', outcome unknown' : '';
+  const leader = rejection.leader === undefined ? '' : `, leader ${rejection.leader}`;
+  return `${rejection.code} ${rejection.text}${leader}${outcome}`;
 }

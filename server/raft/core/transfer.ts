@@ -1,9 +1,9 @@
 import { isVoter } from './configuration.ts';
-import type { Ticket } from './event.ts';
+import type { RequestId } from './event.ts';
 import { MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
 import { envelope, type Outbox } from './outbox.ts';
 import type { Progress } from './progress.ts';
-import type { RaftErrorCode, Refusal } from '../../../proto/model/rejection.ts';
+import type { RaftErrorCode, Rejection } from '../../../proto/model/rejection.ts';
 import { configurationOfState, type Leader, type RaftState } from './state.ts';
 import { becomeFollower, reasonOf, setTransfer } from './step-down.ts';
 
@@ -14,26 +14,26 @@ import { becomeFollower, reasonOf, setTransfer } from './step-down.ts';
 export function handleTransfer(
   state: RaftState,
   out: Outbox,
-  request: { readonly ticket: Ticket; readonly target: PeerId | undefined },
+  request: { readonly requestId: RequestId; readonly target: PeerId | undefined },
 ): void {
   const { role: leader } = state;
-  const { ticket } = request;
-  const refuse = (code: RaftErrorCode, text: string): void => {
-    out.refuse(ticket, reasonOf(code, text));
+  const { requestId } = request;
+  const reject = (code: RaftErrorCode, text: string): void => {
+    out.reject(requestId, reasonOf(code, text));
   };
   if (leader.type !== 'leader') {
-    refuse('EPERM', 'is not leader');
+    reject('EPERM', 'is not leader');
   } else if (leader.transfer !== undefined) {
-    refuse('EBUSY', 'is transferring leadership');
+    reject('EBUSY', 'is transferring leadership');
   } else if (leader.change !== undefined || state.commitIndex < leader.startIndex) {
-    refuse('EBUSY', 'is changing the configuration');
+    reject('EBUSY', 'is changing the configuration');
   } else if (request.target === state.options.id) {
-    out.add({ type: 'done', ticket });
+    out.add({ type: 'done', requestId });
   } else {
     const chosen = chooseTarget(state, leader, request.target);
-    if ('code' in chosen) return refuse(chosen.code, chosen.text);
+    if ('code' in chosen) return reject(chosen.code, chosen.text);
     startTransfer(state, out, leader, chosen.progress);
-    out.add({ type: 'done', ticket });
+    out.add({ type: 'done', requestId });
   }
 }
 
@@ -71,7 +71,7 @@ export function expireTransfer(state: RaftState, out: Outbox, leader: Leader): b
 export function resign(
   state: RaftState,
   out: Outbox,
-  options: { readonly wakeSuccessor: boolean; readonly reason: Refusal },
+  options: { readonly wakeSuccessor: boolean; readonly reason: Rejection },
 ): void {
   const { role: leader } = state;
   if (leader.type === 'leader' && options.wakeSuccessor) {
@@ -127,5 +127,5 @@ function mostUpToDate(state: RaftState, leader: Leader): Progress | undefined {
 
 function isReachable(state: RaftState, progress: Progress): boolean {
   const silent = state.now - progress.lastContact > state.timing.electionTimeoutMs;
-  return progress.answered && progress.consecutiveErrors === 0 && !silent;
+  return progress.responded && progress.consecutiveErrors === 0 && !silent;
 }

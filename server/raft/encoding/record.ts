@@ -58,8 +58,8 @@ export function decodeRecords(
     const step = cursor.advance();
     if (step === 'end') return entries;
     const index = LogIndex(firstIndex + entries.length);
-    if (step !== 'record') throw damaged(index, cursor.problem);
-    if (!cursor.payloadIsIntact()) throw damaged(index, 'the payload checksum does not match');
+    if (step !== 'record') throw corrupt(index, cursor.problem);
+    if (!cursor.payloadIsIntact()) throw corrupt(index, 'the payload checksum does not match');
     entries.push(cursor.entry(index, dataOnly));
   }
 }
@@ -102,7 +102,7 @@ export class RecordCursor {
    * - `short`: the bytes end inside a header or payload.
    * - `corrupt`: the header's checksum does not match or a field is invalid.
    */
-  advance(): 'record' | 'end' | 'short' | 'damaged' {
+  advance(): 'record' | 'end' | 'short' | 'corrupt' {
     const bytes = this.#bytes;
     this.start = this.end;
     if (this.start === bytes.length) return 'end';
@@ -168,7 +168,7 @@ export class RecordCursor {
     return 'end';
   }
 
-  #readHeader(): 'end' | 'damaged' | undefined {
+  #readHeader(): 'end' | 'corrupt' | undefined {
     const { start } = this;
     const headerChecksum = this.#view.getUint32(start + 20);
     // A valid header is never all zero, because the kind is at least 1.
@@ -176,19 +176,19 @@ export class RecordCursor {
     const meta = this.#view.getUint32(start + 8);
     this.#checksumType = (meta >>> 16) & 0xff;
     if (this.#checksumType > CHECKSUM_CRC32C) {
-      return this.#damaged(`the checksum type ${this.#checksumType} is unknown`);
+      return this.#corrupt(`the checksum type ${this.#checksumType} is unknown`);
     }
     if (this.#checksum(start, start + CHECKED_HEADER_BYTES) !== headerChecksum) {
-      return this.#damaged('the header checksum does not match');
+      return this.#corrupt('the header checksum does not match');
     }
     const kind = KINDS[(meta >>> 24) - 1];
     if (kind === undefined) return this.#foreign(`the entry kind ${meta >>> 24} is unknown`);
     if ((meta & 0xffff) !== 0) return this.#foreign('the reserved header bits are in use');
     const payloadBytes = this.#view.getUint32(start + 12);
-    if (kind === 'noOp' && payloadBytes > 0) return this.#damaged('a no-op carries a payload');
+    if (kind === 'noOp' && payloadBytes > 0) return this.#corrupt('a no-op carries a payload');
     this.kind = kind;
     this.term = this.#view.getUint32(start) * HIGH_WORD + this.#view.getUint32(start + 4);
-    if (!Number.isSafeInteger(this.term)) return this.#damaged('the term is out of range');
+    if (!Number.isSafeInteger(this.term)) return this.#corrupt('the term is out of range');
     this.#payloadChecksum = this.#view.getUint32(start + 16);
     this.end = start + RECORD_HEADER_BYTES + payloadBytes;
     return undefined;
@@ -206,15 +206,15 @@ export class RecordCursor {
     return murmurHash3(this.#bytes.subarray(from, to));
   }
 
-  #foreign(problem: string): 'damaged' {
+  #foreign(problem: string): 'corrupt' {
     this.isForeign = true;
-    return this.#damaged(problem);
+    return this.#corrupt(problem);
   }
 
-  #damaged(problem: string): 'damaged' {
+  #corrupt(problem: string): 'corrupt' {
     this.end = this.start;
     this.problem = problem;
-    return 'damaged';
+    return 'corrupt';
   }
 }
 
@@ -247,6 +247,6 @@ function payloadOf(entry: LogEntry): Uint8Array {
   }
 }
 
-function damaged(index: LogIndex, problem: string): RaftError {
+function corrupt(index: LogIndex, problem: string): RaftError {
   return new RaftError('EIO', `cannot read the record of entry ${index}: ${problem}`);
 }

@@ -50,9 +50,9 @@ async function found<Context>(
     const now = engine.now();
     const { electionTimeoutMs } = engine.state.timing;
     const term = Term(engine.state.hardState.term + 1);
-    driver.submit({ type: 'resetPeers', now, ticket: reset.ticket, voters, term });
+    driver.submit({ type: 'resetPeers', now, requestId: reset.ticket, voters, term });
     // Nobody else could be leading: no need to wait for an election timeout.
-    driver.submit({ type: 'campaign', now, ticket: campaign.ticket, electionTimeoutMs });
+    driver.submit({ type: 'campaign', now, requestId: campaign.ticket, electionTimeoutMs });
   });
   await answered;
 }

@@ -77,7 +77,7 @@ export class DiskSpace {
     promise.catch(() => {
       // It cannot take over just now: the next look tries again.
     });
-    submit({ type: 'transferLeadership', now: clock.now(), ticket, target: heir.peer });
+    submit({ type: 'transferLeadership', now: clock.now(), requestId: ticket, target: heir.peer });
   }
 }
 

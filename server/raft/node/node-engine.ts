@@ -2,12 +2,12 @@ import { unreachable } from '../core/assert.ts';
 import { membersOf } from '../core/configuration.ts';
 import type { Effect, RoleChanged } from '../core/effect.ts';
 import type { LogEntry } from '../core/entry.ts';
-import type { Event, Ticket } from '../core/event.ts';
+import type { Event, RequestId } from '../core/event.ts';
 import { LogIndex, Term, type MonotonicMs, type PeerId } from '../../../proto/model/ids.ts';
 import { isLeaseValid } from '../core/observe.ts';
 import { createPrng } from '../core/prng.ts';
 import type { Recovered } from '../core/recovered.ts';
-import type { Refusal } from '../../../proto/model/rejection.ts';
+import type { Rejection } from '../../../proto/model/rejection.ts';
 import { createState, type RaftState } from '../core/state.ts';
 import { step } from '../core/step.ts';
 import { asRaftError, RaftError, type RaftErrorCode } from '../../../proto/model/error.ts';
@@ -48,7 +48,7 @@ export class NodeEngine<Context> {
   readonly #options: NodeOptions<Context>;
   readonly #group: string;
   #tickets = 0;
-  #becomingVoter: { readonly ticket: Ticket; readonly promise: Promise<unknown> } | undefined;
+  #becomingVoter: { readonly ticket: RequestId; readonly promise: Promise<unknown> } | undefined;
   #failure: NodeError | undefined;
   #endWaitForDisk: (() => void) | undefined;
   #stopping = false;
@@ -141,7 +141,7 @@ export class NodeEngine<Context> {
     return this.#options.clock.now();
   }
 
-  newTicket(): Ticket {
+  newTicket(): RequestId {
     return ++this.#tickets;
   }
 
@@ -351,13 +351,13 @@ export class NodeEngine<Context> {
       case 'fetch':
         return this.#fetch(effect);
       case 'proposed':
-        return this.pending.proposed(effect.ticket, effect.id);
+        return this.pending.proposed(effect.requestId, effect.id);
       case 'readReady':
-        return this.reads.ready(effect.ticket, effect);
-      case 'refused':
-        return this.#refuseTicket(effect.ticket, effect.refusal);
+        return this.reads.ready(effect.requestId, effect);
+      case 'rejected':
+        return this.#refuseTicket(effect.requestId, effect.rejection);
       case 'done':
-        return this.requests.resolve(effect.ticket, effect);
+        return this.requests.resolve(effect.requestId, effect);
       default:
         return this.#carryOutOthers(effect);
     }
@@ -426,7 +426,7 @@ export class NodeEngine<Context> {
       });
   }
 
-  #refuseTicket(ticket: Ticket, refusal: Refusal): void {
+  #refuseTicket(ticket: RequestId, refusal: Rejection): void {
     const error = RaftError.from(refusal);
     if (this.pending.refuse(ticket, error) || this.reads.refuse(ticket, error)) return;
     this.requests.refuse(ticket, error);

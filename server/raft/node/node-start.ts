@@ -61,7 +61,7 @@ export async function recover(start: Start): Promise<Recovered> {
       term: reset.term,
       lastLog: reset.planned?.lastLog,
     },
-    ...(isUsed && loyalMs !== undefined && { loyalMs }),
+    ...(isUsed && loyalMs !== undefined && { followerLeaseMs: loyalMs }),
   };
 }
 

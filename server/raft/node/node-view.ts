@@ -119,12 +119,12 @@ function timersOf(state: RaftState, { now, snapshotTimerMs }: NodeFacts): NodeSt
 function peerStatus(progress: Progress, now: number): PeerStatus {
   return {
     incarnation: progress.incarnation,
-    valid: progress.answered,
+    valid: progress.responded,
     installingSnapshot: progress.mode === 'snapshot',
     blocking: progress.mode === 'probe' && progress.consecutiveErrors > 0,
     matchIndex: progress.matchIndex,
     nextIndex: progress.nextIndex,
-    lastContactMs: progress.answered ? Math.max(0, now - progress.lastContact) : undefined,
+    lastContactMs: progress.responded ? Math.max(0, now - progress.lastContact) : undefined,
     inFlightEntries: progress.inFlight.entries(),
     readonlyIndex: progress.readonlyIndex,
     consecutiveErrors: progress.consecutiveErrors,

@@ -132,7 +132,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const { data, context, expectedTerm } = task;
     if (this.#proposals.length === 0) this.#flushSoon(engine);
     const expected = expectedTerm === undefined ? {} : { expectedTerm: Term(expectedTerm) };
-    this.#proposals.push({ ticket, data, ...expected });
+    this.#proposals.push({ requestId: ticket, data, ...expected });
     return new Promise((resolve, reject) => {
       engine.pending.add(ticket, { context, bytes: data.length, resolve, reject });
     });
@@ -228,7 +228,12 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   async vote(electionTimeoutMs: number): Promise<void> {
     const engine = this.#working();
     const { ticket, promise } = engine.requests.open<unknown>();
-    engine.driver.submit({ type: 'campaign', now: engine.now(), ticket, electionTimeoutMs });
+    engine.driver.submit({
+      type: 'campaign',
+      now: engine.now(),
+      requestId: ticket,
+      electionTimeoutMs,
+    });
     await promise;
   }
 
@@ -250,7 +255,12 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const engine = this.#working();
     const { ticket, promise } = engine.requests.open<unknown>();
     const to = target === 'any' ? undefined : target;
-    engine.driver.submit({ type: 'transferLeadership', now: engine.now(), ticket, target: to });
+    engine.driver.submit({
+      type: 'transferLeadership',
+      now: engine.now(),
+      requestId: ticket,
+      target: to,
+    });
     await promise;
   }
 
@@ -338,7 +348,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
         engine.driver.submit({ type: 'peerUnreachable', peer });
       },
       hungUp: (peer) => {
-        engine.driver.submit({ type: 'peerHungUp', peer });
+        engine.driver.submit({ type: 'peerDisconnected', peer });
       },
       announced: (peer, announcement) => {
         engine.announced(peer, announcement);
@@ -352,7 +362,12 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const readOnly = readOnlyError(this.#optionsOf().storage.identity.current());
     if (readOnly !== undefined) throw readOnly;
     const { ticket, promise } = engine.requests.open<Partial<MembershipResult>>();
-    engine.driver.submit({ type: 'changeMembership', now: engine.now(), ticket, change });
+    engine.driver.submit({
+      type: 'changeMembership',
+      now: engine.now(),
+      requestId: ticket,
+      change,
+    });
     const { oldVoters = [], newVoters = [] } = await promise;
     return { oldVoters, newVoters };
   }
@@ -384,7 +399,9 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       // What was waited for may have taken the last room.
       const full = this.#spaceError();
       if (full === undefined) this.#flushProposals();
-      else for (const { ticket } of this.#proposals.splice(0)) engine.pending.refuse(ticket, full);
+      else
+        for (const { requestId: ticket } of this.#proposals.splice(0))
+          engine.pending.refuse(ticket, full);
     });
   }
 

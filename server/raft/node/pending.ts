@@ -1,4 +1,4 @@
-import type { Ticket } from '../core/event.ts';
+import type { RequestId } from '../core/event.ts';
 import type { LogId, LogIndex } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 
@@ -16,7 +16,7 @@ type ProposedTask<Context> = PendingTask<Context> & { readonly id: LogId };
  * index, then by index. Every task is answered exactly once.
  */
 export class PendingTasks<Context> {
-  readonly #byTicket = new Map<Ticket, PendingTask<Context>>();
+  readonly #byTicket = new Map<RequestId, PendingTask<Context>>();
   readonly #byIndex = new Map<number, ProposedTask<Context>>();
   readonly #limits: { readonly tasksMax: number; readonly bytesMax: number };
   #bytes = 0;
@@ -40,12 +40,12 @@ export class PendingTasks<Context> {
     return this.size() >= this.#limits.tasksMax || this.#bytes + bytes > this.#limits.bytesMax;
   }
 
-  add(ticket: Ticket, task: PendingTask<Context>): void {
+  add(ticket: RequestId, task: PendingTask<Context>): void {
     this.#byTicket.set(ticket, task);
     this.#bytes += task.bytes;
   }
 
-  proposed(ticket: Ticket, id: LogId): void {
+  proposed(ticket: RequestId, id: LogId): void {
     const task = this.#byTicket.get(ticket);
     if (task === undefined) return;
     this.#byTicket.delete(ticket);
@@ -53,7 +53,7 @@ export class PendingTasks<Context> {
   }
 
   /** False when the ticket is not a task. */
-  refuse(ticket: Ticket, error: RaftError): boolean {
+  refuse(ticket: RequestId, error: RaftError): boolean {
     const task = this.#byTicket.get(ticket);
     if (task === undefined) return false;
     this.#byTicket.delete(ticket);
@@ -115,18 +115,18 @@ export class PendingTasks<Context> {
 /** Requests other than tasks (reads, changes, transfers), answered once by ticket. */
 export class PendingRequests {
   readonly #requests = new Map<
-    Ticket,
+    RequestId,
     { readonly resolve: (value: unknown) => void; readonly reject: (error: RaftError) => void }
   >();
-  readonly #newTicket: () => Ticket;
+  readonly #newTicket: () => RequestId;
   #closed: RaftError | undefined;
 
-  constructor(newTicket: () => Ticket) {
+  constructor(newTicket: () => RequestId) {
     this.#newTicket = newTicket;
   }
 
   /** A promise that settles when its ticket is answered. */
-  open<Answer>(): { readonly ticket: Ticket; readonly promise: Promise<Answer> } {
+  open<Answer>(): { readonly ticket: RequestId; readonly promise: Promise<Answer> } {
     const ticket = this.#newTicket();
     const promise = new Promise<Answer>((resolve, reject) => {
       if (this.#closed !== undefined) {
@@ -139,13 +139,13 @@ export class PendingRequests {
     return { ticket, promise };
   }
 
-  resolve(ticket: Ticket, answer: unknown): void {
+  resolve(ticket: RequestId, answer: unknown): void {
     const request = this.#requests.get(ticket);
     this.#requests.delete(ticket);
     request?.resolve(answer);
   }
 
-  refuse(ticket: Ticket, error: RaftError): void {
+  refuse(ticket: RequestId, error: RaftError): void {
     const request = this.#requests.get(ticket);
     this.#requests.delete(ticket);
     request?.reject(error);

@@ -81,7 +81,7 @@ export async function commitReset<Context>(
       answered = promise;
       const now = engine.now();
       const goal = { voters: new Set(voters), term, lastLog };
-      engine.driver.submit({ type: 'resetPeers', now, ticket, ...goal });
+      engine.driver.submit({ type: 'resetPeers', now, requestId: ticket, ...goal });
     },
   );
   await answered;
@@ -138,7 +138,7 @@ async function undoCommitted<Context>(
   // The core first: it must not win an election of the history that is being given up. A crash in
   // between leaves a committed reset, which can be undone again.
   const { ticket, promise } = engine.requests.open<unknown>();
-  engine.driver.submit({ type: 'undoReset', now: engine.now(), ticket });
+  engine.driver.submit({ type: 'undoReset', now: engine.now(), requestId: ticket });
   const saved = engine.messages.changeIdentity(
     { lineage: from, reset: undefined },
     () => undefined,

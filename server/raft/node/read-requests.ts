@@ -1,4 +1,4 @@
-import type { Event, ReadConsistency, Ticket } from '../core/event.ts';
+import type { Event, ReadConsistency, RequestId } from '../core/event.ts';
 import type { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
 import type { RaftError } from '../../../proto/model/error.ts';
 
@@ -11,7 +11,7 @@ type Ready = { readonly index: LogIndex; readonly byLease: boolean; readonly bat
 
 export type ReadPorts = {
   readonly now: () => MonotonicMs;
-  readonly newTicket: () => Ticket;
+  readonly newTicket: () => RequestId;
   readonly submit: (event: Event) => void;
   readonly appliedIndex: () => LogIndex;
   readonly isLeaseValid: () => boolean;
@@ -24,7 +24,7 @@ export type ReadPorts = {
 export class ReadRequests {
   readonly #ports: ReadPorts;
   readonly #gathering = new Map<ReadConsistency, Batch>();
-  readonly #asked = new Map<Ticket, Batch>();
+  readonly #asked = new Map<RequestId, Batch>();
   #ready: Ready[] = [];
 
   constructor(ports: ReadPorts) {
@@ -38,7 +38,7 @@ export class ReadRequests {
     });
   }
 
-  ready(ticket: Ticket, answer: { readonly index: LogIndex; readonly byLease: boolean }): void {
+  ready(ticket: RequestId, answer: { readonly index: LogIndex; readonly byLease: boolean }): void {
     const batch = this.#asked.get(ticket);
     this.#asked.delete(ticket);
     if (batch === undefined) return;
@@ -60,7 +60,7 @@ export class ReadRequests {
     }
   }
 
-  refuse(ticket: Ticket, error: RaftError): boolean {
+  refuse(ticket: RequestId, error: RaftError): boolean {
     const batch = this.#asked.get(ticket);
     this.#asked.delete(ticket);
     for (const { reject } of batch?.waiters ?? []) reject(error);
@@ -100,6 +100,6 @@ export class ReadRequests {
   #ask(batch: Batch, consistency: ReadConsistency): void {
     const ticket = this.#ports.newTicket();
     this.#asked.set(ticket, batch);
-    this.#ports.submit({ type: 'read', now: this.#ports.now(), ticket, consistency });
+    this.#ports.submit({ type: 'read', now: this.#ports.now(), requestId: ticket, consistency });
   }
 }

@@ -32,7 +32,7 @@ export async function resetPeers<Context>(
   const submit = (): void => {
     const { ticket, promise } = requests.open<unknown>();
     answered = promise;
-    driver.submit({ type: 'resetPeers', now: engine.now(), ticket, voters, term });
+    driver.submit({ type: 'resetPeers', now: engine.now(), requestId: ticket, voters, term });
   };
   const resets = willReset(state, voters);
   if (resets) {

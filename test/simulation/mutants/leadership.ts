@@ -21,7 +21,7 @@ export const LEADERSHIP: readonly Mutant[] = [
       step: (state, event) => {
         const effects = step(state, event);
         if (event.type !== 'propose') return effects;
-        return effects.filter(({ type }) => type !== 'refused');
+        return effects.filter(({ type }) => type !== 'rejected');
       },
     },
   },

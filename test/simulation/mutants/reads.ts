@@ -23,7 +23,7 @@ export const READS: readonly Mutant[] = [
       step: (state, event) => {
         if (event.type !== 'read' || state.role.type !== 'leader') return step(state, event);
         const index = LogIndex(state.commitIndex);
-        return [{ type: 'readReady', ticket: event.ticket, index, byLease: false }];
+        return [{ type: 'readReady', requestId: event.requestId, index, byLease: false }];
       },
     },
   },
@@ -33,7 +33,7 @@ export const READS: readonly Mutant[] = [
       step: (state, event) => {
         if (event.type !== 'read' || event.consistency !== 'member') return step(state, event);
         const index = LogIndex(state.commitIndex);
-        return [{ type: 'readReady', ticket: event.ticket, index, byLease: false }];
+        return [{ type: 'readReady', requestId: event.requestId, index, byLease: false }];
       },
     },
     settings: { memberReads: true },
@@ -90,7 +90,7 @@ export const READS: readonly Mutant[] = [
     name: 'is not loyal to a leader that hung up although a lease counts on it',
     bug: {
       step: (state, event) => {
-        const isMine = event.type === 'peerHungUp' && event.peer === state.leader;
+        const isMine = event.type === 'peerDisconnected' && event.peer === state.leader;
         if (isMine && state.role.type === 'follower') {
           state.lastLeaderContact = MonotonicMs(-Infinity);
           state.electionDeadline = state.now;

@@ -162,7 +162,7 @@ export interface HeartbeatResponse {
   readonly: boolean;
   installing: boolean;
   /** For so long after the round was sent the voter elects nobody else: a lease may count on it. */
-  loyalMs: number;
+  followerLeaseMs: number;
   /** Its disk has room for more: it may take over from a leader that has none. */
   hasSpace: boolean;
 }
@@ -181,15 +181,15 @@ export interface TimeoutNow {
   transferId: number;
 }
 
-/** A member wants to answer a read itself. Ticket and epoch name the question. */
+/** Requests the read index for a read that a member serves. request_id and epoch identify it. */
 export interface ReadIndexRequest {
-  ticket: number;
+  requestId: number;
   epoch: number;
 }
 
 /** What the member must have applied. */
 export interface ReadIndexResponse {
-  ticket: number;
+  requestId: number;
   epoch: number;
   index: number;
 }
@@ -1670,7 +1670,7 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
 };
 
 function createBaseHeartbeatResponse(): HeartbeatResponse {
-  return { round: 0, transferId: 0, readonly: false, installing: false, loyalMs: 0, hasSpace: false };
+  return { round: 0, transferId: 0, readonly: false, installing: false, followerLeaseMs: 0, hasSpace: false };
 }
 
 export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
@@ -1687,8 +1687,8 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     if (message.installing !== false) {
       writer.uint32(32).bool(message.installing);
     }
-    if (message.loyalMs !== 0) {
-      writer.uint32(40).int64(message.loyalMs);
+    if (message.followerLeaseMs !== 0) {
+      writer.uint32(40).int64(message.followerLeaseMs);
     }
     if (message.hasSpace !== false) {
       writer.uint32(48).bool(message.hasSpace);
@@ -1746,7 +1746,7 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
               break;
             }
 
-            message.loyalMs = longToNumber(reader.int64());
+            message.followerLeaseMs = longToNumber(reader.int64());
             continue;
           }
           case 6: {
@@ -1778,7 +1778,7 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     message.transferId = object.transferId ?? 0;
     message.readonly = object.readonly ?? false;
     message.installing = object.installing ?? false;
-    message.loyalMs = object.loyalMs ?? 0;
+    message.followerLeaseMs = object.followerLeaseMs ?? 0;
     message.hasSpace = object.hasSpace ?? false;
     return message;
   },
@@ -1976,13 +1976,13 @@ export const TimeoutNow: MessageFns<TimeoutNow> = {
 };
 
 function createBaseReadIndexRequest(): ReadIndexRequest {
-  return { ticket: 0, epoch: 0 };
+  return { requestId: 0, epoch: 0 };
 }
 
 export const ReadIndexRequest: MessageFns<ReadIndexRequest> = {
   encode(message: ReadIndexRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.ticket !== 0) {
-      writer.uint32(8).int64(message.ticket);
+    if (message.requestId !== 0) {
+      writer.uint32(8).int64(message.requestId);
     }
     if (message.epoch !== 0) {
       writer.uint32(16).int64(message.epoch);
@@ -2008,7 +2008,7 @@ export const ReadIndexRequest: MessageFns<ReadIndexRequest> = {
               break;
             }
 
-            message.ticket = longToNumber(reader.int64());
+            message.requestId = longToNumber(reader.int64());
             continue;
           }
           case 2: {
@@ -2036,20 +2036,20 @@ export const ReadIndexRequest: MessageFns<ReadIndexRequest> = {
   },
   fromPartial<I extends Exact<DeepPartial<ReadIndexRequest>, I>>(object: I): ReadIndexRequest {
     const message = createBaseReadIndexRequest();
-    message.ticket = object.ticket ?? 0;
+    message.requestId = object.requestId ?? 0;
     message.epoch = object.epoch ?? 0;
     return message;
   },
 };
 
 function createBaseReadIndexResponse(): ReadIndexResponse {
-  return { ticket: 0, epoch: 0, index: 0 };
+  return { requestId: 0, epoch: 0, index: 0 };
 }
 
 export const ReadIndexResponse: MessageFns<ReadIndexResponse> = {
   encode(message: ReadIndexResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.ticket !== 0) {
-      writer.uint32(8).int64(message.ticket);
+    if (message.requestId !== 0) {
+      writer.uint32(8).int64(message.requestId);
     }
     if (message.epoch !== 0) {
       writer.uint32(16).int64(message.epoch);
@@ -2078,7 +2078,7 @@ export const ReadIndexResponse: MessageFns<ReadIndexResponse> = {
               break;
             }
 
-            message.ticket = longToNumber(reader.int64());
+            message.requestId = longToNumber(reader.int64());
             continue;
           }
           case 2: {
@@ -2114,7 +2114,7 @@ export const ReadIndexResponse: MessageFns<ReadIndexResponse> = {
   },
   fromPartial<I extends Exact<DeepPartial<ReadIndexResponse>, I>>(object: I): ReadIndexResponse {
     const message = createBaseReadIndexResponse();
-    message.ticket = object.ticket ?? 0;
+    message.requestId = object.requestId ?? 0;
     message.epoch = object.epoch ?? 0;
     message.index = object.index ?? 0;
     return message;

@@ -205,7 +205,7 @@ function writeHeartbeatRequest(writer: WireWriter, message: HeartbeatRequest): n
 
 function writeHeartbeatResponse(writer: WireWriter, message: HeartbeatResponse): number {
   writer.boolean(6, message.hasSpace);
-  writer.integer(5, Math.floor(message.loyalMs));
+  writer.integer(5, Math.floor(message.followerLeaseMs));
   writer.boolean(4, message.installing);
   writer.boolean(3, message.readonly);
   writer.integer(2, message.transferId);

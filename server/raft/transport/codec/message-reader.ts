@@ -79,7 +79,7 @@ function readAnswer(reader: WireReader): wire.HeartbeatResponse {
     transferId: 0,
     readonly: false,
     installing: false,
-    loyalMs: 0,
+    followerLeaseMs: 0,
     hasSpace: false,
   };
   for (let field = reader.field(); field !== 0; field = reader.field()) {
@@ -87,7 +87,7 @@ function readAnswer(reader: WireReader): wire.HeartbeatResponse {
     else if (field === 2) response.transferId = reader.integer();
     else if (field === 3) response.readonly = reader.boolean();
     else if (field === 4) response.installing = reader.boolean();
-    else if (field === 5) response.loyalMs = reader.integer();
+    else if (field === 5) response.followerLeaseMs = reader.integer();
     else if (field === 6) response.hasSpace = reader.boolean();
     else reader.skip();
   }

@@ -84,12 +84,12 @@ function bodyToWire(message: Exclude<Message, FrequentMessage>): wire.PeerMessag
     case 'timeoutNow':
       return { $case: type, timeoutNow: { transferId: message.transferId } };
     case 'readIndexRequest': {
-      const { ticket, epoch } = message;
-      return { $case: type, readIndexRequest: { ticket, epoch } };
+      const { requestId, epoch } = message;
+      return { $case: type, readIndexRequest: { requestId, epoch } };
     }
     case 'readIndexResponse': {
-      const { ticket, epoch, index } = message;
-      return { $case: type, readIndexResponse: { ticket, epoch, index } };
+      const { requestId, epoch, index } = message;
+      return { $case: type, readIndexResponse: { requestId, epoch, index } };
     }
     default:
       return unreachable(message);
@@ -234,7 +234,7 @@ function heartbeatResponse(ends: Ends, response: wire.HeartbeatResponse): Heartb
     transferId: counter(response.transferId),
     readonly: response.readonly,
     installing: response.installing,
-    loyalMs: counter(response.loyalMs),
+    followerLeaseMs: counter(response.followerLeaseMs),
     hasSpace: response.hasSpace,
   };
 }
@@ -266,8 +266,8 @@ function installSnapshot({ meta, copyId }: wire.InstallSnapshotRequest) {
   return { meta: snapshotMetaFromMessage(required(meta, 'snapshot meta')), copyId };
 }
 
-function readIndexQuestion({ ticket, epoch }: wire.ReadIndexRequest) {
-  return { ticket: counter(ticket), epoch: counter(epoch) };
+function readIndexQuestion({ requestId, epoch }: wire.ReadIndexRequest) {
+  return { requestId: counter(requestId), epoch: counter(epoch) };
 }
 
 function required(meta: WireSnapshotMeta | undefined, what: string): WireSnapshotMeta {

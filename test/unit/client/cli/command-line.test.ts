@@ -423,7 +423,7 @@ describe('backup and restore', () => {
     [
       'manifest.json',
       ['"lastIncludedIndex": 12', '"lastIncludedIndex": 13'],
-      'its checksum does not match; the folder is no backup, or damaged',
+      'the checksum does not match; the folder is no backup, or damaged',
     ],
   ] as const)('refuse to restore from a backup whose %s is damaged', async (name, change, why) => {
     const [before, after] = change;

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import {
   bindMembers,
   configurationOf,
-  ConfigurationHistory,
+  ConfigurationManager,
   initialRecord,
   isBoundTo,
   isVoter,
@@ -68,7 +68,7 @@ class NaiveHistory {
   }
 }
 
-function perform(history: ConfigurationHistory, naive: NaiveHistory, operation: Operation): void {
+function perform(history: ConfigurationManager, naive: NaiveHistory, operation: Operation): void {
   const between = (low: number, high: number, part: number): number =>
     low + Math.floor(part * (high - low + 1));
   const { committed, compacted, lastIndex } = naive;
@@ -110,7 +110,7 @@ function perform(history: ConfigurationHistory, naive: NaiveHistory, operation: 
   }
 }
 
-function expectSame(history: ConfigurationHistory, naive: NaiveHistory): void {
+function expectSame(history: ConfigurationManager, naive: NaiveHistory): void {
   expect(history.latest()).toEqual(naive.entries.at(-1));
   for (let index = naive.compacted; index <= naive.lastIndex + 1; index++) {
     const inForce = naive.at(index);
@@ -130,7 +130,7 @@ describe('ConfigurationHistory', () => {
   it('configurationManager, configurationChanges: knows the configuration in force after any appends, cuts, compactions and snapshots', () => {
     fc.assert(
       fc.property(operations, (plan) => {
-        const history = new ConfigurationHistory(at(0), []);
+        const history = new ConfigurationManager(at(0), []);
         const naive = new NaiveHistory();
         for (const operation of plan) {
           perform(history, naive, operation);
@@ -142,8 +142,8 @@ describe('ConfigurationHistory', () => {
   });
 
   it.each([
-    ['kept in memory', new ConfigurationHistory(at(0), [at(2), at(5), at(6)])],
-    ['opened above a snapshot', new ConfigurationHistory(at(2), [at(2), at(5), at(6)])],
+    ['kept in memory', new ConfigurationManager(at(0), [at(2), at(5), at(6)])],
+    ['opened above a snapshot', new ConfigurationManager(at(2), [at(2), at(5), at(6)])],
   ])('a cut that takes two configurations goes back to the one before both: %s', (_, history) => {
     expect(history.truncateFrom(LogIndex(5))).toBe(true);
     expect(history.latest()).toEqual(at(2));
@@ -151,19 +151,19 @@ describe('ConfigurationHistory', () => {
   });
 
   it('what a snapshot covers is not taken from the log again', () => {
-    const history = new ConfigurationHistory(at(5, 99), [at(2), at(5), at(6)]);
+    const history = new ConfigurationManager(at(5, 99), [at(2), at(5), at(6)]);
     expect(history.at(LogIndex(5)).fence).toBe(99);
     history.truncateFrom(LogIndex(6));
     expect(history.latest().fence).toBe(99);
   });
 
   describe('after reset_peers', () => {
-    const reset = (): ConfigurationHistory => {
-      const history = new ConfigurationHistory(at(0), [at(2), at(4)]);
+    const reset = (): ConfigurationManager => {
+      const history = new ConfigurationManager(at(0), [at(2), at(4)]);
       history.override({ record: initialRecord(peersOf('z')), sinceTerm: Term(5) });
       return history;
     };
-    const lettersOf = (history: ConfigurationHistory): string[] =>
+    const lettersOf = (history: ConfigurationManager): string[] =>
       [...history.latest().configuration.voters].map(letterOf);
 
     it('the new peers are in force at the index of the newest entry', () => {
@@ -176,13 +176,13 @@ describe('ConfigurationHistory', () => {
     it.each([
       [
         'an entry',
-        (history: ConfigurationHistory) => {
+        (history: ConfigurationManager) => {
           history.append(at(7), Term(5));
         },
       ],
       [
         'a snapshot',
-        (history: ConfigurationHistory) => {
+        (history: ConfigurationManager) => {
           history.restart(at(7), Term(5), LogIndex(7));
         },
       ],

@@ -16,18 +16,18 @@ describe('a read at a member that does not lead', () => {
     cluster.settle();
     const { commitIndex } = cluster.state('a');
     const { round } = cluster.leaderOf('a');
-    const ticket = cluster.read('b', 'member');
+    const requestId = cluster.read('b', 'member');
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'read', index: commitIndex });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'read', index: commitIndex });
     expect(cluster.leaderOf('a').round).toBe(round + 1);
   });
 
   it('is not answered by a leader whom no quorum confirms', () => {
     const cluster = led();
     cluster.deliver = ({ type }) => type !== 'heartbeatResponse';
-    const ticket = cluster.read('b', 'member');
+    const requestId = cluster.read('b', 'member');
     cluster.run(100);
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
   it.each(['readIndexRequest', 'readIndexResponse'] as const)(
@@ -35,18 +35,18 @@ describe('a read at a member that does not lead', () => {
     (lost) => {
       const cluster = led();
       cluster.deliver = ({ type }) => type !== lost;
-      const ticket = cluster.read('b', 'member');
+      const requestId = cluster.read('b', 'member');
       cluster.run(100);
-      expect(cluster.answers.get(ticket)).toBeUndefined();
+      expect(cluster.results.get(requestId)).toBeUndefined();
       cluster.deliver = () => true;
       cluster.run(300);
-      expect(cluster.answers.get(ticket)).toMatchObject({ type: 'read' });
+      expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     },
   );
 
   it('takes no answer that was meant for the process before it', () => {
     const cluster = led();
-    const ticket = cluster.read('b', 'member');
+    const requestId = cluster.read('b', 'member');
     const [question] = cluster.messages;
     if (question?.type !== 'readIndexRequest') throw new Error('the leader was not asked');
     const { from, fromIncarnation, to, toIncarnation } = question;
@@ -60,7 +60,7 @@ describe('a read at a member that does not lead', () => {
       epoch: question.epoch + 1,
       index: cluster.state('a').commitIndex,
     });
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
   it('waits until the member knows its index to be committed', () => {
@@ -68,14 +68,14 @@ describe('a read at a member that does not lead', () => {
     cluster.deliver = ({ type, to }) => letterOf(to) !== 'b' || !/^(append|heart)/.test(type);
     cluster.propose('a', 'x');
     cluster.settle();
-    const ticket = cluster.read('b', 'member');
+    const requestId = cluster.read('b', 'member');
     cluster.settle();
     expect(cluster.state('b').commitIndex).toBeLessThan(cluster.state('a').commitIndex);
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.deliver = () => true;
     cluster.run(200);
     const index = cluster.state('a').commitIndex;
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'read', index });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'read', index });
   });
 
   it('is given up after an election timeout, and its leader asked no more', () => {
@@ -85,9 +85,9 @@ describe('a read at a member that does not lead', () => {
       if (type === 'readIndexRequest') questions++;
       return type !== 'readIndexRequest';
     };
-    const ticket = cluster.read('b', 'member');
+    const requestId = cluster.read('b', 'member');
     cluster.run(1_100);
-    expect(cluster.answers.get(ticket)).toMatchObject({ refusal: { code: 'ERAFTTIMEDOUT' } });
+    expect(cluster.results.get(requestId)).toMatchObject({ rejection: { code: 'ERAFTTIMEDOUT' } });
     const asked = questions;
     expect(asked).toBeLessThan(6);
     cluster.run(1_000);
@@ -97,7 +97,7 @@ describe('a read at a member that does not lead', () => {
   it('is refused in a new term, though the same leader leads again', () => {
     const cluster = led();
     cluster.deliver = ({ type }) => type !== 'readIndexRequest';
-    const ticket = cluster.read('b', 'member');
+    const requestId = cluster.read('b', 'member');
     cluster.settle();
     const { state } = cluster.node('b');
     const term = Term(state.hardState.term + 2);
@@ -114,21 +114,21 @@ describe('a read at a member that does not lead', () => {
       transferId: 0,
     });
     expect(state.leader).toBe(peer('a'));
-    expect(cluster.answers.get(ticket)).toMatchObject({ refusal: { code: 'EPERM' } });
+    expect(cluster.results.get(requestId)).toMatchObject({ rejection: { code: 'EPERM' } });
   });
 
   it('is refused when there is no leader, or another one', () => {
     const cluster = led();
     cluster.deliver = ({ type }) => type !== 'readIndexRequest';
-    const ticket = cluster.read('b', 'member');
+    const requestId = cluster.read('b', 'member');
     cluster.settle();
     cluster.crash('a');
     cluster.elect('c');
     const changed = { code: 'EPERM', text: 'the leader changed', outcome: 'notProposed' };
-    expect(cluster.answers.get(ticket)).toEqual({ type: 'refused', refusal: changed });
+    expect(cluster.results.get(requestId)).toEqual({ type: 'rejected', rejection: changed });
     cluster.restart('a');
     const early = cluster.read('a', 'member');
     const unknown = { code: 'EPERM', text: 'no leader is known', outcome: 'notProposed' };
-    expect(cluster.answers.get(early)).toEqual({ type: 'refused', refusal: unknown });
+    expect(cluster.results.get(early)).toEqual({ type: 'rejected', rejection: unknown });
   });
 });

@@ -47,7 +47,7 @@ describe('InFlight', () => {
 
 describe('Progress', () => {
   it('starts as a probe at the end of the log, with nothing known', () => {
-    const { mode, matchIndex, nextIndex, probing, answered } = aProgress();
+    const { mode, matchIndex, nextIndex, probing, responded: answered } = aProgress();
     expect({ mode, matchIndex, nextIndex, probing, answered }).toEqual({
       mode: 'probe',
       matchIndex: 0,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { Ticket } from '../../../../server/raft/core/event.ts';
+import type { RequestId } from '../../../../server/raft/core/event.ts';
 import type { Message } from '../../../../server/raft/core/message.ts';
 import { CoreCluster, letterOf, peer } from '../../../support/core-cluster.ts';
 
@@ -14,7 +14,7 @@ const steps = fc.array(
 );
 
 type WaitingRead = {
-  readonly ticket: Ticket;
+  readonly requestId: RequestId;
   /** Rounds up to here started before the read came. */
   readonly roundsBefore: number;
   readonly committedBefore: number;
@@ -40,7 +40,7 @@ class ReadRun {
       case 'read': {
         const roundsBefore = cluster.leaderOf('a').round;
         const committedBefore = cluster.state('a').commitIndex;
-        this.#reads.push({ ticket: cluster.read('a'), roundsBefore, committedBefore });
+        this.#reads.push({ requestId: cluster.read('a'), roundsBefore, committedBefore });
         break;
       }
       case 'write':
@@ -70,8 +70,8 @@ class ReadRun {
   /** Nothing is lost any more: every read gets its answer. */
   finish(): void {
     this.cluster.run(500);
-    for (const { ticket } of this.#reads) {
-      expect(this.cluster.answers.get(ticket)).toMatchObject({ type: 'read' });
+    for (const { requestId } of this.#reads) {
+      expect(this.cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     }
   }
 
@@ -94,8 +94,8 @@ class ReadRun {
 
   #checkAnswers(): void {
     const confirmed = Math.max(...this.#echoed.values(), 0);
-    for (const { ticket, roundsBefore, committedBefore } of this.#reads) {
-      const answer = this.cluster.answers.get(ticket);
+    for (const { requestId, roundsBefore, committedBefore } of this.#reads) {
+      const answer = this.cluster.results.get(requestId);
       if (answer === undefined) continue;
       expect(answer).toMatchObject({ type: 'read' });
       expect(confirmed).toBeGreaterThan(roundsBefore);
@@ -142,8 +142,8 @@ describe('reads', () => {
     expect(cluster.leaderOf('a').round).toBe(before + 4);
     cluster.settle();
     expect(cluster.leaderOf('a').round).toBe(before + 5);
-    for (const ticket of tickets) {
-      expect(cluster.answers.get(ticket)).toMatchObject({ type: 'read' });
+    for (const requestId of tickets) {
+      expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     }
   });
 
@@ -162,8 +162,8 @@ describe('reads', () => {
     cluster.now += 10_000;
     cluster.tick('a');
     cluster.settle();
-    for (const ticket of tickets) {
-      expect(cluster.answers.get(ticket)).toMatchObject({ type: 'read' });
+    for (const requestId of tickets) {
+      expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     }
   });
 
@@ -179,12 +179,12 @@ describe('reads', () => {
       !isJoint() || ![to, from].some((id) => 'de'.includes(letterOf(id)));
     cluster.settle();
     expect(isJoint()).toBe(true);
-    const ticket = cluster.read('a');
+    const requestId = cluster.read('a');
     cluster.settle();
-    expect(cluster.answers.get(ticket)).toBeUndefined();
+    expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.heal();
     cluster.run(300);
-    expect(cluster.answers.get(ticket)).toMatchObject({ type: 'read' });
+    expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
   });
 
   it('of a leader that steps down are refused, and certainly had no effect', () => {
@@ -193,9 +193,9 @@ describe('reads', () => {
     cluster.isolate('a');
     const tickets = Array.from({ length: 10 }, () => cluster.read('a'));
     cluster.run(1_500);
-    const refusal = { code: 'EPERM', outcome: 'notProposed' };
-    for (const ticket of tickets) {
-      expect(cluster.answers.get(ticket)).toMatchObject({ type: 'refused', refusal });
+    const rejection = { code: 'EPERM', outcome: 'notProposed' };
+    for (const requestId of tickets) {
+      expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected', rejection });
     }
   });
 });

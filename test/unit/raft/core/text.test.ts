@@ -32,7 +32,7 @@ describe('the text form, for logs and tables of tests', () => {
         transferId: 0,
         readonly: true,
         installing: true,
-        loyalMs: 900,
+        followerLeaseMs: 900,
         hasSpace: false,
       },
       'heartbeatReply  term=2 round=4 loyal=900 full read-only installing',

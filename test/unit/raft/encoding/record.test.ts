@@ -184,7 +184,7 @@ describe('decodeRecords', () => {
         expect(() => decodeRecords(flipped, LogIndex(1))).toThrow(/cannot read the record/);
         const cut = record.subarray(0, 1 + (chance % (record.length - 1)));
         if (cut.some((byte) => byte !== 0)) {
-          expect(() => decodeRecords(cut, LogIndex(1))).toThrow(/cut short/);
+          expect(() => decodeRecords(cut, LogIndex(1))).toThrow(/truncated/);
         }
       }),
     );

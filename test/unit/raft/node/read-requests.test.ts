@@ -21,7 +21,7 @@ class Bench {
   });
 
   ready(index: number, byLease = false): void {
-    const ticket = this.asked.at(-1)?.ticket ?? 0;
+    const ticket = this.asked.at(-1)?.requestId ?? 0;
     this.reads.ready(ticket, { index: LogIndex(index), byLease });
   }
 }
