@@ -672,7 +672,7 @@ spec:
                           - Joining
                           - Removed
                           - DiskLost
-                          - DiskDamaged
+                          - DiskCorrupt
                           - Unreachable
                         description: What the operator sees of it.
                       votes:
@@ -937,7 +937,7 @@ spec:
                         type: string
                         enum:
                           - Read
-                          - Damaged
+                          - Corrupt
                           - Superseded
                           - Empty
                           - Starting
@@ -1084,7 +1084,7 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 63
-                    cheaper:
+                    losslessAlternatives:
                       default: []
                       description: What would bring the group back without any loss.
                       x-kubernetes-list-type: atomic

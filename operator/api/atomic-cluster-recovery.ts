@@ -116,7 +116,7 @@ const logId = (description: string) =>
 
 const replicaSchema = z.object({
   name: memberName("The member's pod."),
-  state: z.enum(['Read', 'Damaged', 'Superseded', 'Empty', 'Starting', 'Silent', 'Lost']).meta({
+  state: z.enum(['Read', 'Corrupt', 'Superseded', 'Empty', 'Starting', 'Silent', 'Lost']).meta({
     description:
       'Read: its disk was read whole. Starting: wait for it. Silent: it may run somewhere. Lost: its disk is gone.',
   }),
@@ -168,7 +168,7 @@ const planSchema = z
     kept: keptSchema,
     needsAcceptMissing: names('Members that must be named in acceptMissing.'),
     needsAcceptUnfenced: names('Members that must be named in acceptUnfenced.'),
-    cheaper: z.array(z.string().max(512)).max(16).default([]).meta({
+    losslessAlternatives: z.array(z.string().max(512)).max(16).default([]).meta({
       description: 'What would bring the group back without any loss.',
       'x-kubernetes-list-type': 'atomic',
     }),

@@ -364,7 +364,7 @@ const memberSchema = z.object({
   state: z
     .enum([
       ...(['Participating', 'Lagging', 'Joining', 'Removed'] as const),
-      ...(['DiskLost', 'DiskDamaged', 'Unreachable'] as const),
+      ...(['DiskLost', 'DiskCorrupt', 'Unreachable'] as const),
     ])
     .meta({ description: 'What the operator sees of it.' }),
   votes: z.boolean().meta({ description: 'Whether it is a voter.' }),

@@ -64,7 +64,7 @@ export const CONDITIONS = {
       QuorumLost: 'A majority is gone for longer than the grace period; a person must decide.',
       OperatorConflict: 'Another operator has claimed this cluster.',
       ForeignObject: 'An object of a name that the cluster needs belongs to somebody else.',
-      Refused: 'Kubernetes refused an object that the spec asks for.',
+      Rejected: 'Kubernetes refused an object that the spec asks for.',
     },
   },
   QuorumLost: {
@@ -72,7 +72,7 @@ export const CONDITIONS = {
     reasons: {
       QuorumPresent: 'A quorum takes part.',
       MajorityMissing: 'Too few voters take part; nothing destructive is done.',
-      NotYet: 'No leader is known, but not for long enough to call it lost.',
+      WithinGracePeriod: 'No leader is known, but not for long enough to call it lost.',
       Hibernated: 'The pods are off by spec.hibernate.',
       Creating: 'The group does not exist yet.',
     },
@@ -93,8 +93,8 @@ export const CONDITIONS = {
   LineageConsistent: {
     meaning: 'All disks belong to one cluster and one history of it.',
     reasons: {
-      OneHistory: 'All disks that were seen agree.',
-      TwoHistories: 'Disks of different clusters or histories were seen.',
+      SingleLineage: 'All disks that were seen agree.',
+      MultipleLineages: 'Disks of different clusters or histories were seen.',
       Unknown: 'No disk could be seen.',
     },
   },
@@ -113,7 +113,7 @@ export const CONDITIONS = {
       Bound: 'All volumes are bound.',
       Pending: 'Some volumes are not bound yet.',
       Growing: 'Volumes are being grown, or wait for it; the message says which and for what.',
-      GrowthRefused:
+      ExpansionRejected:
         'Kubernetes refuses to grow volumes: the storage class must allow it, the quota have room.',
       Unknown: 'No volume could be seen.',
     },
@@ -128,10 +128,11 @@ export const CONDITIONS = {
   TLSReady: {
     meaning: 'Members speak TLS, with the certificate that the Secret of spec.tls holds.',
     reasons: {
-      InForce: 'Every member shows the certificate; the message says until when it is valid.',
+      CertificateActive:
+        'Every member shows the certificate; the message says until when it is valid.',
       Disabled: 'The spec asks for none.',
       SecretMissing: 'There is no such Secret; members that run without TLS go on so.',
-      Unfit:
+      CertificateInvalid:
         'The certificate cannot be used: the message says why. Members go on with what they have.',
       Switching: 'Some members do not speak TLS yet, so the others accept both.',
       Renewing: 'Some members still show another certificate than that of the Secret.',
@@ -141,11 +142,11 @@ export const CONDITIONS = {
   Monitored: {
     meaning: 'A ServiceMonitor tells Prometheus of the members.',
     reasons: {
-      Made: 'The ServiceMonitor is as it should be.',
+      Created: 'The ServiceMonitor is as it should be.',
       Disabled: 'The spec asks for none.',
-      NotServed: 'Kubernetes does not know the kind: the Prometheus operator is not installed.',
+      CRDMissing: 'Kubernetes does not know the kind: the Prometheus operator is not installed.',
       ForeignObject: 'A ServiceMonitor of this name belongs to somebody else.',
-      Refused: 'Kubernetes refused the ServiceMonitor.',
+      Rejected: 'Kubernetes refused the ServiceMonitor.',
       Unknown: 'The operator has not looked yet.',
     },
   },
@@ -171,13 +172,13 @@ export const RECOVERY_CONDITIONS = {
   Planned: {
     meaning: 'There is a plan; status.plan holds it and what must be accepted for it.',
     reasons: {
-      PlanMade: 'The plan is made of what was seen last.',
-      Looking: 'The disks are being looked at.',
+      PlanCreated: 'The plan is made of what was seen last.',
+      Inspecting: 'The disks are being looked at.',
       Incomplete:
         'A member that may hold more could not be read: bring it back or accept its loss.',
       Stale: 'The facts have changed since; a new plan is made.',
       NotNeeded: 'A majority takes part: there is nothing to recover.',
-      Refused: 'No plan can be made of what spec asks for; the message says why.',
+      Rejected: 'No plan can be made of what spec asks for; the message says why.',
     },
   },
   Approved: {

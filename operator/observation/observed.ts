@@ -47,7 +47,7 @@ export type RecoveryView = {
 };
 
 export type Monitored = {
-  readonly reason: 'Made' | 'NotServed' | 'ForeignObject' | 'Refused';
+  readonly reason: 'Created' | 'CRDMissing' | 'ForeignObject' | 'Rejected';
   readonly message: string;
 };
 

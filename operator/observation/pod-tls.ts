@@ -3,8 +3,8 @@ import type { ReasonOf } from '../api/condition-reasons.ts';
 import { TLS_VOLUME, type PodTls } from '../resources/tls.ts';
 import type { ClusterObjects, PodSpec } from './kubernetes-objects.ts';
 
-const UNUSABLE = ['SecretMissing', 'Unfit'] as const;
-const USABLE = ['InForce', 'Switching', 'Renewing'] as const;
+const UNUSABLE = ['SecretMissing', 'CertificateInvalid'] as const;
+const USABLE = ['CertificateActive', 'Switching', 'Renewing'] as const;
 
 /** What was last seen of the certificates, under a reason of the condition TLSReady. */
 export type CertificateView = {

@@ -43,7 +43,7 @@ export class ClusterCertificate {
 
   /** Reads the Secret, unless it has just been read. `nowMs` is monotonic. */
   async read(api: Pick<KubernetesApi, 'get'>, secretName: string, nowMs: number): Promise<void> {
-    const pauseMs = this.#view?.reason === 'InForce' ? LOOK_AGAIN_MS : LOOK_SOON_MS;
+    const pauseMs = this.#view?.reason === 'CertificateActive' ? LOOK_AGAIN_MS : LOOK_SOON_MS;
     if (secretName === this.#secretName && nowMs - this.#readAtMs < pauseMs) return;
     this.#readAtMs = nowMs;
     const { namespace } = this.#cluster;
@@ -81,7 +81,7 @@ export class ClusterCertificate {
       return undefined;
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
-      return { reason: 'Unfit', message: `${what} cannot be used: ${why}` };
+      return { reason: 'CertificateInvalid', message: `${what} cannot be used: ${why}` };
     }
   }
 }
@@ -101,7 +101,7 @@ async function compared(
     const message = `still with another certificate: ${namesOf(others)}; members take a new one over within two minutes`;
     return { reason: 'Renewing', message };
   }
-  return { reason: 'InForce', message: `the certificate is valid until ${validTo}` };
+  return { reason: 'CertificateActive', message: `the certificate is valid until ${validTo}` };
 }
 
 /** The fingerprint of the certificate that a member shows; undefined when it does not answer. */

@@ -37,7 +37,7 @@ const STATUS_GAUGES: readonly ClusterGauge[] = [
       })),
   },
   {
-    name: 'atomic_cluster_wanted_members',
+    name: 'atomic_cluster_desired_members',
     help: 'Members that the spec asks for.',
     samples: ({ spec }) => [
       { value: atomicClusterSpecSchema.shape.replicas.parse(spec?.replicas) },

@@ -219,7 +219,7 @@ export class ClusterReconciler {
   /** What could not be written is told: in the status, and once by an event. */
   #tellTroubles(next: Plan, { memory, objects, attempts }: Pass): Plan {
     for (const { reason, message: note } of attempts.news) {
-      const name = reason === 'Refused' ? 'ObjectRefused' : reason;
+      const name = reason === 'Rejected' ? 'ObjectRejected' : reason;
       const about = { type: 'Warning', reason: name, action: 'KeepObject' } as const;
       this.#record(objects.cluster, { ...about, note });
     }
@@ -272,8 +272,8 @@ export class ClusterReconciler {
       attempts,
       nowMs: clock.now(),
     });
-    const { reason = 'Made', message = '' } = memory.monitor.monitored ?? {};
-    if (reason === 'Made' || reason === before) return;
+    const { reason = 'Created', message = '' } = memory.monitor.monitored ?? {};
+    if (reason === 'Created' || reason === before) return;
     this.#record(cluster, {
       type: 'Warning',
       reason: `ServiceMonitor${reason}`,
@@ -434,7 +434,7 @@ function refusedPlan(next: Plan, error: Error): Plan {
   };
   const type = next.operation?.type ?? 'Repair';
   if (isRefusedForGood(next, error))
-    return { ...rest, stalled: { reason: 'Refused', message: error.message } };
+    return { ...rest, stalled: { reason: 'Rejected', message: error.message } };
   const before = next.operation === undefined ? '' : `${next.operation.message}; `;
   return { ...rest, operation: { type, message: `${before}${error.message}` } };
 }

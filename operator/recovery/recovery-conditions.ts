@@ -8,7 +8,7 @@ type Reasons = typeof RECOVERY_CONDITIONS;
 type ReasonOf<T extends keyof Reasons> = keyof Reasons[T]['reasons'] & string;
 
 const PLANNED: Readonly<Partial<Record<RecoveryState, ReasonOf<'Planned'>>>> = {
-  Detected: 'Looking',
+  Detected: 'Inspecting',
   Inventory: 'NotNeeded',
   Incomplete: 'Incomplete',
   Stale: 'Stale',
@@ -57,15 +57,15 @@ export function recoveryConditions(
 
 function planned({ state, plan, refused }: RecoveryStep) {
   const other: ReasonOf<'Planned'> =
-    refused === 'Refused' ? refused : (PLANNED[state] ?? 'Looking');
+    refused === 'Rejected' ? refused : (PLANNED[state] ?? 'Inspecting');
   const holds = plan !== undefined && PLANNED[state] === undefined;
-  const reason: ReasonOf<'Planned'> = holds ? 'PlanMade' : other;
+  const reason: ReasonOf<'Planned'> = holds ? 'PlanCreated' : other;
   return { type: 'Planned', holds, reason };
 }
 
 function approved({ state, refused }: RecoveryStep) {
   const holds = CARRIED_OUT.has(COMPLETED[state]);
-  const why = refused === undefined || refused === 'Refused' ? 'Waiting' : refused;
+  const why = refused === undefined || refused === 'Rejected' ? 'Waiting' : refused;
   const reason: ReasonOf<'Approved'> = holds ? 'Approved' : why;
   return { type: 'Approved', holds, reason };
 }

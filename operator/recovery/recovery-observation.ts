@@ -63,7 +63,11 @@ export type Assessment = {
   readonly outcome:
     | { readonly type: 'planned'; readonly plan: ProposedPlan }
     /** Somebody must bring a member back first, or name it as given up. */
-    | { readonly type: 'incomplete'; readonly message: string; readonly cheaper: readonly string[] }
+    | {
+        readonly type: 'incomplete';
+        readonly message: string;
+        readonly losslessAlternatives: readonly string[];
+      }
     /** A majority is there. */
     | { readonly type: 'notNeeded'; readonly message: string }
     /** No plan can be made of what was asked for. */
@@ -122,7 +126,7 @@ export type PrepareRequest = {
 };
 
 /** Why an approval, or what spec asks for, is not acted on. */
-export type RefusalReason = ApprovalRefusal['reason'] | 'FactsChanged' | 'Refused';
+export type RefusalReason = ApprovalRefusal['reason'] | 'FactsChanged' | 'Rejected';
 
 /**
  * Where a recovery stands and the one call that comes next. State and plan are to be noted in the

@@ -11,7 +11,7 @@ const PASSING = [409, 429, 503, 504];
 /** Why an object is not as it should be. */
 export type Trouble = {
   /** Leaving and Passing: nobody has to do anything. */
-  readonly reason: 'ForeignObject' | 'Refused' | 'Leaving' | 'Passing';
+  readonly reason: 'ForeignObject' | 'Rejected' | 'Leaving' | 'Passing';
   readonly message: string;
   /** Monotonic milliseconds. */
   readonly againAtMs: number;
@@ -76,11 +76,11 @@ function reasonOf(error: unknown): Trouble['reason'] | undefined {
   if (error instanceof ForeignObject) return 'ForeignObject';
   if (error instanceof LeavingObject) return 'Leaving';
   if (!(error instanceof ApiError) || error.code === 0) return undefined;
-  return PASSING.includes(error.code) ? 'Passing' : 'Refused';
+  return PASSING.includes(error.code) ? 'Passing' : 'Rejected';
 }
 
-function isForPerson(reason: Trouble['reason']): reason is 'ForeignObject' | 'Refused' {
-  return reason === 'ForeignObject' || reason === 'Refused';
+function isForPerson(reason: Trouble['reason']): reason is 'ForeignObject' | 'Rejected' {
+  return reason === 'ForeignObject' || reason === 'Rejected';
 }
 
 /** The plan, which says too what could not be written. */

@@ -43,7 +43,7 @@ export async function keepServiceMonitor(
   const wanted = isWanted ? JSON.stringify(object) : '';
   if (known?.wanted === wanted && (!isWanted || nowMs < known.lookAgainMs)) return known;
   if (!isWanted) {
-    const mayExist = known?.monitored?.reason === 'Made' || wasMade(observed);
+    const mayExist = known?.monitored?.reason === 'Created' || wasMade(observed);
     return mayExist ? withoutMonitor(observed, tools) : GONE;
   }
   const monitored = await make(object, tools);
@@ -59,7 +59,7 @@ async function withoutMonitor(
   const { attempts, nowMs: lookAgainMs } = tools;
   const what = `ServiceMonitor ${observed.name}`;
   await attempts.write(what, () => remove(observed, tools));
-  const monitored = { reason: 'Made', message: '' } as const;
+  const monitored = { reason: 'Created', message: '' } as const;
   return attempts.troubles.has(what) ? { wanted: LEFT, monitored, lookAgainMs } : GONE;
 }
 
@@ -72,15 +72,15 @@ async function make(
     // It is not watched: what there is must be asked for.
     const live = await tools.api.get(SERVICE_MONITORS, object.metadata);
     await keepObject({ type: SERVICE_MONITORS, object }, live, tools);
-    return { reason: 'Made', message: 'the ServiceMonitor tells Prometheus of all members' };
+    return { reason: 'Created', message: 'the ServiceMonitor tells Prometheus of all members' };
   } catch (error) {
     if (error instanceof LeavingObject) return undefined;
     if (error instanceof ForeignObject) return { reason: 'ForeignObject', message: error.message };
     if (!(error instanceof ApiError) || error.isConflict) throw error;
-    if (error.code !== 404) return { reason: 'Refused', message: error.message };
+    if (error.code !== 404) return { reason: 'Rejected', message: error.message };
     const advice =
       'install the Prometheus operator, or set spec.monitoring.serviceMonitor: Disabled';
-    return { reason: 'NotServed', message: `there is no monitoring.coreos.com/v1: ${advice}` };
+    return { reason: 'CRDMissing', message: `there is no monitoring.coreos.com/v1: ${advice}` };
   }
 }
 

@@ -60,7 +60,7 @@ export type Plan = {
       | 'QuorumLost'
       | 'OperatorConflict'
       | 'ForeignObject'
-      | 'Refused';
+      | 'Rejected';
     readonly message: string;
   };
   /** Look again after this long even if nothing is heard. */

@@ -20,7 +20,7 @@ export function planVolumes(observed: Observed): Plan | undefined {
   if (first === undefined) return planClaimSize(observed);
   if (growthRefused !== undefined) {
     const message = `the volumes cannot grow to ${spec.storage.size}: ${growthRefused}`;
-    return { stalled: { reason: 'Refused', message }, requeueAfterMs: LOOK_IDLE_MS };
+    return { stalled: { reason: 'Rejected', message }, requeueAfterMs: LOOK_IDLE_MS };
   }
   const next = late.find(({ bound }) => bound);
   if (next === undefined) return wait(`${claimName(name, first.ordinal)} is not bound yet`);

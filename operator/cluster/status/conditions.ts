@@ -172,7 +172,8 @@ function quorumLost(observed: Observed, plan: Plan): ConditionState {
   if (group !== undefined) return no('QuorumPresent', 'a quorum takes part');
   if (spec.hibernate) return no('Hibernated', 'the pods are off');
   if (status.lineage === undefined) return no('Creating', 'the group does not exist yet');
-  if (plan.stalled?.reason !== 'QuorumLost') return no('NotYet', 'no leader is known at present');
+  if (plan.stalled?.reason !== 'QuorumLost')
+    return no('WithinGracePeriod', 'no leader is known at present');
   const { message } = plan.stalled;
   return { type: 'QuorumLost', status: 'True', reason: 'MajorityMissing', message };
 }
@@ -218,13 +219,13 @@ function recoveryRequired({ recovery, name, namespace }: Observed, plan: Plan): 
 function lineageConsistent({ pods }: Observed, { stalled: why }: Plan): ConditionState {
   const type = 'LineageConsistent';
   if (why?.reason === 'LineageInconsistent') {
-    return { type, status: 'False', reason: 'TwoHistories', message: why.message };
+    return { type, status: 'False', reason: 'MultipleLineages', message: why.message };
   }
   if (!pods.some(({ report }) => report !== undefined)) {
     return { type, status: 'Unknown', reason: 'Unknown', message: 'no server answers' };
   }
   const message = 'all disks that were seen belong to one history';
-  return { type, status: 'True', reason: 'OneHistory', message };
+  return { type, status: 'True', reason: 'SingleLineage', message };
 }
 
 function membersUpToDate({ statefulSet, pods, status, templateHash }: Observed): ConditionState {
@@ -259,7 +260,7 @@ function storageReady(observed: Observed, { operation }: Plan): ConditionState {
     const { size } = spec.storage;
     if (growthRefused !== undefined) {
       const message = `${late.join(', ')} cannot grow to ${size}: ${growthRefused}`;
-      return { type, status: 'False', reason: 'GrowthRefused', message };
+      return { type, status: 'False', reason: 'ExpansionRejected', message };
     }
     const message = `${late.join(', ')} are smaller than ${size}: ${operation?.message ?? 'they grow when nothing else is to be done'}`;
     return { type, status: 'False', reason: 'Growing', message };
@@ -307,7 +308,7 @@ function tlsReady({ spec, certificate }: Observed): ConditionState {
     return { type, status: 'Unknown', reason: 'Unknown', message };
   }
   const { reason, message } = certificate;
-  return { type, status: reason === 'InForce' ? 'True' : 'False', reason, message };
+  return { type, status: reason === 'CertificateActive' ? 'True' : 'False', reason, message };
 }
 
 function monitored({ spec, monitored: known }: Observed): ConditionState {
@@ -321,7 +322,7 @@ function monitored({ spec, monitored: known }: Observed): ConditionState {
     return { type, status: 'Unknown', reason: 'Unknown', message };
   }
   const { reason, message } = known;
-  return { type, status: reason === 'Made' ? 'True' : 'False', reason, message };
+  return { type, status: reason === 'Created' ? 'True' : 'False', reason, message };
 }
 
 function paused({ spec }: Observed): ConditionState {

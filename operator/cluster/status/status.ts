@@ -172,7 +172,7 @@ function stateOf(
 ): MemberState['state'] {
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return 'Participating';
-  if (pod?.damage !== undefined) return 'DiskDamaged';
+  if (pod?.damage !== undefined) return 'DiskCorrupt';
   if (pod?.report === undefined) return 'Unreachable';
   if (voter === undefined) {
     if (!pod.report.joined) return 'Joining';

@@ -162,7 +162,7 @@ function runningPods({ cluster, pods }: ClusterObjects, namespace: string) {
 }
 
 function growthRefusal({ status }: AtomicClusterObject): string | undefined {
-  return status?.conditions?.find(({ reason }) => reason === 'GrowthRefused')?.message;
+  return status?.conditions?.find(({ reason }) => reason === 'ExpansionRejected')?.message;
 }
 
 /** What the operator has told of the certificates: a person may not have to read the Secret. */

@@ -37,7 +37,7 @@ type Disk = Pick<
 const NOTHING_KNOWN = GetStatusResponse.decode(new Uint8Array());
 const EMPTY_REPORT = GetReplicaResponse.decode(new Uint8Array());
 /** Whose servers do not say what they are. */
-const SILENT: readonly MemberState['state'][] = ['Unreachable', 'DiskDamaged'];
+const SILENT: readonly MemberState['state'][] = ['Unreachable', 'DiskCorrupt'];
 
 /**
  * The servers of a cluster as their status pages show them, completed by what the operator has
@@ -118,7 +118,7 @@ class SeenGroup {
 
   /** What its server would say of a disk that the operator reports as damaged. */
   damagedDisk(ordinal: number): GetReplicaResponse | undefined {
-    if (this.#noted(ordinal)?.state !== 'DiskDamaged') return undefined;
+    if (this.#noted(ordinal)?.state !== 'DiskCorrupt') return undefined;
     const own = { peerId: peerId(this.#name, ordinal), incarnation: this.#incarnationOf(ordinal) };
     return { ...EMPTY_REPORT, ...own, damage: 'the operator has seen that it is damaged' };
   }

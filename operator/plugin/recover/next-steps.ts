@@ -18,7 +18,7 @@ export type Place = Pick<PluginPorts, 'where'> & { readonly nowMs: number };
 
 type MakeStep = (what: string, command: string, ...flags: readonly string[]) => NextStep;
 
-const UNREAD: ReadonlySet<RecoveryReplica['state']> = new Set(['Silent', 'Starting', 'Damaged']);
+const UNREAD: ReadonlySet<RecoveryReplica['state']> = new Set(['Silent', 'Starting', 'Corrupt']);
 
 /** What leads on first, the way back last; empty where waiting is all. */
 export function nextSteps(recovery: RecoveryObject, place: Place): readonly NextStep[] {
@@ -81,7 +81,7 @@ export function approveFlags({
 
 function incompleteSteps({ spec, status }: RecoveryObject, step: MakeStep): readonly NextStep[] {
   const { replicas = [], conditions = [] } = status ?? {};
-  if (conditions.some(({ reason }) => reason === 'Refused')) {
+  if (conditions.some(({ reason }) => reason === 'Rejected')) {
     return [step('let the operator choose the survivors', 'plan', '--survivors', 'all')];
   }
   const unread = replicas.filter(({ state }) => UNREAD.has(state)).map(({ name }) => name);

@@ -108,7 +108,8 @@ function lackOf(recovery: RecoveryObject): readonly string[] | undefined {
 function waysOf({ status }: RecoveryObject, cluster: AtomicClusterObject): readonly string[] {
   const { plan, replicas = [] } = status ?? {};
   const voters = (cluster.status?.members ?? []).filter(({ votes }) => votes);
-  const ways = plan?.cheaper ?? cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
+  const ways =
+    plan?.losslessAlternatives ?? cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
   if (ways.length === 0) return [];
   const end = 'as soon as a majority is there, the group goes on by itself';
   return [...ways, end].flatMap((way) =>

@@ -19,7 +19,7 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
   OperatorConflict: () =>
     'leave one operator for the namespace: kubectl get deploy -A -l app.kubernetes.io/name=atomic-operator',
   ForeignObject: () => 'delete or rename the object, or give the AtomicCluster another name',
-  Refused: () => 'mend what Kubernetes refuses; its words are above',
+  Rejected: () => 'mend what Kubernetes refuses; its words are above',
 };
 
 /** What a person can do, the most effective first; nothing where waiting is all. */

@@ -36,7 +36,7 @@ export function classify(inventory: Inventory, member: SeenMember): RecoveryRepl
 function ofReport({ clusterID, lineage }: Inventory, report: DiskReport): Finding {
   const { damage, serving } = report;
   // A server that only shows its disk serves nobody.
-  if (damage !== '') return { state: 'Damaged', fenced: !serving, reason: damage };
+  if (damage !== '') return { state: 'Corrupt', fenced: !serving, reason: damage };
   if (!report.joined && report.lastLog.index === 0) {
     const reason = 'an empty disk: what the member held before is gone';
     return { state: 'Empty', fenced: true, reason };
@@ -73,7 +73,7 @@ function ofVolume(inventory: Inventory, member: SeenMember): Finding {
   const found = ofReport(inventory, volume.report);
   if (found.state === 'Read') return and('was read, and is whole');
   // A server that was cut off with its volume may still run: Kubernetes would not know.
-  return { ...found, fenced: found.fenced && found.state !== 'Damaged' };
+  return { ...found, fenced: found.fenced && found.state !== 'Corrupt' };
 }
 
 /** Members of another history refuse those of this one, and are refused. */

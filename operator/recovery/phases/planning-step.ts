@@ -51,10 +51,12 @@ function assessedStep(look: RecoveryLook): RecoveryStep {
   const plan = undefined;
   if (outcome.type === 'notNeeded') return stepOf(look, { state: 'Inventory', message, plan });
   if (outcome.type === 'refused') {
-    return stepOf(look, { state: 'Incomplete', message, plan, refused: 'Refused' });
+    return stepOf(look, { state: 'Incomplete', message, plan, refused: 'Rejected' });
   }
   const ways =
-    outcome.cheaper.length === 0 ? '' : `; without any loss: ${outcome.cheaper.join('; ')}`;
+    outcome.losslessAlternatives.length === 0
+      ? ''
+      : `; without any loss: ${outcome.losslessAlternatives.join('; ')}`;
   return stepOf(look, { state: 'Incomplete', message: `${message}${ways}`, plan });
 }
 

@@ -34,7 +34,7 @@ function outcomeOf(
     [...configuration.voters, ...configuration.outgoing].includes(ordinal);
   const voters = inventory.members.filter(isVoter);
   const readable = read.filter(isVoter);
-  const cheaper = cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
+  const losslessAlternatives = cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
   if (canDecide(configuration, ordinalsOf(readable))) {
     return {
       type: 'notNeeded',
@@ -51,7 +51,7 @@ function outcomeOf(
   if (leader === undefined) {
     const names = voters.map(({ name }) => name);
     const message = `no disk of a member could be read whole: ${statesText(names, replicas)}`;
-    return { type: 'incomplete', message, cheaper };
+    return { type: 'incomplete', message, losslessAlternatives };
   }
   const others = replicas.filter(({ name }) => !survivors.some((one) => one.name === name));
   const leaving = inventory.members.filter(({ name }) => others.some((one) => one.name === name));
@@ -62,7 +62,7 @@ function outcomeOf(
   const unaccepted = needsAccept.filter((name) => !spec.acceptMissing.includes(name));
   if (unaccepted.length > 0) {
     const message = unreadMessage(unaccepted, replicas, ofLogs);
-    return { type: 'incomplete', message, cheaper };
+    return { type: 'incomplete', message, losslessAlternatives };
   }
   const facts = {
     clusterID: inventory.clusterID,
@@ -82,7 +82,7 @@ function outcomeOf(
     holdsAll: holdsAll(configuration, known.filter(isVoter), leader),
     excess,
   });
-  return { type: 'planned', plan: planOf(facts, bound, { cheaper, read }) };
+  return { type: 'planned', plan: planOf(facts, bound, { losslessAlternatives, read }) };
 }
 
 /** As if it had been read by its server, for what it tells. */
@@ -104,7 +104,10 @@ type Facts = Omit<Parameters<typeof planHash>[0], 'kept'>;
 function planOf(
   facts: Facts,
   bound: LossBound,
-  { cheaper, read }: { readonly cheaper: string[]; readonly read: readonly Readable[] },
+  {
+    losslessAlternatives,
+    read,
+  }: { readonly losslessAlternatives: string[]; readonly read: readonly Readable[] },
 ): ProposedPlan {
   const { clusterID, lineage, term, survivors, leader } = facts;
   const hash = planHash({ ...facts, kept: bound.kept });
@@ -125,7 +128,7 @@ function planOf(
     kept: bound.kept,
     needsAcceptMissing: [...facts.needsAcceptMissing],
     needsAcceptUnfenced: [...facts.needsAcceptUnfenced],
-    cheaper,
+    losslessAlternatives,
   };
 }
 

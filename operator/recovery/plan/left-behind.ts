@@ -13,7 +13,7 @@ export type LeftBehind = {
 };
 
 /** States in which a member may come back with its disk. */
-const MISSING: readonly RecoveryReplica['state'][] = ['Silent', 'Starting', 'Damaged'];
+const MISSING: readonly RecoveryReplica['state'][] = ['Silent', 'Starting', 'Corrupt'];
 
 /**
  * Compares what is left behind with the log that is kept. `known`: all disks that were read. Others than

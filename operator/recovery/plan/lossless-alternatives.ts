@@ -26,7 +26,7 @@ function hintOf({ name, state, reason }: RecoveryReplica): string | undefined {
       return `wait for ${name}, or mend what keeps its pod from running: ${reason}`;
     case 'Silent':
       return `bring ${name} back: ${reason}`;
-    case 'Damaged':
+    case 'Corrupt':
       return `put a copy of the volume of ${name} in its place, if one was made after its last write: ${reason}`;
     case 'Empty':
     case 'Lost':

@@ -20,7 +20,7 @@ export type PlanFacts = {
 /** Pods come and go while a person reads: what counts is what can be known of the disk. */
 const CLASSES: Readonly<Record<RecoveryReplica['state'], string>> = {
   Read: 'Read',
-  Damaged: 'Damaged',
+  Corrupt: 'Corrupt',
   Superseded: 'Superseded',
   Silent: 'Unread',
   Starting: 'Unread',

@@ -40,7 +40,7 @@ export function planOnDisks({ inventory, spec, now }: RecoveryLook): RecoveryPla
     uncommitted: 0,
     needsAcceptMissing: [],
     needsAcceptUnfenced: [],
-    cheaper: [],
+    losslessAlternatives: [],
     loss: REBUILT,
     kept: { what: 'Unknown' },
     expiresAt: `${now.slice(0, 19)}Z`,

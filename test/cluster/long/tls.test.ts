@@ -55,7 +55,7 @@ describe('an AtomicCluster that runs without TLS', () => {
       await cluster.patch({ tls: { secretName: 'members' } });
       await cluster.conditionIs('TLSReady', 'False/SecretMissing');
       await certify('members', ['elsewhere.tls.test']);
-      await cluster.conditionIs('TLSReady', 'False/Unfit');
+      await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
       await cluster.ready(3);
       expect(await lives()).toEqual(before);
     },
@@ -67,7 +67,7 @@ describe('an AtomicCluster that runs without TLS', () => {
     async () => {
       await underLoad(cluster, 'switch TLS on', async () => {
         await certify('members', [MEMBERS]);
-        await cluster.conditionIs('TLSReady', 'True/InForce');
+        await cluster.conditionIs('TLSReady', 'True/CertificateActive');
         await cluster.eventually('nobody is served without TLS', async () => {
           const path = '-o=jsonpath={.items[*].spec.containers[0].args}';
           const label = '-l=atomicraft.dev/cluster=counters';
@@ -91,7 +91,7 @@ describe('an AtomicCluster that runs without TLS', () => {
       const before = await lives();
       await certify('members', [MEMBERS, 'renewed.tls.test']);
       await cluster.conditionIs('TLSReady', 'False/Renewing');
-      await cluster.conditionIs('TLSReady', 'True/InForce');
+      await cluster.conditionIs('TLSReady', 'True/CertificateActive');
       await cluster.ready(3);
       expect(await lives()).toEqual(before);
     },

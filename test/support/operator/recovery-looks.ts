@@ -40,7 +40,7 @@ export function planOf(survivors: number, more: Partial<RecoveryPlan> = {}): Rec
     uncommitted: 0,
     loss: 'nothing',
     kept: { what: 'Everything', index: 9 },
-    cheaper: [],
+    losslessAlternatives: [],
     needsAcceptMissing: [],
     needsAcceptUnfenced: [],
     ...more,

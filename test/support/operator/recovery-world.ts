@@ -250,7 +250,11 @@ function assessmentOf({ disks, leftBehind, changed }: World): Assessment {
     replica(disks.length, leftBehind === 'away' ? 'Lost' : 'Superseded'),
   ];
   if (disks.some((disk) => stateOf(disk) !== 'Read')) {
-    const outcome = { type: 'incomplete', message: 'one is not read', cheaper: [] } as const;
+    const outcome = {
+      type: 'incomplete',
+      message: 'one is not read',
+      losslessAlternatives: [],
+    } as const;
     return { replicas, outcome };
   }
   const other = { hash: OTHER_HASH, needsAcceptUnfenced: [nameOf(disks.length)] };

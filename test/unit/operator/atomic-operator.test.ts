@@ -147,7 +147,7 @@ describe('an operator of many clusters', () => {
       kubernetes.applyClusters(1, enabled);
       await clock.advance(10 * SECONDS);
       expect(monitors()).toHaveLength(1);
-      expect(condition()).toMatchObject({ status: 'True', reason: 'Made' });
+      expect(condition()).toMatchObject({ status: 'True', reason: 'Created' });
       kubernetes.api.remove(SERVICE_MONITORS, { namespace: 'demo', name: 'c0' });
       await clock.advance(6 * MINUTES);
       expect(monitors()).toHaveLength(1);
@@ -161,11 +161,11 @@ describe('an operator of many clusters', () => {
       kubernetes.servesServiceMonitors = false;
       kubernetes.applyClusters(1, enabled);
       await clock.advance(30 * MINUTES);
-      expect(condition()).toMatchObject({ status: 'False', reason: 'NotServed' });
+      expect(condition()).toMatchObject({ status: 'False', reason: 'CRDMissing' });
       expect(kubernetes.settled()).toBe(1);
       const told = kubernetes.api
         .peekAll<EventObject>(EVENTS)
-        .filter(({ reason }) => reason === 'ServiceMonitorNotServed');
+        .filter(({ reason }) => reason === 'ServiceMonitorCRDMissing');
       expect(told).toHaveLength(1);
       expect(told[0]?.series).toBeUndefined();
       kubernetes.servesServiceMonitors = true;
@@ -206,7 +206,7 @@ describe('an operator of many clusters', () => {
           ({ type, body }) => type === CLAIMS && JSON.stringify(body).includes(size),
         );
       expect(asked()).toHaveLength(1);
-      expect(kubernetes.condition('StorageReady')?.reason).toBe('GrowthRefused');
+      expect(kubernetes.condition('StorageReady')?.reason).toBe('ExpansionRejected');
       expect(kubernetes.condition('Stalled')?.message).toContain('must support resize');
       kubernetes.applyClusters(1, { replicas: 1, storage: { size } });
       await clock.advance(MINUTES);

@@ -13,7 +13,7 @@ const CLUSTER = { namespace: 'demo', name: 'counters' };
 const PLAIN = undefined;
 const PREFER: PodTls = { secretName: 'members', mode: 'prefer' };
 const REQUIRE: PodTls = { secretName: 'members', mode: 'require' };
-const GOOD: CertificateView = { reason: 'InForce', message: '' };
+const GOOD: CertificateView = { reason: 'CertificateActive', message: '' };
 
 const specOf = (mode?: 'Prefer' | 'Require') =>
   atomicClusterSpecSchema.parse({ ...(mode && { tls: { secretName: 'members', mode } }) });
@@ -71,7 +71,7 @@ describe('how pods speak TLS', () => {
   it.each([
     ['it was not looked at', undefined],
     ['it does not exist', { reason: 'SecretMissing', message: '' }],
-    ['it is for somebody else', { reason: 'Unfit', message: '' }],
+    ['it is for somebody else', { reason: 'CertificateInvalid', message: '' }],
   ] as const)('does not change for a Secret of which is known that %s', (_, certificate) => {
     for (const tls of [PLAIN, PREFER, REQUIRE]) {
       expect(wanted('Require', { template: tls, pods: [tls, tls] }, certificate)).toEqual(tls);

@@ -73,8 +73,8 @@ describe('the certificate of the members', () => {
 
   it.each([
     ['there is no Secret', () => undefined, 'SecretMissing'],
-    ['it is for others', () => certify(['*.other-peer.demo.svc']), 'Unfit'],
-    ['it has expired', () => certify([MEMBERS], -1), 'Unfit'],
+    ['it is for others', () => certify(['*.other-peer.demo.svc']), 'CertificateInvalid'],
+    ['it has expired', () => certify([MEMBERS], -1), 'CertificateInvalid'],
     ['it is good, and some members have none', () => certify([MEMBERS]), 'Switching'],
   ])('is judged: %s', async (_, prepare, reason) => {
     prepare();
@@ -83,13 +83,13 @@ describe('the certificate of the members', () => {
 
   it('is compared with what members show', async () => {
     shown = certify([MEMBERS]);
-    expect(await look(pod(0, 'require'))).toBe('InForce');
+    expect(await look(pod(0, 'require'))).toBe('CertificateActive');
     const next = certify([MEMBERS]);
     nowMs += MINUTE_MS;
     expect(await look(pod(0, 'require'))).toBe('Renewing');
     shown = next;
     nowMs += MINUTE_MS;
-    expect(await look(pod(0, 'require'))).toBe('InForce');
+    expect(await look(pod(0, 'require'))).toBe('CertificateActive');
   });
 
   it('stays in force when the Secret is spoilt', async () => {

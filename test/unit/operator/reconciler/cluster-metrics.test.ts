@@ -46,7 +46,7 @@ describe('the metrics of clusters', () => {
     stores.clusters.set(COUNTERS);
     expect(await lines()).toEqual([
       `atomic_cluster_condition{${CLUSTER},type="Ready",status="False",reason="MembersMissing"} 1`,
-      `atomic_cluster_wanted_members{${CLUSTER}} 5`,
+      `atomic_cluster_desired_members{${CLUSTER}} 5`,
       `atomic_cluster_participating_members{${CLUSTER}} 4`,
       `atomic_cluster_watermark_index{${CLUSTER}} 90`,
       `atomic_cluster_watermark_timestamp_seconds{${CLUSTER}} 1767225610`,

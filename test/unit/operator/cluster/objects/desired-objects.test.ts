@@ -106,12 +106,12 @@ describe('a cluster of which one object is refused', () => {
 
   it('says so in its status, and by one event', async () => {
     await clock.advance(5 * MINUTE_MS);
-    expect(kubernetes.condition('Stalled')).toMatchObject({ status: 'True', reason: 'Refused' });
+    expect(kubernetes.condition('Stalled')).toMatchObject({ status: 'True', reason: 'Rejected' });
     expect(kubernetes.condition('Stalled')?.message).toContain(
       'denied the request for networkpolicies',
     );
     expect(kubernetes.condition('Available')?.status).toBe('True');
-    expect(kubernetes.events('ObjectRefused').map(({ series }) => series)).toEqual([undefined]);
+    expect(kubernetes.events('ObjectRejected').map(({ series }) => series)).toEqual([undefined]);
   });
 
   it('asks again, but not at every look', async () => {
@@ -130,7 +130,7 @@ describe('a cluster of which one object is refused', () => {
     refuse(NETWORK_POLICIES);
     kubernetes.api.remove(NETWORK_POLICIES, CLUSTER);
     await clock.advance(SECOND_MS);
-    expect(kubernetes.events('ObjectRefused').map(({ series }) => series?.count)).toEqual([2]);
+    expect(kubernetes.events('ObjectRejected').map(({ series }) => series?.count)).toEqual([2]);
   });
 });
 
@@ -143,7 +143,7 @@ describe('healing', () => {
     kubernetes.applyClusters(1, {});
     await clock.advance(MINUTE_MS);
     expect(kubernetes.cluster(0)?.status?.voters).toBe(3);
-    expect(kubernetes.condition('Stalled')?.reason).toBe('Refused');
+    expect(kubernetes.condition('Stalled')?.reason).toBe('Rejected');
     refusals = new Map();
     await settle();
   });

@@ -76,9 +76,9 @@ describe('volumes that are smaller than the spec asks for', () => {
   it('are not asked for again when Kubernetes refuses, and everything else goes on', () => {
     const refused = { growthRefused: 'the class does not allow it' };
     const seen = observed(3, { ...asked('5Gi'), ...refused });
-    expect(plan(seen)).toMatchObject({ stalled: { reason: 'Refused' } });
+    expect(plan(seen)).toMatchObject({ stalled: { reason: 'Rejected' } });
     expect(plan(seen).action).toBeUndefined();
-    expect(conditionOf(seen, 'StorageReady')).toMatchObject({ reason: 'GrowthRefused' });
+    expect(conditionOf(seen, 'StorageReady')).toMatchObject({ reason: 'ExpansionRejected' });
     const larger = observed(3, {
       ...refused,
       spec: spec({ replicas: 5, storage: { size: '5Gi' } }),

@@ -137,7 +137,7 @@ describe('a recovery', () => {
 
   it('that was asked for survivors which cannot be leaves the choice to the operator', () => {
     const message = 'c-1 cannot be a survivor: its disk is gone';
-    const refused = { type: 'Planned', status: 'False', reason: 'Refused', message } as const;
+    const refused = { type: 'Planned', status: 'False', reason: 'Rejected', message } as const;
     const conditions = [{ ...refused, observedGeneration: 1, lastTransitionTime: NOW }];
     const text = textOf({ state: 'Incomplete', message, conditions });
     expect(text).toContain(message);

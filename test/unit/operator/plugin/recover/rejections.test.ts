@@ -140,7 +140,7 @@ describe('an approval', () => {
       'c0-recovery-1 has no plan to approve, it is Incomplete: no disk of a member could be read',
     );
     expect(await refused(['recover', 'plan', 'c0', '--survivors', 'c0-0'])).toContain(
-      'c0-0 cannot be a survivor, its disk is Damaged: the log is torn',
+      'c0-0 cannot be a survivor, its disk is Corrupt: the log is torn',
     );
   });
 

@@ -63,7 +63,11 @@ describe('a recovery that nobody has approved', () => {
 
   it.each<{ outcome: RecoveryLook['assessment']['outcome']; state: string; message: string }>([
     {
-      outcome: { type: 'incomplete', message: 'c-2 is Starting', cheaper: ['wait for c-2'] },
+      outcome: {
+        type: 'incomplete',
+        message: 'c-2 is Starting',
+        losslessAlternatives: ['wait for c-2'],
+      },
       state: 'Incomplete',
       message: 'c-2 is Starting; without any loss: wait for c-2',
     },
@@ -72,7 +76,7 @@ describe('a recovery that nobody has approved', () => {
   ])('says what stands in the way of a plan: $outcome.type', ({ outcome, ...expected }) => {
     const step = recoveryStep(lookOf({ assessment: { replicas: [], outcome } }));
     expect(step).toMatchObject({ ...expected, plan: undefined, call: undefined, finished: false });
-    expect(step.refused).toBe(outcome.type === 'refused' ? 'Refused' : undefined);
+    expect(step.refused).toBe(outcome.type === 'refused' ? 'Rejected' : undefined);
   });
 
   it.each<{ what: string; more: Partial<RecoveryLook>; message: string }>([

@@ -140,7 +140,7 @@ describe('survivors that are prepared', () => {
 
   it('are opened again when the disk of another is gone, and the reason stays', () => {
     const replicas = [replica(0, 'Read'), replica(1, 'Lost')];
-    const outcome = { type: 'incomplete', message: 'no', cheaper: [] } as const;
+    const outcome = { type: 'incomplete', message: 'no', losslessAlternatives: [] } as const;
     const look = running('SafetyCopy', [prepared(0), undefined], {
       assessment: { replicas, outcome },
     });

@@ -76,7 +76,7 @@ describe('a member', () => {
     ['Starting', STARTING, false],
     ['Lost', LOST, true],
     ['Empty', EMPTY, true],
-    ['Damaged', DAMAGED, false],
+    ['Corrupt', DAMAGED, false],
     ['Superseded', SUPERSEDED, true],
     ['Superseded', OF_ANOTHER, true],
     ['Starting', { claim, pod: { ...pod, running: false, trouble: 'ImagePull' } }, false],
@@ -87,7 +87,7 @@ describe('a member', () => {
     ['Silent', { claim: { ...claim, lost: true }, pod: { ...pod, nodeReady: false } }, false],
     ['Starting', offline(), false],
     // A server that Kubernetes has lost sight of may still write there.
-    ['Damaged', offline({ damage: 'a checksum' }), false],
+    ['Corrupt', offline({ damage: 'a checksum' }), false],
     ['Superseded', offline({ supersededBy: 'root.abcdef01' }), true],
   ] as const)('is %s by what is seen of it', (state, seen, fenced) => {
     const { replicas } = assess(withOthers(seen), specOf());
@@ -101,7 +101,7 @@ it('warns of a survivor whose volume claim is being deleted', () => {
     one.ordinal === 0 ? { ...one, claim: { ...claim, deleting: true } } : one,
   );
   const plan = planFrom(assess({ ...inventory, members: leaving }, specOf()));
-  expect(plan.cheaper).toContain(
+  expect(plan.losslessAlternatives).toContain(
     'copy the volume of c-0 now: its volume claim is being deleted, and ends with its pod',
   );
 });
@@ -159,7 +159,7 @@ describe('a plan', () => {
     expect(plan).toMatchObject({ survivors: ['c-0'], needsAcceptMissing: ['c-1'] });
     // Two of three disks were read: whatever was acknowledged is on one of them.
     expect(plan.kept.what).toBe('Everything');
-    expect(plan.cheaper[0]).toMatch(
+    expect(plan.losslessAlternatives[0]).toMatch(
       /wait for c-1, or mend what keeps its pod from running: no room; its volume was read/,
     );
   });
@@ -248,7 +248,7 @@ describe('a plan', () => {
 
   it.each([
     ['c-1', LOST, /c-1 cannot be a survivor: it is Lost/],
-    ['c-1', DAMAGED, /c-1 cannot be a survivor: it is Damaged: a checksum/],
+    ['c-1', DAMAGED, /c-1 cannot be a survivor: it is Corrupt: a checksum/],
     ['c-1', offline(), /c-1 cannot be a survivor: it is Starting: no room; its volume was read/],
     ['c-7', LOST, /c-7 cannot be a survivor: there is no such member/],
   ] as const)('is refused for the survivor %s that cannot be one', (name, seen, message) => {
@@ -272,8 +272,8 @@ describe('a plan', () => {
 
   it('tells first what loses nothing', () => {
     const spec = specOf({ acceptMissing: ['c-1', 'c-2'] });
-    const { cheaper } = planFrom(assess(withOthers(SILENT, LOST), spec));
-    expect(cheaper).toEqual([
+    const { losslessAlternatives } = planFrom(assess(withOthers(SILENT, LOST), spec));
+    expect(losslessAlternatives).toEqual([
       expect.stringMatching(/^bring c-1 back: .* node n, which is not heard/),
       expect.stringMatching(/^bring the volume of c-2 back, or a copy made after its last write/),
     ]);
