@@ -1,4 +1,5 @@
-// What the charts render, without a cluster: `UPDATE_GOLDEN=1` writes it, read the diff then.
+// Compares the rendered charts with golden files; needs no cluster. `UPDATE_GOLDEN=1` rewrites the
+// files.
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -92,7 +93,7 @@ describe.each(Object.entries(RENDERS))('%s', (name, { chart, values }) => {
     expect(await helm(['lint', '--strict', chart], values)).toContain('0 chart(s) failed');
   });
 
-  it('is rendered as before', async () => {
+  it('matches the golden file', async () => {
     const args = ['template', 'release', chart, '--namespace=space'];
     const rendered = await helm(args, values);
     const file = join(GOLDEN, `${name}.yaml`);

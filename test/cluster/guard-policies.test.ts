@@ -1,5 +1,5 @@
-// The guard policies on a real API server with RBAC: who may approve a recovery, and who may change
-// how many pods a StatefulSet of ours has.
+// Tests the admission policies on a real API server with RBAC. They restrict approving a recovery
+// and scaling the operator's StatefulSets.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import {
   ATOMIC_CLUSTER_RECOVERY,
@@ -47,7 +47,7 @@ afterAll(async () => {
   await server[Symbol.asyncDispose]();
 });
 
-/** A policy takes effect a moment after it was written. */
+/** Waits until the policies are enforced, which happens shortly after they are written. */
 async function policiesInForce(): Promise<void> {
   await eventually('approvals are guarded', () => isRefused(create(server.editor, APPROVAL)));
   await eventually('replicas are guarded', () => isGuarded(setReplicas));
@@ -81,7 +81,7 @@ function keyOf({ metadata }: KubernetesObject): {
 
 const newName = (): string => `counters-${String(++names)}`;
 
-/** Creates a recovery, of its own name unless told. */
+/** Creates a recovery, by default with a unique name. */
 function create(
   api: ApiClient,
   spec: object,
@@ -96,7 +96,7 @@ function create(
   });
 }
 
-/** One that the operator has brought to a state. */
+/** Creates a recovery and sets its state as the operator. */
 async function createAt(state: string): Promise<Recovery> {
   const recovery = await create(server.operator, {});
   const told = { body: { status: { state } }, subresource: 'status' };
@@ -107,7 +107,7 @@ function change(api: ApiClient, recovery: Recovery, spec: object): Promise<Recov
   return api.patch<Recovery>(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery), { body: { spec } });
 }
 
-describe('who may write recoveries but not approve', () => {
+describe('a user who can edit recoveries but not approve them', () => {
   const APPROVALS = [
     APPROVAL,
     { acceptUnfenced: ['counters-1'] },
@@ -118,20 +118,23 @@ describe('who may write recoveries but not approve', () => {
     { resolution: 'Abort', acceptMissing: ['counters-1'] },
   ].map((spec) => [JSON.stringify(spec), spec] as const);
 
-  it.each(APPROVALS)('may not create one with %s, and is told who may', async (_, spec) => {
-    const request = create(server.editor, spec);
-    await expect(request).rejects.toThrow(MUST_HAVE);
-    await expect(request).rejects.toThrow('--clusterrole=atomicraft-recovery-approver');
-  });
+  it.each(APPROVALS)(
+    'cannot create a recovery with %s, and the error names the required role',
+    async (_, spec) => {
+      const request = create(server.editor, spec);
+      await expect(request).rejects.toThrow(MUST_HAVE);
+      await expect(request).rejects.toThrow('--clusterrole=atomicraft-recovery-approver');
+    },
+  );
 
-  it.each(APPROVALS)('may not say %s of one', async (_, spec) => {
+  it.each(APPROVALS)('cannot patch a recovery with %s', async (_, spec) => {
     const recovery = await create(server.editor, {});
     await expect(change(server.editor, recovery, spec)).rejects.toThrow(MUST_HAVE);
     const live = await server.admin.get<Recovery>(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery));
     expect(live?.spec).toEqual(recovery.spec);
   });
 
-  it('may not approve by applying or replacing it either', async () => {
+  it('cannot approve by applying or replacing a recovery', async () => {
     const recovery = await create(server.editor, {});
     const approved = { ...recovery, spec: { ...recovery.spec, ...APPROVAL } };
     const { metadata, spec } = approved;
@@ -144,7 +147,7 @@ describe('who may write recoveries but not approve', () => {
     await expect(replaced).rejects.toThrow(MUST_HAVE);
   });
 
-  it('may ask for a plan with other survivors, label one, and abort it', async () => {
+  it('can change the survivors, add labels and abort', async () => {
     const recovery = await create(server.editor, { survivors: ['counters-0'] });
     await change(server.editor, recovery, { survivors: ['counters-1'] });
     const body = { metadata: { labels: { a: 'b' } } };
@@ -153,7 +156,7 @@ describe('who may write recoveries but not approve', () => {
     expect(spec.resolution).toBe('Abort');
   });
 
-  it('may abort what somebody approved, but take no word of theirs back', async () => {
+  it("can abort an approved recovery but cannot undo the approver's decisions", async () => {
     const approved = await create(server.approver, { ...APPROVAL, reopen: 'Automatic' });
     const manual = change(server.editor, approved, { reopen: 'Manual' });
     await expect(manual).rejects.toThrow(MUST_HAVE);
@@ -166,8 +169,8 @@ describe('who may write recoveries but not approve', () => {
   });
 });
 
-describe('who may approve', () => {
-  it('does so when creating one, and later', async () => {
+describe('an approver', () => {
+  it('can approve when creating a recovery and afterwards', async () => {
     const word = { ...APPROVAL, acceptMissing: ['counters-1'], reopen: 'Automatic' };
     await expect(create(server.approver, word)).resolves.toMatchObject({ spec: word });
     const recovery = await create(server.editor, {});
@@ -176,9 +179,10 @@ describe('who may approve', () => {
     expect(spec.resolution).toBe('RollBack');
   });
 
-  it('may let the API server choose the name', async () => {
+  it('can use generateName', async () => {
     const { metadata } = await server.approver.request<Recovery>({
-      ...{ method: 'POST', path: pathOf(ATOMIC_CLUSTER_RECOVERY, HERE) },
+      method: 'POST',
+      path: pathOf(ATOMIC_CLUSTER_RECOVERY, HERE),
       body: {
         apiVersion: apiVersionOf(ATOMIC_CLUSTER_RECOVERY),
         kind: ATOMIC_CLUSTER_RECOVERY.kind,
@@ -189,12 +193,12 @@ describe('who may approve', () => {
     expect(metadata.name).toMatch(/^counters-x.+/);
   });
 
-  it('may not in another namespace', async () => {
+  it('cannot approve in another namespace', async () => {
     const request = create(server.approver, APPROVAL, { namespace: ELSEWHERE });
     await expect(request).rejects.toThrow(MUST_HAVE);
   });
 
-  it('may be limited to a recovery of one name', async () => {
+  it('can be restricted to one recovery by name', async () => {
     const other = await create(server.editor, {});
     await expect(change(server.approverOfOne, other, APPROVAL)).rejects.toThrow(MUST_HAVE);
     const one = await create(server.editor, {}, { name: 'the-one' });
@@ -202,13 +206,13 @@ describe('who may approve', () => {
     expect(spec).toMatchObject(APPROVAL);
   });
 
-  it('is who administers the whole cluster', async () => {
+  it('can be a cluster administrator', async () => {
     await expect(create(server.admin, APPROVAL)).resolves.toMatchObject({ spec: APPROVAL });
   });
 });
 
 describe('the operator', () => {
-  it('makes recoveries and tells of them, and can neither approve nor change them', async () => {
+  it('can create recoveries and update their status, but cannot approve them or change their spec', async () => {
     const recovery = await create(server.operator, {});
     const status = { body: { status: { state: 'Planned' } }, subresource: 'status' };
     const told = await server.operator.patch(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery), status);
@@ -221,8 +225,8 @@ describe('the operator', () => {
   });
 });
 
-describe('a recovery that is halfway', () => {
-  it('is deleted by nobody, who is told how to end it', async () => {
+describe('deleting a recovery', () => {
+  it('is rejected while it is in progress, and the error says how to finish it', async () => {
     const recovery = await createAt('ReadOnly');
     for (const api of [server.admin, server.editor]) {
       const deleted = api.delete(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery));
@@ -230,7 +234,7 @@ describe('a recovery that is halfway', () => {
     }
   });
 
-  it.each(['Planned', 'Completed', 'RolledBack'])('is not one that is %s', async (state) => {
+  it.each(['Planned', 'Completed', 'RolledBack'])('is allowed in state %s', async (state) => {
     const recovery = await createAt(state);
     await server.editor.delete(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery));
     const live = server.admin.get(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery));
@@ -238,7 +242,7 @@ describe('a recovery that is halfway', () => {
   });
 });
 
-/** The StatefulSet of a cluster, as the operator makes it. */
+/** Creates a cluster's StatefulSet as the operator does. */
 function createSet(name = newName()): Promise<Scalable> {
   const source = { namespace: HERE, name, spec: atomicClusterSpecSchema.parse({}), image: 'a:1' };
   const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name, uid: '1' };
@@ -247,7 +251,7 @@ function createSet(name = newName()): Promise<Scalable> {
   return server.operator.create<Scalable>(STATEFUL_SETS, { ...object, spec });
 }
 
-/** One that has nothing to do with us. */
+/** Creates a StatefulSet that the operator does not manage. */
 function createForeignSet(name = newName()): Promise<Scalable> {
   const labels = { app: 'web' };
   const template = { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'w:1' }] } };
@@ -268,37 +272,41 @@ function scale(api: ApiClient, set: Scalable, replicas: number): Promise<Scalabl
 }
 
 const WAYS: Readonly<Record<string, ScalableChange>> = {
-  'patching it': setReplicas,
-  'its scale': scale,
-  'taking its label away': (api, set, replicas) => {
+  'a patch': setReplicas,
+  'the scale subresource': scale,
+  'a patch that also changes the managed-by label': (api, set, replicas) => {
     const metadata = { labels: { 'app.kubernetes.io/managed-by': 'me' } };
     return api.patch(STATEFUL_SETS, keyOf(set), { body: { metadata, spec: { replicas } } });
   },
-  'applying it': (api, set, replicas) => {
+  'server-side apply': (api, set, replicas) => {
     const { selector, serviceName, template } = set.spec;
     const spec = { replicas, selector, serviceName, template };
-    const manager = { fieldManager: 'somebody' };
-    return api.apply(STATEFUL_SETS, { metadata: keyOf(set), ...{ spec } }, manager);
+    const manager = { fieldManager: 'another-manager' };
+    const object = { metadata: keyOf(set), spec };
+    return api.apply(STATEFUL_SETS, object, manager);
   },
 };
 
-describe('the number of pods of a cluster', () => {
-  it.each(Object.entries(WAYS))('is changed by nobody but the operator by %s', async (_, way) => {
-    const set = await createSet();
-    for (const api of [server.admin, server.editor]) {
-      await expect(way(api, set, 0)).rejects.toThrow(NOT_YOURS);
-    }
-    const live = await server.admin.get<Scalable>(STATEFUL_SETS, keyOf(set));
-    expect(live?.spec['replicas']).toBe(1);
-  });
+describe("the replica count of a cluster's StatefulSet", () => {
+  it.each(Object.entries(WAYS))(
+    'cannot be changed by other users than the operator with %s',
+    async (_, way) => {
+      const set = await createSet();
+      for (const api of [server.admin, server.editor]) {
+        await expect(way(api, set, 0)).rejects.toThrow(NOT_YOURS);
+      }
+      const live = await server.admin.get<Scalable>(STATEFUL_SETS, keyOf(set));
+      expect(live?.spec['replicas']).toBe(1);
+    },
+  );
 
-  it('is changed by the operator', async () => {
+  it('can be changed by the operator', async () => {
     const set = await createSet();
     const { spec } = await setReplicas(server.operator, set, 3);
     expect(spec['replicas']).toBe(3);
   });
 
-  it('is all that is guarded: other changes, the status and a deletion pass', async () => {
+  it('is the only guarded field: other changes, status updates and deletion are allowed', async () => {
     const set = await createSet();
     const marked = { metadata: { annotations: { a: 'b' } }, spec: { replicas: 1 } };
     await server.editor.patch(STATEFUL_SETS, keyOf(set), { body: marked });
@@ -308,7 +316,7 @@ describe('the number of pods of a cluster', () => {
     await expect(server.admin.get(STATEFUL_SETS, keyOf(set))).resolves.toBeUndefined();
   });
 
-  it('is not guarded where a StatefulSet is none of ours', async () => {
+  it('is not guarded for StatefulSets that the operator does not manage', async () => {
     const set = await createForeignSet();
     await setReplicas(server.editor, set, 5);
     const { spec } = await scale(server.editor, set, 2);
@@ -316,12 +324,15 @@ describe('the number of pods of a cluster', () => {
   });
 });
 
-/** What an operator that has seen nothing before says of a recovery. */
+/**
+ * Returns why a newly started operator considers a recovery unguarded, or undefined if it is
+ * guarded.
+ */
 function unguarded(recovery: Recovery, api = server.operator): Promise<string | undefined> {
   return new GuardCheck({ api, clock: systemClock, guardedElsewhere: false }).unguarded(recovery);
 }
 
-describe('an operator that looks whether approvals are guarded', () => {
+describe("the operator's check of the approval policy", () => {
   const key = { name: GUARD };
 
   afterEach(async () => {
@@ -329,39 +340,39 @@ describe('an operator that looks whether approvals are guarded', () => {
     await policiesInForce();
   });
 
-  it('sees the policies as they are in deploy, and trusts what is younger', async () => {
+  it('accepts the deployed policies, and trusts only recoveries created after them', async () => {
     const older = await create(server.editor, {});
     await server.admin.delete(ADMISSION_POLICIES, key);
     await server.putPolicies();
     await expect(unguarded(older)).resolves.toContain('make another recovery');
-    await eventually('a recovery is younger than the policies', async () => {
+    await eventually('a recovery is newer than the policies', async () => {
       return (await unguarded(await create(server.editor, {}))) === undefined;
     });
   });
 
   it.each<[string, () => Promise<unknown>, string]>([
-    ['no policy', () => server.admin.delete(ADMISSION_POLICIES, key), 'there is no'],
-    ['no binding', () => server.admin.delete(ADMISSION_POLICY_BINDINGS, key), 'there is no'],
+    ['a missing policy', () => server.admin.delete(ADMISSION_POLICIES, key), 'there is no'],
+    ['a missing binding', () => server.admin.delete(ADMISSION_POLICY_BINDINGS, key), 'there is no'],
     [
       'a binding that only warns',
       () => patchSpec(ADMISSION_POLICY_BINDINGS, { validationActions: ['Warn'] }),
       'another validationActions',
     ],
     [
-      'a policy that lets some pass',
+      'a policy that exempts a user',
       () =>
         patchSpec(ADMISSION_POLICIES, {
           matchConditions: [{ name: 'some', expression: "request.userInfo.username != 'eve'" }],
         }),
       'another matchConditions',
     ],
-  ])('sees %s', async (_, spoil, said) => {
+  ])('detects %s', async (_, spoil, said) => {
     await spoil();
     const recovery = await create(server.editor, {});
     await expect(unguarded(recovery)).resolves.toContain(said);
   });
 
-  it('says so when it may not look', async () => {
+  it('reports that it lacks permission to read the policy', async () => {
     const recovery = await create(server.editor, {});
     const why = await unguarded(recovery, server.operatorOfOneNamespace);
     expect(why).toContain('the operator may not look whether approvals are guarded');

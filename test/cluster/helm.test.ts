@@ -20,13 +20,13 @@ const canI = async (verb: string, what: string, namespace: string): Promise<stri
   const as = `--as=system:serviceaccount:${SYSTEM}:${RELEASE}`;
   const [resource = '', subresource] = what.split('/');
   const about = subresource === undefined ? [] : [`--subresource=${subresource}`];
-  // It answers "no" with a failing exit code.
+  // kubectl exits with a non-zero status when the result is "no".
   return kubectl('auth', 'can-i', verb, resource, ...about, '-n', namespace, as).catch(() => 'no');
 };
 
 beforeAll(async () => {
   await apply(restrictedNamespace(SYSTEM), restrictedNamespace(NAMESPACE));
-  // Helm adopts nothing that it has not installed.
+  // Helm does not adopt objects that it did not install.
   const crds = ['atomicclusters', 'atomicclusterrecoveries'].map(
     (name) => `${name}.atomicraft.dev`,
   );
@@ -44,35 +44,35 @@ describe('the charts', () => {
 
   it.each([
     ['a misspelled value', OPERATOR_CHART, '--set=replica=2', 'replica'],
-    ['a value of the wrong kind', OPERATOR_CHART, '--set=replicas=many', 'replicas'],
+    ['a value of the wrong type', OPERATOR_CHART, '--set=replicas=many', 'replicas'],
     ['an unknown field of the spec', CLUSTER_CHART, '--set=storage.sice=1Gi', 'sice'],
     ['too many members', CLUSTER_CHART, '--set=replicas=11', 'replicas'],
-  ])('refuse %s', async (_name, chart, value, said) => {
+  ])('reject %s', async (_name, chart, value, said) => {
     await expect(helm('template', 'x', chart, value)).rejects.toThrow(said);
   });
 
-  it('leave replicas to kubectl scale unless they are told', async () => {
+  it('omit replicas unless it is set, so that kubectl scale works', async () => {
     expect(await helm('template', 'x', CLUSTER_CHART)).not.toContain('replicas');
     expect(await helm('template', 'x', CLUSTER_CHART, '--set=replicas=5')).toContain('replicas: 5');
   });
 
-  it('say the same as the plain manifests', async () => {
+  it('match the plain manifests', async () => {
     const args = ['-n', SYSTEM, '--skip-tests'];
     const rendered = await helm('template', RELEASE, OPERATOR_CHART, ...args);
     const manifests = readFileSync(resolve(OPERATOR_CHART, '../../deploy/operator.yaml'), 'utf8');
     expect(manifests.trim().endsWith(rendered.trim())).toBe(true);
   });
 
-  it('give an operator of one namespace no sight of nodes, volumes and other namespaces', async () => {
+  it('grant no cluster-wide permissions to an operator that watches one namespace', async () => {
     const rendered = await helm('template', 'x', OPERATOR_CHART, '--set=watchNamespace=one');
     expect(rendered).not.toContain('persistentvolumes]');
     expect(rendered).not.toContain('kind: ClusterRoleBinding');
   });
 });
 
-describe('a release', () => {
+describe('Helm', () => {
   it(
-    'of the operator is ready, and its test passes',
+    'installs the operator, and its chart test passes',
     async () => {
       await helm('install', RELEASE, OPERATOR_CHART, '-n', SYSTEM, ...operatorValues, '--wait');
       expect(await helm('test', RELEASE, '-n', SYSTEM)).toMatch(/Phase:\s+Succeeded/);
@@ -81,7 +81,7 @@ describe('a release', () => {
   );
 
   it(
-    'of the operator may do what it needs and no more',
+    'grants the operator only the permissions that it needs',
     async () => {
       const table: readonly (readonly [string, string, string])[] = [
         ['list', 'pods', 'yes'],
@@ -117,7 +117,7 @@ describe('a release', () => {
   );
 
   it(
-    'of a cluster counts, and its test passes',
+    'installs a cluster, and its chart test passes',
     async () => {
       await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE, ...clusterValues, '--wait');
       await cluster.ready(3);
@@ -127,13 +127,13 @@ describe('a release', () => {
   );
 
   it(
-    'of a cluster can be upgraded after somebody has scaled it',
+    'upgrades a cluster that was scaled with kubectl',
     async () => {
       await cluster.scale(5);
       await cluster.ready(5);
       const change = '--set=raft.snapshotInterval=10s';
       await helm('upgrade', 'counters', CLUSTER_CHART, '-n', NAMESPACE, ...clusterValues, change);
-      await cluster.eventually('the new setting is rolled out', async () => {
+      await cluster.eventually('the rolling update starts', async () => {
         return (await cluster.condition('Ready')) === 'False/Rolling';
       });
       await cluster.ready(5);
@@ -142,7 +142,7 @@ describe('a release', () => {
   );
 
   it(
-    'of the operator can be upgraded without any pod of a cluster restarting',
+    'upgrades the operator without restarting the pods of a cluster',
     async () => {
       const pods = (): Promise<string> =>
         cluster.kubectl('get', 'pods', '-o=jsonpath={.items[*].metadata.uid}');
@@ -167,14 +167,14 @@ describe('a release', () => {
   );
 
   it(
-    'of the operator that is uninstalled leaves clusters that serve, and their definition',
+    'uninstalls the operator and leaves the CRD and running clusters in place',
     async () => {
       await helm('uninstall', RELEASE, '-n', SYSTEM, '--wait');
       expect(await kubectl('get', 'crd', 'atomicclusters.atomicraft.dev', '-o=name')).not.toBe('');
       const value = await cluster.valueOf('9007199254740991');
       expect(value).toBe('2');
       await helm('uninstall', 'counters', '-n', NAMESPACE);
-      await cluster.eventually('the StatefulSet is gone', async () => {
+      await cluster.eventually('the StatefulSet is deleted', async () => {
         return (await get('sts', 'counters', NAMESPACE)) === undefined;
       });
       const claims = await cluster.kubectl('get', 'pvc', '-o=name');

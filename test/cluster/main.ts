@@ -13,13 +13,13 @@ const print = (line: string): void => {
 };
 
 const program = new Command('npm run cluster --').description(
-  'A real Kubernetes of several nodes on this machine, for tests: kubelets, containerd and pods in network namespaces of their own. Needs root.',
+  'Manages a multi-node Kubernetes test cluster on this machine. Each node runs kubelet and containerd in its own network namespace. Requires root.',
 );
 
 program
   .command('up')
-  .description('Start it, with everything built that is missing.')
-  .option('--nodes <n>', 'worker nodes', wholeNumber(0, 9), 3)
+  .description('Install missing programs and start the cluster.')
+  .option('--nodes <n>', 'number of worker nodes', wholeNumber(0, 9), 3)
   .action(async ({ nodes }: { readonly nodes: number }) => {
     const start = performance.now();
     await startBed(nodes, print);
@@ -31,14 +31,14 @@ program
 
 program
   .command('down')
-  .description('Stop it and remove its disks.')
+  .description('Stop the cluster and delete its disks.')
   .action(async () => {
     await stopBed();
   });
 
 program
   .command('off')
-  .description('Cut the power of nodes: their pods are gone at once, their disks stay.')
+  .description('Simulate a power failure: kill all processes of the nodes and keep their disks.')
   .argument('<nodes...>')
   .action(async (nodes: readonly string[]) => {
     programsOfBed();
@@ -48,7 +48,7 @@ program
 
 program
   .command('on')
-  .description('Switch nodes on again.')
+  .description('Restart nodes.')
   .argument('<nodes...>')
   .action(async (nodes: readonly string[]) => {
     await Promise.all(nodes.map(returnNode));
@@ -58,21 +58,24 @@ program
 for (const name of ['kubectl', 'helm']) {
   program
     .command(name)
-    .description(`Run ${name} as its administrator.`)
+    .description(`Run ${name} as the cluster administrator.`)
     .allowUnknownOption()
     .helpOption(false)
     .argument('[arguments...]')
     .action(() => {
-      // As typed: the parser would take away the `--` that kubectl exec needs.
+      // Pass the raw arguments, because the parser removes the `--` that kubectl exec needs.
       runAsAdministrator(name, process.argv.slice(process.argv.indexOf(name) + 1));
     });
 }
 
-/** Where its programs are. @throws Error when none runs. */
+/**
+ * Returns the folder with the cluster's programs.
+ * @throws Error if no cluster is running.
+ */
 function programsOfBed(): string {
   const programs = runningPrograms();
   if (programs !== undefined) return programs;
-  throw new Error('no test cluster runs; start one: npm run cluster:up');
+  throw new Error('no test cluster is running; start one with: npm run cluster:up');
 }
 
 function runAsAdministrator(name: string, args: readonly string[]): void {

@@ -29,7 +29,7 @@ afterAll(async () => {
 
 describe('an AtomicCluster on a real cluster', () => {
   it(
-    'counts soon after it is applied',
+    'serves operations after it is created',
     async () => {
       expect(await cluster.operation('counters-0', 'exchange', '7', '42')).toBe('0');
       expect(await cluster.operation('counters-0', 'get', '7')).toBe('42');
@@ -44,7 +44,7 @@ describe('an AtomicCluster on a real cluster', () => {
   );
 
   it(
-    'grows from 1 to 3 to 5 and shrinks to 3 under load',
+    'scales from 1 to 3 to 5 and back to 3 members under load',
     async () => {
       for (const replicas of [3, 5, 3]) {
         await underLoad(cluster, `scale to ${String(replicas)}`, async () => {
@@ -58,16 +58,16 @@ describe('an AtomicCluster on a real cluster', () => {
   );
 });
 
-describe('a rolling change', () => {
+describe('a rolling update', () => {
   it(
-    'restarts all members, the leader last, while clients are served',
+    'replaces all pods under load',
     async () => {
       const uids = async (): Promise<readonly (string | undefined)[]> =>
         Promise.all([0, 1, 2].map(async (at) => (await cluster.pod(at))?.metadata.uid));
       const before = await uids();
       await underLoad(cluster, 'rolling upgrade', async () => {
         await cluster.patch({ version: 'test-next' });
-        await cluster.eventually('the roll begins', async () => {
+        await cluster.eventually('the rolling update starts', async () => {
           return (await cluster.condition('Ready')) === 'False/Rolling';
         });
         await cluster.ready(3);
@@ -80,9 +80,9 @@ describe('a rolling change', () => {
   );
 });
 
-describe('a lost disk', () => {
+describe('a member that loses its disk', () => {
   it(
-    'costs a member its identity: it is removed and joins anew',
+    'is removed and rejoins with a new incarnation',
     async () => {
       const before = await cluster.incarnation(1);
       await underLoad(cluster, 'replace a lost disk', async () => {
@@ -97,7 +97,7 @@ describe('a lost disk', () => {
   );
 });
 
-describe('bad input', () => {
+describe('validation', () => {
   const bad = (fields: object): object => ({
     apiVersion: 'atomicraft.dev/v1alpha1',
     kind: 'AtomicCluster',
@@ -109,31 +109,43 @@ describe('bad input', () => {
     ['no members', { replicas: 0 }, 'replicas 0 is not a size: set spec.hibernate: true'],
     ['too many members', { replicas: 11 }, 'spec.replicas'],
     ['an unknown field', { replicaCount: 3 }, 'unknown field "spec.replicaCount"'],
-    ['a bad duration', { raft: { electionTimeout: '1 second' } }, 'spec.raft.electionTimeout'],
-    ['a hasty election', { raft: { electionTimeout: '5ms' } }, 'between 100ms and 1m'],
-    ['a roll that has no time', { updateStrategy: { canaryDeadline: '0s' } }, '10s and 24h'],
-    ['an endless stop', { lifecycle: { drainTimeout: '11m' } }, 'between 0s and 10m'],
-    ['a snapshot in a year', { raft: { snapshotInterval: '8760h' } }, 'between 0s and 240h'],
-    ['a bad size', { storage: { size: 'much' } }, 'spec.storage.size'],
-  ])('refuses %s', async (_name, fields, expected) => {
+    ['an invalid duration', { raft: { electionTimeout: '1 second' } }, 'spec.raft.electionTimeout'],
+    [
+      'an election timeout below the minimum',
+      { raft: { electionTimeout: '5ms' } },
+      'between 100ms and 1m',
+    ],
+    ['a canary deadline of zero', { updateStrategy: { canaryDeadline: '0s' } }, '10s and 24h'],
+    [
+      'a drain timeout above the maximum',
+      { lifecycle: { drainTimeout: '11m' } },
+      'between 0s and 10m',
+    ],
+    [
+      'a snapshot interval above the maximum',
+      { raft: { snapshotInterval: '8760h' } },
+      'between 0s and 240h',
+    ],
+    ['an invalid size', { storage: { size: 'much' } }, 'spec.storage.size'],
+  ])('rejects %s', async (_name, fields, expected) => {
     const said = await refusal(bad(fields), 'apply', '--dry-run=server', '-f', '-');
     expect(said).toContain(expected);
   });
 
   it.each([
     ['is too long for host names', 'c'.repeat(41), 'at most 40'],
-    ['Kubernetes has a Service of', 'kubernetes', 'names of objects of Kubernetes itself'],
-    ['Kubernetes has an account of', 'default', 'names of objects of Kubernetes itself'],
-  ])('refuses a name that %s', async (_what, name, expected) => {
+    ['belongs to a built-in Service', 'kubernetes', 'names of objects of Kubernetes itself'],
+    ['belongs to a built-in ServiceAccount', 'default', 'names of objects of Kubernetes itself'],
+  ])('rejects a name that %s', async (_what, name, expected) => {
     const object = { ...bad({}), metadata: { name, namespace: NAMESPACE } };
     expect(await refusal(object, 'apply', '--dry-run=server', '-f', '-')).toContain(expected);
   });
 
   it.each([
-    ['a shrinking volume', { storage: { size: '1Mi' } }, 'a volume cannot shrink'],
+    ['a smaller volume', { storage: { size: '1Mi' } }, 'a volume cannot shrink'],
     ['another storage class', { storage: { storageClassName: 'x' } }, 'storageClassName cannot'],
     ['another access mode', { storage: { accessMode: 'ReadWriteOncePod' } }, 'accessMode cannot'],
-  ])('refuses %s of a cluster that exists', async (_name, fields, expected) => {
+  ])('rejects %s for an existing cluster', async (_name, fields, expected) => {
     const patch = JSON.stringify({ spec: fields });
     const args = ['patch', 'ac', 'counters', '-n', NAMESPACE, '--type=merge', '-p', patch];
     expect(await refusal({}, ...args)).toContain(expected);

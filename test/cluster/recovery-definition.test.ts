@@ -1,4 +1,4 @@
-// The definition of AtomicClusterRecovery on a real API server, which alone runs its rules.
+// Tests the AtomicClusterRecovery CRD on a real API server, which evaluates its validation rules.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import {
   ATOMIC_CLUSTER_RECOVERY,
@@ -32,7 +32,7 @@ afterAll(async () => {
   await server[Symbol.asyncDispose]();
 });
 
-/** Creates a recovery of its own name. */
+/** Creates a recovery with a unique name. */
 function create(object: object): Promise<Recovery> {
   const metadata = { namespace: NAMESPACE, name: `counters-${String(++recoveries)}` };
   return api.create<Recovery>(ATOMIC_CLUSTER_RECOVERY, { metadata, ...object });
@@ -48,7 +48,7 @@ function change({ metadata }: Recovery, spec: object, subresource?: string): Pro
 }
 
 describe('a new recovery', () => {
-  it('needs the name of a cluster only', async () => {
+  it('requires only the cluster name', async () => {
     const { spec } = await withSpec({});
     expect(spec).toEqual(recoverySpecSchema.parse({ clusterName: 'counters' }));
   });
@@ -57,32 +57,36 @@ describe('a new recovery', () => {
     ['no spec', {}, 'spec: Required value'],
     ['no cluster', { spec: {} }, 'spec.clusterName: Required value'],
     ['an empty name', { spec: { clusterName: '' } }, 'spec.clusterName'],
-    ['a name that no cluster has', { spec: { clusterName: 'c'.repeat(41) } }, 'spec.clusterName'],
-    ['a way to reopen that is none', { spec: { clusterName: 'c', reopen: 'Now' } }, 'spec.reopen'],
     [
-      'a resolution that is none',
+      'a cluster name that is too long',
+      { spec: { clusterName: 'c'.repeat(41) } },
+      'spec.clusterName',
+    ],
+    ['an unknown reopen mode', { spec: { clusterName: 'c', reopen: 'Now' } }, 'spec.reopen'],
+    [
+      'an unknown resolution',
       { spec: { clusterName: 'c', resolution: 'Retry' } },
       'spec.resolution',
     ],
     [
-      'a member twice',
+      'a duplicate member',
       { spec: { clusterName: 'c', survivors: ['c-0', 'c-0'] } },
       'spec.survivors[1]: Duplicate value',
     ],
     [
-      'more members than there can be',
+      'too many members',
       {
         spec: { clusterName: 'c', acceptMissing: Array.from({ length: 33 }, (_, at) => `c-${at}`) },
       },
       'spec.acceptMissing: Too many',
     ],
-  ])('is refused with %s', async (_, object, said) => {
+  ])('is rejected with %s', async (_, object, said) => {
     await expect(create(object)).rejects.toThrow(said);
   });
 });
 
 describe('a recovery', () => {
-  it('stays that of its cluster', async () => {
+  it('has an immutable cluster name', async () => {
     const recovery = await withSpec({});
     await expect(change(recovery, { clusterName: 'numbers' })).rejects.toThrow(
       'clusterName cannot change: make another recovery',
@@ -90,7 +94,7 @@ describe('a recovery', () => {
     await expect(change(recovery, { clusterName: null })).rejects.toThrow('clusterName');
   });
 
-  it('may be asked for other plans until one is approved', async () => {
+  it("accepts changes to the plan's inputs until it is approved", async () => {
     const recovery = await withSpec({ survivors: ['counters-0'] });
     await change(recovery, { survivors: ['counters-1'], acceptMissing: ['counters-2'] });
     const fields = { approvedPlanHash: 'abc', acceptUnfenced: ['counters-0'] };
@@ -100,24 +104,24 @@ describe('a recovery', () => {
 
   it.each<[string, object, string]>([
     ['another plan', { approvedPlanHash: 'def' }, ONCE],
-    ['no plan', { approvedPlanHash: '' }, ONCE],
-    ['a plan that is left out', { approvedPlanHash: null }, ONCE],
+    ['an empty plan hash', { approvedPlanHash: '' }, ONCE],
+    ['the removal of the plan hash', { approvedPlanHash: null }, ONCE],
     ['other survivors', { survivors: ['counters-1'] }, FIXED],
     ['fewer survivors', { survivors: null }, FIXED],
-    ['more that is missing', { acceptMissing: ['counters-2', 'counters-3'] }, FIXED],
-    ['more that may still run', { acceptUnfenced: ['counters-3'] }, FIXED],
+    ['a longer acceptMissing', { acceptMissing: ['counters-2', 'counters-3'] }, FIXED],
+    ['a longer acceptUnfenced', { acceptUnfenced: ['counters-3'] }, FIXED],
     [
       'another plan with other survivors',
       { approvedPlanHash: 'def', survivors: ['counters-1'] },
       ONCE,
     ],
-  ])('that is approved does not take %s', async (_, spec, said) => {
+  ])('rejects %s after approval', async (_, spec, said) => {
     const approved = { approvedPlanHash: 'abc', survivors: ['counters-0', 'counters-4'] };
     const recovery = await withSpec({ ...approved, acceptMissing: ['counters-2'] });
     await expect(change(recovery, spec)).rejects.toThrow(said);
   });
 
-  it('that is approved takes a resolution, and what changes nothing', async () => {
+  it('accepts a resolution and equivalent values after approval', async () => {
     const survivors = ['counters-0', 'counters-4'];
     const recovery = await withSpec({ approvedPlanHash: 'abc', survivors });
     const { spec } = await change(recovery, {
@@ -128,7 +132,7 @@ describe('a recovery', () => {
     expect(spec).toMatchObject({ approvedPlanHash: 'abc', resolution: 'Reopen' });
   });
 
-  it('has a status that only those write who may write the status', async () => {
+  it('has a status that can only be written through the status subresource', async () => {
     const recovery = await create({
       spec: { clusterName: 'counters' },
       status: { state: 'Completed' },
@@ -142,14 +146,14 @@ describe('a recovery', () => {
     expect(told.spec?.approvedPlanHash).toBe('');
   });
 
-  it('is refused a state that is none', async () => {
+  it('rejects an unknown state', async () => {
     const { metadata } = await withSpec({});
     const key = { namespace: NAMESPACE, name: metadata.name };
     const patch = { body: { status: { state: 'Resumed' } }, subresource: 'status' };
     await expect(api.patch(ATOMIC_CLUSTER_RECOVERY, key, patch)).rejects.toThrow('status.state');
   });
 
-  it('goes by a short name, and with all others of the product', async () => {
+  it('has a short name and is in the category atomic', async () => {
     const { group, version, plural } = ATOMIC_CLUSTER_RECOVERY;
     const { resources } = await api.request<{ readonly resources: readonly object[] }>({
       method: 'GET',

@@ -22,18 +22,20 @@ const it = requires('expendableNodes', 'root');
 
 setUpRecoveryTests();
 
-/** The operator notes how far the group has come once in a while: some writes must be among that. */
+/**
+ * Waits until the watermark in the status, which the operator updates periodically, covers a write.
+ */
 async function someAreNoted(): Promise<void> {
-  await cluster.eventually('the operator has noted some of the writes', async () => {
+  await cluster.eventually('the watermark covers a write', async () => {
     const { watermark } = await cluster.status();
     const [first] = await journal.acknowledged();
     return first !== undefined && first.at < new Date(watermark?.observedAt ?? 0);
   });
 }
 
-describe('two of three members', () => {
+describe('after the loss of two of three nodes with their disks, the operator', () => {
   it(
-    'that are gone with their nodes and disks cost what the plan says, and join anew',
+    'recovers with no more data loss than the plan predicts, and replaces the lost members',
     async () => {
       const { survivors, others, nodes } = await members();
       const { lineage: { sequence } = { sequence: NaN } } = await cluster.status();
@@ -53,10 +55,10 @@ describe('two of three members', () => {
       expect(await promisedBy(plan)).not.toEqual([]);
       await recoveries.approve(name, plan);
       await reopen(name);
-      await boundHolds('nodes and disks of two of three', plan);
+      await boundHolds('two of three nodes are lost', plan);
       await together(nodes, returnNode);
       await whole(name, 3);
-      await boundHolds('the same, once all have joined', plan);
+      await boundHolds('after all members have rejoined', plan);
       const seconds = ((performance.now() - start) / 1_000).toFixed(0);
       process.stderr.write(`from the loss to Completed: ${seconds} s\n`);
       const after = await Promise.all(others.map(({ ordinal }) => cluster.incarnation(ordinal)));

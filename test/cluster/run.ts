@@ -1,5 +1,6 @@
-// Runs the tests on a real Kubernetes: starts the bed (unless KUBECONFIG names a cluster), runs Jest
-// once or --repeat times, and stops the bed. Everything else goes to Jest.
+// Runs the cluster tests: starts the test cluster (unless KUBECONFIG names a cluster), runs Jest
+// once or --repeat times, and stops the cluster (unless KEEP_CLUSTER is set). Other arguments are
+// passed to Jest.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';

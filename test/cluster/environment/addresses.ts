@@ -1,16 +1,18 @@
-/** The address plan of the one cluster that can run at a time, in network namespaces of its own. */
+/**
+ * The addresses of the test cluster. They are fixed, so only one test cluster can run at a time.
+ */
 
-/** Where the control plane listens; a bridge in its namespace connects the nodes. */
+/** Address of the control plane. A bridge in its network namespace connects the nodes. */
 export const CONTROL_PLANE_IP = '10.200.0.1';
 export const NODE_NETWORK_BITS = 24;
 export const API_URL = `https://${CONTROL_PLANE_IP}:6443`;
 export const SERVICE_RANGE = '10.96.0.0/16';
-/** The first address of the range is the API server's own service. */
+/** Address of the `kubernetes` Service: the first of the Service range. */
 export const API_SERVICE_IP = '10.96.0.1';
 export const POD_RANGE = '10.244.0.0/16';
 export const CONTROL_PLANE_NAMESPACE = 'k8s-cp';
 
-/** A node of the bed, numbered from 1. */
+/** Names and addresses of a node. Nodes are numbered from 1. */
 export type NodeAddress = {
   readonly number: number;
   readonly name: string;
@@ -30,7 +32,7 @@ export function nodeAddress(number: number): NodeAddress {
   };
 }
 
-/** The nodes 1..count. */
+/** Returns the addresses of nodes 1 to `count`. */
 export function nodeAddresses(count: number): readonly NodeAddress[] {
   return Array.from({ length: count }, (_, at) => nodeAddress(at + 1));
 }

@@ -24,7 +24,7 @@ const USERS: Readonly<Record<string, string>> = {
   coredns: '/CN=system:coredns',
 };
 
-/** Makes what is missing of the authorities, certificates and kubeconfigs; what is there stays. */
+/** Creates the CAs, certificates and kubeconfigs. Keeps existing keys and certificates. */
 export async function makeCertificates(nodes: readonly NodeAddress[]): Promise<void> {
   mkdirSync(PKI_FOLDER, { recursive: true });
   await makeAuthority('ca', 'kubernetes-ca');
@@ -131,7 +131,7 @@ function writeKubeconfig(name: string): void {
     contexts: [{ name: 'test', context: { cluster: 'test', user: name } }],
     'current-context': 'test',
   };
-  // JSON is YAML.
+  // A kubeconfig is YAML, which is a superset of JSON.
   writeFileSync(file(`${name}.kubeconfig`), JSON.stringify(config, undefined, 2));
 }
 

@@ -9,9 +9,9 @@ export type CommandOptions = {
 };
 
 /**
- * Runs a program to its end and resolves with its standard output.
+ * Runs a program and resolves with its standard output.
  *
- * @throws Error with the command and the end of what it printed, when it fails.
+ * @throws Error with the command and the last lines of its output, if it fails.
  */
 export async function run(
   program: string,
@@ -35,7 +35,7 @@ export async function run(
   throw new Error(`${program} ${args.join(' ')}: exit ${String(code)}\n${said}`);
 }
 
-/** Whether a program runs to its end without complaint. */
+/** Runs a program and returns whether it exited with status 0. */
 export async function succeeds(program: string, args: readonly string[]): Promise<boolean> {
   return run(program, args).then(
     () => true,

@@ -8,7 +8,7 @@ import { ADMIN_KUBECONFIG, PKI_FOLDER, RUN_FOLDER } from './paths.ts';
 import { storageClassObjects } from './storage-classes.ts';
 import { eventually } from './wait.ts';
 
-/** How soon pods leave a node that is gone: short, so that tests of it are. */
+/** Delay before pods are evicted from an unreachable node. It is short to keep tests fast. */
 const NODE_TOLERATION_SECONDS = 10;
 
 const API_SERVER = 'kube-apiserver';
@@ -23,7 +23,7 @@ export async function startControlPlane(programs: string): Promise<void> {
   };
   start('etcd', etcdFlags());
   await startApiServer(programs);
-  // It gives up when it finds no API server.
+  // The controller manager exits if the API server is not ready.
   start('kube-controller-manager', controllerFlags());
   start('kube-scheduler', [...kubeconfigFlags('scheduler'), '--leader-elect=false']);
   await kubectl(programs, ['apply', '-f', '-'], JSON.stringify(dnsPermissions()));
@@ -37,7 +37,7 @@ export async function startControlPlane(programs: string): Promise<void> {
   start('coredns', ['-conf', corefile]);
 }
 
-/** Kills the API server and starts it anew; resolves when it is ready. */
+/** Kills and restarts the API server; resolves when it is ready. */
 export async function restartApiServer(programs: string): Promise<void> {
   await killDaemon(API_SERVER);
   await startApiServer(programs);
@@ -52,7 +52,7 @@ function startProgram(programs: string, name: string, flags: readonly string[]):
   startDaemon(name, inNamespace(CONTROL_PLANE_NAMESPACE, [join(programs, name), ...flags]));
 }
 
-/** Runs kubectl as the administrator, where the API server can be reached. */
+/** Runs kubectl as the administrator in the network namespace of the control plane. */
 export function kubectl(
   programs: string,
   args: readonly string[],
@@ -86,7 +86,7 @@ function etcdFlags(): readonly string[] {
     `--listen-client-urls=${ETCD_URL}`,
     `--advertise-client-urls=${ETCD_URL}`,
     '--log-level=warn',
-    // The tests are about our disks, not about those of the control plane.
+    // The tests do not check the durability of the control plane.
     '--unsafe-no-fsync',
   ];
 }
@@ -146,7 +146,9 @@ function kubeconfigFlags(user: string): readonly string[] {
   ];
 }
 
-/** As long-lived as a large cluster's answers, so that clients must cope with stale ones. */
+/**
+ * Returns the Corefile. The TTL is as long as in production, so clients must handle stale records.
+ */
 function dnsConfiguration(): string {
   return `.:53 {
   bind ${CONTROL_PLANE_IP}

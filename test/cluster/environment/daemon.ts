@@ -15,7 +15,7 @@ import { RUN_FOLDER } from './paths.ts';
 const PIDS_FOLDER = join(RUN_FOLDER, 'pids');
 export const LOGS_FOLDER = join(RUN_FOLDER, 'logs');
 
-/** Starts a program that outlives this one; what it prints goes to its log. */
+/** Starts a detached process whose output goes to a log file. */
 export function startDaemon(
   name: string,
   command: readonly string[],
@@ -35,19 +35,19 @@ export function startDaemon(
   writeFileSync(join(PIDS_FOLDER, name), String(child.pid ?? ''));
 }
 
-/** The process id of a daemon that was started and not killed. */
+/** Returns the process ID of a daemon that has been started and not killed. */
 function daemonPid(name: string): number | undefined {
   const file = join(PIDS_FOLDER, name);
   return existsSync(file) ? Number(readFileSync(file, 'utf8')) : undefined;
 }
 
-/** Kills every daemon; resolves when none is left. */
+/** Kills all daemons; resolves when they have exited. */
 export async function killDaemons(): Promise<void> {
   if (!existsSync(PIDS_FOLDER)) return;
   await killAll(readdirSync(PIDS_FOLDER));
 }
 
-/** Kills one daemon; resolves when it is gone. */
+/** Kills one daemon; resolves when it has exited. */
 export async function killDaemon(name: string): Promise<void> {
   await killAll([name]);
 }
@@ -57,11 +57,11 @@ async function killAll(names: readonly string[]): Promise<void> {
   for (const pid of pids) signal(pid, 'SIGKILL');
   while (pids.some((pid) => signal(pid, 0)))
     await new Promise((resolve) => setTimeout(resolve, 20));
-  // Its number may soon be another process's.
+  // The process IDs may be reused soon.
   for (const name of names) rmSync(join(PIDS_FOLDER, name), { force: true });
 }
 
-/** False when there is no such process. */
+/** Sends a signal. Returns false if the process does not exist. */
 function signal(pid: number, name: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, name);

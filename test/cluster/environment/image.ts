@@ -11,7 +11,7 @@ import {
 import { join } from 'node:path';
 import { run } from './command.ts';
 
-/** What a container of the image runs, as in the OCI image configuration. */
+/** The `config` section of an OCI image configuration. */
 export type ImageConfig = {
   readonly Entrypoint?: readonly string[];
   readonly Cmd?: readonly string[];
@@ -22,12 +22,14 @@ export type ImageConfig = {
 
 type Descriptor = { readonly digest: string; readonly size: number };
 
-/** The same folder always gives the same bytes, and so the same digest. */
+/**
+ * tar flags that make the archive, and therefore its digest, depend only on the folder's contents.
+ */
 const REPRODUCIBLE = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'];
 
 const OCI = 'application/vnd.oci.image';
 
-/** Packs a folder as an OCI image of one layer, in an archive that containerd imports. */
+/** Packs a folder as a single-layer OCI image archive that containerd can import. */
 export async function packImage(
   folder: string,
   image: { readonly reference: string; readonly config: ImageConfig; readonly archive: string },
@@ -66,7 +68,7 @@ export async function packImage(
   }
 }
 
-/** Blobs of an image layout, named by what is in them. */
+/** The content-addressed blobs of an OCI image layout. */
 class BlobStore {
   readonly #work: string;
   readonly #blobs: string;

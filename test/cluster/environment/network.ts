@@ -8,12 +8,18 @@ import { run } from './command.ts';
 
 const BRIDGE = 'br0';
 
-/** Runs a program in a network namespace. `ip netns exec` would mount another /sys. */
+/**
+ * Wraps a command to run in a network namespace. `ip netns exec` is avoided because it remounts
+ * /sys.
+ */
 export function inNamespace(namespace: string, command: readonly string[]): readonly string[] {
   return ['nsenter', `--net=/run/netns/${namespace}`, ...command];
 }
 
-/** The namespaces of the control plane and of the nodes, joined by a bridge. No way leads out. */
+/**
+ * Creates the network namespaces of the control plane and the nodes, joined by a bridge and
+ * isolated from the host.
+ */
 export async function createNetwork(nodes: readonly NodeAddress[]): Promise<void> {
   await run('ip', ['netns', 'add', CONTROL_PLANE_NAMESPACE]);
   const controlPlane = ipIn(CONTROL_PLANE_NAMESPACE);
@@ -55,7 +61,7 @@ async function connectNode(node: NodeAddress, nodes: readonly NodeAddress[]): Pr
   await runIn(namespace, ['sysctl', '-qw', 'net.ipv4.ip_forward=1']);
 }
 
-/** Removes the namespaces with all links in them. */
+/** Removes the network namespaces and their links. */
 export async function removeNetwork(): Promise<void> {
   const names = (await run('ip', ['netns', 'list'])).split('\n').map((line) => line.split(' ')[0]);
   for (const name of names) {

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# The first process of one node, in namespaces of its own. NODE_FOLDER holds its configuration and
-# its disk; PROGRAMS the programs; IMAGES the archives that it loads.
+# The init process of one node, run in the node's namespaces. NODE_FOLDER holds the node's
+# configuration and disk, PROGRAMS the Kubernetes binaries, and IMAGES the image archives to import.
 set -euo pipefail
 if [ $$ -ne 1 ]; then
-  echo 'node.sh must be the first process of its own namespace of processes' >&2
+  echo 'node.sh must run as PID 1 of a new PID namespace' >&2
   exit 1
 fi
 hostname "$NODE_NAME"
 
-# Each node has its own view of the folders that kubelet and containerd insist on.
+# kubelet and containerd use fixed paths, so each node mounts its own folders there.
 mount -t tmpfs tmpfs /run
 mkdir -p /run/netns /run/lock
 for path in /var/lib/kubelet /var/lib/containerd /var/log/pods /var/log/containers /etc/cni/net.d; do
@@ -18,7 +18,7 @@ done
 mount --make-shared /var/lib/kubelet
 cp "$NODE_FOLDER/cni.conflist" /etc/cni/net.d/10-bridge.conflist
 
-# kubelet wants these kernel settings: it is shown files that have them, the machine's own stay.
+# kubelet would set these sysctls. Mount files with its values over them, to leave the host unchanged.
 while read -r setting value; do
   shown=$NODE_FOLDER/settings/${setting//\//_}
   mkdir -p "${shown%/*}"
@@ -41,13 +41,13 @@ start() {
 
 start containerd containerd --config "$NODE_FOLDER/containerd.toml"
 until ctr version >/dev/null 2>&1; do sleep 0.05; done
-# A node that comes back has its images.
+# A restarted node already has the images.
 loaded=$NODE_FOLDER/images-are-loaded
 if [ ! -e "$loaded" ]; then
   for image in "$IMAGES"/*.tar; do
     ctr --namespace k8s.io images import --all-platforms "$image" >>"$NODE_FOLDER/images.log" 2>&1
   done
-  # A second version for tests of upgrades: the same program under another tag.
+  # The upgrade tests use the same image under a second tag.
   ctr --namespace k8s.io images tag registry.local/atomicraft:test \
     registry.local/atomicraft:test-next >>"$NODE_FOLDER/images.log" 2>&1
   touch "$loaded"
@@ -60,5 +60,5 @@ start kube-proxy "$PROGRAMS/kube-proxy" --kubeconfig="$PKI/proxy.kubeconfig" \
   --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 \
   --conntrack-tcp-timeout-close-wait=0
 
-# Orphans end up here: reap them until the node is killed.
+# Reap orphaned processes until the node is killed.
 while :; do wait -n || sleep 0.2; done

@@ -8,12 +8,12 @@ import { IMAGES_FOLDER, PKI_FOLDER, RUN_FOLDER } from './paths.ts';
 
 const CGROUPS = '/sys/fs/cgroup';
 
-/** The name under which the processes of a node are kept. */
+/** Returns the daemon name of a node. */
 export function nodeDaemon({ name }: NodeAddress): string {
   return `node-${name}`;
 }
 
-/** Starts containerd, kubelet and kube-proxy in namespaces of their own, on the node's disk. */
+/** Starts a node: containerd, kubelet and kube-proxy in their own namespaces. */
 export function startNode(node: NodeAddress, programs: string): void {
   const folder = join(RUN_FOLDER, node.name);
   mkdirSync(folder, { recursive: true });
@@ -38,14 +38,16 @@ export function startNode(node: NodeAddress, programs: string): void {
   });
 }
 
-/** Where the processes of all nodes are accounted for. */
+/** Returns the folder of the cgroup `path` in each cgroup v1 hierarchy. */
 export function controlGroupsOf(path: string): readonly string[] {
   const controllers = ['cpu', 'cpuacct', 'cpuset', 'memory', 'devices', 'freezer', 'blkio', 'pids'];
   const hierarchies = [...controllers, 'systemd'].map((name) => join(CGROUPS, name));
   return hierarchies.filter((folder) => existsSync(folder)).map((folder) => join(folder, path));
 }
 
-/** kubelet wants its own part of each hierarchy; the node's programs live beside its pods. */
+/**
+ * Creates the cgroup root that kubelet requires, and returns the cgroups for the node's daemons.
+ */
 function createControlGroups({ name }: NodeAddress): readonly string[] {
   for (const path of ['k8s', `k8s/${name}`, `k8s/${name}/system`]) {
     for (const group of controlGroupsOf(path)) {
@@ -66,7 +68,7 @@ disabled_plugins = ["io.containerd.internal.v1.tracing", "io.containerd.tracing.
 [${cri}]
   sandbox_image = "${PAUSE_IMAGE}"
   disable_apparmor = true
-  # A machine may lack the right to lower a process's out-of-memory score.
+  # The machine may lack the capability to lower a process's OOM score.
   restrict_oom_score_adj = true
   [${cri}.cni]
     bin_dir = "/usr/lib/cni"

@@ -1,12 +1,12 @@
 import { join, resolve } from 'node:path';
 
-/** Where the bed keeps what it builds and what it runs on. */
+/** Root folder of all files of the test cluster. */
 export const CLUSTER_FOLDER = resolve(import.meta.dirname, '../../../.cache/cluster');
 
 /** Keys, certificates and kubeconfigs. */
 export const PKI_FOLDER = join(CLUSTER_FOLDER, 'pki');
 
-/** What dies with the cluster: etcd's data, logs, the disks of the nodes. */
+/** State that is deleted when the cluster stops: etcd's data, logs and the disks of the nodes. */
 export const RUN_FOLDER = join(CLUSTER_FOLDER, 'run');
 
 /** Image archives that every node loads when it starts. */

@@ -1,16 +1,15 @@
-/** Who makes the bed's volumes. */
+/** Name of the test cluster's volume provisioner. */
 export const PROVISIONER = 'atomicraft.dev/test-cluster';
 
 /**
- * Disks that die with their node, which is the default as on most machines of one's own, and disks
- * that follow their pod.
+ * Volumes of the default class are bound to a node, like local disks. Volumes of the other class
+ * are available on every node, like network disks.
  */
 export const STORAGE_CLASSES = [
   { name: 'node-bound', nodeBound: true },
   { name: 'network', nodeBound: false },
 ] as const;
 
-/** The StorageClass objects. */
 export function storageClassObjects(): readonly object[] {
   return STORAGE_CLASSES.map(({ name, nodeBound }) => ({
     apiVersion: 'storage.k8s.io/v1',

@@ -24,11 +24,11 @@ const PROGRAMS_FILE = join(RUN_FOLDER, 'programs');
 
 export type Print = (line: string) => void;
 
-/** Builds what is missing and starts a Kubernetes of `nodes` nodes; resolves when all are Ready. */
+/** Installs missing programs and starts a cluster of `nodes` nodes; resolves when all are Ready. */
 export async function startBed(nodes: number, print: Print): Promise<void> {
   await prepareMachine();
   if (existsSync(PROGRAMS_FILE)) {
-    throw new Error('a test cluster runs already; stop it with: npm run cluster:down');
+    throw new Error('a test cluster is already running; stop it with: npm run cluster:down');
   }
   const addresses = nodeAddresses(nodes);
   const programs = await findPrograms(ALL_PROGRAMS, print);
@@ -47,7 +47,7 @@ export async function startBed(nodes: number, print: Print): Promise<void> {
   }
 }
 
-/** Stops everything and removes it; does nothing when nothing runs. */
+/** Stops the cluster, if it is running, and removes its state. */
 export async function stopBed(): Promise<void> {
   await killDaemons();
   await removeNetwork();
@@ -55,7 +55,7 @@ export async function stopBed(): Promise<void> {
   rmSync(RUN_FOLDER, { recursive: true, force: true });
 }
 
-/** The folder with the programs of the cluster that runs, or undefined when none does. */
+/** Returns the folder with the programs of the running cluster, or undefined if none is running. */
 export function runningPrograms(): string | undefined {
   return existsSync(PROGRAMS_FILE) ? readFileSync(PROGRAMS_FILE, 'utf8') : undefined;
 }
@@ -72,7 +72,7 @@ async function allReady(programs: string, nodes: readonly NodeAddress[]): Promis
   );
 }
 
-/** Only empty groups can be removed, the innermost first. */
+/** Removes a cgroup, children first, because only an empty cgroup can be removed. */
 function removeControlGroup(group: string): void {
   if (!existsSync(group)) return;
   for (const entry of readdirSync(group, { withFileTypes: true })) {

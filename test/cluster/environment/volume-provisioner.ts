@@ -1,5 +1,5 @@
-// Volumes of the bed: folders of this machine as `local` volumes, in two classes. A process of its
-// own, started with the control plane.
+// The volume provisioner of the test cluster. It provides host folders as `local` volumes and runs
+// as a separate process next to the control plane.
 import { KubeConfig } from '@kubernetes/client-node';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,7 +34,7 @@ const config = new KubeConfig();
 config.loadFromDefault();
 const api = new ApiClient(config);
 
-/** Makes the volume of a claim whose pod has been given a node. */
+/** Creates the volume for a claim whose pod has been scheduled. */
 async function provision(claim: Claim): Promise<void> {
   const { metadata, spec } = claim;
   const node = metadata.annotations?.[SELECTED_NODE];
@@ -66,7 +66,7 @@ async function provision(claim: Claim): Promise<void> {
   } as KubernetesObject);
 }
 
-/** Folders have room for what is asked for; only the books need to say so. */
+/** Expands a volume. A folder has no size limit, so only the API objects change. */
 async function grow(claim: Claim): Promise<void> {
   const { spec, status, metadata } = claim;
   const wanted = spec.resources.requests.storage;
@@ -114,7 +114,7 @@ const reflectors = [
     handlers: [
       (key, { current }) => {
         if (current !== undefined) reclaim(current).catch(report);
-        else process.stdout.write(`${keyText({ name: key })} is gone\n`);
+        else process.stdout.write(`deleted volume ${keyText({ name: key })}\n`);
       },
     ],
   }),

@@ -4,9 +4,9 @@ const LOOK_EVERY_MS = 100;
 const HANG_GUARD_MS = 300_000;
 
 /**
- * Waits until a condition holds.
+ * Polls until a condition holds.
  *
- * @throws Error with `what` when it never does.
+ * @throws Error that names the condition `what`, after `hangGuardMs`.
  */
 export async function eventually(
   what: string,
@@ -15,7 +15,7 @@ export async function eventually(
 ): Promise<void> {
   const end = performance.now() + hangGuardMs;
   while (!(await holds())) {
-    if (performance.now() > end) throw new Error(`never happened: ${what}`);
+    if (performance.now() > end) throw new Error(`timed out waiting until ${what}`);
     await pause(LOOK_EVERY_MS);
   }
 }

@@ -97,8 +97,8 @@ afterAll(async () => {
   await kubectl('delete', 'namespace', NAMESPACE);
 });
 
-describe('a cluster of three nodes', () => {
-  it('runs a group of three servers of the restricted kind, one on each node', async () => {
+describe('the test cluster without the operator', () => {
+  it('runs three servers under the restricted Pod Security Standard, one on each node', async () => {
     await apply(namespace, service, statefulSet);
     await eventually('three pods are ready', async () => (await ready()) === '3');
     const nodes = await kubectl(
@@ -111,12 +111,12 @@ describe('a cluster of three nodes', () => {
     expect(nodes.split(' ').sort()).toEqual(['n1', 'n2', 'n3']);
   });
 
-  it('lets pods on different nodes count together by their names', async () => {
+  it('lets pods on different nodes form a group by DNS name', async () => {
     expect(await client('counters-0', 'exchange', '7', '42')).toBe('0');
     expect(await client('counters-2', 'get', '7')).toBe('42');
   });
 
-  it('starts a server again that ended; the group goes on meanwhile', async () => {
+  it('restarts a terminated server while the group remains available', async () => {
     const restarts = (): Promise<string> =>
       kubectl(
         'get',
@@ -128,7 +128,7 @@ describe('a cluster of three nodes', () => {
       );
     await kubectl('exec', '-n', NAMESPACE, 'counters-1', '--', 'sh', '-c', 'kill -TERM 1');
     expect(await client('counters-0', 'exchange', '7', '43', '--timeout-ms=10000')).toBe('42');
-    await eventually('it was started again', async () => (await restarts()) === '1');
+    await eventually('the server has restarted', async () => (await restarts()) === '1');
     await eventually('three pods are ready', async () => (await ready()) === '3');
     expect(await client('counters-1', 'get', '7', '--timeout-ms=10000')).toBe('43');
   });

@@ -21,7 +21,7 @@ const NAMESPACE = 'nodes-test';
 const MINUTES = 60_000;
 const ORDINALS = [0, 1, 2];
 
-/** On disks that die with their node, and on disks that follow their pod. */
+/** One cluster uses node-bound volumes, the other network volumes. */
 const bound = new ClusterUnderTest(NAMESPACE, 'bound');
 const roaming = new ClusterUnderTest(NAMESPACE, 'roaming');
 const operator = new OperatorProcess('operator-nodes', ['--no-leader-elect']);
@@ -32,7 +32,10 @@ async function nodeOf(cluster: ClusterUnderTest, ordinal: number): Promise<strin
   return (await cluster.pod(ordinal))?.spec.nodeName ?? '';
 }
 
-/** Moves leadership to a member whose node is not the load's; resolves with its ordinal and node. */
+/**
+ * Transfers leadership to a member that is not on the load pod's node; returns its ordinal and
+ * node.
+ */
 async function leaderApart(
   cluster: ClusterUnderTest,
 ): Promise<{ readonly ordinal: number; readonly node: string }> {
@@ -62,9 +65,9 @@ afterAll(async () => {
   await operator.stop();
 }, 5 * MINUTES);
 
-describe('a node', () => {
+describe('the operator', () => {
   it(
-    'that is drained gives its members to others, and gets back those whose disk it has',
+    'moves members with network volumes off a drained node, and waits for those with node-bound volumes',
     async () => {
       const { node, ordinal } = await leaderApart(roaming);
       await underLoad(roaming, 'drain the node of the leader', async () => {
@@ -82,7 +85,7 @@ describe('a node', () => {
   );
 
   it(
-    'that crashes is missed for a moment, and brings its member back as it was',
+    "keeps a member's identity when its node crashes and restarts",
     async () => {
       const { node, ordinal } = await leaderApart(bound);
       const before = await bound.incarnation(ordinal);
@@ -93,7 +96,7 @@ describe('a node', () => {
           await bound.conditionIs('Ready', 'False/MembersMissing');
         });
       });
-      await underLoad(bound, 'the node comes back', async () => {
+      await underLoad(bound, 'restart the node', async () => {
         await returnNode(node);
         await bound.ready(3);
       });
@@ -104,7 +107,7 @@ describe('a node', () => {
   );
 
   it(
-    'that is gone for good costs its member its identity: another disk takes its place',
+    'replaces a member whose node is deleted',
     async () => {
       const { node, ordinal } = await leaderApart(bound);
       const before = await bound.incarnation(ordinal);
@@ -123,9 +126,9 @@ describe('a node', () => {
   );
 });
 
-describe('the API server', () => {
+describe('a restart of the API server', () => {
   it(
-    'may be killed while a cluster is scaled: clients notice nothing',
+    'does not interrupt scaling or lose writes',
     async () => {
       await underLoad(bound, 'kill the API server while scaling', async () => {
         await bound.scale(5);

@@ -10,7 +10,7 @@ const NAMESPACE = 'faults-test';
 const MINUTES = 60_000;
 
 const cluster = new ClusterUnderTest(NAMESPACE);
-/** Without a Lease, so that the next one goes on at once where the last one was killed. */
+/** Runs without leader election, so that a restarted operator does not wait for the Lease. */
 const operator = new OperatorProcess('operator-killed', ['--no-leader-elect']);
 const patient = [new OperatorProcess('operator-a'), new OperatorProcess('operator-b')] as const;
 
@@ -19,7 +19,7 @@ const spec = { replicas: 3 };
 type Operation = {
   readonly name: string;
   readonly kills: number;
-  /** What a user does or a fault is, up to the moment when all is well again. */
+  /** Makes a change or injects a fault, and resolves when the cluster is ready again. */
   readonly work: () => Promise<void>;
 };
 
@@ -32,7 +32,7 @@ async function scaleTo(...sizes: readonly number[]): Promise<void> {
 
 async function rollTo(version: string): Promise<void> {
   await cluster.patch({ version });
-  await cluster.eventually(`all run ${version}`, async () => {
+  await cluster.eventually(`all pods run ${version}`, async () => {
     const images = await cluster.kubectl(
       'get',
       'pods',
@@ -67,7 +67,7 @@ async function sleepAndWake(): Promise<void> {
 async function createAgain(): Promise<void> {
   const { clusterID = '' } = await cluster.status();
   await cluster.kubectl('delete', 'ac', cluster.name, '--wait=true');
-  await cluster.eventually('the pods are gone', async () => {
+  await cluster.eventually('the pods are deleted', async () => {
     const label = `atomicraft.dev/cluster=${cluster.name}`;
     return (await cluster.kubectl('get', 'pods', '-l', label, '-o=name')) === '';
   });
@@ -79,14 +79,14 @@ const UNDER_LOAD: readonly Operation[] = [
   { name: 'scales up and down', kills: 4, work: () => scaleTo(5, 3) },
   { name: 'rolls', kills: 4, work: () => rollTo('test-next') },
   { name: 'rolls back', kills: 2, work: () => rollTo('test') },
-  { name: 'meets a deleted leader', kills: 2, work: deleteLeader },
+  { name: "handles the deletion of the leader's pod", kills: 2, work: deleteLeader },
   { name: 'replaces a lost disk', kills: 2, work: replaceDisk },
 ];
 
-/** Nobody is served meanwhile. */
+/** Operations during which the cluster serves no clients. */
 const AT_REST: readonly Operation[] = [
-  { name: 'sends the cluster to sleep and wakes it', kills: 2, work: sleepAndWake },
-  { name: 'creates the cluster again on its old disks', kills: 2, work: createAgain },
+  { name: 'hibernates and resumes the cluster', kills: 2, work: sleepAndWake },
+  { name: 'recreates the cluster on its old volumes', kills: 2, work: createAgain },
 ];
 
 beforeAll(async () => {
@@ -100,9 +100,9 @@ afterAll(async () => {
   for (const one of [operator, ...patient]) await one.stop();
 }, 5 * MINUTES);
 
-describe('an operator that is killed again and again', () => {
+describe('an operator that is killed repeatedly', () => {
   it(
-    'while it creates a cluster leaves nothing half done',
+    'converges while it creates a cluster',
     async () => {
       await killing(operator, { seed: 20, kills: 3 }, async () => {
         await cluster.apply(spec);
@@ -115,7 +115,7 @@ describe('an operator that is killed again and again', () => {
   );
 
   it.each(UNDER_LOAD.map((operation, at) => ({ ...operation, seed: at + 1 })))(
-    'while it $name leaves nothing half done, and clients are served',
+    'converges while it $name under load',
     async ({ name, seed, kills, work }) => {
       await underLoad(cluster, `kills while it ${name}`, async () => {
         await killing(operator, { seed, kills }, work);
@@ -126,7 +126,7 @@ describe('an operator that is killed again and again', () => {
   );
 
   it.each(AT_REST.map((operation, at) => ({ ...operation, seed: at + 31 })))(
-    'while it $name leaves nothing half done',
+    'converges while it $name',
     async ({ seed, kills, work }) => {
       await killing(operator, { seed, kills }, work);
       await cluster.ready(3);
@@ -140,7 +140,7 @@ describe('two operators', () => {
   const [first, second] = patient;
 
   it(
-    'that do not know of each other make each change once',
+    'make each change once even without leader election',
     async () => {
       first.start();
       await underLoad(cluster, 'two operators', () => scaleTo(5, 3));
@@ -150,7 +150,7 @@ describe('two operators', () => {
   );
 
   it(
-    'take turns by the Lease',
+    'hand over through the Lease',
     async () => {
       second.start();
       await first.stop();

@@ -7,10 +7,10 @@ import { KillRun, type CallName, type Stage, type Steps } from '../support/kill-
 import { QuickTime } from '../support/accelerated-time.ts';
 
 const MINUTES = 60_000;
-/** Clusters that are at work at the same time. */
+/** Number of clusters that are tested concurrently. */
 const AT_ONCE = 16;
 const LOOK_MS = 100;
-/** A call that is only repeated while a cache lags does not come in every run. */
+/** Attempts to kill the operator after a call. Some calls only occur while a cache is stale. */
 const TRIES = 3;
 
 const scaleTo =
@@ -18,11 +18,11 @@ const scaleTo =
   (run) =>
     run.changeSpec({ replicas });
 
-/** What only makes ready for the next stage: nobody is killed meanwhile. */
+/** Stages that only prepare the next stage. The operator is not killed during them. */
 const FIRST_LEADS = 'the first member leads';
 const LAST_LEADS = 'the last member leads';
 
-/** Stages of one cluster after the other, in each of which the operator is killed once. */
+/** Each scenario is a sequence of stages. The operator is killed once in each stage. */
 const LIVES: Readonly<Record<string, Readonly<Record<string, Steps>>>> = {
   'created, rolled, replaced': {
     create: [(run) => run.create(3)],
@@ -67,7 +67,9 @@ afterAll(async () => {
 
 type Life = Readonly<Record<string, Steps>>;
 
-/** Lives one life; the operator is killed in each stage after the call that `kills` has for it. */
+/**
+ * Runs a scenario. In each stage the operator is killed after the call that `kills` names for it.
+ */
 async function live(
   life: Life,
   api: ApiClient,
@@ -92,7 +94,7 @@ async function live(
 
 type Kill = CallName & { readonly tries: number };
 
-/** The next kill for each stage that still has one. */
+/** Removes and returns the next kill point of each stage that has one left. */
 function takeKills(points: ReadonlyMap<string, Kill[]>): ReadonlyMap<string, Kill> {
   return new Map(
     [...points].flatMap(([name, calls]) => {

@@ -30,12 +30,12 @@ afterAll(async () => {
 
 describe('scaling', () => {
   it(
-    'removes a leader that is scaled away only after leadership has moved',
+    'transfers leadership before it removes the leader',
     async () => {
       await cluster.scale(5);
       await cluster.ready(5);
       await cluster.lead(4);
-      await underLoad(cluster, 'scale the leader away', async () => {
+      await underLoad(cluster, "scale down past the leader's ordinal", async () => {
         await cluster.scale(3);
         await cluster.ready(3);
       });
@@ -46,7 +46,7 @@ describe('scaling', () => {
 
   // Uses the volumes that the previous test left behind.
   it(
-    'takes a member back on an ordinal that was scaled away, with a new disk identity',
+    'reuses an ordinal with a new incarnation and quarantines its old data',
     async () => {
       const before = (await cluster.status()).members ?? [];
       await cluster.scale(5);
@@ -70,9 +70,9 @@ describe('scaling', () => {
   );
 });
 
-describe('a member that fails', () => {
+describe('a failed member', () => {
   it(
-    'is missed for a moment when the pod of the leader is deleted',
+    "rejoins after the leader's pod is deleted",
     async () => {
       const leader = await cluster.leader();
       await underLoad(cluster, 'delete the leader', async () => {
@@ -84,14 +84,17 @@ describe('a member that fails', () => {
   );
 
   it(
-    'is started again when its process is killed',
+    'restarts when its process is killed',
     async () => {
       const restarts = async (): Promise<number> =>
         (await cluster.pod(1))?.status.containerStatuses?.[0]?.restartCount ?? 0;
       const before = await restarts();
       await underLoad(cluster, 'kill -9 a server', async () => {
         await cluster.kill('counters-1', 'KILL');
-        await cluster.eventually('it was started again', async () => (await restarts()) > before);
+        await cluster.eventually(
+          'the server has restarted',
+          async () => (await restarts()) > before,
+        );
         await cluster.ready(3);
       });
     },
@@ -99,14 +102,17 @@ describe('a member that fails', () => {
   );
 
   it(
-    'is started again by its liveness probe when it freezes',
+    'is restarted by the liveness probe when it hangs',
     async () => {
       const restarts = async (): Promise<number> =>
         (await cluster.pod(2))?.status.containerStatuses?.[0]?.restartCount ?? 0;
       const before = await restarts();
       await underLoad(cluster, 'freeze a server', async () => {
         await cluster.kill('counters-2', 'STOP');
-        await cluster.eventually('it was started again', async () => (await restarts()) > before);
+        await cluster.eventually(
+          'the server has restarted',
+          async () => (await restarts()) > before,
+        );
         await cluster.ready(3);
       });
     },
@@ -114,10 +120,10 @@ describe('a member that fails', () => {
   );
 
   it(
-    'heals when somebody scales the StatefulSet to nothing by hand',
+    'rejoins after the StatefulSet is manually scaled to zero',
     async () => {
       await cluster.kubectl('scale', 'sts/counters', '--replicas=0');
-      // The operator may be faster than the StatefulSet's controller: then no pod ends at all.
+      // If the operator reacts before the StatefulSet controller, no pod terminates.
       await cluster.eventually('the StatefulSet has three replicas again', async () => {
         const set = ['get', 'sts/counters', '-o=jsonpath={.spec.replicas}'];
         return (await cluster.kubectl(...set)) === '3';
@@ -131,7 +137,7 @@ describe('a member that fails', () => {
 
 describe('a rolling update', () => {
   it(
-    'takes a broken image back after its first pod, and goes on once the spec is right',
+    'rolls back a broken image after the first pod, and continues once the spec is fixed',
     async () => {
       await cluster.patch({ updateStrategy: { canaryDeadline: '10s' } });
       await cluster.ready(3);
@@ -161,7 +167,7 @@ describe('a rolling update', () => {
 
 describe('Services and volumes', () => {
   it(
-    'name the leader and the followers, wherever leadership goes',
+    'route to the leader and the followers after each leadership transfer',
     async () => {
       const behind = async (service: string): Promise<string> =>
         cluster.kubectl(
@@ -173,16 +179,22 @@ describe('Services and volumes', () => {
         );
       for (const ordinal of [0, 2]) {
         await cluster.lead(ordinal);
-        await cluster.eventually(`counters-${String(ordinal)} is behind the Service`, async () => {
-          return (await behind('counters-leader')) === `counters-${String(ordinal)}`;
-        });
+        await cluster.eventually(
+          `counters-${String(ordinal)} is the endpoint of the leader Service`,
+          async () => {
+            return (await behind('counters-leader')) === `counters-${String(ordinal)}`;
+          },
+        );
         const followers = ['counters-0', 'counters-1', 'counters-2'];
         followers.splice(ordinal, 1);
-        await cluster.eventually('the others are behind the other', async () => {
-          return (await behind('counters-read')).split(' ').sort().join() === followers.join();
-        });
+        await cluster.eventually(
+          'the followers are the endpoints of the read Service',
+          async () => {
+            return (await behind('counters-read')).split(' ').sort().join() === followers.join();
+          },
+        );
       }
-      // Followers ask the leader how far they must be: what they answer is no older.
+      // Follower reads are linearizable, because the follower gets a read index from the leader.
       const conf = `--conf=counters-read.${NAMESPACE}.svc:8100`;
       expect(await cluster.operation('counters-0', 'get', '7', conf)).toBe('42');
     },
@@ -190,7 +202,7 @@ describe('Services and volumes', () => {
   );
 
   it(
-    'grow while the members go on, and new members get volumes of the new size',
+    'expand without restarting members, and update the volume claim template',
     async () => {
       const pods = async (): Promise<string> =>
         cluster.kubectl('get', 'pods', '-o=jsonpath={.items[*].metadata.uid}');
@@ -203,7 +215,7 @@ describe('Services and volumes', () => {
           'atomicraft.dev/cluster=counters',
           '-o=jsonpath={.items[*].status.capacity.storage}',
         );
-      await underLoad(cluster, 'grow the volumes', async () => {
+      await underLoad(cluster, 'expand the volumes', async () => {
         await cluster.patch({ storage: { size: '2Gi' } });
         await cluster.eventually('the StatefulSet has the new size', async () => {
           const path =
@@ -222,7 +234,7 @@ describe('Services and volumes', () => {
 
 describe('hibernation and deletion', () => {
   it(
-    'sleeps without pods and wakes with all it knew',
+    'hibernates and resumes without losing data',
     async () => {
       await cluster.patch({ hibernate: true });
       await cluster.conditionIs('Hibernated', 'True/Hibernated');
@@ -234,11 +246,11 @@ describe('hibernation and deletion', () => {
   );
 
   it(
-    'keeps the volumes of a deleted cluster and gives them back to who asks for them',
+    'retains the volumes of a deleted cluster, and reuses them only with the adoption annotation',
     async () => {
       const { clusterID = '' } = await cluster.status();
       await cluster.kubectl('delete', 'ac', 'counters', '--wait=true');
-      await cluster.eventually('the pods are gone', async () => {
+      await cluster.eventually('the pods are deleted', async () => {
         const pods = await cluster.kubectl(
           'get',
           'pods',

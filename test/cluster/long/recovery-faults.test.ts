@@ -28,9 +28,9 @@ const it = requires('expendableNodes', 'root');
 
 setUpRecoveryTests();
 
-describe('two of three members', () => {
+describe('after the loss of two of three members, the operator', () => {
   it(
-    'of which only the pods are gone are waited for: no plan is made',
+    'waits without a plan if only the pods are missing',
     async () => {
       const { others, nodes } = await members();
       for (const node of nodes) await kubectl('cordon', node);
@@ -47,7 +47,7 @@ describe('two of three members', () => {
   );
 
   it(
-    'that come back before anybody approved go on as if nothing had been',
+    'aborts the recovery if the members return before approval',
     async () => {
       const { others, nodes } = await members();
       await journal.begin();
@@ -64,7 +64,7 @@ describe('two of three members', () => {
   );
 
   it(
-    'that come back during and after the reset stand back, and the operator may die in every state',
+    'completes the recovery although it is killed in every state and the old members return',
     async () => {
       const { others, nodes } = await members();
       const [during = '', after = ''] = nodes;
@@ -79,22 +79,22 @@ describe('two of three members', () => {
       await recoveries.is(name, 'ReadOnly');
       await returnNode(during);
       await reopen(name);
-      await boundHolds('two of three are away, one comes back early', plan);
+      await boundHolds('two of three members are down, one returns early', plan);
       await returnNode(after);
       await whole(name, 3);
       killer.abort();
       const states = await killed;
       process.stderr.write(`the operator was killed in ${states.join(', ')}\n`);
-      // Which of those before ReadOnly are seen depends on how fast it passes through them.
+      // The states observed before ReadOnly depend on how fast the recovery progresses.
       expect(states).toEqual(expect.arrayContaining(['ReadOnly', 'Rejoining']));
       expect(states.indexOf('ReadOnly')).toBeGreaterThan(0);
-      await boundHolds('the same, once all have joined', plan);
+      await boundHolds('after all members have rejoined', plan);
     },
     15 * MINUTES,
   );
 
   it(
-    'can be taken back as they were while only reads are served',
+    'rolls the recovery back while the cluster is read-only',
     async () => {
       const { others, nodes } = await members();
       const { lineage } = await cluster.status();
@@ -121,11 +121,11 @@ describe('two of three members', () => {
   );
 
   it(
-    'that are cut off and still serve somebody cannot mix with the new group; the API server may be away',
+    'keeps a partitioned old majority out of the new group, despite an API server restart',
     async () => {
       const { survivors, others, nodes } = await members();
       const [leader] = others;
-      if (leader === undefined) throw new Error('three members are on three nodes');
+      if (leader === undefined) throw new Error('expected three members on three nodes');
       await cluster.lead(leader.ordinal);
       const old = await besides(leader, others);
       await journal.begin();
@@ -134,7 +134,7 @@ describe('two of three members', () => {
       await partition.begin();
       await journal.end();
       for (const node of nodes) await nodeIs(node, 'Unknown');
-      // The old majority is whole, and knows nothing of what goes on elsewhere.
+      // The old majority still has a quorum and accepts writes.
       expect(await old('exchange', '5', '55')).toBe('0');
       const name = await recoveries.begun();
       const plan = await recoveries.giveUp(name, podsOf(others));
@@ -143,28 +143,29 @@ describe('two of three members', () => {
       await recoveries.is(name, 'Approved', 'Fencing', 'SafetyCopy', 'Resetting', 'Verifying');
       await restartApi();
       await reopen(name);
-      await boundHolds('the old majority is cut off', plan);
-      // What the plan said: who reaches them directly sees the old history, and nobody else does.
+      await boundHolds('the old majority is partitioned', plan);
+      // As the plan warned, only clients that reach the old majority directly see the old lineage.
       expect(await old('get', '5')).toBe('55');
       expect(await journal.read('5')).toBe('0');
       await partition.end();
-      await cluster.eventually('the old leader stands back', async () => {
-        return (await old('get', '5').catch(() => 'refused')) === 'refused';
+      await cluster.eventually('the old leader stops serving', async () => {
+        return (await old('get', '5').catch(() => 'rejected')) === 'rejected';
       });
       await whole(name, 3);
       expect(await journal.read('5')).toBe('0');
-      await boundHolds('the same, once all have joined', plan);
+      await boundHolds('after all members have rejoined', plan);
       expect(podsOf(survivors)).toEqual(plan.survivors);
     },
     15 * MINUTES,
   );
 
   it(
-    'whose survivor has a bit flipped are not recovered by that disk until it is mended',
+    'does not recover from a corrupt survivor until its disk is repaired',
     async () => {
       const { survivors, nodes } = await members();
       const [survivor] = survivors;
-      if (survivor === undefined) throw new Error('the journal is beside a member');
+      if (survivor === undefined)
+        throw new Error('expected a member on the node of the journal pod');
       await journal.begin();
       await together(nodes, loseNode);
       await journal.end();
@@ -187,9 +188,9 @@ describe('two of three members', () => {
   );
 });
 
-describe('three of five members', () => {
+describe('after the loss of three of five members, the operator', () => {
   it(
-    'are recovered by two survivors, each of which may die in the middle',
+    'recovers from two survivors although each is killed during the recovery',
     async () => {
       await cluster.scale(5);
       await cluster.ready(5);
@@ -209,16 +210,18 @@ describe('three of five members', () => {
       await recoveries.is(name, 'Resetting', 'Verifying', 'ReadOnly');
       await cluster.kill(second ?? '', 'KILL');
       await reopen(name);
-      await boundHolds('three of five are away', plan);
+      await boundHolds('three of five members are down', plan);
       await together(nodes, returnNode);
       await whole(name, 5);
-      await boundHolds('the same, once all have joined', plan);
+      await boundHolds('after all members have rejoined', plan);
     },
     15 * MINUTES,
   );
 });
 
-/** A client beside the old leader, which knows where its members are and asks nobody else. */
+/**
+ * Returns a client that runs on the old leader's node and resolves only the old majority's names.
+ */
 async function besides(
   leader: Member,
   others: readonly Member[],
@@ -233,7 +236,7 @@ async function besides(
     runWithHosts(leader.node, new Map(hosts), [process.execPath, CLIENT, ...args, ...flags]);
 }
 
-/** A node with two members of five: without the others they are no majority. */
+/** Returns a node that runs two of the five members, which is a minority. */
 async function nodeOfTwo(): Promise<string> {
   const { survivors, others } = await members();
   const placed = [...survivors, ...others].map(({ node }) => node);
@@ -242,7 +245,10 @@ async function nodeOfTwo(): Promise<string> {
   return found;
 }
 
-/** Kills the operator, and starts the next, whenever a recovery has come to another state. */
+/**
+ * Kills and restarts the operator whenever the recovery enters a new state. Returns the states
+ * seen.
+ */
 async function killInEveryState(name: string, signal: AbortSignal): Promise<readonly string[]> {
   const seen: string[] = [];
   while (!signal.aborted) {

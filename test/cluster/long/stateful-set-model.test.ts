@@ -10,7 +10,7 @@ const STEPS = 8;
 const REPLICAS_MAX = 4;
 const MINUTES = 60_000;
 
-/** Chooses steps that change something, so that generations can be compared. */
+/** Generates random steps. Each step changes something, so that generations can be compared. */
 class Script {
   readonly #random: SimulationRandom;
   replicas: number;
@@ -71,7 +71,7 @@ describe('the model of the StatefulSet controller', () => {
   });
 
   it(
-    'leads to the same pods, claims and revisions as the real one',
+    'produces the same pods, claims and revisions as the real controller',
     async () => {
       const api = server.connect();
       const play = async (seed: number): Promise<void> => {

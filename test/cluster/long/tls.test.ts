@@ -10,11 +10,11 @@ const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;
 const MEMBERS = `*.counters-peer.${NAMESPACE}.svc`;
 
-const authority = new TestAuthority('of the cluster');
+const authority = new TestAuthority('test cluster CA');
 const cluster = new ClusterUnderTest(NAMESPACE);
 const operator = new OperatorProcess('tls');
 
-/** Makes a Secret as cert-manager does, or exchanges what it holds. */
+/** Creates or updates a TLS Secret in the format of cert-manager. */
 function certify(name: string, names: readonly string[]): Promise<void> {
   const { cert, key } = authority.issue({ names });
   return apply({
@@ -26,7 +26,7 @@ function certify(name: string, names: readonly string[]): Promise<void> {
   });
 }
 
-/** By which it shows that a pod was replaced or its server started again. */
+/** Returns each pod's UID and restart count, which change when a pod is replaced or restarted. */
 async function lives(): Promise<readonly unknown[]> {
   const pods = await Promise.all([0, 1, 2].map((ordinal) => cluster.pod(ordinal)));
   return pods.map((pod) => [pod?.metadata.uid, pod?.status.containerStatuses?.[0]?.restartCount]);
@@ -47,9 +47,9 @@ afterAll(async () => {
   await operator.stop();
 }, 5 * MINUTES);
 
-describe('an AtomicCluster that runs without TLS', () => {
+describe('enabling TLS on a running AtomicCluster', () => {
   it(
-    'goes on so while the certificate is missing or not for its members',
+    'changes nothing while the certificate is missing or has the wrong names',
     async () => {
       const before = await lives();
       await cluster.patch({ tls: { secretName: 'members' } });
@@ -63,12 +63,12 @@ describe('an AtomicCluster that runs without TLS', () => {
   );
 
   it(
-    'changes over while clients go on',
+    'switches to TLS under load',
     async () => {
       await underLoad(cluster, 'switch TLS on', async () => {
         await certify('members', [MEMBERS]);
         await cluster.conditionIs('TLSReady', 'True/CertificateActive');
-        await cluster.eventually('nobody is served without TLS', async () => {
+        await cluster.eventually('all members require TLS', async () => {
           const path = '-o=jsonpath={.items[*].spec.containers[0].args}';
           const label = '-l=atomicraft.dev/cluster=counters';
           const args = await cluster.kubectl('get', 'pods', label, path);
@@ -86,7 +86,7 @@ describe('an AtomicCluster that runs without TLS', () => {
   );
 
   it(
-    'takes a new certificate over without a restart',
+    'loads a renewed certificate without a restart',
     async () => {
       const before = await lives();
       await certify('members', [MEMBERS, 'renewed.tls.test']);
@@ -98,7 +98,7 @@ describe('an AtomicCluster that runs without TLS', () => {
     10 * MINUTES,
   );
 
-  it('does not go back at once', async () => {
+  it('rejects disabling TLS in one step', async () => {
     const patch = JSON.stringify({ spec: { tls: null } });
     const command = ['patch', 'ac', 'counters', '-n', NAMESPACE, '--type=merge', '-p', patch];
     expect(await refusal({}, ...command)).toContain('set tls.mode: Prefer');

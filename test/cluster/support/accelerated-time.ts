@@ -1,15 +1,14 @@
 import type { Clock } from '../../../operator/controller/clock.ts';
 
 const TICK_MS = 10;
-/** How many milliseconds go by here in one of the real ones. */
+/** Simulated milliseconds per real millisecond. */
 const SPEED = 10;
 
 type Timer = { readonly atMs: number; readonly callback: () => void };
 
 /**
- * Time that goes by faster than outside, so that grace periods are short. It moves in small steps,
- * one for each turn that the process gets: on a busy machine it slows down instead of letting
- * everything be late.
+ * A time source that runs faster than real time, so that grace periods are short. It advances by a
+ * fixed step per timer tick, so on a busy machine it slows down instead of expiring timeouts.
  */
 export class QuickTime implements Disposable {
   readonly #interval: NodeJS.Timeout;
@@ -27,7 +26,7 @@ export class QuickTime implements Disposable {
     return this.#nowMs;
   }
 
-  /** A clock whose timers end with `signal`, those to come included. */
+  /** Returns a clock whose timers stop firing when `signal` aborts. */
   clock(signal: AbortSignal): Clock {
     const clock = new QuickClock(this);
     this.#clocks.add(clock);

@@ -20,7 +20,7 @@ import { eventually } from '../environment/wait.ts';
 const PROGRAMS: readonly ProgramName[] = ['etcd', 'kube-apiserver', 'kube-controller-manager'];
 const LOOPBACK = '127.0.0.1';
 const LOG_TAIL_CHARACTERS = 2_000;
-/** What stands behind StatefulSets, evictions, owners and volumes in use; no more than that. */
+/** The controllers needed for StatefulSets, evictions, owner references and claim protection. */
 const CONTROLLERS = [
   'statefulset',
   'disruption',
@@ -30,16 +30,16 @@ const CONTROLLERS = [
 ].map((name) => `${name}-controller`);
 
 export type BareApiServerOptions = {
-  /** Who may do what. Default: everybody everything. */
+  /** Authorization mode. Default: AlwaysAllow. */
   readonly authorization?: 'AlwaysAllow' | 'RBAC';
-  /** Whether the controllers run. Default: they do. */
+  /** Whether to run the controller manager. Default: true. */
   readonly controllers?: boolean;
 };
 
 /**
- * A real API server with etcd and the controllers of StatefulSets, as plain processes on free ports
- * of this machine: no node, no scheduler, no network namespace, no root. Owns its processes and its
- * folder. Whoever may read the folder is administrator.
+ * A real API server with etcd and the StatefulSet controller, run as ordinary processes on free
+ * ports. It has no nodes or scheduler and does not need root. Disposing of it kills the processes
+ * and deletes its folder, which contains the administrator's token.
  */
 export class BareApiServer implements AsyncDisposable {
   readonly #programs: string;
@@ -54,7 +54,7 @@ export class BareApiServer implements AsyncDisposable {
     this.#options = { authorization: 'AlwaysAllow', controllers: true, ...options };
   }
 
-  /** Resolves when the API is served, in which AtomicClusters and recoveries are defined. */
+  /** Starts the server; resolves when it serves both of the operator's CRDs. */
   static async start(options: BareApiServerOptions = {}): Promise<BareApiServer> {
     const print = (line: string): boolean => process.stderr.write(`${line}\n`);
     const server = new BareApiServer(await findPrograms(PROGRAMS, print), options);
@@ -68,7 +68,7 @@ export class BareApiServer implements AsyncDisposable {
     }
   }
 
-  /** A client with connections of its own: the administrator's, or that of a user by name. */
+  /** Returns a new client for the administrator, or one that impersonates `user`. */
   connect(user?: string): ApiClient {
     const config = new KubeConfig();
     config.loadFromString(this.#kubeconfig(user));
@@ -109,7 +109,7 @@ export class BareApiServer implements AsyncDisposable {
         () => false,
       );
     await eventually('AtomicClusters are served', () => isServed(ATOMIC_CLUSTER));
-    await eventually('their recoveries are served', () => isServed(ATOMIC_CLUSTER_RECOVERY));
+    await eventually('AtomicClusterRecoveries are served', () => isServed(ATOMIC_CLUSTER_RECOVERY));
     if (this.#options.controllers) {
       this.#run('kube-controller-manager', controllerFlags(this.#folder));
     }
@@ -117,7 +117,7 @@ export class BareApiServer implements AsyncDisposable {
 
   async #isReady(client: ApiClient): Promise<boolean> {
     const dead = this.#children.find(({ exitCode }) => exitCode !== null);
-    if (dead !== undefined) throw new Error(`${dead.spawnargs[2] ?? ''} has ended`);
+    if (dead !== undefined) throw new Error(`${dead.spawnargs[2] ?? ''} has exited`);
     const key = { name: 'default' };
     const type = { group: '', version: 'v1', plural: 'namespaces', kind: 'Namespace' };
     return client.get(type, key).then(
@@ -126,12 +126,12 @@ export class BareApiServer implements AsyncDisposable {
     );
   }
 
-  /** Starts a program that does not outlive this process, however that ends. */
+  /** Starts a program that the kernel kills when this process exits. */
   #run(name: ProgramName, flags: readonly string[]): void {
     const program = join(this.#programs, name);
     const log = openSync(join(this.#folder, `${name}.log`), 'w');
     const command = ['--pdeathsig=KILL', program, ...flags];
-    // It lives for minutes: time is dearer than memory.
+    // Trade memory for CPU time, because the process only runs for minutes.
     const env = { ...process.env, GOGC: '400' };
     this.#children.push(spawn('setpriv', command, { stdio: ['ignore', log, log], env }));
     closeSync(log);
@@ -146,12 +146,12 @@ export class BareApiServer implements AsyncDisposable {
       const text = readFileSync(join(this.#folder, `${name}.log`), 'utf8');
       return `${name}: ${text.slice(-LOG_TAIL_CHARACTERS)}`;
     } catch {
-      return `${name}: it was not started`;
+      return `${name}: not started`;
     }
   }
 
   #kubeconfig(as?: string): string {
-    // It signs a certificate for itself, which nobody but us could be behind.
+    // The API server uses a self-signed certificate and listens only on the loopback interface.
     const cluster = { server: this.#url, 'insecure-skip-tls-verify': true };
     return JSON.stringify({
       apiVersion: 'v1',
@@ -187,7 +187,7 @@ function apiServerFlags(folder: string, etcd: string, port: number): readonly st
     '--service-account-issuer=https://kubernetes.default.svc',
     `--service-account-key-file=${join(folder, 'accounts.pub')}`,
     `--service-account-signing-key-file=${join(folder, 'accounts.key')}`,
-    // Nobody looks for it but by its address.
+    // The advertised address is never used: clients connect to the loopback address.
     '--advertise-address=10.255.0.1',
     '--endpoint-reconciler-type=none',
     '--service-cluster-ip-range=10.0.0.0/16',
@@ -208,7 +208,7 @@ function controllerFlags(folder: string): readonly string[] {
   ];
 }
 
-/** Ports that nobody has at the moment. */
+/** Returns ports that are currently unused. */
 async function freePorts(count: number): Promise<readonly number[]> {
   const servers = await Promise.all(
     Array.from({ length: count }, async () => {

@@ -5,10 +5,10 @@ import { run } from '../environment/command.ts';
 import { inNamespace } from '../environment/network.ts';
 import { ADMIN_KUBECONFIG } from '../environment/paths.ts';
 
-/** Which cluster the tests run on: one of the user's, or the bed. */
+/** The kubeconfig of the user's cluster, or undefined if the tests run on the test cluster. */
 export const ownCluster = process.env['KUBECONFIG'];
 
-/** A command line that reaches the cluster, and the environment it needs. */
+/** Returns the command line and environment with which `command` can reach the cluster. */
 export function reaching(command: readonly string[]): {
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -20,17 +20,21 @@ export function reaching(command: readonly string[]): {
   };
 }
 
-/** A program that came with the bed, or the one of that name on this machine. */
+/**
+ * Returns the path of one of the test cluster's programs, or just its name for an external cluster.
+ */
 export function program(name: string): string {
   if (ownCluster !== undefined) return name;
   const programs = runningPrograms();
   if (programs === undefined) {
-    throw new Error('no test cluster runs; start one: npm run cluster:up, or npm run test:cluster');
+    throw new Error(
+      'no test cluster is running; use npm run test:cluster, or start one with npm run cluster:up',
+    );
   }
   return join(programs, name);
 }
 
-/** Runs a program where the cluster can be reached and resolves with what it printed. */
+/** Runs a command with access to the cluster and resolves with its trimmed output. */
 export async function runInCluster(command: readonly string[], input?: string): Promise<string> {
   const { command: reached, env } = reaching(command);
   const [first = '', ...args] = reached;

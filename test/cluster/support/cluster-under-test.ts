@@ -3,7 +3,7 @@ import type { AtomicClusterStatus } from '../../../operator/api/atomic-cluster.t
 import { eventually } from '../environment/wait.ts';
 import { apply, get, kubectl } from './kubectl.ts';
 
-/** Nothing that a test waits for takes this long: it hangs. */
+/** Limit on every wait. It only guards against hangs. */
 const HANG_GUARD_MS = 300_000;
 
 export type ClusterObject = {
@@ -12,7 +12,7 @@ export type ClusterObject = {
   readonly status?: AtomicClusterStatus;
 };
 
-/** One AtomicCluster in a namespace of its own, as a user sees it. */
+/** Operates on one AtomicCluster through kubectl, as a user would. */
 export class ClusterUnderTest {
   readonly namespace: string;
   readonly name: string;
@@ -44,19 +44,22 @@ export class ClusterUnderTest {
     return kubectl('-n', this.namespace, ...args);
   }
 
-  /** The product's client inside a pod. */
+  /** Runs the `atomic` CLI inside a pod. */
   client(pod: string, ...args: readonly string[]): Promise<string> {
     return this.kubectl('exec', pod, '--', 'atomic', ...args);
   }
 
-  /** One operation, for which the client may wait: nodes learn of a Service after its pods are ready. */
+  /**
+   * Runs one operation with a long timeout, because Service rules reach the nodes after the pods
+   * are ready.
+   */
   operation(pod: string, ...args: readonly string[]): Promise<string> {
     return this.client(pod, ...args, '--timeout-ms=60000');
   }
 
   /**
-   * A counter as a new client finds it. After all pods were replaced Kubernetes may need a while to
-   * tell its nodes where they are now: what counts here is the value.
+   * Reads a counter, retrying until it succeeds. After all pods have been replaced, Kubernetes may
+   * take a while to propagate their new addresses.
    */
   async valueOf(id: string): Promise<string> {
     let value = '';
@@ -76,15 +79,15 @@ export class ClusterUnderTest {
     return (await this.get())?.status ?? {};
   }
 
-  /** `True/Running`, as status and reason of one condition. */
+  /** Returns the status and reason of a condition, such as `True/Running`. */
   async condition(type: string): Promise<string> {
     const found = (await this.status()).conditions?.find((one) => one.type === type);
     return found === undefined ? '' : `${found.status}/${found.reason}`;
   }
 
   /**
-   * Waits until the operator calls it ready, at the newest generation, with so many voters, and all
-   * pods are: status alone may be old while no operator runs.
+   * Waits until the status reports Ready for the current generation with `voters` voters, and all
+   * pods are ready. The pods are checked too because the status is stale while no operator runs.
    */
   async ready(voters: number): Promise<void> {
     await this.eventually(`ready with ${String(voters)} voters`, async () => {
@@ -113,7 +116,10 @@ export class ClusterUnderTest {
     });
   }
 
-  /** @throws Error that says what is instead, when it never happens. */
+  /**
+   * Polls until a condition holds.
+   * @throws Error with the cluster's status and pods, on timeout.
+   */
   async eventually(what: string, holds: () => Promise<boolean>): Promise<void> {
     try {
       await eventually(`${this.name}: ${what}`, holds, HANG_GUARD_MS);
@@ -124,7 +130,7 @@ export class ClusterUnderTest {
     }
   }
 
-  /** The identity of the disk that a member votes with. */
+  /** Returns the incarnation of a member, or an empty string if it is not a member. */
   async incarnation(ordinal: number): Promise<string> {
     const { members = [] } = await this.status();
     return (
@@ -132,9 +138,9 @@ export class ClusterUnderTest {
     );
   }
 
-  /** Waits until a member votes with another disk, and all are well. */
+  /** Waits until a member has a new incarnation and the three-member cluster is ready. */
   async replaced(ordinal: number, before: string): Promise<void> {
-    await this.eventually(`member ${String(ordinal)} has another disk`, async () => {
+    await this.eventually(`member ${String(ordinal)} has a new incarnation`, async () => {
       const after = await this.incarnation(ordinal);
       return after !== '' && after !== before;
     });
@@ -145,25 +151,26 @@ export class ClusterUnderTest {
     return get<PodObject>('pod', `${this.name}-${String(ordinal)}`, this.namespace);
   }
 
-  /** Where a pod is reached, whatever happens to names. */
+  /** Returns the IP address of a pod. */
   address(pod: string): Promise<string> {
     return this.kubectl('get', 'pod', pod, '-o=jsonpath={.status.podIP}');
   }
 
-  /** Sends a signal to the server of a pod from outside, as the machine it runs on would. */
+  /** Sends a signal from the host to the server process of a pod. */
   async kill(pod: string, signal: 'KILL' | 'STOP' | 'TERM'): Promise<void> {
     const peer = `--peer=${pod}.${this.namespace}.svc:8100`;
     const pids = processesWith(peer);
-    if (pids.length === 0) throw new Error(`no process of ${pod} runs on this machine`);
+    if (pids.length === 0)
+      throw new Error(`cannot find the server process of ${pod} on this machine`);
     for (const pid of pids) process.kill(pid, `SIG${signal}`);
     await Promise.resolve();
   }
 
-  /** Moves leadership to a member; resolves when status says so. */
+  /** Transfers leadership to a member; resolves when the status shows it as leader. */
   async lead(ordinal: number): Promise<void> {
     const leader = `${this.name}-${String(ordinal)}`;
     const host = `${leader}.${this.namespace}.svc:8100`;
-    await this.eventually(`${leader} leads`, async () => {
+    await this.eventually(`${leader} is the leader`, async () => {
       if ((await this.leader()) === leader) return true;
       const flags = ['--group=Atomic', `--conf=${host}`, `--peer=${host}`];
       await this.client(leader, 'admin', 'transfer_leader', ...flags).catch(() => undefined);
@@ -200,7 +207,7 @@ export type PodObject = {
   };
 };
 
-/** Processes of this machine that were started with an argument. */
+/** Returns the IDs of the host's processes whose command line contains `argument`. */
 function processesWith(argument: string): readonly number[] {
   return readdirSync('/proc').flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];
@@ -208,7 +215,7 @@ function processesWith(argument: string): readonly number[] {
       const args = readFileSync(`/proc/${name}/cmdline`, 'utf8').split('\0');
       return args.includes(argument) ? [Number(name)] : [];
     } catch {
-      // It has ended meanwhile.
+      // The process has exited.
       return [];
     }
   });

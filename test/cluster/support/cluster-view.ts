@@ -20,7 +20,9 @@ function byNamespace<T extends KubernetesObject>(): ObjectStore<T> {
   return new ObjectStore<T>({ namespace: ({ metadata }) => [metadata.namespace ?? ''] });
 }
 
-/** What the API server has, in all namespaces, for those who play and who judge. */
+/**
+ * A cache of the API server's objects in all namespaces, for the fakes and the invariant checker.
+ */
 export class ClusterView {
   readonly clusters = byNamespace<AtomicClusterObject>();
   readonly sets = byNamespace<StatefulSetObject>();
@@ -34,7 +36,7 @@ export class ClusterView {
     this.#clock = clock;
   }
 
-  /** Follows the API server until `signal` fires; resolves when it has seen everything once. */
+  /** Watches the API server until `signal` aborts; resolves after the initial sync. */
   async follow(signal: AbortSignal): Promise<void> {
     const reflectors = [
       this.#reflector(ATOMIC_CLUSTER, this.clusters),

@@ -4,8 +4,8 @@ import { RUN_FOLDER } from '../environment/paths.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 
 /**
- * Flips one bit of the last entry in the log of a member, on its disk, behind the back of its server.
- * Returns what flips it back.
+ * Flips one bit of the last log entry directly on a member's volume. Returns a function that undoes
+ * the change.
  */
 export async function flipLastBit(cluster: ClusterUnderTest, ordinal: number): Promise<() => void> {
   const claim = `data-${cluster.name}-${String(ordinal)}`;
@@ -14,7 +14,7 @@ export async function flipLastBit(cluster: ClusterUnderTest, ordinal: number): P
   const segment = readdirSync(folder, { recursive: true, encoding: 'utf8' }).find(
     (path) => path.includes('log_inprogress') && !path.includes('safety'),
   );
-  if (segment === undefined) throw new Error(`${folder} holds no open segment of a log`);
+  if (segment === undefined) throw new Error(`cannot find an open log segment in ${folder}`);
   const path = join(folder, segment);
   const at = readFileSync(path).findLastIndex((byte) => byte !== 0);
   const flip = (): void => {

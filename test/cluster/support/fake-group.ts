@@ -18,9 +18,9 @@ import type { ClusterView } from './cluster-view.ts';
 import { PlayedNodes, type PlayedProcesses } from './fake-nodes.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 
-/** The group takes one step in this time: everybody who can be reached talks. */
+/** Interval between steps of the group. In each step all reachable servers exchange messages. */
 const STEP_MS = 1_000;
-/** A group that had no leader for so long is as good as down. */
+/** A group that has had no leader for this long counts as unavailable. */
 const STUCK_MS = 20_000;
 const WRITE_CHANCE = 0.3;
 
@@ -32,8 +32,8 @@ export type PlayedGroupOptions = {
 };
 
 /**
- * The servers of one AtomicCluster, played by the model of the group, in pods that a real API
- * server has. The judge of the model watches it.
+ * Simulates the servers of one AtomicCluster with the Raft group model, for pods on a real API
+ * server. The model's invariant checker observes it.
  */
 export class PlayedGroup implements JudgedWorld, PlayedProcesses {
   readonly group: RaftGroup;
@@ -46,7 +46,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
   readonly #view: ClusterView;
   readonly #cluster: ClusterName;
   readonly #random: SimulationRandom;
-  /** By the uid of the claim. */
+  /** Keyed by the UID of the claim. */
   readonly #disksOfClaims = new Map<string, Disk>();
   readonly #afterStep: (() => void)[] = [];
   #leaderlessSinceMs = 0;
@@ -66,7 +66,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     const key = keyText(this.#cluster);
     const cluster = this.#view.clusters.get(key);
     const set = this.#view.sets.get(key);
-    // Volumes do not grow here: nothing else is judged by images and claims.
+    // Images and claims only matter to the checks of volume expansion, which is not simulated here.
     const image = '';
     return {
       claims: [],
@@ -80,7 +80,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     };
   }
 
-  /** Everybody does what is next, if it is time for that. */
+  /** Advances the nodes and the group by one step, if a step is due. */
   step(nowMs: number): void {
     if (nowMs - this.nowMs < STEP_MS) return;
     this.nowMs = nowMs;
@@ -137,7 +137,10 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     return this.group.get(podUid)?.disk.joined ?? false;
   }
 
-  /** Empties the disk of a member, whose server starts again; false when too much would be lost. */
+  /**
+   * Wipes a member's disk and restarts its server. Returns false if the group would not survive the
+   * loss.
+   */
   loseDiskOf(ordinal: number): boolean {
     const server = this.#serverOf(ordinal);
     const lost = [...this.#disksOfClaims].find(([, disk]) => disk === server?.disk);
@@ -150,7 +153,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     return true;
   }
 
-  /** Hands leadership over; false when that was refused. */
+  /** Requests a leadership transfer. Returns whether the member is now the leader. */
   letLead(ordinal: number): boolean {
     const leader = this.taking().find(({ leads }) => leads);
     try {
@@ -165,7 +168,10 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     return this.taking().find((one) => one.ordinal === ordinal);
   }
 
-  /** The server in the pod with this address. @throws MembershipError when none answers. */
+  /**
+   * Returns the server in the pod with this IP address.
+   * @throws MembershipError if there is none.
+   */
   at(ip: string): Server {
     const pod = this.nodes.pods().find(({ status }) => status?.podIP === ip);
     const server = this.group.get(pod?.metadata.uid ?? '');
@@ -189,7 +195,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
       lastIndex: tail?.index ?? 0,
       ...(tail !== undefined && this.#configurationOf(tail, knownCommit)),
       followers: leads ? this.#followersOf(server) : [],
-      version: 'played',
+      version: 'fake',
     });
   }
 
@@ -253,7 +259,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     return disk;
   }
 
-  /** A volume ends with its claim. */
+  /** Marks the disks of deleted claims as lost. */
   #endDisks(): void {
     const claims = this.#view.claims.byIndex('namespace', this.#cluster.namespace);
     const kept = new Set(claims.map(({ metadata }) => metadata.uid));
@@ -261,7 +267,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
   }
 }
 
-/** What a server refuses, and what does not reach it, was certainly not done. */
+/** Returns the error for a request that was rejected or not delivered, and so had no effect. */
 export function refusal(code: string, message: string): MembershipError {
   return new MembershipError(code, message, { number: 1, outcome: 'notProposed' });
 }

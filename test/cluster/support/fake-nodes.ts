@@ -8,9 +8,12 @@ import { CLAIMS, PODS } from '../../../operator/resources/resource-types.ts';
 const NODES = 5;
 const BY_NAMESPACE = 'namespace';
 
-/** What runs in the pods. */
+/** The simulated processes in the pods. */
 export type PlayedProcesses = {
-  /** Whether it runs from now on; asked again until it does, and after it has ended by itself. */
+  /**
+   * Tries to start the process and returns whether it runs. Called whenever the process is not
+   * running.
+   */
   start(pod: PodObject, claimUid: string): boolean;
   stop(podUid: string): void;
   runs(podUid: string): boolean;
@@ -20,21 +23,22 @@ export type PlayedProcesses = {
 export type PlayedNodesOptions = {
   readonly api: ApiClient;
   readonly namespace: string;
-  /** With an index by namespace. */
+  /** Must have an index by namespace. */
   readonly pods: ObjectStore<PodObject>;
   readonly claims: ObjectStore<ClaimObject>;
   readonly processes: PlayedProcesses;
 };
 
 /**
- * Plays scheduler, kubelets and volume provisioner for the pods of a StatefulSet in one namespace.
+ * Simulates the scheduler, kubelets and volume provisioner for the StatefulSet pods in one
+ * namespace.
  */
 export class PlayedNodes {
   readonly #options: PlayedNodesOptions;
   readonly #busy = new Set<string>();
   readonly #started = new Set<string>();
   #addresses = 0;
-  /** What went wrong that has no business to. */
+  /** The first unexpected error. */
   failure: Error | undefined;
 
   constructor(options: PlayedNodesOptions) {
@@ -45,7 +49,7 @@ export class PlayedNodes {
     return this.#options.pods.byIndex(BY_NAMESPACE, this.#options.namespace);
   }
 
-  /** Does what is next for each pod; resolves when that is done. */
+  /** Performs the next action for each pod; resolves when all have finished. */
   async look(): Promise<void> {
     const pods = this.pods();
     const present = new Set(pods.map(({ metadata }) => metadata.uid ?? ''));
@@ -61,7 +65,7 @@ export class PlayedNodes {
     await Promise.all(actions);
   }
 
-  /** What is to be done for a pod, if anything is. */
+  /** Returns the next action for a pod, if there is one. */
   #next(pod: PodObject): (() => Promise<unknown>) | undefined {
     const { processes } = this.#options;
     const { uid = '', deletionTimestamp } = pod.metadata;
@@ -94,21 +98,21 @@ export class PlayedNodes {
     try {
       await action();
     } catch (error) {
-      // The pod, or its claim, is not what it was any more: the next look sees that.
+      // The pod or its claim has changed. The next sync sees the new state.
       const outdated = error instanceof ApiError && [404, 409, 422].includes(error.code);
-      if (!outdated) this.failure ??= new Error('a played node failed', { cause: error });
+      if (!outdated) this.failure ??= new Error('a fake node failed', { cause: error });
     } finally {
       this.#busy.delete(uid);
     }
   }
 
-  /** As by a scheduler that lets a volume be made when a pod needs it. */
+  /** Binds the claim, as with WaitForFirstConsumer, and then schedules the pod. */
   async #schedule({ metadata }: PodObject, claim: ClaimObject): Promise<void> {
     const { api, namespace } = this.#options;
     const { name, uid } = claim.metadata;
     if (claim.status?.phase !== 'Bound') {
       const key = { namespace, name };
-      // There is no volume: nobody looks for one but a kubelet.
+      // The PersistentVolume need not exist, because only a kubelet would read it.
       const spec = { volumeName: `volume-${uid ?? ''}` };
       await api.patch(CLAIMS, key, { body: { metadata: { uid }, spec } });
       const status = { phase: 'Bound' };

@@ -16,9 +16,9 @@ const PROJECT = resolve(import.meta.dirname, '../../..');
 const GROUP = 'rbac.authorization.k8s.io';
 const RELEASE = 'atomicraft-system:atomic-operator';
 
-/** Where people and the operator of one namespace have rights. */
+/** The namespace in which all test users and the single-namespace operator have permissions. */
 export const HERE = 'demo';
-/** Where only the editor has any, and the operator of all namespaces. */
+/** A namespace in which the approver role is not bound. */
 export const ELSEWHERE = 'other';
 
 const rbac = (kind: string): ResourceType => ({
@@ -55,21 +55,21 @@ const STATEFUL: Rule = {
 };
 
 /**
- * An API server with RBAC, on which the guard policies and the rights of deploy/ are, and a client
- * for each of those who meet them.
+ * An API server with RBAC and with the admission policies and roles of deploy/, and a client for
+ * each kind of user.
  */
 export class GuardedApiServer implements AsyncDisposable {
   readonly #server: BareApiServer;
   readonly admin: ApiClient;
-  /** May write recoveries and StatefulSets, as the role edit lets people. */
+  /** Can write recoveries and StatefulSets, like a user with the `edit` role. */
   readonly editor: ApiClient;
-  /** Has the role of approvers in one namespace, and may write recoveries everywhere. */
+  /** Has the approver role in one namespace, and can write recoveries in both. */
   readonly approver: ApiClient;
-  /** May approve the recovery `the-one`, and may write all. */
+  /** Can write recoveries, but approve only the one named `the-one`. */
   readonly approverOfOne: ApiClient;
-  /** Has what deploy/operator.yaml gives the operator. */
+  /** Has the operator's permissions from deploy/operator.yaml. */
   readonly operator: ApiClient;
-  /** Has the same in one namespace, and no sight of what belongs to none. */
+  /** Has the operator's permissions in one namespace, and none for cluster-scoped objects. */
   readonly operatorOfOneNamespace: ApiClient;
   #bindings = 0;
 
@@ -95,7 +95,7 @@ export class GuardedApiServer implements AsyncDisposable {
     }
   }
 
-  /** Makes the guard policies anew, whatever has become of them. */
+  /** Deletes and recreates the admission policies. */
   async putPolicies(): Promise<void> {
     for (const object of objectsOf('deploy/guard-policies.yaml')) {
       await this.admin.delete(typeOf(object), { name: object.metadata.name });
@@ -131,7 +131,7 @@ export class GuardedApiServer implements AsyncDisposable {
     await this.admin.apply(typeOf(object), object, { fieldManager: 'installer' });
   }
 
-  /** Gives a user rights in a namespace. */
+  /** Grants a user permissions in a namespace. */
   async #allow(user: string, namespace: string, rules: readonly Rule[]): Promise<void> {
     const role: KubernetesObject & { readonly rules: readonly Rule[] } = {
       metadata: { namespace, name: this.#nameFor(user) },
@@ -161,11 +161,11 @@ export class GuardedApiServer implements AsyncDisposable {
 
 function typeOf({ kind = '' }: KubernetesObject): ResourceType {
   const type = TYPES[kind];
-  if (type === undefined) throw new Error(`no place for a ${kind}`);
+  if (type === undefined) throw new Error(`unknown kind ${kind}`);
   return type;
 }
 
-/** Objects of a file of this project. */
+/** Reads the objects of a YAML file, given relative to the project root. */
 function objectsOf(path: string): readonly KubernetesObject[] {
   const text = readFileSync(resolve(PROJECT, path), 'utf8');
   return parseAllDocuments(text).map((document) => document.toJS() as KubernetesObject);

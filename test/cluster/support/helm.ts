@@ -6,7 +6,7 @@ const CHARTS = resolve(import.meta.dirname, '../../../helm');
 export const OPERATOR_CHART = join(CHARTS, 'atomic-operator');
 export const CLUSTER_CHART = join(CHARTS, 'atomic-cluster');
 
-/** Runs helm against the cluster and resolves with what it printed. */
+/** Runs helm against the cluster and resolves with its output. */
 export function helm(...args: readonly string[]): Promise<string> {
   return runInCluster([program('helm'), ...args]);
 }

@@ -4,7 +4,7 @@ import {
 } from '../../../operator/api/crd.ts';
 import { applyServerSide, kubectl } from './kubectl.ts';
 
-/** Makes AtomicClusters and their recoveries known; resolves when the API serves them. */
+/** Installs the operator's CRDs; resolves when they are established. */
 export async function installDefinition(): Promise<void> {
   await applyServerSide(atomicClusterDefinition(), atomicClusterRecoveryDefinition());
   const crds = ['atomicclusters', 'atomicclusterrecoveries'].map(

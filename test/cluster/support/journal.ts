@@ -7,8 +7,8 @@ const ACKNOWLEDGED = '/tmp/acknowledged';
 const PID_FILE = '/tmp/journal.pid';
 
 /**
- * Writes counters FIRST, FIRST+1, ... one after the other, each once, and notes what was
- * acknowledged, and when. A write that fails is not noted: it may have happened or not.
+ * Script that writes consecutive counters once each, and records each acknowledged write with its
+ * time. A failed write is not recorded, because its outcome is unknown.
  */
 const WRITER = `
 import { appendFileSync, writeFileSync } from 'node:fs';
@@ -31,7 +31,7 @@ for (let id = BigInt(first); !ended; id++) {
 await client[Symbol.asyncDispose]();
 `;
 
-/** Reads counters and prints those that do not hold what was written: lost. */
+/** Script that prints the acknowledged writes whose value is missing. */
 const READER = `
 import { readFileSync } from 'node:fs';
 import { connect } from '/app/dist/client/index.js';
@@ -45,10 +45,10 @@ for (const line of readFileSync('${ACKNOWLEDGED}', 'utf8').trim().split('\\n')) 
 await client[Symbol.asyncDispose]();
 `;
 
-/** A write that a client was told of. */
+/** An acknowledged write. */
 export type Written = { readonly id: string; readonly at: Date };
 
-/** A client that keeps a journal of what it was promised. */
+/** A client in a pod that records its acknowledged writes. */
 export class Journal {
   readonly #cluster: ClusterUnderTest;
   #next = 2_000_000;
@@ -58,8 +58,8 @@ export class Journal {
   }
 
   /**
-   * Starts the pod that the client runs in, on any node or on this one. No member is ever placed
-   * anew there: all would be, while the other nodes are gone.
+   * Starts the client's pod, on `node` if given, and cordons its node. Otherwise all members would
+   * be rescheduled there while the other nodes are down.
    */
   async open(node?: string): Promise<void> {
     const pod = loadPod(POD, this.#cluster.namespace);
@@ -70,7 +70,7 @@ export class Journal {
     await kubectl('cordon', await this.node());
   }
 
-  /** Begins anew on this node, with nothing noted. */
+  /** Recreates the pod on `node` with an empty journal. */
   async move(node: string): Promise<void> {
     await this.close();
     await this.open(node);
@@ -81,12 +81,12 @@ export class Journal {
     await this.#cluster.kubectl('delete', 'pod', POD, '--wait=true');
   }
 
-  /** Where the client runs. */
+  /** Returns the node of the client's pod. */
   node(): Promise<string> {
     return this.#cluster.kubectl('get', 'pod', POD, '-o=jsonpath={.spec.nodeName}');
   }
 
-  /** Writes once as a new client; resolves with why not, empty when it was acknowledged. */
+  /** Writes once with a new client. Returns the error output, which is empty on success. */
   async write(): Promise<string> {
     const answer = await this.#sh(
       'atomic exchange 1 1 --conf="$1" --timeout-ms=10000 2>&1 >/dev/null || true',
@@ -94,12 +94,12 @@ export class Journal {
     return answer;
   }
 
-  /** What a new client reads. */
+  /** Reads a counter with a new client. */
   read(id: string): Promise<string> {
     return this.#sh(`atomic get ${id} --conf="$1" --timeout-ms=60000`);
   }
 
-  /** Writes until `write.end()`; resolves once something was acknowledged. */
+  /** Starts writing in the background until `end()`; resolves once some writes are acknowledged. */
   async begin(): Promise<void> {
     const first = String(this.#next);
     this.#next += 1_000_000;
@@ -119,12 +119,12 @@ export class Journal {
     return parse(await this.#sh(`cat ${ACKNOWLEDGED}`));
   }
 
-  /** What was acknowledged and is not there. */
+  /** Returns the acknowledged writes that the cluster no longer has. */
   async lost(): Promise<readonly Written[]> {
     return parse(await this.#sh(`node --input-type=module -e "$0" "$1"`, READER));
   }
 
-  /** A shell command in the pod; `$0` is the program, `$1` where the servers are. */
+  /** Runs a shell script in the pod, with `program` as `$0` and the servers' address as `$1`. */
   #sh(script: string, program = ''): Promise<string> {
     const { name, namespace } = this.#cluster;
     const servers = `${name}.${namespace}.svc:8100`;

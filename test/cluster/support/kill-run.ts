@@ -10,13 +10,13 @@ import { PlayedGroup } from './fake-group.ts';
 import type { QuickTime } from './accelerated-time.ts';
 
 const NAME = 'c';
-/** As it should be, for so many looks in a row. */
+/** The cluster has converged when it matches its spec for this many consecutive steps. */
 const QUIET_LOOKS = 3;
-/** How long a cluster may need to become what its spec says, in quick time. */
+/** Limit on the time to converge, in accelerated time. */
 const CONVERGENCE_MS = 1_800_000;
 const TRACE_LINES_MAX = 400;
 
-/** One call among the calls of a run: the n-th of those with the same text, from 1. */
+/** Identifies a call as the nth (from 1) with the same text. */
 export type CallName = { readonly call: string; readonly nth: number };
 
 export type KillRunOptions = {
@@ -28,21 +28,21 @@ export type KillRunOptions = {
   readonly seed: number;
 };
 
-/** What an operator did, from one convergence to the next. */
+/** The result of one stage. */
 export type Stage = {
   readonly calls: readonly CallName[];
   readonly wasKilled: boolean;
-  /** What was wrong, after all that led to it; empty when nothing was. */
+  /** The trace followed by the violations, or an empty string if there were none. */
   readonly failure: string;
 };
 
-/** What a person does, or what happens, one after the other; the cluster converges after each. */
+/** A sequence of user actions or faults. The cluster must converge after each. */
 export type Steps = readonly ((run: KillRun) => Promise<void>)[];
 
-/** An AtomicCluster in a namespace of its own, with an operator of its own. */
+/** One AtomicCluster with its own namespace and operator, which is killed at chosen calls. */
 export class KillRun {
   readonly world: PlayedGroup;
-  /** Of the stage that is under way. */
+  /** The calls of the current stage. */
   #calls: CallName[] = [];
   #killedAfter: CallName | undefined;
   #wasKilled = false;
@@ -63,12 +63,12 @@ export class KillRun {
     this.#logger = { debug: () => undefined, info: note, warn: note, error: note };
   }
 
-  /** Makes the cluster and starts an operator. */
+  /** Creates the cluster and starts an operator. */
   async create(replicas: number): Promise<void> {
     const { namespace } = this.#cluster;
     const namespaces = { group: '', version: 'v1', plural: 'namespaces', kind: 'Namespace' };
     await this.#options.api.create(namespaces, { metadata: { name: namespace } });
-    // A machine without time to spare is not a template that fails.
+    // Long deadlines keep a slow machine from triggering a rollback or a recovery.
     const updateStrategy = { canaryDeadline: '1h' };
     const disasterRecovery = { quorumLossGracePeriod: '1h' };
     const spec = { replicas, version: 'v1', updateStrategy, disasterRecovery };
@@ -77,7 +77,7 @@ export class KillRun {
     this.#startOperator();
   }
 
-  /** Takes steps; the operator ends after one of its calls and another one takes over. */
+  /** Runs the steps. After the call `killedAfter`, the operator is killed and a new one starts. */
   async stage(steps: Steps, killedAfter?: CallName): Promise<Stage> {
     this.#calls = [];
     this.#killedAfter = killedAfter;
@@ -88,7 +88,7 @@ export class KillRun {
       why ??= await this.#settle();
     }
     const { violations } = this.world.judge;
-    const wrong = [...violations, ...(why === undefined ? [] : [`not settled: ${why}`])];
+    const wrong = [...violations, ...(why === undefined ? [] : [`not converged: ${why}`])];
     const failure = wrong.length === 0 ? '' : [...this.#trace, ...wrong].join('\n');
     return { calls: this.#calls, wasKilled: this.#wasKilled, failure };
   }
@@ -97,12 +97,12 @@ export class KillRun {
     await this.#options.api.patch(ATOMIC_CLUSTER, this.#cluster, { body: { spec } });
   }
 
-  /** The volume of a member is empty from one moment to the next, when the group can bear that. */
+  /** Wipes a member's volume as soon as the group can tolerate the loss. */
   loseDiskOf(ordinal: number): Promise<void> {
     return this.#until(() => this.world.loseDiskOf(ordinal));
   }
 
-  /** A person, or chance, makes this member the leader. */
+  /** Makes a member the leader without involving the operator. */
   letLead(ordinal: number): Promise<void> {
     return this.#until(() => this.world.letLead(ordinal));
   }
@@ -111,13 +111,16 @@ export class KillRun {
     while (!succeeds()) await this.world.stepped();
   }
 
-  /** Why it has not become what its spec says; undefined when it has. */
+  /**
+   * Waits for the cluster to converge. Returns undefined if it does, otherwise the remaining
+   * difference.
+   */
   async #settle(): Promise<string | undefined> {
     const { time } = this.#options;
     const end = time.now() + CONVERGENCE_MS;
     const { generation } =
       (await this.#options.api.get(ATOMIC_CLUSTER, this.#cluster))?.metadata ?? {};
-    let why: string | undefined = 'nothing was tried';
+    let why: string | undefined = 'not checked yet';
     for (let quiet = 0; quiet < QUIET_LOOKS && time.now() < end;) {
       await this.world.stepped();
       why = this.#unsettled(generation);
@@ -145,7 +148,7 @@ export class KillRun {
     if (this.#wasKilled || last?.call !== call || last.nth !== nth) return false;
     this.#note('-- killed --');
     this.#wasKilled = true;
-    // The caller ends the one that called.
+    // Returning true makes the old operator stop.
     this.#startOperator();
     return true;
   }
@@ -174,7 +177,7 @@ export class KillRun {
     const ready = conditions?.find(({ type }) => type === 'Ready');
     if (ready?.status !== 'True' || ready.observedGeneration !== generation)
       return `Ready is ${JSON.stringify(ready)} at generation ${String(generation)}`;
-    if (operation !== undefined) return `${operation.type} is under way`;
+    if (operation !== undefined) return `${operation.type} is in progress`;
     if (voters === wanted && readyReplicas === wanted) return undefined;
     return `${String(voters)} voters, ${String(readyReplicas)} ready, not ${String(wanted)}`;
   }
@@ -201,7 +204,7 @@ export class KillRun {
     return lost && `the disk of voter ${String(lost[0])} is lost`;
   }
 
-  /** The volumes of members carry no mark, those of members that were scaled away do. */
+  /** Checks that exactly the claims of removed members have the quarantine annotation. */
   #claimsDiffer(wanted: number): string | undefined {
     const { claims } = this.#options.view;
     const all = claims.byIndex('namespace', this.#cluster.namespace);

@@ -23,19 +23,21 @@ export type MortalOperatorOptions = {
   readonly time: QuickTime;
   readonly metrics: ControllerMetrics;
   readonly logger: Logger;
-  /** Told of every call that had its effect; true ends the operator there and then. */
+  /** Called after each call that took effect. Returning true kills the operator at that point. */
   readonly called: (call: string) => boolean;
 };
 
-/** What a call is to the judge; undefined for calls that can do no harm. */
+/**
+ * A call as an action for the invariant checker, or undefined if it cannot violate an invariant.
+ */
 type Judged = Action | undefined;
 
 /**
- * The real operator, which can end at any of its calls: the call has had its effect, and nothing
- * that the operator does after it has any. It never hears of it, as a process that was killed.
+ * The real operator, which can be killed at any of its calls. The call takes effect but never
+ * returns, and no later call has an effect, as if the process had been killed.
  *
- * A kill after a read would be the same as one after the call before it, so that reads are not
- * counted; nor are calls that were refused, and Events, which no operator reads.
+ * Reads, rejected calls and Events are not kill points. They change nothing that an operator reads,
+ * so a kill there is equivalent to a kill after the previous call.
  */
 export class MortalOperator {
   readonly #options: MortalOperatorOptions;
@@ -62,7 +64,8 @@ export class MortalOperator {
       {
         api: this.#api(),
         connect: (address) => this.#replica(address.replace(/:\d+$/, '')),
-        // As in a process of its own: what is read at a scrape is registered once.
+        // Each operator gets a new metrics registry, because a collector can be registered only
+        // once.
         clock: time.clock(this.#death.signal),
         logger,
         metrics: { ...metrics, registry: new Registry() },
@@ -79,7 +82,7 @@ export class MortalOperator {
     return this.#death.signal.aborted;
   }
 
-  /** One call with an effect. */
+  /** Performs a call that changes state. */
   async #call<T>(call: string, judged: Judged, effect: () => Promise<T>): Promise<T> {
     const { world, called } = this.#options;
     if (this.#isDead()) return never();
@@ -99,7 +102,7 @@ export class MortalOperator {
 
   #api(): KubernetesApi {
     const { api } = this.#options;
-    // Which pods are labelled depends on who is elected.
+    // Pod names are omitted, because which pods get labels depends on the election.
     const text = (verb: string, type: ResourceType, { name }: ObjectKey): string =>
       `${verb} ${type.plural} ${type === PODS ? '' : name}`.trim();
     return {
@@ -148,7 +151,7 @@ export class MortalOperator {
     return { type: type === CLAIMS ? 'deleteClaim' : 'deletePod', ordinal, uid: '' };
   }
 
-  /** The server at an address, or whoever has it later. */
+  /** Returns a client for whichever server has this address at the time of each call. */
   #replica(ip: string): Replica {
     const { world } = this.#options;
     const { group } = world;
@@ -173,7 +176,7 @@ export class MortalOperator {
         return this.#ask(`joinFresh ${String(ordinal)}`, judged, () => {
           const server = world.at(ip);
           group.joinFresh(server, incarnation, world.nowMs);
-          // Its supervisor starts it again.
+          // The kubelet restarts the server.
           group.stop(server.podUid);
         });
       },
@@ -205,7 +208,7 @@ export class MortalOperator {
 
   #ask(call: string, judged: Judged, effect: () => void): Promise<void> {
     return this.#call(call, judged, async () => {
-      // As over a network: the answer comes later.
+      // Respond asynchronously, as over a network.
       await Promise.resolve();
       try {
         effect();
@@ -221,8 +224,8 @@ export class MortalOperator {
     const end = world.nowMs + timeoutMs;
     while (!isDone(leader, operationId)) {
       const over = leader.change === undefined && !isBegun(leader, operationId);
-      if (over || !leader.leads) throw refusal('ECATCHUP', 'the change was given up');
-      if (world.nowMs > end) throw refusal('ETIMEDOUT', 'no answer in time');
+      if (over || !leader.leads) throw refusal('ECATCHUP', 'the change was aborted');
+      if (world.nowMs > end) throw refusal('ETIMEDOUT', 'timed out');
       await world.stepped();
       if (this.#isDead()) return never();
     }
@@ -230,15 +233,15 @@ export class MortalOperator {
 
   #ordinalOf(peer: string): number {
     const ordinal = ordinalOfPeer(this.#options.cluster, peer);
-    if (ordinal === undefined) throw new RangeError(`${peer} is no member of the cluster`);
+    if (ordinal === undefined) throw new RangeError(`${peer} is not a member of the cluster`);
     return ordinal;
   }
 }
 
-/** @throws RangeError for a change that is not guarded: the operator makes none. */
+/** @throws RangeError if a guard field is missing; the operator must always send all of them. */
 function guardOf({ fence, expectedConfigurationIndex, operationId }: ReplicaGuard): Guard {
   const missing = [fence, expectedConfigurationIndex, operationId].includes(undefined);
-  if (missing) throw new RangeError('a change of the membership without a guard');
+  if (missing) throw new RangeError('the membership change has no guard');
   return {
     fence: fence ?? 0,
     configurationIndex: expectedConfigurationIndex ?? 0,
@@ -261,7 +264,7 @@ function replicasIn(type: 'createStatefulSet' | 'setReplicas', body: unknown): J
   return spec?.replicas === undefined ? undefined : { type, replicas: spec.replicas };
 }
 
-/** What nobody will hear of any more. */
+/** Returns a promise that never settles. */
 function never<T>(): Promise<T> {
   return new Promise(() => undefined);
 }

@@ -1,38 +1,41 @@
 import { program, runInCluster } from './cluster-access.ts';
 
 /**
- * Runs kubectl as the administrator of the cluster and resolves with what it printed.
+ * Runs kubectl as the cluster administrator and resolves with its output.
  *
- * @throws Error when no cluster runs or the command fails.
+ * @throws Error if no cluster is running or the command fails.
  */
 export function kubectl(...args: readonly string[]): Promise<string> {
   return runInCluster([program('kubectl'), ...args]);
 }
 
-/** Creates or changes objects. */
+/** Creates or updates objects with `kubectl apply`. */
 export async function apply(...objects: readonly object[]): Promise<void> {
   const list = { apiVersion: 'v1', kind: 'List', items: objects };
   await runInCluster([program('kubectl'), 'apply', '-f', '-'], JSON.stringify(list));
 }
 
-/** As `apply`, by server-side apply: for objects too large for an annotation. */
+/** Uses server-side apply, for objects that are too large for the last-applied annotation. */
 export async function applyServerSide(...objects: readonly object[]): Promise<void> {
   const list = { apiVersion: 'v1', kind: 'List', items: objects };
   const command = [program('kubectl'), 'apply', '--server-side', '--force-conflicts', '-f', '-'];
   await runInCluster(command, JSON.stringify(list));
 }
 
-/** What kubectl says when it refuses; fails if it does not refuse. */
+/**
+ * Runs kubectl with `input` on standard input and returns its error message.
+ * @throws Error if kubectl succeeds.
+ */
 export async function refusal(input: object, ...args: readonly string[]): Promise<string> {
   try {
     await runInCluster([program('kubectl'), ...args], JSON.stringify(input));
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }
-  throw new Error(`kubectl ${args.join(' ')} did not refuse ${JSON.stringify(input)}`);
+  throw new Error(`kubectl ${args.join(' ')} unexpectedly accepted ${JSON.stringify(input)}`);
 }
 
-/** An object as the API server has it; undefined when there is none. */
+/** Returns an object, or undefined if it does not exist. */
 export async function get<T>(
   kind: string,
   name: string,
@@ -42,7 +45,7 @@ export async function get<T>(
   return text === '' ? undefined : (JSON.parse(text) as T);
 }
 
-/** A namespace for tests, in which only pods of the restricted kind run. */
+/** Returns a Namespace that enforces the restricted Pod Security Standard. */
 export function restrictedNamespace(name: string): object {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
   return { apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } };

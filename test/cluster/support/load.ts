@@ -5,7 +5,7 @@ import type { ClusterUnderTest } from './cluster-under-test.ts';
 
 const POD = 'load';
 const WORKERS = 8;
-/** The first of the counters that the load counts on. */
+/** The first counter that `atomic bench` uses. */
 const LOAD_COUNTER = '1000000';
 const PID_FILE = '/tmp/load.pid';
 const REPORT_FILE = '/tmp/load.json';
@@ -22,10 +22,10 @@ type Report = {
   readonly verdict: { readonly ok: boolean; readonly operations: number };
 };
 
-/** With what clients show who they are, and what names they expect of servers. */
+/** The Secret with the client's certificate, and the server names that the client accepts. */
 export type ClientCertificate = { readonly secretName: string; readonly serverNames: string };
 
-/** A pod of the product's image in which clients are started. */
+/** Returns an idle pod with the product image, in which tests run clients. */
 export function loadPod(name: string, namespace: string, tls?: ClientCertificate) {
   return {
     apiVersion: 'v1',
@@ -60,7 +60,7 @@ export function loadPod(name: string, namespace: string, tls?: ClientCertificate
   };
 }
 
-/** As somebody has it whose servers change over to TLS. */
+/** Returns the client's environment for a cluster that is migrating to TLS. */
 function environmentOf({ serverNames }: ClientCertificate) {
   return [
     { name: 'ATOMIC_TLS_PATH', value: '/tls' },
@@ -69,7 +69,7 @@ function environmentOf({ serverNames }: ClientCertificate) {
   ];
 }
 
-/** Starts the pod from which clients count. */
+/** Starts the pod that generates the load. */
 export async function startLoadPod(
   cluster: ClusterUnderTest,
   tls?: ClientCertificate,
@@ -79,8 +79,8 @@ export async function startLoadPod(
 }
 
 /**
- * Does `disturb` while clients get and compare-exchange; every operation is recorded and the history
- * judged. Fails on a lost or invented write; how long nobody was served is reported, not judged.
+ * Runs `disturb` while clients get and compare-exchange, and checks the recorded history. Fails on
+ * a lost or spurious write. Unavailability is printed but not checked.
  */
 export async function underLoad(
   cluster: ClusterUnderTest,
@@ -103,11 +103,11 @@ export async function underLoad(
   const counted = (): Promise<string> =>
     cluster.client(POD, 'get', LOAD_COUNTER, flags[0] ?? '', '--timeout-ms=60000');
   const before = await counted();
-  // Detached, so that it outlives the API server; it ends at SIGINT.
+  // Detached, so that it survives a restart of the API server. SIGINT stops it.
   const bench = `echo $$ >${PID_FILE}; exec atomic bench ${flags.join(' ')}`;
   const kept = `sh -c '${bench}' >${REPORT_FILE} 2>${ERRORS_FILE}; echo $? >${EXIT_FILE}`;
   await inPod(cluster, `rm -f ${EXIT_FILE}; (${kept}) >/dev/null 2>&1 </dev/null &`);
-  await cluster.eventually('the load has begun', async () => {
+  await cluster.eventually('the load has started', async () => {
     return (await counted()) !== before;
   });
   const start = performance.now();
@@ -115,7 +115,7 @@ export async function underLoad(
     await disturb();
   } finally {
     await inPod(cluster, `kill -INT $(cat ${PID_FILE})`);
-    await cluster.eventually('the load has ended', async () => {
+    await cluster.eventually('the load has stopped', async () => {
       return (await inPod(cluster, `cat ${EXIT_FILE} || true`)) !== '';
     });
   }
@@ -124,7 +124,7 @@ export async function underLoad(
   const seconds = ((performance.now() - start) / 1_000).toFixed(1);
   const answered = (100 * report.operations) / (report.operations + report.failures);
   process.stderr.write(
-    `${what}: ${seconds} s, ${String(report.operations)} operations, ${answered.toFixed(3)} % answered, ` +
+    `${what}: ${seconds} s, ${String(report.operations)} operations, ${answered.toFixed(3)} % succeeded, ` +
       `longest gap ${String(report.longestGapMs)} ms, p99 ${(report.latency.p99Us / 1_000).toFixed(1)} ms\n`,
   );
   expect(report.verdict).toMatchObject({ ok: true });

@@ -6,24 +6,24 @@ import { nodeDaemon, startNode } from '../environment/node.ts';
 import { eventually } from '../environment/wait.ts';
 import { kubectl } from './kubectl.ts';
 
-/** More nodes than any bed has. */
+/** Maximum number of nodes of a test cluster. */
 const NODES_MAX = 9;
 const HANG_GUARD_MS = 300_000;
 const BOOT_MS = 120_000;
 const BOOTS_MAX = 3;
 
-/** Nodes that tests have switched off. */
+/** Nodes that tests have stopped. */
 const off = new Set<string>();
 
-/** Cuts the power of a node: every process on it is gone at once, and its disk stays. */
+/** Simulates a power failure: kills all processes of a node and keeps its disk. */
 export function crashNode(name: string): Promise<void> {
   off.add(name);
   return killDaemon(nodeDaemon(addressOf(name)));
 }
 
-/** Switches a node on again; resolves when it is Ready. */
+/** Restarts a node; resolves when it is Ready. */
 export async function returnNode(name: string): Promise<void> {
-  // A machine that does not come up is switched off and on again.
+  // Retry if the node does not become Ready.
   for (let boot = 1; ; boot++) {
     await crashNode(name);
     startNode(addressOf(name), programs());
@@ -37,18 +37,18 @@ export async function returnNode(name: string): Promise<void> {
   }
 }
 
-/** Switches on what a test that failed has left off: the next one needs all nodes. */
+/** Restarts the nodes that a failed test left stopped, because the next test needs all of them. */
 export async function returnAll(): Promise<void> {
   await Promise.all([...off].map(returnNode));
 }
 
-/** The node is gone for good, and its administrator says so. */
+/** Simulates the permanent loss of a node: crashes it and deletes its Node object. */
 export async function loseNode(name: string): Promise<void> {
   await crashNode(name);
   await kubectl('delete', 'node', name, '--wait=true');
 }
 
-/** Waits until the cluster has noticed that a node is up (`True`) or is not heard (`Unknown`). */
+/** Waits until a node's Ready condition has the given status. */
 export async function nodeIs(
   name: string,
   ready: 'True' | 'Unknown',
@@ -60,25 +60,25 @@ export async function nodeIs(
   await eventually(`node ${name} is ${ready}`, says, hangGuardMs);
 }
 
-/** Empties a node as an administrator does before work on it. */
+/** Runs `kubectl drain` on a node. */
 export async function drain(name: string): Promise<void> {
   const flags = ['--ignore-daemonsets', '--delete-emptydir-data', '--timeout=240s'];
   await kubectl('drain', name, ...flags);
 }
 
-/** Kills the API server and starts it again; resolves when it answers. */
+/** Kills and restarts the API server; resolves when it is ready. */
 export function restartApi(): Promise<void> {
   return restartApiServer(programs());
 }
 
 function addressOf(name: string): ReturnType<typeof nodeAddresses>[number] {
   const address = nodeAddresses(NODES_MAX).find((one) => one.name === name);
-  if (address === undefined) throw new Error(`${name} is no node of the test bed`);
+  if (address === undefined) throw new Error(`${name} is not a node of the test cluster`);
   return address;
 }
 
 function programs(): string {
   const folder = runningPrograms();
-  if (folder === undefined) throw new Error('no test bed runs');
+  if (folder === undefined) throw new Error('no test cluster is running');
   return folder;
 }

@@ -2,17 +2,17 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { createPrng } from '../../../server/raft/core/prng.ts';
 import type { OperatorProcess } from './operator-process.ts';
 
-/** How long an operator lives between two kills. */
+/** Minimum time between two kills. A random part of LIFE_RANGE_MS is added. */
 const LIFE_MIN_MS = 500;
 const LIFE_RANGE_MS = 4_000;
 
 export type Kills = {
-  /** Decides when. */
+  /** Seed for the times of the kills. */
   readonly seed: number;
   readonly kills: number;
 };
 
-/** Kills an operator again and again, and starts the next at once, while `work` goes on. */
+/** Runs `work` while the operator is repeatedly killed and immediately restarted. */
 export async function killing(
   operator: OperatorProcess,
   { seed, kills }: Kills,

@@ -9,8 +9,8 @@ import { reaching } from './cluster-access.ts';
 const MAIN = resolve(import.meta.dirname, '../../../operator/main.ts');
 
 /**
- * The operator from its sources, as a process that tests can kill at any moment. As in a Deployment
- * it is started again when it ends by itself, which it does when it loses its Lease.
+ * Runs the operator from source as a process that tests can kill. Like a Deployment, this class
+ * restarts the process if it exits by itself, as it does when it loses its Lease.
  */
 export class OperatorProcess implements AsyncDisposable {
   readonly #args: readonly string[];
@@ -28,7 +28,7 @@ export class OperatorProcess implements AsyncDisposable {
     const [program = '', ...args] = command;
     mkdirSync(LOGS_FOLDER, { recursive: true });
     const log = openSync(join(LOGS_FOLDER, `${this.#name}.log`), 'a');
-    // Jest's own options are not the operator's.
+    // Do not pass Jest's NODE_OPTIONS on to the operator.
     const environment = { ...process.env, ...env, NODE_OPTIONS: '', POD_NAME: this.#name };
     const child = spawn(program, args, { stdio: ['ignore', log, log], env: environment });
     closeSync(log);
@@ -38,12 +38,12 @@ export class OperatorProcess implements AsyncDisposable {
     });
   }
 
-  /** Ends it without warning; resolves when it is gone. */
+  /** Sends SIGKILL; resolves when the process has exited. */
   kill(): Promise<void> {
     return this.#end('SIGKILL');
   }
 
-  /** Ends it in order; resolves when it is gone. */
+  /** Sends SIGTERM; resolves when the process has exited. */
   stop(): Promise<void> {
     return this.#end('SIGTERM');
   }

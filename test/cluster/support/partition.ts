@@ -7,10 +7,13 @@ import { inNamespace } from '../environment/network.ts';
 
 const NODES_MAX = 9;
 const CHAINS = ['INPUT', 'OUTPUT', 'FORWARD'];
-/** The rules of a partition, so that they can be told from kube-proxy's. */
+/** Distinguishes the partition's iptables rules from those of kube-proxy. */
 const MARK = ['-m', 'comment', '--comment', 'partition'];
 
-/** Lets nothing pass between some nodes, with all pods on them, and the rest: control plane and `rest`. */
+/**
+ * Drops all traffic between the nodes `names` and the nodes `rest` or the control plane, including
+ * pod traffic.
+ */
 export class Partition implements AsyncDisposable {
   readonly #names: readonly string[];
   readonly #rest: readonly string[];
@@ -32,7 +35,7 @@ export class Partition implements AsyncDisposable {
     await this.#forEachRule((chain, match) => ['-D', chain, ...match]);
   }
 
-  /** A test that fails leaves the network as it found it. */
+  /** Removes the rules even if the test fails. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.end();
   }
@@ -53,13 +56,16 @@ export class Partition implements AsyncDisposable {
   }
 }
 
-/** Runs a program as a machine beside the pods of a node would. */
+/** Runs a command in the network namespace of a node. */
 async function runOnNode(name: string, command: readonly string[]): Promise<string> {
   const [program = '', ...args] = inNamespace(addressOf(name).namespace, command);
   return (await run(program, args)).trim();
 }
 
-/** As runOnNode, on a machine that needs no name server for some hosts: it has a list of its own. */
+/**
+ * Runs a command on a node with `hosts` (name to IP address) as its /etc/hosts, so that it needs no
+ * DNS.
+ */
 export async function runWithHosts(
   name: string,
   hosts: ReadonlyMap<string, string>,
@@ -78,6 +84,6 @@ export async function runWithHosts(
 
 function addressOf(name: string): NodeAddress {
   const address = nodeAddresses(NODES_MAX).find((one) => one.name === name);
-  if (address === undefined) throw new Error(`${name} is no node of the test bed`);
+  if (address === undefined) throw new Error(`${name} is not a node of the test cluster`);
   return address;
 }

@@ -15,7 +15,7 @@ type Plan = NonNullable<RecoveryStatus['plan']>;
 
 const ENDED: readonly (State | undefined)[] = ['Completed', 'Aborted', 'RolledBack', 'Failed'];
 
-/** Makes sure that approvals count: without this guard the operator acts on none. */
+/** Installs the approval policy. Without it the operator ignores approvals. */
 export async function guardApprovals(): Promise<void> {
   const { policy, binding } = approvalsGuard();
   await applyServerSide(policy, binding);
@@ -28,7 +28,7 @@ export async function unguardApprovals(): Promise<void> {
   }
 }
 
-/** The recoveries of one cluster, as whoever approves them sees them. */
+/** Operates on the recoveries of one cluster through kubectl, as an administrator would. */
 export class RecoveriesUnderTest {
   readonly #cluster: ClusterUnderTest;
 
@@ -36,7 +36,7 @@ export class RecoveriesUnderTest {
     this.#cluster = cluster;
   }
 
-  /** The newest, which the operator makes by itself; undefined when there is none. */
+  /** Returns the newest recovery, or undefined if the operator has not created one. */
   async newest(): Promise<Recovery | undefined> {
     const text = await this.#cluster.kubectl('get', 'atomicclusterrecoveries', '-o=json');
     const { items } = JSON.parse(text) as { readonly items: readonly Recovery[] };
@@ -44,10 +44,10 @@ export class RecoveriesUnderTest {
     return [...items].sort((a, b) => number(b) - number(a))[0];
   }
 
-  /** The name of a recovery that is not at its end, once there is one. */
+  /** Waits for an unfinished recovery and returns its name. */
   async begun(): Promise<string> {
     let name = '';
-    await this.#cluster.eventually('a recovery was made', async () => {
+    await this.#cluster.eventually('a recovery is in progress', async () => {
       const newest = await this.newest();
       if (newest === undefined || ENDED.includes(newest.status?.state)) return false;
       ({ name } = newest.metadata);
@@ -61,13 +61,16 @@ export class RecoveriesUnderTest {
     return (JSON.parse(text) as Recovery).status ?? {};
   }
 
-  /** Waits until it is in one of these states. @throws Error with what it says when it never is. */
+  /**
+   * Waits until a recovery is in one of `states`.
+   * @throws Error with its status, on timeout or if it finishes in another state.
+   */
   async is(name: string, ...states: readonly State[]): Promise<RecoveryStatus> {
     let status: RecoveryStatus = {};
     const what = `${name} is ${states.join(' or ')}`;
     try {
       await this.#cluster.eventually(what, async () => {
-        // The API server may be just away.
+        // The API server may be restarting.
         status = await this.status(name).catch(() => status);
         const { state } = status;
         if (state !== undefined && states.includes(state)) return true;
@@ -80,14 +83,14 @@ export class RecoveriesUnderTest {
     return status;
   }
 
-  /** The plan of a recovery, once there is one. */
+  /** Waits for the plan of a recovery and returns it. */
   async planned(name: string): Promise<Plan> {
     const { plan } = await this.is(name, 'Planned');
     if (plan === undefined) throw new Error(`${name} is Planned and has no plan`);
     return plan;
   }
 
-  /** Gives up what only these members hold; the plan is made then. */
+  /** Accepts the loss of data that only `members` hold, and returns the resulting plan. */
   async giveUp(name: string, members: readonly string[]): Promise<Plan> {
     await this.is(name, 'Incomplete');
     await this.say(name, { acceptMissing: [...members] });

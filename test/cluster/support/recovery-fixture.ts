@@ -22,7 +22,10 @@ export const operator = new OperatorProcess('operator-recovery', ['--no-leader-e
 type Plan = NonNullable<RecoveryStatus['plan']>;
 export type Member = { readonly ordinal: number; readonly pod: string; readonly node: string };
 
-/** Where the members are: those beside the journal survive. */
+/**
+ * Splits the members into the survivors, which share the journal pod's node, and the others with
+ * their nodes.
+ */
 export async function members(): Promise<{
   readonly survivors: readonly Member[];
   readonly others: readonly Member[];
@@ -54,7 +57,7 @@ export async function together(
   await Promise.all(nodes.map(act));
 }
 
-/** What was acknowledged and is lost is what the plan said may be, and no more. */
+/** Checks that no acknowledged write is lost that the plan promised to keep. */
 export async function boundHolds(what: string, plan: Plan): Promise<void> {
   const acknowledged = await journal.acknowledged();
   const lost = await journal.lost();
@@ -68,22 +71,27 @@ export async function boundHolds(what: string, plan: Plan): Promise<void> {
   expect(lost.filter(({ id }) => promised.includes(id))).toEqual([]);
 }
 
-/** Writes that were acknowledged before the time up to which the plan keeps everything. */
+/**
+ * Returns the IDs of the writes acknowledged before the time up to which the plan keeps all writes.
+ */
 export async function promisedBy({ kept }: Plan): Promise<readonly string[]> {
   const seenAt = new Date(kept.seenAt ?? 0);
   return (await journal.acknowledged()).filter(({ at }) => at < seenAt).map(({ id }) => id);
 }
 
-/** From the reset to a whole group: reads only, then a person's word, then the others join anew. */
+/**
+ * Waits for the read-only state, checks that writes are rejected, and reopens the cluster for
+ * writes.
+ */
 export async function reopen(name: string): Promise<void> {
   await recoveries.is(name, 'ReadOnly');
-  // The Service learns a little later than the operator that somebody serves again.
-  await cluster.eventually('writes are refused as read-only', async () => {
+  // The Service gets its endpoints shortly after the operator sees the ready members.
+  await cluster.eventually('writes are rejected as read-only', async () => {
     return (await journal.write()).includes('read-only');
   });
   await recoveries.say(name, { resolution: 'Reopen' });
   await recoveries.is(name, 'Reopened', 'Rejoining', 'Completed');
-  await cluster.eventually('writes are taken again', async () => (await journal.write()) === '');
+  await cluster.eventually('writes are accepted again', async () => (await journal.write()) === '');
 }
 
 export async function whole(name: string, voters: number): Promise<void> {

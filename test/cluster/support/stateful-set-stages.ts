@@ -18,22 +18,22 @@ import { PlayedNodes } from './fake-nodes.ts';
 
 const NAME = 'c';
 const MODEL_STEPS_MAX = 300;
-/** So many seconds of the model in which nothing may happen any more. */
+/** The model has settled when nothing changes for this many steps of one second. */
 const MODEL_QUIET_STEPS = 5;
 
-/** What happens to a StatefulSet and its pods. */
+/** A change to a StatefulSet or its pods. */
 export type Step =
   | { readonly type: 'scale'; readonly replicas: number }
   | { readonly type: 'deletePod'; readonly ordinal: number }
   | { readonly type: 'deleteClaim'; readonly ordinal: number }
   | { readonly type: 'changeTemplate'; readonly image: string }
   | { readonly type: 'setReady'; readonly ordinal: number; readonly ready: boolean }
-  /** The StatefulSet is deleted without its pods, and made again. */
+  /** Deletes the StatefulSet without its pods and recreates it. */
   | { readonly type: 'orphan'; readonly replicas: number; readonly image: string };
 
 type StepOnOrdinal = Extract<Step, { readonly ordinal: number }>;
 
-/** What both are compared by, once nothing moves any more. */
+/** The settled state in which the model and the real controller are compared. */
 type Picture = {
   readonly pods: readonly string[];
   readonly claims: readonly string[];
@@ -41,14 +41,14 @@ type Picture = {
   readonly updateImage: string;
 };
 
-/** One of the two that a script is played on. */
+/** A system that runs a script: the model or the real controller. */
 type Stage = {
   create(replicas: number, image: string): Promise<void>;
   take(step: Step): Promise<void>;
   settle(): Promise<Picture>;
 };
 
-/** The model of the StatefulSet controller that the planner is explored with. */
+/** The model of the StatefulSet controller that the planner's model tests use. */
 export class ModelStage implements Stage {
   readonly #world: World;
 
@@ -97,7 +97,7 @@ export class ModelStage implements Stage {
       this.#world.step();
       quiet = this.#isSettled() ? quiet + 1 : 0;
     }
-    if (quiet === 0) throw new Error('the model does not come to rest');
+    if (quiet === 0) throw new Error('the model did not settle');
     const { set, pods, claims } = this.#world.objects;
     const [, updateImage = ''] = set?.updateRevision?.split('rev-') ?? [];
     return Promise.resolve({
@@ -136,7 +136,7 @@ type RevisionObject = KubernetesObject & {
   };
 };
 
-/** The real StatefulSet controller; whatever else a pod needs is played. */
+/** The real StatefulSet controller, with fake nodes. */
 export class RealStage implements Stage {
   readonly #api: ApiClient;
   readonly #namespace: string;
@@ -192,7 +192,7 @@ export class RealStage implements Stage {
         const key = this.#key(NAME);
         await this.#api.delete(STATEFUL_SETS, key, { propagationPolicy: 'Orphan' });
         const isGone = async () => (await this.#api.get(STATEFUL_SETS, key)) === undefined;
-        await eventually('the StatefulSet is gone', isGone);
+        await eventually('the StatefulSet is deleted', isGone);
         return this.#createSet(step.replicas, step.image);
       }
     }
@@ -200,7 +200,7 @@ export class RealStage implements Stage {
 
   async settle(): Promise<Picture> {
     const { namespace } = this.#key(NAME);
-    await eventually(`${namespace} comes to rest`, async () => {
+    await eventually(`${namespace} has settled`, async () => {
       await this.#nodes.look();
       return this.#isSettled();
     });
@@ -235,7 +235,7 @@ export class RealStage implements Stage {
       this.#podsAndClaims(),
     ]);
     const names = new Set(pods.map(({ metadata }) => `data-${metadata.name}`));
-    // Only a pod that uses it keeps a claim that is being deleted.
+    // A claim that is being deleted remains only while a pod uses it.
     const claimsRest = claims.every(
       ({ metadata }) => metadata.deletionTimestamp === undefined || names.has(metadata.name),
     );
@@ -278,7 +278,7 @@ export class RealStage implements Stage {
     return this.#api.patch(STATEFUL_SETS, this.#key(NAME), { body: { spec } });
   }
 
-  /** As the operator makes it, but with no owner. */
+  /** Returns the operator's StatefulSet without owner references. */
   #set(image: string): ReturnType<typeof statefulSet> {
     const source = { ...this.#key(NAME), spec: atomicClusterSpecSchema.parse({}), image };
     const owner = { apiVersion: '', kind: '', name: '', uid: '' };
