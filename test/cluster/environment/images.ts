@@ -26,9 +26,9 @@ type LockFile = {
 
 const BUSYBOX = '/bin/busybox';
 const PROJECT = resolve(import.meta.dirname, '../../..');
-/** Name lookups load these at run time: no program lists them. */
+/** glibc loads these for name resolution at run time, so ldd does not list them. */
 const NAME_SERVICE_LIBRARIES = ['libnss_dns.so.2', 'libnss_files.so.2', 'libresolv.so.2'];
-/** What a person needs inside a container to look around. */
+/** BusyBox commands for tests and for debugging inside a container. */
 const SHELL_TOOLS = [
   'sh',
   'cat',
@@ -43,10 +43,10 @@ const SHELL_TOOLS = [
   'find',
 ];
 
-/** The client by its name, for people inside a container. */
+/** A wrapper script that provides the `atomic` command inside a container. */
 const ATOMIC = '#!/bin/sh\nexec /usr/bin/node /app/deploy/entrypoint.mjs client "$@"\n';
 
-/** Packs every image that the bed's pods run. */
+/** Builds the pause image and the product image. */
 export async function packImages(): Promise<void> {
   mkdirSync(IMAGES_FOLDER, { recursive: true });
   // The pause container only has to keep the namespaces of its pod open.
@@ -61,7 +61,7 @@ export async function packImages(): Promise<void> {
   await pack(PRODUCT_IMAGE, config, fillProductImage);
 }
 
-/** The contents that deploy/Dockerfile gives the product's image, without a daemon to build it. */
+/** Creates the same contents as deploy/Dockerfile, without needing a Docker daemon. */
 async function fillProductImage(root: string): Promise<void> {
   for (const folder of ['proc', 'sys', 'dev', 'data', 'tmp', 'usr/bin', 'bin', 'etc', 'app']) {
     mkdirSync(join(root, folder), { recursive: true });
@@ -83,7 +83,7 @@ async function fillProductImage(root: string): Promise<void> {
   }
 }
 
-/** Folders of the packages that the product needs at run time, as the lock file has them. */
+/** Returns the folders of the production dependencies in the lock file. */
 function productionPackages(): readonly string[] {
   const lock = JSON.parse(readFileSync(join(PROJECT, 'package-lock.json'), 'utf8')) as LockFile;
   return Object.entries(lock.packages)
@@ -99,7 +99,7 @@ async function copyBusybox(root: string): Promise<void> {
   else copyFileSync(BUSYBOX, to);
 }
 
-/** Copies a program with the libraries that it is linked to. */
+/** Copies a program and its shared libraries. */
 async function copyProgram(program: string, to: string, root: string): Promise<void> {
   copyFileSync(program, to);
   const linked = (await run('ldd', [program])).match(/\/lib\S+/g) ?? [];
