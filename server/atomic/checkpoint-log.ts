@@ -1,12 +1,15 @@
-/** Checkpoints of which the hash is kept. */
+/** Number of checkpoints whose hash is kept. */
 const CHECKPOINTS_MAX = 16;
 
-/** The hashes of this member's state at the latest checkpoints, and what the group made of them. */
+/**
+ * Keeps this member's state hashes at the latest checkpoints and checks them against verdicts. A
+ * verdict is a log entry with the hash that a majority of the voters recorded at a checkpoint.
+ */
 export class CheckpointLog {
   readonly #hashes = new Map<number, bigint>();
   #lastVerdictIndex = 0;
 
-  /** Index of the last entry that held a verdict. */
+  /** Log index of the last applied verdict. */
   get lastVerdictIndex(): number {
     return this.#lastVerdictIndex;
   }
@@ -19,12 +22,15 @@ export class CheckpointLog {
     }
   }
 
-  /** The hash noted at a checkpoint, while it is kept. */
+  /** Returns the hash recorded at a checkpoint, or undefined if it is no longer kept. */
   hashAt(index: number): bigint | undefined {
     return this.#hashes.get(index);
   }
 
-  /** Says what is wrong when this member's hash is not the majority's; it must stop then. */
+  /**
+   * Returns an error message if this member's hash differs from the majority's; the member must
+   * then stop.
+   */
   judge(verdict: {
     readonly index: number;
     readonly hash: bigint;
@@ -34,16 +40,16 @@ export class CheckpointLog {
     const own = this.#hashes.get(index);
     if (own !== undefined && own !== hash) {
       return (
-        `the state at index ${index} differs from that of the majority ` +
-        `(hash ${own.toString(16)} instead of ${hash.toString(16)}): this member's data is ` +
-        'damaged; remove it from the group, empty its data directory and add it again'
+        `the state at index ${index} differs from that of the majority (hash ` +
+        `${own.toString(16)} instead of ${hash.toString(16)}): this member's data is ` +
+        'corrupt; remove it from the group, empty its data directory and add it again'
       );
     }
     this.#lastVerdictIndex = verdictIndex;
     return undefined;
   }
 
-  /** The state was replaced by a snapshot. */
+  /** Discards all hashes. Called when a snapshot replaces the state. */
   clear(): void {
     this.#hashes.clear();
   }

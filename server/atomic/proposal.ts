@@ -1,11 +1,11 @@
 import type { Answers } from './state/results.ts';
 
 /**
- * What the service attaches to an entry that it proposes: the state machine of the same process
- * fills it in when the entry is applied.
+ * Context that the service attaches to a proposed entry. The local state machine fills it in when
+ * it applies the entry.
  */
 export type Proposal = {
-  /** The answers of a batch, in the order of its operations. */
+  /** Receives the results of a batch, in operation order. */
   readonly answers?: Answers;
   /** Set when the entry has been applied. */
   applied: boolean;

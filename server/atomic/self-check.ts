@@ -7,39 +7,42 @@ export type SelfCheckOptions = {
   readonly node: Pick<NodeApi<Proposal>, 'apply' | 'isLeader' | 'listPeers' | 'peer'>;
   readonly stateMachine: AtomicStateMachine;
   /**
-   * Asks a member for the hash it noted at a checkpoint; undefined while it has none. May reject
-   * when the member cannot be reached.
+   * Fetches the hash that a member recorded at a checkpoint, or undefined if it has none yet. May
+   * reject if the member is unreachable.
    */
   readonly fetchHash: (peer: PeerId, index: number) => Promise<bigint | undefined>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onResult?: (result: StateCheckResult) => void;
   readonly intervalMs?: number; // 60_000
-  /** Between questions to a member that has not applied the checkpoint yet. */
+  /** Delay between requests to a member that has not applied the checkpoint yet. */
   readonly retryMs?: number; // 500
-  /** Questions to one member before it is left out. */
+  /** Maximum number of requests to one member before it is skipped. */
   readonly attemptsMax?: number; // 10
 };
 
-/** What the members' hashes say; `undecided`: too few are known, but those are equal. */
+/**
+ * Result of comparing the hashes. `undecided` means that the known hashes are equal but are not a
+ * majority.
+ */
 export type StateCheckResult = 'agrees' | 'differs' | 'undecided';
 
-/** What came of one check. */
+/** Outcome of one check. */
 export type SelfCheckOutcome =
   | { readonly type: 'skipped'; readonly reason: 'notLeader' | 'unchanged' }
   | { readonly type: 'noMajority'; readonly index: number }
   | {
       readonly type: 'judged';
       readonly index: number;
-      /** Voters that noted another hash than the majority. */
+      /** Voters whose hash differs from the majority's. */
       readonly differing: readonly PeerId[];
     };
 
 /**
- * Finds members whose state has silently gone another way. The leader writes a checkpoint, at which
- * each member notes the hash of its state; asks the voters for theirs; and writes the hash that a
- * majority of all voters agrees on as a verdict. A member that noted another one stops when it
- * applies the verdict, also if it was not reachable when the leader asked.
+ * Detects members whose state has silently diverged. The leader appends a checkpoint entry, at
+ * which each member records its state hash. The leader then collects the voters' hashes and appends
+ * the majority's hash as a verdict entry. A member that recorded a different hash stops when it
+ * applies the verdict, even if the leader could not reach it.
  */
 export class SelfCheck {
   readonly #options: SelfCheckOptions;
@@ -50,16 +53,16 @@ export class SelfCheck {
     this.#options = options;
   }
 
-  /** Checks again and again, until closed. */
+  /** Runs a check at every interval until `close` is called. */
   start(): void {
     const { clock, logger, intervalMs = 60_000 } = this.#options;
     if (this.#closed) return;
     this.#cancel = clock.after(intervalMs, () => {
       this.run()
         .catch((error: unknown) => {
-          // Losing leadership meanwhile is no fault; the next leader checks.
+          // Losing leadership during a check is not an error: the next leader runs its own.
           const reason = error instanceof Error ? error.message : String(error);
-          logger.debug('the state was not checked', { reason });
+          logger.debug('the state check did not complete', { reason });
         })
         .finally(() => {
           this.start();
@@ -73,9 +76,9 @@ export class SelfCheck {
   }
 
   /**
-   * One check, if this node leads and something was written since the last one.
+   * Runs one check, if this node is the leader and there has been a write since the last check.
    *
-   * @throws RaftError when leadership is lost meanwhile.
+   * @throws RaftError if the node loses leadership during the check.
    */
   async run(): Promise<SelfCheckOutcome> {
     const { node, stateMachine, logger, onResult } = this.#options;
@@ -86,7 +89,7 @@ export class SelfCheck {
     const voters = node.listPeers();
     const hashes = await this.#collect(voters, index);
     const hash = majorityHash(hashes, voters.length);
-    // Before the verdict, with which this member stops if it is the one that differs.
+    // Report first: applying the verdict stops this member if its own hash differs.
     onResult?.(resultOf(hashes, hash));
     if (hash === undefined) {
       const answers = hashes.size;
@@ -123,7 +126,7 @@ export class SelfCheck {
         if (hash !== undefined) return hash;
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
-        logger.debug('a member did not tell its hash', { peer, reason });
+        logger.debug('cannot fetch the state hash of a member', { peer, reason });
       }
       if (attempt < attemptsMax) await pause(clock, retryMs);
     }
@@ -139,7 +142,7 @@ function resultOf(
   return majority === undefined ? 'undecided' : 'agrees';
 }
 
-/** The hash that more than half of all voters noted. */
+/** Returns the hash that more than half of all voters recorded, if there is one. */
 function majorityHash(hashes: ReadonlyMap<PeerId, bigint>, voters: number): bigint | undefined {
   const counts = new Map<bigint, number>();
   for (const hash of hashes.values()) {

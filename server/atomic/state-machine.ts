@@ -31,13 +31,13 @@ import { freezeState } from './snapshot/save.ts';
 import { TurnBudget } from './turn-budget.ts';
 
 export type AtomicStateMachineOptions = {
-  /** Counters to make room for at the start; no limit. */
+  /** Number of counters to preallocate memory for. This is not a limit. */
   readonly mapCapacity?: number;
   /** Logs every applied operation. */
   readonly logAppliedTask?: boolean;
   readonly logger?: Logger;
   readonly clock?: Clock;
-  /** Where snapshots are written; the system's files unless given. */
+  /** Creates snapshot files. Defaults to the real file system. */
   readonly createFile?: CreateFile;
 };
 
@@ -64,17 +64,17 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#createFile = options.createFile ?? createOnDisk;
   }
 
-  /** The counters and sessions; another object after a snapshot was loaded. */
+  /** The counters and sessions. Loading a snapshot replaces this object. */
   get state(): AtomicState {
     return this.#state;
   }
 
-  /** The term that this node leads and may propose in, as far as applied (braft leader_term). */
+  /** The term in which this node is leader and may propose, or undefined (braft leader_term). */
   get leaderTerm(): Term | undefined {
     return this.#leaderTerm;
   }
 
-  /** Why the node stopped working, if it did. */
+  /** The error that stopped the node, if any. */
   get failure(): RaftError | undefined {
     return this.#failure;
   }
@@ -84,7 +84,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#appliedOperations;
   }
 
-  /** Index of the last entry or snapshot seen here. */
+  /** Index of the last applied entry or loaded snapshot. */
   get appliedIndex(): number {
     return this.#appliedIndex;
   }
@@ -93,12 +93,14 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#checkpoints;
   }
 
-  /** Of all counters and sessions as they are now, and the index up to which they have been applied. */
+  /**
+   * Returns the hash of all counters and sessions, and the applied index that it corresponds to.
+   */
   stateHash(): { readonly hash: bigint; readonly index: number } {
     return { hash: this.#state.hash(), index: this.#appliedIndex };
   }
 
-  /** Whether something was written since the last verdict on the state's hash. */
+  /** True if a write has been applied since the last verdict entry (see `SelfCheck`). */
   get changedSinceVerdict(): boolean {
     return this.#lastWriteIndex > this.#checkpoints.lastVerdictIndex;
   }
@@ -115,7 +117,9 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     }
   }
 
-  /** Freezes the state before it first awaits; writes it while entries are applied. */
+  /**
+   * Freezes the state before the first await, so entries can be applied while the file is written.
+   */
   async onSnapshotSave(writer: SnapshotWriter): Promise<void> {
     const frozen = freezeState(this.#state);
     try {
@@ -157,12 +161,12 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#leaderTerm = undefined;
   }
 
-  /** The counters as of now, to export them; release them after use. */
+  /** Returns a point-in-time view of the counters for export. Release it after use. */
   freezeCounters(): FrozenCounters {
     return this.#state.counters.freeze();
   }
 
-  /** What is wrong with the entry, if it cannot be applied. Nothing of it is applied then. */
+  /** Applies the current entry. If it cannot be applied, changes nothing and returns the reason. */
   #apply(iterator: ApplyIterator<Proposal>): string | undefined {
     const index = iterator.index();
     let command: Command;

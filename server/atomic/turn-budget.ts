@@ -1,18 +1,24 @@
 import type { Clock } from '../raft/index.ts';
 
-/** How long a long job may hold the event loop at a time. */
+/** Maximum time for which a long job may block the event loop. */
 const TURN_MS_MAX = 2;
-/** A write takes several turns of the loop: with the job in each of them, callers would get a seventh done. */
+/**
+ * Pause while other work is running. A write takes several event loop turns; if the job ran in each
+ * of them, client throughput would drop to a seventh.
+ */
 const REST_MS = 6;
 
-/** Cuts a long job into turns of the event loop, so that heartbeats and calls go on beside it. */
+/** Splits a long job across event loop turns, so that heartbeats and requests are still served. */
 export class TurnBudget {
   readonly #clock: Clock;
   readonly #otherWork: () => number;
   #otherWorkSeen: number;
   #startedAt: number;
 
-  /** @param otherWork - a count of what else gets done; while it moves, the job takes a quarter of the time. */
+  /**
+   * @param otherWork - returns a counter of other completed work. While the counter increases, the
+   * job uses only a quarter of the time.
+   */
   constructor(clock: Clock, otherWork: () => number = () => 0) {
     this.#clock = clock;
     this.#otherWork = otherWork;
@@ -20,12 +26,12 @@ export class TurnBudget {
     this.#startedAt = clock.now();
   }
 
-  /** Whether it is time to `pause`. */
+  /** True if the job should call `pause`. */
   get spent(): boolean {
     return this.#clock.now() - this.#startedAt >= TURN_MS_MAX;
   }
 
-  /** Lets everything else that waits run first. */
+  /** Yields to the event loop. */
   async pause(): Promise<void> {
     const before = this.#otherWorkSeen;
     this.#otherWorkSeen = this.#otherWork();

@@ -2,12 +2,12 @@ import { Command, CommanderError, Option } from 'commander';
 import * as z from 'zod';
 import type { FlagMeta } from './flag-kinds.ts';
 
-/** Wrong flags or a wrong config file; every line of the message is one sentence for people. */
+/** Invalid flags or an invalid config file. Each line of the message describes one problem. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** A program as its command line and --help know it. */
+/** Describes a program for command-line parsing and --help. */
 export type Program<Shape extends z.ZodRawShape> = {
   readonly name: string;
   readonly description: string;
@@ -17,19 +17,19 @@ export type Program<Shape extends z.ZodRawShape> = {
   readonly epilogue: string;
 };
 
-/** Flag values by camelCase name, as written; a flag that was not given is absent. */
+/** Unparsed flag values by camelCase name. Flags that were not given are absent. */
 export type GivenFlags = Readonly<Record<string, string | readonly string[]>>;
 
 export type ReadCommandLine =
   | { readonly type: 'flags'; readonly given: GivenFlags }
-  /** --help or --version: `text` goes to the standard output, and that is all. */
+  /** For --help and --version: print `text` to standard output and exit. */
   | { readonly type: 'print'; readonly text: string };
 
 /**
- * Reads a command line in the forms gflags knows: `-flag=value`, `--flag value`, `--flag`,
- * `--noflag`; hyphens and underscores mean the same.
+ * Parses a command line in gflags syntax: `-flag=value`, `--flag value`, `--flag` and `--noflag`.
+ * Hyphens and underscores in names are equivalent.
  *
- * @throws UsageError for an unknown flag, a flag without its value, or an argument that is no flag.
+ * @throws UsageError for an unknown flag, a missing value or a positional argument.
  */
 export function readCommandLine<Shape extends z.ZodRawShape>(
   program: Program<Shape>,
@@ -56,9 +56,10 @@ export function readCommandLine<Shape extends z.ZodRawShape>(
 }
 
 /**
- * Checks flag values against the schema and fills in defaults.
+ * Validates flag values against the schema and fills in defaults.
  *
- * @throws UsageError with one line for each wrong value; `where` says where a value came from.
+ * @param where - returns the source of a flag's value, for error messages.
+ * @throws UsageError with one line for each invalid value.
  */
 export function validateFlags<Shape extends z.ZodRawShape>(
   schema: z.ZodObject<Shape>,
@@ -74,18 +75,18 @@ export function validateFlags<Shape extends z.ZodRawShape>(
   throw new UsageError(lines.join('\n'));
 }
 
-/** What `name` is for people. */
+/** Returns the help metadata of a flag, or undefined if there is no such flag. */
 export function flagMeta(schema: z.ZodObject, name: string): FlagMeta | undefined {
   const flag: unknown = Object.hasOwn(schema.shape, name) ? schema.shape[name] : undefined;
   return flag instanceof z.ZodType ? (flag.meta() as FlagMeta | undefined) : undefined;
 }
 
-/** `electionTimeoutMs` to `election_timeout_ms`. */
+/** Converts `electionTimeoutMs` to `election_timeout_ms`. */
 export function snakeCase(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
-/** `election_timeout_ms` or `election-timeout-ms` to `electionTimeoutMs`. */
+/** Converts `election_timeout_ms` or `election-timeout-ms` to `electionTimeoutMs`. */
 export function camelCase(name: string): string {
   return name.replaceAll(/[-_]+([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());
 }

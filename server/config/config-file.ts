@@ -6,9 +6,9 @@ import { camelCase, flagMeta, UsageError, type GivenFlags } from './command-line
 const CONFIG_BYTES_MAX = 1 << 20;
 
 /**
- * Reads a YAML file of flag values: a mapping from flag names (hyphens or underscores) to values.
+ * Reads a YAML file that maps flag names (with hyphens or underscores) to values.
  *
- * @throws UsageError when the file cannot be read, is no mapping, or names an unknown flag.
+ * @throws UsageError if the file is unreadable, is not a mapping or names an unknown flag.
  */
 export function readConfigFile(schema: z.ZodObject, path: string): GivenFlags {
   const document = parseDocument(contentOf(path));
@@ -52,7 +52,7 @@ function valueOf(
   { list, at }: { readonly list: boolean; readonly at: string },
 ): string | readonly string[] {
   if (list) return (Array.isArray(value) ? value : [value]).map((item) => scalar(item, at));
-  // A list of peers reads better than one long text.
+  // Accept a YAML list for comma-separated flags such as `conf`.
   if (Array.isArray(value)) return value.map((item) => scalar(item, at)).join(',');
   return scalar(value, at);
 }
@@ -60,5 +60,5 @@ function valueOf(
 function scalar(value: unknown, at: string): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number' || typeof value === 'boolean') return String(value);
-  throw new UsageError(`${at}: expected a text, a number, true or false`);
+  throw new UsageError(`${at}: expected a string, a number, true or false`);
 }

@@ -1,20 +1,20 @@
 import * as z from 'zod';
 
-/** What a flag is for people: shown by --help and used to read the command line. */
+/** Metadata of a flag, used by --help and by the command-line parser. */
 export type FlagMeta = {
   readonly kind: 'integer' | 'boolean' | 'text' | 'choice' | 'list';
-  /** The heading under which --help lists it. */
+  /** The heading under which --help lists the flag. */
   readonly section: string;
   readonly help: string;
-  /** How --help shows the default; empty when it has none. */
+  /** The default as shown by --help; empty if there is none. */
   readonly shownDefault: string;
-  /** How --help shows the value. */
+  /** The value's placeholder in --help. */
   readonly placeholder: string;
 };
 
 type About = { readonly section: string; readonly help: string };
 
-/** A whole number from `min` to `max`. */
+/** Defines an integer flag from `min` to `max`, inclusive. */
 export function integer(
   range: { readonly min: number; readonly max: number; readonly fallback: number },
   about: About,
@@ -38,7 +38,7 @@ export function integer(
   });
 }
 
-/** true or false; gflags' other spellings (1, 0, yes, no, t, f, y, n) are fine too. */
+/** Defines a boolean flag. Also accepts gflags' other spellings (1, 0, yes, no, t, f, y, n). */
 export function boolean(fallback: boolean, about: About) {
   const schema = z
     .string()
@@ -56,7 +56,7 @@ export function boolean(fallback: boolean, about: About) {
   });
 }
 
-/** Any text; `check` answers what is wrong with it. */
+/** Defines a string flag. `check` returns an error message for an invalid value. */
 export function text(
   options: {
     readonly fallback: string;
@@ -78,7 +78,7 @@ export function text(
   return withMeta(schema, about, { kind: 'text', shownDefault, placeholder });
 }
 
-/** One of a few words. */
+/** Defines a flag whose value is one of `choices`. */
 export function choice<const Choice extends string>(
   choices: readonly [Choice, ...Choice[]],
   fallback: Choice,
@@ -97,7 +97,7 @@ export function choice<const Choice extends string>(
   });
 }
 
-/** A flag that may be repeated. */
+/** Defines a flag that may be repeated. */
 export function list(
   options: {
     readonly fallback: readonly string[];

@@ -4,14 +4,18 @@ import { RaftError, systemClock, type Logger } from '../raft/index.ts';
 import { SecretFile } from '../../proto/security/secret-file.ts';
 import type { SharedSecret } from '../raft/transport/shared-secret.ts';
 
-/** What callers must show, as the flags say; undefined: nothing. @throws UsageError. */
+/**
+ * Loads the shared secret that callers must present, or returns undefined if none is configured.
+ *
+ * @throws UsageError if the file is unreadable or invalid.
+ */
 export function openSecret(
   { authSecretFile }: Pick<ServerOptions, 'authSecretFile'>,
   logger: Logger,
 ): SharedSecret | undefined {
   if (authSecretFile === '') return undefined;
   const onProblem = (reason: string) => {
-    logger.error('the secrets read before stay in force', { reason });
+    logger.error('cannot reload the secret file; the previous secrets remain active', { reason });
   };
   try {
     return new SecretFile(authSecretFile, { now: () => systemClock.now(), onProblem });

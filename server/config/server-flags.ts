@@ -38,44 +38,58 @@ const ADDRESSING_FLAGS = {
     },
     {
       section: addressing,
-      help: 'Peer id of this server, as it stands in --conf: where the others reach it. The host may be a name.',
+      help:
+        'Peer id of this server as listed in --conf: the address at which the other members ' +
+        'reach it. The host may be a DNS name.',
     },
   ),
   conf: text(
     { fallback: '', placeholder: 'peer,peer,...', check: checkConf },
     {
       section: addressing,
-      help: 'Voters of a group that starts for the first time. Ignored once the data directory knows its members.',
+      help: 'Initial voters of a new group. Ignored once the data directory holds a configuration.',
     },
   ),
   initialState: choice(['existing', 'new'], 'existing', {
     section: addressing,
-    help: 'What an empty data directory means. new: the group starts now, with --conf. existing: this server waits, without a vote, until a leader adds it or it is bootstrapped.',
+    help:
+      'How to treat an empty data directory. new: create the group with the voters in --conf. ' +
+      'existing: wait, without voting, until a leader adds this server or it is bootstrapped.',
   }),
   group: list(
     { fallback: ['Atomic'], placeholder: 'name', check: checkGroups },
     {
       section: addressing,
-      help: 'Raft group. Repeat it for several groups in one process; each then has its own folder in --data_path.',
+      help:
+        'Name of the Raft group. Repeat the flag to run several groups in one process, each in ' +
+        'its own folder under --data_path.',
     },
   ),
   clusterId: text(
     { fallback: '', placeholder: 'text', check: checkClusterId },
     {
       section: addressing,
-      help: 'Name of the cluster; messages and data directories of another one are refused. Empty: not checked.',
+      help:
+        'Name of the cluster. Messages and data directories of other clusters are rejected. If ' +
+        'empty, it is not checked.',
     },
   ),
   authSecretFile: text(
     { fallback: '', placeholder: 'file' },
     {
       section: addressing,
-      help: 'File with the secret that peers and administrators must share, 16 to 1024 characters; two lines while it is exchanged: the first is sent, both are accepted. Read again when it changes. Empty: none is asked for.',
+      help:
+        'File with the shared secret (16 to 1024 characters) that authenticates peers and ' +
+        'administrators. To rotate it, use two lines: the first is sent and both are accepted. ' +
+        'Reloaded when it changes. If empty, no secret is required.',
     },
   ),
   config: text(
     { fallback: '', placeholder: 'file' },
-    { section: addressing, help: 'YAML file with values for these flags; the command line wins.' },
+    {
+      section: addressing,
+      help: 'YAML file with values for these flags. The command line takes precedence.',
+    },
   ),
 };
 
@@ -84,29 +98,42 @@ const TLS_FLAGS = {
     { fallback: '', placeholder: 'folder' },
     {
       section: encryption,
-      help: 'Folder with tls.crt, tls.key and ca.crt (PEM), for calls in both directions; read again when they change. Without it a server starts only on loopback addresses, or with --tls_mode=off.',
+      help:
+        'Folder with tls.crt, tls.key and ca.crt (PEM), for incoming and outgoing connections. ' +
+        'Reloaded when the files change. Without it, the server starts only on loopback ' +
+        'addresses or with --tls_mode=off.',
     },
   ),
   tlsMode: choice(['require', 'prefer', 'off'], 'require', {
     section: encryption,
-    help: 'require: everybody must show a certificate. prefer: also without TLS, and then whoever comes may do everything; for as long as a cluster changes over. off: no encryption, on a network that is trusted.',
+    help:
+      'require: every caller must present a certificate. prefer: also accept plaintext ' +
+      'connections, which have all permissions; use it only while migrating a cluster. off: no ' +
+      'encryption, for trusted networks.',
   }),
   tlsPeerNames: text(
     { fallback: '', placeholder: 'name,name,...' },
     {
       section: encryption,
-      help: 'Names (subjectAltName) in the certificates of the servers of this cluster; * stands for a part between dots or slashes. They may do everything.',
+      help:
+        'Certificate names (subjectAltName) of the servers of this cluster, which have all ' +
+        'permissions. * matches one part between dots or slashes.',
     },
   ),
   tlsAdminNames: text(
     { fallback: '', placeholder: 'name,name,...' },
-    { section: encryption, help: 'Names of administrators, who may do all that clients may, too.' },
+    {
+      section: encryption,
+      help: 'Certificate names of administrators, who also have all client permissions.',
+    },
   ),
   tlsClientNames: text(
     { fallback: '', placeholder: 'name,name,...' },
     {
       section: encryption,
-      help: 'Names of clients, who may count and ask for the leader. Empty: every certificate that is believed.',
+      help:
+        'Certificate names of clients, which may use the counters and look up the leader. If ' +
+        'empty, any trusted certificate is accepted.',
     },
   ),
 };
@@ -118,40 +145,55 @@ const STORAGE_FLAGS = {
       placeholder: 'folder',
       check: (value) => (value === '' ? 'expected a folder, got nothing' : undefined),
     },
-    { section: storage, help: 'Where log, raft_meta and snapshot are kept.' },
+    { section: storage, help: 'Folder for the log, raft_meta and snapshots.' },
   ),
   raftMaxSegmentSize: integer(
     { min: 4096, max: GIB, fallback: 8 * MIB },
-    { section: storage, help: 'Bytes of one log segment file.' },
+    { section: storage, help: 'Maximum size of a log segment file in bytes.' },
   ),
   raftSync: boolean(true, {
     section: storage,
-    help: 'Wait for the disk before acknowledging. false loses acknowledged writes when machines crash.',
+    help:
+      'Sync to disk before acknowledging a write. With false, acknowledged writes can be lost ' +
+      'when machines crash.',
   }),
   inspectOnDamage: boolean(false, {
     section: storage,
-    help: 'When the data directory is damaged or cannot be opened: do not exit, but stay alive, never ready, and only tell what is on the disk (atomic admin get_replica).',
+    help:
+      'If the data directory is corrupt or cannot be opened, keep running instead of exiting. ' +
+      'The server is never ready and only reports what is on the disk (atomic admin ' +
+      'get_replica).',
   }),
   acceptLostVote: boolean(false, {
     section: storage,
-    help: 'Start although raft_meta is missing or older than the log. A member that forgot its vote can elect two leaders in one term: only when it can neither be restored nor replaced, and only once.',
+    help:
+      'Start even if raft_meta is missing or older than the log. A member that has lost its ' +
+      'vote can help elect two leaders in one term, so use this only once, and only if the ' +
+      'member can be neither restored nor replaced.',
   }),
   snapshotInterval: integer(
     { min: 0, max: 1_000_000, fallback: 30 },
-    { section: storage, help: 'Seconds between snapshots, if anything changed; 0: none by time.' },
+    {
+      section: storage,
+      help: 'Seconds between snapshots, if the state has changed. 0 disables periodic snapshots.',
+    },
   ),
   snapshotLogBytes: integer(
     { min: 0, max: 1024 * GIB, fallback: 64 * MIB },
     {
       section: storage,
-      help: 'Take a snapshot when the log has grown by this many bytes, or by the size of the snapshot if that is more; 0: never.',
+      help:
+        'Take a snapshot when the log has grown by this many bytes, or by the size of the ' +
+        'snapshot if that is larger. 0 disables this trigger.',
     },
   ),
   snapshotFetchMibPerSecond: integer(
     { min: 0, max: 100_000, fallback: 32 },
     {
       section: storage,
-      help: "How fast a group fetches its leader's snapshot, unless it needs another within a minute; 0: no limit.",
+      help:
+        'Rate limit for fetching a snapshot from the leader, per group. Not applied if the ' +
+        'group needs another snapshot within a minute. 0 means no limit.',
     },
   ),
 };
@@ -161,14 +203,18 @@ const TIMING_FLAGS = {
     { min: 20, max: 3_600_000, fallback: 5000 },
     {
       section: timing,
-      help: 'Without a leader for this long (up to half as much more, at random) a server campaigns.',
+      help:
+        'Time without a leader after which a server starts an election. A random delay of up ' +
+        'to half this time is added.',
     },
   ),
   catchUpTimeoutMs: integer(
     { min: 0, max: DAY_MS, fallback: 0 },
     {
       section: timing,
-      help: 'How long adding a member waits without any answer from it; 0: the election timeout.',
+      help:
+        'Time without a response from a new member after which adding it fails. 0 means the ' +
+        'election timeout.',
     },
   ),
   raftEnableLeaderLease: boolean(false, {
@@ -177,70 +223,88 @@ const TIMING_FLAGS = {
   }),
   maxClockDriftMs: integer(
     { min: 0, max: DAY_MS, fallback: 1000 },
-    { section: timing, help: 'How far two clocks may drift apart within one lease.' },
+    { section: timing, help: 'Maximum drift between two clocks during one lease.' },
   ),
 };
 
 const SERVICE_FLAGS = {
   disableCli: boolean(false, {
     section: service,
-    help: 'Refuse administration calls that change something (members, leader, snapshots).',
+    help: 'Reject administration calls, except the leader lookup.',
   }),
   checkTerm: boolean(true, {
     section: service,
-    help: 'Propose with the term of this leadership, so that nothing crosses a change of leader.',
+    help: 'Attach the term of the leader to each proposal, so that it is rejected after a leader change.',
   }),
   logAppliedTask: boolean(false, { section: service, help: 'Log every applied operation.' }),
   allowAbsentKey: boolean(false, {
     section: service,
-    help: 'Accepted and without effect, as in braft: a compare-exchange on an absent id sees 0.',
+    help: 'Has no effect, as in braft: a compare-exchange always treats an absent id as 0.',
   }),
   mapCapacity: integer(
     { min: 1, max: 1 << 27, fallback: 1024 },
-    { section: service, help: 'Counters to make room for at start; the map grows as needed.' },
+    {
+      section: service,
+      help: 'Number of counters to preallocate memory for. The map grows as needed.',
+    },
   ),
 };
 
 const LIMIT_FLAGS = {
   mapEntriesMax: integer(
     { min: 1, max: 1 << 27, fallback: 16_777_216 },
-    { section: limits, help: 'Counters the map may hold; more are refused before proposing.' },
+    {
+      section: limits,
+      help: 'Maximum number of counters. Writes that would add more are rejected before they are proposed.',
+    },
   ),
   messageBytesMax: integer(
     { min: 65_536, max: 8 * MIB, fallback: 4 * MIB },
-    { section: limits, help: 'Bytes of operations in one message from a client.' },
+    { section: limits, help: 'Maximum bytes of operations in one client message.' },
   ),
   entryOperationsMax: integer(
     { min: 1, max: 65_536, fallback: 8192 },
-    { section: limits, help: 'Writes that share a log entry; a larger batch has its own.' },
+    {
+      section: limits,
+      help: 'Maximum writes combined into one log entry. A larger batch gets an entry of its own.',
+    },
   ),
   connectionsMax: integer(
     { min: 16, max: 1_000_000, fallback: 10_000 },
-    { section: limits, help: 'Connections at once to --port; more are closed as they come.' },
+    {
+      section: limits,
+      help: 'Maximum concurrent connections to --port. Further connections are closed immediately.',
+    },
   ),
   streamsMax: integer(
     { min: 1, max: 1_000_000, fallback: 1000 },
-    { section: limits, help: 'Calls and streams open at once on one connection.' },
+    { section: limits, help: 'Maximum concurrent calls and streams on one connection.' },
   ),
   pendingTasksMax: integer(
     { min: 1, max: 10_000_000, fallback: 100_000 },
-    { section: limits, help: 'Proposals not yet applied; more are refused as busy.' },
+    {
+      section: limits,
+      help: 'Maximum proposals that are not yet applied. Further proposals are rejected as busy.',
+    },
   ),
   pendingBytesMax: integer(
     { min: 65_536, max: 4 * GIB, fallback: 64 * MIB },
-    { section: limits, help: 'Bytes of proposals not yet applied; more are refused as busy.' },
+    {
+      section: limits,
+      help: 'Maximum bytes of proposals that are not yet applied. Further proposals are rejected as busy.',
+    },
   ),
   raftMaxBodySize: integer(
     { min: 4096, max: 8 * MIB, fallback: 512 * 1024 },
-    { section: limits, help: 'Bytes of entries in one message to a peer.' },
+    { section: limits, help: 'Maximum bytes of entries in one message to a peer.' },
   ),
   inFlightEntriesMax: integer(
     { min: 1, max: 1_000_000, fallback: 4096 },
-    { section: limits, help: 'Entries sent to one peer and not yet acknowledged.' },
+    { section: limits, help: 'Maximum unacknowledged entries sent to one peer.' },
   ),
   inFlightBytesMax: integer(
     { min: 4096, max: 4 * GIB, fallback: 8 * MIB },
-    { section: limits, help: 'Bytes sent to one peer and not yet acknowledged.' },
+    { section: limits, help: 'Maximum unacknowledged bytes sent to one peer.' },
   ),
 };
 
@@ -254,7 +318,7 @@ const OBSERVING_FLAGS = {
     },
     {
       section: observing,
-      help: 'Port of the status page, /healthz, /readyz, /metrics and /raft_stat; 0: none.',
+      help: 'Port of the status page, /healthz, /readyz, /metrics and /raft_stat. 0 disables it.',
     },
   ),
   httpAddress: text(
@@ -266,14 +330,18 @@ const OBSERVING_FLAGS = {
     },
     {
       section: observing,
-      help: 'IP address or host name where the HTTP port listens. It tells everybody how the group is, without encryption.',
+      help:
+        'IP address or host name on which the HTTP port listens. It exposes the status of the ' +
+        'group without authentication or encryption.',
     },
   ),
   healthPort: integer(
     { min: 0, max: 65_535, fallback: 0 },
     {
       section: observing,
-      help: 'Port of grpc.health.v1 for a supervisor, open before any data is read: services startup, liveness, readiness; 0: none.',
+      help:
+        'Port of grpc.health.v1 for probes (services startup, liveness and readiness), opened ' +
+        'before any data is read. 0 disables it.',
     },
   ),
   reflection: boolean(false, { section: observing, help: 'Serve gRPC reflection.' }),
@@ -283,35 +351,37 @@ const OBSERVING_FLAGS = {
   }),
   logFormat: choice(['auto', 'human', 'json'], 'auto', {
     section: observing,
-    help: 'auto: for people on a terminal, JSON lines otherwise.',
+    help: 'auto selects human on a terminal and json otherwise.',
   }),
 };
 
-/** That of Linux, which has the most. */
+/** The highest process ID on Linux, which allows more than other systems. */
 const PROCESS_ID_MAX = 4_194_304;
 
 const PROCESS_FLAGS = {
   pidFile: text(
     { fallback: '', placeholder: 'file' },
-    { section: processes, help: 'Where to write the process id; removed at the end.' },
+    { section: processes, help: 'File to write the process id to. It is removed on exit.' },
   ),
   stopWithParent: integer(
     { min: 0, max: PROCESS_ID_MAX, fallback: 0 },
     {
       section: processes,
-      help: 'Process id of whoever starts this server: stop as for SIGTERM when that one is gone; 0: never.',
+      help:
+        'Process id of the parent. When that process exits, the server stops as on SIGTERM. 0 ' +
+        'disables this.',
     },
   ),
   shutdownTimeoutMs: integer(
     { min: 100, max: 600_000, fallback: 8000 },
     {
       section: processes,
-      help: 'On SIGTERM or SIGINT: how long to wait for calls under way before giving them up.',
+      help: 'Time to wait for in-flight calls after SIGTERM or SIGINT before cancelling them.',
     },
   ),
 };
 
-/** Every flag of the server; a key in camelCase is the flag of the same name in snake_case. */
+/** All server flags. A camelCase key defines the flag of the same name in snake_case. */
 export const serverFlagsSchema = z.object({
   ...ADDRESSING_FLAGS,
   ...TLS_FLAGS,
@@ -323,7 +393,7 @@ export const serverFlagsSchema = z.object({
   ...PROCESS_FLAGS,
 });
 
-/** The flags as given or defaulted, each one valid by itself. */
+/** The flags with defaults applied, validated individually but not yet against each other. */
 export type RawServerFlags = z.output<typeof serverFlagsSchema>;
 
 function checkListenAddress(value: string): string | undefined {

@@ -13,24 +13,24 @@ import { serverFlagsSchema, type RawServerFlags } from './server-flags.ts';
 import { parsePeerId, parsePeers, peerFields, type PeerId } from '../raft/index.ts';
 import { tlsOptionsOf, type TlsOptions } from './tls.ts';
 
-/** The server's flags, valid by themselves and together. Past this nothing is parsed again. */
+/** The server's options, parsed and validated both individually and against each other. */
 export type ServerOptions = Omit<
   RawServerFlags,
   'peer' | 'conf' | 'group' | 'httpPort' | 'config' | 'listenAddress' | 'dataPath'
 > & {
   readonly listenAddress: string;
   readonly peer: PeerId;
-  /** Empty: none given. */
+  /** The initial voters; empty if --conf was not given. */
   readonly conf: ReadonlySet<PeerId>;
-  /** At least one; the first one serves callers that name no group. */
+  /** The first group serves calls that do not name a group. */
   readonly groups: readonly [ServerGroup, ...ServerGroup[]];
-  /** 0: no HTTP. */
+  /** 0 disables the HTTP port. */
   readonly httpPort: number;
-  /** Undefined: no encryption. */
+  /** Undefined if TLS is off. */
   readonly tls: TlsOptions | undefined;
 };
 
-/** One Raft group of this server and where it keeps its data. */
+/** A Raft group of this server and its data directory. */
 export type ServerGroup = { readonly name: string; readonly dataPath: string };
 
 export type ServerCommandLine =
@@ -50,7 +50,7 @@ damaged (with --inspect_on_damage only when it is full);
 /**
  * Reads the server's command line and config file.
  *
- * @throws UsageError with one sentence a line.
+ * @throws UsageError with one line for each problem.
  */
 export function parseServerFlags(argv: readonly string[], version: string): ServerCommandLine {
   const program = {
@@ -102,7 +102,7 @@ function peerOf(flags: RawServerFlags): PeerId {
   if (fields.port === 0) throw new UsageError('--peer: the port must not be 0');
   if (fields.host === '0.0.0.0' || fields.host === '::') {
     throw new UsageError(
-      `--peer: ${fields.host} is no address others can reach; give this server's own address or name`,
+      `--peer: other members cannot connect to ${fields.host}; give this server's own address or name`,
     );
   }
   return parsed.peer;
@@ -133,7 +133,7 @@ function groupsOf(names: readonly string[], dataPath: string): [ServerGroup, ...
   const base = resolve(dataPath);
   const [first, ...others] = names;
   if (first === undefined) throw new UsageError('--group: expected at least one group name');
-  // One group keeps braft's layout, with log, raft_meta and snapshot right in the data path.
+  // A single group uses braft's layout, with log, raft_meta and snapshot directly in the data path.
   if (others.length === 0) return [{ name: first, dataPath: base }];
   const group = (name: string) => ({ name, dataPath: resolve(base, name) });
   return [group(first), ...others.map(group)];

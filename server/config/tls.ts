@@ -7,7 +7,7 @@ import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 import type { ServerTls } from '../grpc/tls-acceptor.ts';
 import { checkFits, tlsFromFolder } from '../../proto/security/tls-identity.ts';
 
-/** TLS as the flags want it. */
+/** The TLS configuration from the flags. */
 export type TlsOptions = {
   readonly mode: ServerTls['mode'];
   readonly folder: string;
@@ -15,10 +15,11 @@ export type TlsOptions = {
 };
 
 /**
- * What the flags say about TLS; undefined: none.
+ * Returns the TLS configuration from the flags, or undefined if TLS is off.
  *
- * @param hosts where this server listens and is reached
- * @throws UsageError for half of what TLS needs, and for none on a network that nobody called trusted
+ * @param hosts - the listen address and the host of this server's peer ID.
+ * @throws UsageError if the configuration is incomplete, or if a non-loopback host would use
+ * plaintext without --tls_mode=off.
  */
 export function tlsOptionsOf(
   flags: RawServerFlags,
@@ -31,7 +32,7 @@ export function tlsOptionsOf(
   }
   const peers = new NameRule(tlsPeerNames);
   if (peers.isEmpty) {
-    const advice = 'say which names the servers of this cluster have in their certificates';
+    const advice = 'list the certificate names of the servers of this cluster';
     throw new UsageError(`--tls_peer_names: ${advice}, for example *.atomic.example.net`);
   }
   const rules = {
@@ -47,22 +48,28 @@ function checkPlaintext(flags: RawServerFlags, hosts: readonly string[]): void {
   const isWanted = `${tlsPath}${tlsPeerNames}${tlsAdminNames}${tlsClientNames}` !== '';
   if (mode === 'off') {
     if (!isWanted) return;
-    throw new UsageError('--tls_mode=off: other flags want TLS; leave them out, or this one');
+    throw new UsageError(
+      '--tls_mode=off: conflicts with the other --tls_* flags; remove either them or this flag',
+    );
   }
   if (isWanted || mode === 'prefer') {
-    throw new UsageError('--tls_path: other flags want TLS; give the folder with the certificates');
+    throw new UsageError(
+      '--tls_path: required by the other --tls_* flags; give the folder with the certificates',
+    );
   }
   const open = hosts.find((host) => !isLoopback(host));
   if (open === undefined) return;
   throw new UsageError(
-    `--tls_path: there are no certificates, and ${open} is no loopback address, so others could read and change everything; give the folder with the certificates, or --tls_mode=off where the network is trusted`,
+    `--tls_path: no certificates are configured and ${open} is not a loopback address, so ` +
+      'other machines could read and change all data; give the folder with the certificates, ' +
+      'or --tls_mode=off on a trusted network',
   );
 }
 
 /**
- * Reads the certificates, and does so again when they change.
+ * Loads the certificates and reloads them when they change.
  *
- * @throws UsageError when other servers could not believe them.
+ * @throws UsageError if they cannot be read or other servers would not trust them.
  */
 export function serverTls(options: TlsOptions | undefined, logger: Logger): ServerTls | undefined {
   if (options === undefined) return undefined;
@@ -73,10 +80,12 @@ export function serverTls(options: TlsOptions | undefined, logger: Logger): Serv
       accept: (certificate) => {
         checkFits(certificate, rules.peers, { isPast, source: '--tls_peer_names=' });
         const { subjectAltName: names, validTo: until } = certificate;
-        logger.info('a certificate is in force', { names, until });
+        logger.info('loaded a TLS certificate', { names, until });
       },
       onProblem: (reason) => {
-        logger.error('the certificate read before stays in force', { reason });
+        logger.error('cannot reload the TLS certificate; the previous one remains active', {
+          reason,
+        });
       },
     });
     return { mode, rules, identity };
@@ -86,7 +95,7 @@ export function serverTls(options: TlsOptions | undefined, logger: Logger): Serv
   }
 }
 
-/** For connections to other servers. */
+/** Returns the TLS settings for outgoing connections to other servers. */
 export function dialingTls(tls: ServerTls | undefined): DialingTls | undefined {
   return tls && { identity: tls.identity, mode: tls.mode, serverNames: tls.rules.peers };
 }

@@ -9,12 +9,14 @@ import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 
-/** The order to begin anew that a removed server leaves for its next start. */
+/**
+ * Request file with which a removed server tells its next start to begin with an empty directory.
+ */
 const ORDER_FILE = 'fresh-start.json';
 const QUARANTINE_FOLDER = 'quarantine';
 const QUARANTINES_MAX = 2;
 const IDENTITY_FILE = 'identity.json';
-/** All that makes a disk a member, beside its identity. */
+/** The Raft state that is quarantined together with the identity file. */
 const DATA = ['raft_meta', 'log', 'snapshot', JOURNAL_ID_FILE];
 
 const incarnationSchema = z.string().regex(/^[A-Za-z0-9_-]{1,100}$/);
@@ -22,9 +24,10 @@ const orderSchema = z.object({ format: z.literal(1), oldIncarnation: incarnation
 const identitySchema = z.object({ incarnation: z.string() });
 
 /**
- * Leaves the order for a group of this server, durably: the next start carries it out.
+ * Durably writes a fresh-start request for a group. The next start of the server executes it.
  *
- * @throws RaftError EINVAL when an empty disk would found the group again; ENOENT, EIO, ENOSPC.
+ * @throws RaftError EINVAL if an empty directory would bootstrap the group again; ENOENT, EIO,
+ * ENOSPC.
  */
 export async function orderFreshStart(
   { groups, initialState }: Pick<ServerOptions, 'groups' | 'initialState'>,
@@ -33,23 +36,23 @@ export async function orderFreshStart(
 ): Promise<void> {
   if (initialState === 'new') {
     const text = 'this server was started with --initial_state=new';
-    const advice = 'its empty disk would found the group again: start it without that first';
+    const advice =
+      'an empty data directory would bootstrap the group again: restart it without that flag first';
     throw new RaftError('EINVAL', `${text}, and ${advice}`);
   }
   const dataPath = groups.find(({ name }) => name === group)?.dataPath;
-  if (dataPath === undefined) throw new RaftError('ENOENT', `no group "${group}" here`);
+  if (dataPath === undefined) throw new RaftError('ENOENT', `no group "${group}" on this server`);
   const order = { format: 1, oldIncarnation: incarnationSchema.parse(old) };
   await replaceFile(nodeFileSystem, join(dataPath, ORDER_FILE), sealedJson(order));
 }
 
 /**
- * Carries out the order to begin anew: what the disk holds moves to quarantine/INCARNATION, and the
- * directory is empty.
+ * Executes a pending fresh-start request by moving the group's data to quarantine/INCARNATION.
  *
- * The identity moves first: without it the rest is nobody's, and no crash can leave a member with
- * half its log. The order is removed last, so that a crash in between goes on from there.
+ * The identity file moves first, so a crash cannot leave a member with an identity but only part of
+ * its log. The request is removed last, so the next start resumes after a crash.
  *
- * @throws RaftError EIO when the order cannot be read or a file cannot be moved; EBUSY.
+ * @throws RaftError EIO if the request cannot be read or a file cannot be moved; EBUSY.
  */
 export async function quarantineIfOrdered(
   { name, dataPath }: ServerGroup,
@@ -63,15 +66,18 @@ export async function quarantineIfOrdered(
     if (incarnation === undefined || incarnation === old) {
       await quarantine(dataPath, old);
       const folder = join(dataPath, QUARANTINE_FOLDER, old);
-      logger.info('the former data was set aside; the disk starts empty', { group: name, folder });
+      logger.info('quarantined the previous data; starting with an empty data directory', {
+        group: name,
+        folder,
+      });
     }
     await rm(join(dataPath, ORDER_FILE));
     await nodeFileSystem.syncDirectory(dataPath);
   } catch (cause) {
     if (cause instanceof RaftError) throw cause;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const advice = 'mend that and start again, which goes on from there';
-    throw new RaftError('EIO', `cannot set aside ${dataPath}: ${reason}; ${advice}`, { cause });
+    const advice = 'fix the cause and restart the server to resume';
+    throw new RaftError('EIO', `cannot quarantine ${dataPath}: ${reason}; ${advice}`, { cause });
   } finally {
     await unlock();
   }
@@ -84,12 +90,12 @@ async function orderedIncarnation(dataPath: string): Promise<string | undefined>
   try {
     return orderSchema.parse(unsealedJson(text)).oldIncarnation;
   } catch (cause) {
-    const advice = 'remove it to start with the data that is there';
-    throw new RaftError('EIO', `${path}: not a valid order; ${advice}`, { cause });
+    const advice = 'remove it to start with the existing data';
+    throw new RaftError('EIO', `${path}: not a valid fresh-start request; ${advice}`, { cause });
   }
 }
 
-/** Of the disk as it stands; undefined when it has no identity (any more). */
+/** Returns the incarnation in the identity file, or undefined if there is no such file. */
 async function incarnationOf(dataPath: string): Promise<string | undefined> {
   const path = join(dataPath, IDENTITY_FILE);
   const text = await readIfThere(path);
@@ -97,7 +103,7 @@ async function incarnationOf(dataPath: string): Promise<string | undefined> {
   try {
     return identitySchema.parse(JSON.parse(text)).incarnation;
   } catch (cause) {
-    throw new RaftError('EIO', `${path}: damaged; restore this directory from a copy`, { cause });
+    throw new RaftError('EIO', `${path}: corrupt; restore this directory from a copy`, { cause });
   }
 }
 
@@ -112,7 +118,7 @@ async function quarantine(dataPath: string, incarnation: string): Promise<void> 
   await removeOldest(all, incarnation);
 }
 
-/** Moves what is there; durable when it returns. */
+/** Moves the files that exist and syncs both directories. */
 async function move(names: readonly string[], from: string, to: string): Promise<void> {
   for (const name of names) {
     const source = join(from, name);

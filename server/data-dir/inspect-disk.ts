@@ -11,23 +11,24 @@ import { readDisk } from '../raft/storage/read-disk.ts';
 import { replicaToWire } from '../raft/admin/replica-status.ts';
 import { packageVersion } from '../version.ts';
 
-/** What one data directory holds: as a node would say it of itself, and as GetReplica tells it. */
+/** The contents of a data directory, both as a node status and as a GetReplica response. */
 export type InspectedDirectory = {
-  /** Empty when the disk does not say. */
+  /** Empty if the directory does not record its group. */
   readonly group: string;
   readonly status: NodeStatus;
   readonly replica: GetReplicaResponse;
 };
 
-/** Every data directory has one of these, also one that braft has written. */
+/** Every data directory, including one written by braft, contains one of these files. */
 const MARKS = ['identity.json', 'raft_meta'];
 const RESTORE_ORDER = 'restore.json';
 const NAMES_SHOWN_MAX = 5;
 
 /**
- * Reads what is in the data path of a server that does not run, group by group, and changes nothing.
+ * Reads each group in the data path of a stopped server, without modifying anything.
  *
- * @throws RaftError ENOENT, EINVAL, EIO when there is no data of a server; EBUSY when one runs there.
+ * @throws RaftError ENOENT, EINVAL or EIO if there is no server data; EBUSY if a server is using
+ * it.
  */
 export async function inspectDataPath(
   dataPath: string,
@@ -36,14 +37,18 @@ export async function inspectDataPath(
   for (const directory of await dataDirectories(resolve(dataPath))) {
     await checkUnused(directory);
     const { group, replica } = await inspectDirectory(directory);
-    // One that has started meanwhile may have changed what was read.
+    // Check again: a server that started in the meantime may have changed the files.
     await checkUnused(directory);
     groups.push({ group, ...replica });
   }
   return groups;
 }
 
-/** Reads the data directory of one group, where nobody writes. @throws RaftError EINVAL. */
+/**
+ * Reads one group's data directory, which must not be in use.
+ *
+ * @throws RaftError EINVAL.
+ */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
   const content = await readDisk(nodeFileSystem, directory);
   const { status, damage } = await inspectedDisk(content);
@@ -53,7 +58,7 @@ export async function inspectDirectory(directory: string): Promise<InspectedDire
   return { group, status, replica };
 }
 
-/** The path itself, or the folders of several groups in it. */
+/** Returns the path itself if it is a data directory, otherwise its per-group subdirectories. */
 async function dataDirectories(dataPath: string): Promise<readonly string[]> {
   const entries = await entriesIn(dataPath);
   const names = entries.map(({ name }) => name).sort();
@@ -61,7 +66,7 @@ async function dataDirectories(dataPath: string): Promise<readonly string[]> {
   const groups: string[] = [];
   for (const entry of entries) {
     const path = join(dataPath, entry.name);
-    // What cannot be read is no group's: a server would not have started either.
+    // Skip unreadable directories: a server could not have used them either.
     if (entry.isDirectory() && hasMark(await readdir(path).catch(() => []))) groups.push(path);
   }
   if (groups.length > 0) return groups.sort();
@@ -80,7 +85,7 @@ function noDataText(dataPath: string, names: readonly string[]): string {
   const more = names.length > NAMES_SHOWN_MAX ? ', ...' : '';
   const found = `${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${more}`;
   const advice = 'give the --data_path of a server';
-  return `${dataPath} is no data directory: it has neither ${MARKS.join(' nor ')}, but ${found}; ${advice}`;
+  return `${dataPath} is not a data directory: it has neither ${MARKS.join(' nor ')}, but ${found}; ${advice}`;
 }
 
 async function entriesIn(path: string): Promise<readonly Dirent[]> {
@@ -90,18 +95,21 @@ async function entriesIn(path: string): Promise<readonly Dirent[]> {
     const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
     if (code === 'ENOENT') throw new RaftError('ENOENT', `there is no folder ${path}`, { cause });
     if (code === 'ENOTDIR') {
-      throw new RaftError('EINVAL', `${path} is no folder: give the --data_path of a server`);
+      throw new RaftError('EINVAL', `${path} is not a folder: give the --data_path of a server`);
     }
     throw new RaftError('EIO', `${path} cannot be read: ${String(code ?? cause)}`, { cause });
   }
 }
 
-/** @throws RaftError EBUSY that says how to ask the server instead. */
+/**
+ * @throws RaftError EBUSY, with the command to query the server instead, if the directory is in
+ * use.
+ */
 async function checkUnused(directory: string): Promise<void> {
   const holder = await lockHolder(directory);
   if (holder === undefined) return;
   const identity = await readIdentity(nodeFileSystem, directory).catch(() => undefined);
   const { group = 'GROUP', peer = 'PEER' } = identity ?? {};
-  const advice = `ask it: atomic admin get_replica --group=${group} --peer=${peer}`;
-  throw new RaftError('EBUSY', `a server runs on ${directory} (${holder}); ${advice}`);
+  const advice = `query it with: atomic admin get_replica --group=${group} --peer=${peer}`;
+  throw new RaftError('EBUSY', `a server is running on ${directory} (${holder}); ${advice}`);
 }

@@ -18,7 +18,10 @@ import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../raft/storage/open-storage.ts';
 import { unsealedJson } from '../../proto/model/sealed-json.ts';
 
-/** The order that `atomic admin restore` leaves in a data directory, and the files it names. */
+/**
+ * The request file that `atomic admin restore` writes to a data directory. It lists the files in
+ * `FILES_FOLDER`.
+ */
 const ORDER_FILE = 'restore.json';
 const FILES_FOLDER = 'restore';
 const LOCK_FILES = ['lock', 'lock.pid'];
@@ -42,13 +45,13 @@ const orderSchema = z.object({
 type Order = z.output<typeof orderSchema>;
 
 /**
- * Carries out a restore that was ordered for this directory: the backup becomes the first snapshot
- * of a new history, whose voters are those of --conf. All members restored from one backup with one
- * --conf agree on the history; the group that the backup was taken from is refused.
+ * Executes a pending restore request. The backup becomes the first snapshot of a new lineage whose
+ * voters are those of --conf. Members restored from the same backup with the same --conf derive the
+ * same lineage, and reject messages from the original group.
  *
- * The order is removed last, so that a crash in between starts over.
+ * The request is removed last, so the next start repeats the restore after a crash.
  *
- * @throws RaftError EINVAL when the order does not fit the flags; EIO when a file is damaged.
+ * @throws RaftError EINVAL if the request does not match the flags; EIO if a file is corrupt.
  */
 export async function restoreIfOrdered(
   group: ServerGroup,
@@ -76,7 +79,7 @@ export async function restoreIfOrdered(
     await unlock();
   }
   const { lastIncludedIndex: index, lastIncludedTerm: term } = order;
-  logger.info('restored from a backup as a new history', { group: group.name, index, term });
+  logger.info('restored from a backup as a new lineage', { group: group.name, index, term });
 }
 
 async function readOrder(dataPath: string): Promise<Order | undefined> {
@@ -93,20 +96,23 @@ async function readOrder(dataPath: string): Promise<Order | undefined> {
     return orderSchema.parse(unsealedJson(text));
   } catch (cause) {
     const advice = 'prepare an empty directory again with: atomic admin restore';
-    throw new RaftError('EIO', `${path}: not a valid restore order; ${advice}`, { cause });
+    throw new RaftError('EIO', `${path}: not a valid restore request; ${advice}`, { cause });
   }
 }
 
-/** Files to restore and no order: their copying was cut short, and the disk only looks new. */
+/**
+ * Rejects backup files without a request file, which mean that `atomic admin restore` was
+ * interrupted.
+ */
 async function checkNotHalfPrepared(dataPath: string): Promise<void> {
   const isThere = async (name: string): Promise<boolean> =>
     (await nodeFileSystem.stat(join(dataPath, name))) !== undefined;
-  // Of a restore that was carried out the files may be left as well.
+  // A completed restore may also leave the files behind, but then there is an identity file.
   if (!(await isThere(FILES_FOLDER)) || (await isThere('identity.json'))) return;
   const advice = 'remove the folder and prepare it again with: atomic admin restore';
   throw new RaftError(
     'EIO',
-    `${dataPath}: a restore into it was not prepared completely; ${advice}`,
+    `${dataPath}: the preparation of a restore was interrupted; ${advice}`,
   );
 }
 
@@ -132,7 +138,9 @@ async function checkFile(dataPath: string, file: Order['files'][number]): Promis
   throw new RaftError('EIO', `${path}: size or checksum differ; restore again from the backup`);
 }
 
-/** While the order stands no server has run here: whatever else there is, is half a restore. */
+/**
+ * Removes the leftovers of an interrupted restore. No server has run here while the request exists.
+ */
 async function removeHalfDone(dataPath: string): Promise<void> {
   const kept = new Set([ORDER_FILE, FILES_FOLDER, ...LOCK_FILES]);
   for (const name of await readdir(dataPath)) {

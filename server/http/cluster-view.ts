@@ -1,12 +1,12 @@
 import type { NodeStatus, PeerId } from '../raft/index.ts';
 import type { ClusterView, MemberActivityView, MemberStatusView, MemberView } from './view.ts';
 
-/** What one member answered about itself, or why it did not. */
+/** The status that a member reported, or the error from querying it. */
 export type MemberAnswer =
   | { readonly status: MemberStatusView; readonly activity: MemberActivityView | undefined }
   | { readonly error: string };
 
-/** What this server knows and what the other members answered. */
+/** This server's own status and the responses of the members. */
 export type ClusterFacts = {
   readonly group: string;
   readonly groups: readonly string[];
@@ -15,12 +15,12 @@ export type ClusterFacts = {
   readonly answers: ReadonlyMap<PeerId, MemberAnswer>;
 };
 
-/** The peers a server asks about themselves to draw its view: all members but itself. */
+/** Returns all members except this server, which are queried to build the cluster view. */
 export function otherMembers(status: NodeStatus): readonly PeerId[] {
   return [...membersOf(status)].filter((peer) => peer !== status.peer);
 }
 
-/** Puts together what a server shows of its group. */
+/** Builds the view of a group for the status page. */
 export function clusterView(facts: ClusterFacts): ClusterView {
   const { own, answers } = facts;
   const peers = new Set([...membersOf(own), own.peer]);
@@ -39,7 +39,7 @@ export function clusterView(facts: ClusterFacts): ClusterView {
   };
 }
 
-/** A node's own status in the form that is shown. */
+/** Converts a node's status for the status page. */
 export function statusView(status: NodeStatus): MemberStatusView {
   return {
     state: status.state,
@@ -63,7 +63,7 @@ function membersOf(status: NodeStatus): ReadonlySet<PeerId> {
 
 function memberView(facts: ClusterFacts, peer: PeerId): MemberView {
   const { own } = facts;
-  const answer = facts.answers.get(peer) ?? { error: 'not asked' };
+  const answer = facts.answers.get(peer) ?? { error: 'not queried' };
   const seen = own.stableFollowers.get(peer) ?? own.unstableFollowers.get(peer);
   return {
     peer,
@@ -84,7 +84,7 @@ function roleOf(status: NodeStatus, peer: PeerId): MemberView['role'] {
   return learners.has(peer) ? 'learner' : 'outsider';
 }
 
-/** The leader of the highest term that anyone names; members of lower terms are behind the times. */
+/** Returns the highest reported term and its leader. Members in lower terms are out of date. */
 function leadership(claims: readonly MemberStatusView[]): {
   readonly leader: string | null;
   readonly term: number;

@@ -3,7 +3,7 @@ import { statfs } from 'node:fs/promises';
 import { Gauge, type Registry } from 'prom-client';
 import type { ServerGroup } from '../config/server-options.ts';
 
-/** The space on the disk of each group; none of a disk that does not answer. */
+/** Registers the size and free space of each group's disk. A disk is omitted if `statfs` fails. */
 export function addDiskMetrics(registry: Registry, groups: readonly ServerGroup[]): void {
   const add = (metric: string, help: string, blocksOf: (disk: StatsFs) => number): void => {
     const gauge: Gauge = new Gauge({
@@ -24,5 +24,9 @@ export function addDiskMetrics(registry: Registry, groups: readonly ServerGroup[
     });
   };
   add('atomic_disk_size_bytes', 'Size of the disk that holds the data.', ({ blocks }) => blocks);
-  add('atomic_disk_free_bytes', 'What is free for us on that disk.', ({ bavail }) => bavail);
+  add(
+    'atomic_disk_free_bytes',
+    'Free space available to the server on the disk that holds the data.',
+    ({ bavail }) => bavail,
+  );
 }

@@ -1,9 +1,9 @@
 import type { NodeStatus, PeerId, PeerStatus } from '../raft/index.ts';
 
-/** Who has not answered for longer than so many election timeouts is not counted on. */
+/** A peer counts as unavailable after this many election timeouts without a response. */
 const SILENT_TIMEOUTS = 2;
 
-/** Whether a peer has answered its leader just now. */
+/** Returns true if the peer has recently responded to the leader. */
 export function isAnswering(
   { lastContactMs = Infinity }: Pick<PeerStatus, 'lastContactMs'>,
   { electionTimeoutMs }: Pick<NodeStatus, 'electionTimeoutMs'>,
@@ -12,8 +12,8 @@ export function isAnswering(
 }
 
 /**
- * Voters that may still fail without an outage, as their leader sees it; in joint consensus, of the
- * half that stands less. Undefined on a node that does not lead.
+ * Returns how many more voters can fail without losing the quorum, or undefined if this node is not
+ * the leader. In joint consensus, returns the lower number of the two configurations.
  */
 export function faultTolerance(status: NodeStatus): number | undefined {
   if (status.state !== 'leader' && status.state !== 'transferring') return undefined;
@@ -26,7 +26,7 @@ function spareVoters(status: NodeStatus, voters: ReadonlySet<PeerId>): number {
   return Math.max(0, counted - (Math.floor(voters.size / 2) + 1));
 }
 
-/** A member that receives a snapshot cannot stand in for one that fails. */
+/** A member that is installing a snapshot does not count, because it cannot acknowledge entries. */
 function isCountedOn(status: NodeStatus, peer: PeerId): boolean {
   if (peer === status.peer) return true;
   const seen = status.stableFollowers.get(peer) ?? status.unstableFollowers.get(peer);

@@ -2,23 +2,22 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Logger } from '../raft/index.ts';
 
-/** What a route answers. */
 export type HttpAnswer = {
   readonly status: number;
   readonly contentType: string;
   readonly body: string | Uint8Array;
-  /** The answer may be kept by browsers. Default: no. */
+  /** Whether browsers may cache the response. Defaults to false. */
   readonly cacheable?: boolean;
 };
 
 export type HttpRequest = {
   readonly path: string;
   readonly query: URLSearchParams;
-  /** The asker is a browser. */
+  /** True if the client accepts HTML, as browsers do. */
   readonly wantsHtml: boolean;
 };
 
-/** Answers a path, or undefined when there is nothing there. */
+/** Returns the response for a request, or undefined if the path does not exist. */
 export type HttpRoutes = (
   request: HttpRequest,
 ) => HttpAnswer | undefined | Promise<HttpAnswer | undefined>;
@@ -35,7 +34,7 @@ const SECURITY_HEADERS = {
   'referrer-policy': 'no-referrer',
 };
 
-/** A read-only HTTP server: GET and HEAD of a few routes, everything else refused. */
+/** A read-only HTTP server that serves GET and HEAD requests and rejects all other methods. */
 export class MonitoringHttpServer {
   readonly #server: Server;
   readonly #logger: Logger;
@@ -51,7 +50,11 @@ export class MonitoringHttpServer {
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
-  /** Resolves once listening. @throws what the system says (EADDRINUSE, EACCES, ...). */
+  /**
+   * Resolves once the server is listening.
+   *
+   * @throws the system error (EADDRINUSE, EACCES, ...).
+   */
   async listen(port: number, address: string): Promise<void> {
     this.#server.listen(port, address);
     // Rejects with the error event if that comes first.
@@ -61,7 +64,7 @@ export class MonitoringHttpServer {
     });
   }
 
-  /** Stops at once: nobody waits for a status page. */
+  /** Closes all connections immediately; monitoring requests are not worth draining. */
   async close(): Promise<void> {
     if (!this.#server.listening) return;
     const closed = once(this.#server, 'close');
@@ -85,7 +88,7 @@ export class MonitoringHttpServer {
   }
 }
 
-/** An answer of plain text. */
+/** Returns a plain-text response. */
 export function plain(status: number, body: string): HttpAnswer {
   return { status, contentType: 'text/plain; charset=utf-8', body };
 }
@@ -99,7 +102,7 @@ async function answerTo(routes: HttpRoutes, request: IncomingMessage): Promise<H
   if (target === null || path === undefined) return plain(400, 'the path is not valid\n');
   const wantsHtml = (request.headers.accept ?? '').includes('text/html');
   const answer = await routes({ path, query: target.searchParams, wantsHtml });
-  return answer ?? plain(404, 'nothing here; see / for the status page\n');
+  return answer ?? plain(404, 'not found; see / for the status page\n');
 }
 
 function decoded(path: string): string | undefined {

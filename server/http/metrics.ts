@@ -4,12 +4,14 @@ import { addDiskMetrics } from './disk-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
 import { addStatusMetrics, type GroupMeasurements } from './status-metrics.ts';
 
-/** The metrics of this process: Node's own (event loop, memory, gc), raft_* and atomic_*. */
+/**
+ * The metrics of this process: the Node.js defaults (event loop, memory, GC), raft_* and atomic_*.
+ */
 export type ServerMetrics = Recorder & {
   readonly text: () => Promise<{ readonly contentType: string; readonly body: string }>;
 };
 
-/** `measure` is asked at each scrape. */
+/** Creates the metrics registry. `measure` is called at each scrape. */
 export function createServerMetrics(
   version: string,
   groups: readonly ServerGroup[],
@@ -19,7 +21,7 @@ export function createServerMetrics(
   collectDefaultMetrics({ register: registry });
   new Gauge({
     name: 'atomicraft_info',
-    help: 'Always 1.',
+    help: 'Version of the server, as a label. The value is always 1.',
     labelNames: ['version'],
     registers: [registry],
   }).set({ version }, 1);

@@ -1,11 +1,11 @@
 import type { NodeStatus } from '../raft/index.ts';
 
-/** A server that lags by more committed entries than this gets no traffic yet. */
+/** A server with more committed but unapplied entries than this is not ready. */
 const LAG_ENTRIES_MAX = 10_000;
 
 /**
- * Why a node should get no traffic, or undefined when it should. A lone failing server says no; so
- * do all of them while there is no leader. Liveness is another question: it never needs others.
+ * Returns why a node is not ready for traffic, or undefined if it is ready. No node is ready while
+ * the group has no leader. Liveness, in contrast, never depends on other members.
  */
 export function notReadyReason(status: NodeStatus): string | undefined {
   switch (status.state) {
@@ -15,11 +15,11 @@ export function notReadyReason(status: NodeStatus): string | undefined {
     case 'follower':
       return followerReason(status);
     case 'candidate':
-      return 'no leader is known: an election is under way';
+      return 'no leader is known: an election is in progress';
     case 'superseded':
-      return 'superseded: the group has gone on without this disk';
+      return 'superseded: the group was reset to a new lineage without this member';
     case 'closed':
-      return 'closed: a reset of the peers is being taken back';
+      return 'closed: a reset of the peers is being rolled back';
     case 'error':
       return 'the node stopped after a failure';
     case 'uninitialized':
@@ -36,7 +36,7 @@ function isMember({ peer, configuration: { configuration } }: NodeStatus): boole
 
 function followerReason(status: NodeStatus): string | undefined {
   if (!status.identity.joined) return 'waiting to be added to the group';
-  if (!isMember(status)) return 'not a member of the group, as far as it knows';
+  if (!isMember(status)) return 'not a member of the group in its latest known configuration';
   if (status.leader === undefined) return 'no leader is known';
   const lag = status.committedIndex - status.knownAppliedIndex;
   return lag > LAG_ENTRIES_MAX ? `catching up: ${String(lag)} entries to apply` : undefined;

@@ -1,17 +1,19 @@
 import { Counter, Histogram, type Registry } from 'prom-client';
 import type { StateCheckResult } from '../atomic/self-check.ts';
 
-/** Latencies lie between a tenth of a millisecond and some seconds. */
+/** Latencies range from about 0.1 ms to several seconds. */
 const LATENCY_BUCKETS_SECONDS = [
   0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5,
 ];
 
-/** A duration is counted with others: alone it takes longer than many of them together. */
+/**
+ * Durations are buffered and observed in batches of this size, which is cheaper than one at a time.
+ */
 const DURATIONS_TOGETHER = 256;
 
 const STATE_CHECK_RESULTS: readonly StateCheckResult[] = ['agrees', 'differs', 'undecided'];
 
-/** What is told when it happens, not read off at a scrape. */
+/** Records metrics when events occur, as opposed to metrics that are read at scrape time. */
 export type Recorder = {
   readonly recordWrite: (group: string, durationMs: number) => void;
   readonly recordRead: (group: string, durationMs: number) => void;
@@ -40,21 +42,21 @@ export function addRecordedMetrics(registry: Registry, groups: readonly string[]
   };
   const stateChecks = new Counter({
     name: 'atomic_state_checks_total',
-    help: 'Comparisons of the state of all members, which the leader makes.',
+    help: 'State hash comparisons across all members, run by the leader.',
     labelNames: ['group', 'result'],
     registers: [registry],
   });
-  // What is there before the first event shows that event as growth.
+  // Initialize the series to 0, so that Prometheus sees the first event as an increase.
   for (const group of groups) {
     for (const result of STATE_CHECK_RESULTS) stateChecks.inc({ group, result }, 0);
   }
   return {
     recordWrite: duration(
       'atomic_write_latency_seconds',
-      'From proposing a batch of writes to having applied it, on the leader.',
+      'Time from proposing a batch of writes to applying it, on the leader.',
     ),
-    recordRead: duration('atomic_read_latency_seconds', 'Confirming a batch of reads.'),
-    recordLogSync: duration('raft_log_sync_seconds', 'Making entries of the log durable.'),
+    recordRead: duration('atomic_read_latency_seconds', 'Time to confirm a batch of reads.'),
+    recordLogSync: duration('raft_log_sync_seconds', 'Time to sync log entries to disk.'),
     recordStateCheck: (group, result) => {
       stateChecks.inc({ group, result });
     },

@@ -3,16 +3,24 @@ import { createRequire } from 'node:module';
 import { plain, type HttpAnswer, type HttpRequest, type HttpRoutes } from './http-server.ts';
 import type { ClusterView } from './view.ts';
 
-/** What the routes show; the server implements it. */
+/** The data behind the HTTP routes, provided by the server. */
 export type MonitoringSource = {
   readonly groups: () => readonly string[];
-  /** The first sentence that says why the process should be replaced; undefined: it is fine. */
+  /**
+   * Returns the first failure that requires restarting the process, or undefined if it is healthy.
+   */
   readonly failure: () => string | undefined;
-  /** Why this server should get no traffic, by group; empty: it is ready. */
+  /**
+   * Returns the reasons why this server is not ready, one per group, or an empty list if it is
+   * ready.
+   */
   readonly notReady: () => readonly string[];
-  /** Undefined: no such group. */
+  /** Returns undefined if the group does not exist. */
   readonly view: (group: string, samplesMax: number) => Promise<ClusterView> | undefined;
-  /** braft's text form of one group, lines ended by "\n"; undefined: no such group. */
+  /**
+   * Returns a group's status in braft's text format ("
+   * " line ends), or undefined if the group does not exist.
+   */
   readonly raftStat: (group: string) => string | undefined;
   readonly metrics: () => Promise<{ readonly contentType: string; readonly body: string }>;
 };
@@ -20,7 +28,7 @@ export type MonitoringSource = {
 const SAMPLES_MAX = 600;
 const SAMPLES_DEFAULT = 60;
 
-/** The paths of a server's HTTP port. */
+/** Creates the routes of a server's HTTP port. */
 export function monitoringRoutes(source: MonitoringSource): HttpRoutes {
   const assets = loadAssets();
   return (request) => {
@@ -87,7 +95,9 @@ async function statusJson(source: MonitoringSource, request: HttpRequest): Promi
   return { status: 200, contentType: 'application/json; charset=utf-8', body };
 }
 
-/** braft's page: /raft_stat for all groups of this server, /raft_stat/GROUP for one. */
+/**
+ * Serves braft's status page: /raft_stat for all groups of this server, /raft_stat/GROUP for one.
+ */
 function raftStat(source: MonitoringSource, request: HttpRequest): HttpAnswer | undefined {
   const match = /^\/raft_stat(?:\/(.*))?$/.exec(request.path);
   if (match === null) return undefined;

@@ -2,7 +2,7 @@ import { Counter, Gauge, type Registry } from 'prom-client';
 import type { NodeState, NodeStatus, PeerStatus } from '../raft/index.ts';
 import { faultTolerance, isAnswering } from './fault-tolerance.ts';
 
-/** What one group on this server reports. */
+/** The current measurements of one group on this server. */
 export type GroupMeasurements = {
   readonly group: string;
   readonly status: NodeStatus;
@@ -17,14 +17,14 @@ const STATES: readonly NodeState[] = [
   ...(['error', 'uninitialized', 'shutting', 'shutdown'] as const),
 ];
 
-/** The numbers that are read off a node's status at each scrape: name, help, value. */
+/** Gauges read from a node's status at each scrape, as [name, help, value]. */
 const STATUS_GAUGES: readonly (readonly [string, string, (status: NodeStatus) => number])[] = [
   ['raft_term', 'Current term.', (status) => status.term],
   ['raft_is_leader', '1 on the leader.', (status) => Number(status.state === 'leader')],
   ['raft_has_leader', '1 when a leader is known.', (status) => Number(status.leader !== undefined)],
   [
     'raft_superseded',
-    '1 when a recovery has gone on without this disk.',
+    '1 if a recovery has reset the group to a new lineage without this member.',
     (status) => Number(status.state === 'superseded'),
   ],
   ['raft_joined', '0 while waiting to be added.', (status) => Number(status.identity.joined)],
@@ -43,7 +43,7 @@ const STATUS_GAUGES: readonly (readonly [string, string, (status: NodeStatus) =>
   ['raft_pending_tasks', 'Tasks proposed and not applied.', (status) => status.pendingTasks],
   [
     'raft_configuration_index',
-    'Index of the configuration in force.',
+    'Log index of the active configuration.',
     (status) => status.configuration.index,
   ],
   ['raft_voters', 'Voters.', (status) => status.configuration.configuration.voters.size],
@@ -51,12 +51,15 @@ const STATUS_GAUGES: readonly (readonly [string, string, (status: NodeStatus) =>
   ['raft_format_version', 'Active format version.', (status) => status.configuration.formatVersion],
   [
     'raft_election_timeout_seconds',
-    'A follower without a leader for this long campaigns.',
+    'Time without a leader after which a follower starts an election.',
     (status) => status.electionTimeoutMs / 1_000,
   ],
 ];
 
-/** What a leader says of each peer: name, help, value; undefined: nothing yet. */
+/**
+ * Gauges that a leader reports for each peer, as [name, help, value]. An undefined value is
+ * omitted.
+ */
 const PEER_GAUGES: readonly (readonly [
   string,
   string,
@@ -65,17 +68,17 @@ const PEER_GAUGES: readonly (readonly [
   ['raft_peer_match_index', 'Last index known to be on the peer.', (seen) => seen.matchIndex],
   [
     'raft_peer_lag_entries',
-    'Entries the peer lacks.',
+    'Entries that the peer has not yet replicated.',
     (seen, status) => Math.max(0, status.lastIndex - seen.matchIndex),
   ],
   [
     'raft_peer_answering',
-    '0 while the peer does not answer its leader.',
+    '1 if the peer has recently responded to the leader, otherwise 0.',
     (seen, status) => Number(isAnswering(seen, status)),
   ],
   [
     'raft_peer_last_contact_seconds',
-    'Time since the peer last answered this leader; none before its first answer.',
+    'Time since the peer last responded to this leader. Absent before its first response.',
     ({ lastContactMs }) => (lastContactMs === undefined ? undefined : lastContactMs / 1_000),
   ],
   [
@@ -90,7 +93,7 @@ const PEER_GAUGES: readonly (readonly [
   ],
 ];
 
-/** What is read off the groups at each scrape; `measure` is asked then. */
+/** Registers the metrics that are read from the groups. `measure` is called at each scrape. */
 export function addStatusMetrics(registry: Registry, measure: Measure): void {
   addStatusGauges(registry, measure);
   addFaultTolerance(registry, measure);
@@ -136,7 +139,7 @@ function addStatusGauges(registry: Registry, measure: Measure): void {
 function addFaultTolerance(registry: Registry, measure: Measure): void {
   const gauge: Gauge = new Gauge({
     name: 'raft_fault_tolerance',
-    help: 'Voters that may still fail without an outage; only the leader tells.',
+    help: 'Voters that can still fail without losing the quorum. Reported only by the leader.',
     labelNames: ['group'],
     registers: [registry],
     collect: () => {
@@ -157,7 +160,7 @@ function addPeerGauges(registry: Registry, measure: Measure): void {
   ];
   const peers: Gauge = new Gauge({
     name: 'raft_peers',
-    help: 'Peers this node replicates to; 0 when it does not lead.',
+    help: 'Peers that this node replicates to; 0 unless it is the leader.',
     labelNames: ['group'],
     registers,
     collect: () => {
@@ -171,7 +174,7 @@ function addPeerGauges(registry: Registry, measure: Measure): void {
       labelNames: ['group', 'peer'],
       registers,
       collect: () => {
-        // Peers come and go, and a former leader knows none.
+        // Drop the series of removed peers, and all series when this node is no longer the leader.
         gauge.reset();
         for (const { group, status } of measure()) {
           for (const [peer, seen] of peersOf(status)) {
@@ -188,7 +191,7 @@ function addCounts(registry: Registry, measure: Measure): void {
   const registers = [registry];
   const refused: Counter = new Counter({
     name: 'raft_refused_messages_total',
-    help: 'Messages of peers that were refused, by reason.',
+    help: 'Peer messages that were rejected, by reason.',
     labelNames: ['group', 'reason'],
     registers,
     collect: () => {

@@ -1,4 +1,4 @@
-// The status page: asks its own server once a second and draws the answer.
+// The status page: polls its own server once a second and renders the response.
 /* global document, fetch, getComputedStyle, history, location, matchMedia, setTimeout */
 /* global AbortSignal, Option, ResizeObserver, URLSearchParams, uPlot */
 
@@ -10,7 +10,7 @@ const element = (id) => document.getElementById(id);
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
 
-// Seconds since 1970 -> what happened in that second.
+// Maps Unix time in seconds to the measurements of that second.
 const seconds = new Map();
 const charts = {};
 let group = new URLSearchParams(location.search).get('group') ?? '';
@@ -33,7 +33,7 @@ function remember(view) {
 function rememberSample({ appliedOperations, intervalMs, writes }, { at, self }) {
   const second = seconds.get(at) ?? {};
   if (self) second.rate = (appliedOperations * 1000) / Math.max(intervalMs, 1);
-  // Only the leader measures writes; while leadership moves, whoever had more of them counts.
+  // Only the leader measures writes. During a leader change, use the member with more writes.
   if (writes.count > (second.writes?.count ?? 0)) second.writes = writes;
   seconds.set(at, second);
 }
@@ -137,9 +137,11 @@ function newRow(peer) {
 
 function noteOf(member) {
   if (!member.reachable) return '';
-  if (member.installingSnapshot) return 'receives a snapshot';
+  if (member.installingSnapshot) return 'installing a snapshot';
   if (member.status.readonly) return 'read-only';
-  return member.lastContactMs > SILENT_MS ? `silent for ${durationText(member.lastContactMs)}` : '';
+  return member.lastContactMs > SILENT_MS
+    ? `no response for ${durationText(member.lastContactMs)}`
+    : '';
 }
 
 function drawMember(row, member, range) {
@@ -326,7 +328,7 @@ function makeChart(id, lines, format, colour) {
     [[], ...lines.map(() => [])],
     target,
   );
-  const note = Object.assign(document.createElement('p'), { textContent: 'Nothing yet' });
+  const note = Object.assign(document.createElement('p'), { textContent: 'No data yet' });
   target.append(note);
   charts[id] = { plot, note };
 }
@@ -380,8 +382,8 @@ async function poll() {
   } catch {
     loaded = false;
     element('health').dataset.level = 'bad';
-    setText('health-title', 'This server does not answer');
-    setText('health-text', 'Trying again each second; the other members have this page too.');
+    setText('health-title', 'This server is not responding');
+    setText('health-text', 'Retrying every second. The other members also serve this page.');
   }
 }
 

@@ -1,6 +1,6 @@
 import type { ActivitySample } from '../observability/activity-log.ts';
 
-/** A group as one server sees it: the answer to /status.json and what the status page draws. */
+/** One server's view of a group: the response of /status.json, which the status page renders. */
 export type ClusterView = {
   readonly group: string;
   /** All groups of this server. */
@@ -10,16 +10,16 @@ export type ClusterView = {
     readonly version: string;
     readonly pid: number;
     readonly ready: boolean;
-    /** Why it is not ready; empty when it is. */
+    /** Why the server is not ready; empty if it is ready. */
     readonly reason: string;
   };
-  /** The leader that a reachable member names for the highest term. */
+  /** The leader of the highest term that a reachable member reports. */
   readonly leader: string | null;
   readonly term: number;
   readonly configurationIndex: number;
-  /** A change of members is under way. */
+  /** True while a membership change is in progress. */
   readonly changing: boolean;
-  /** Everyone in the configuration this server has, and this server, ordered by peer. */
+  /** This server and all members of its configuration, sorted by peer ID. */
   readonly members: readonly MemberView[];
 };
 
@@ -28,11 +28,11 @@ export type MemberView = {
   readonly self: boolean;
   readonly role: 'voter' | 'outgoing' | 'learner' | 'outsider';
   readonly reachable: boolean;
-  /** Why it is not reachable. */
+  /** Why the member is unreachable. */
   readonly error?: string;
   readonly status?: MemberStatusView;
   readonly activity?: MemberActivityView;
-  /** Milliseconds since it last answered the leader. */
+  /** Milliseconds since the member last responded to the leader. */
   readonly lastContactMs?: number;
   readonly installingSnapshot?: boolean;
 };
@@ -55,7 +55,7 @@ export type MemberActivityView = {
   readonly version: string;
   readonly uptimeMs: number;
   readonly memoryBytes: number;
-  /** `host:port` of its status page; empty: none. */
+  /** `host:port` of the member's status page; empty if it has none. */
   readonly httpAddress: string;
   readonly appliedOperations: number;
   readonly counters: number;

@@ -1,6 +1,6 @@
 import { LatencyHistogram, type LatencySummary } from './latency-histogram.ts';
 
-/** What happened in one interval of about a second. */
+/** Measurements of one interval of about a second. */
 export type ActivitySample = {
   /** Time from the end of the interval to now. */
   readonly ageMs: number;
@@ -8,25 +8,28 @@ export type ActivitySample = {
   readonly appliedOperations: number;
   readonly writes: LatencySummary;
   readonly reads: LatencySummary;
-  /** The longest that the event loop was held up. */
+  /** Longest event loop delay in the interval. */
   readonly loopDelayMaxMs: number;
 };
 
 export type ActivitySource = {
   /** Monotonic milliseconds. */
   now(): number;
-  /** Operations applied since the start; falls when a snapshot of another history is loaded. */
+  /**
+   * Returns the operations applied so far. May decrease when a snapshot of another lineage is
+   * loaded.
+   */
   appliedOperations(): number;
-  /** The longest delay of the event loop since the last call. */
+  /** Returns the longest event loop delay since the previous call. */
   loopDelayMaxMs(): number;
 };
 
 type Interval = Omit<ActivitySample, 'ageMs'> & { readonly endedAt: number };
 
-/** How many intervals are kept: ten minutes. */
+/** Number of intervals kept (ten minutes). */
 export const ACTIVITY_SAMPLES_MAX = 600;
 
-/** Keeps the last intervals of one group's activity on this server; the oldest are dropped. */
+/** Keeps the most recent activity samples of one group on this server. */
 export class ActivityLog {
   readonly #source: ActivitySource;
   readonly #writes = new LatencyHistogram();
@@ -41,7 +44,7 @@ export class ActivityLog {
     this.#appliedBefore = source.appliedOperations();
   }
 
-  /** A proposal made here was applied `durationMs` later. */
+  /** Records the time from proposing a write on this server to applying it. */
   recordWrite(durationMs: number): void {
     this.#writes.record(durationMs);
   }
@@ -50,7 +53,7 @@ export class ActivityLog {
     this.#reads.record(durationMs);
   }
 
-  /** Ends the interval under way and starts the next. */
+  /** Ends the current interval and starts the next. */
   endInterval(): void {
     const endedAt = this.#source.now();
     const applied = this.#source.appliedOperations();
@@ -69,7 +72,7 @@ export class ActivityLog {
     this.#appliedBefore = applied;
   }
 
-  /** The newest intervals, oldest first. */
+  /** Returns up to `samplesMax` of the newest samples, oldest first. */
   samples(samplesMax: number): readonly ActivitySample[] {
     const now = this.#source.now();
     const newest = samplesMax <= 0 ? [] : this.#intervals.slice(-samplesMax);

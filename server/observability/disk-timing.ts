@@ -3,8 +3,9 @@ import type { FileSystem } from '../raft/storage/fs/file-system.ts';
 import { forwardingFile, forwardingFileSystem } from '../raft/storage/fs/forwarding.ts';
 
 /**
- * The same file system, which also tells how long each sync of a file under `directory` took that
- * was opened to be written on. Files that are made whole and then renamed hold nobody up.
+ * Wraps a file system to report the duration of each sync of a file under `directory` that was
+ * opened in `write` mode. Files that are written whole and then renamed are not timed, because they
+ * do not delay requests.
  */
 export function timedFileSystem(
   fileSystem: FileSystem,

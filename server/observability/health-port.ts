@@ -3,9 +3,11 @@ import { RaftError, systemClock } from '../raft/index.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
 
 /**
- * The port that a supervisor probes (grpc.health.v1), open before any data is read. `startup`: the
- * groups have started. `liveness`: the process turns; it never depends on other members.
- * `readiness` and the empty name: this server should get calls. Supervisors speak no TLS.
+ * Serves grpc.health.v1 for probes. The port opens before any data is read and is always plaintext,
+ * because the kubelet's gRPC probes do not use TLS. The services are:
+ * - `startup`: the groups have started.
+ * - `liveness`: the event loop is running. Never depends on other members.
+ * - `readiness` and the empty name: this server should receive traffic.
  */
 export class HealthPort {
   readonly #port = new GrpcPort({ clock: systemClock });
@@ -20,14 +22,14 @@ export class HealthPort {
     this.#health.addToServer(this.#port);
   }
 
-  /** @throws RaftError EBUSY when the port cannot be listened on. */
+  /** @throws RaftError EBUSY if the server cannot listen on the port. */
   static async open(host: string, port: number): Promise<HealthPort> {
     const health = new HealthPort();
     try {
       await health.#port.listen(host, port);
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
-      const advice = 'this is the one of --health_port; 0: none';
+      const advice = 'choose another --health_port, or 0 to disable it';
       throw new RaftError('EBUSY', `${reason}; ${advice}`, { cause });
     }
     return health;
@@ -43,7 +45,7 @@ export class HealthPort {
     this.#health.setStatus('readiness', status);
   }
 
-  /** Ends the calls under way too: who watches would keep the port open. */
+  /** Also cancels active calls, because a Watch stream would keep the port open. */
   close(): Promise<void> {
     return this.#port.close(0);
   }

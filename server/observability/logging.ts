@@ -11,25 +11,25 @@ import type { LogFields, Logger } from '../raft/index.ts';
 /** The levels, most severe first. */
 export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
 
-/** Where finished lines go; without the line end. */
+/** Receives each formatted line, without its line terminator. */
 export type LogSink = (line: string) => void;
 
 export type LoggingOptions = {
   readonly level: LogLevel;
   readonly format: 'human' | 'json';
-  /** Milliseconds since 1970, for the time stamps and the rate limit. */
+  /** Returns Unix time in milliseconds, for timestamps and rate limiting. */
   readonly now: () => number;
-  /** Absent: the standard output. */
+  /** Defaults to standard output. */
   readonly sink?: LogSink;
 };
 
-/** Lines with the same level and message within one window; more are counted, not written. */
+/** Maximum lines with the same level and message per window. Further lines are only counted. */
 const SAME_LINES_MAX = 20;
 const WINDOW_MS = 10_000;
-/** Different messages watched at once; beyond that all are forgotten and the counting starts anew. */
+/** Maximum number of distinct messages tracked. When it is reached, all counts are reset. */
 const MESSAGES_WATCHED_MAX = 1000;
 
-/** The server's log: one line an event, for people or as JSON, by winston. */
+/** Creates the server's winston logger, which writes one human-readable or JSON line per event. */
 export function createServerLogger(options: LoggingOptions): Logger {
   const winston = createLogger({
     level: options.level,
@@ -39,7 +39,7 @@ export function createServerLogger(options: LoggingOptions): Logger {
   return limited(winston, options.now);
 }
 
-/** The format that `auto` stands for. */
+/** Resolves `auto` to `human` on a terminal and to `json` otherwise. */
 export function chosenFormat(
   given: 'auto' | 'human' | 'json',
   isTerminal: boolean,
@@ -66,7 +66,9 @@ function streamTo(sink: LogSink): Writable {
   });
 }
 
-/** Lets the first lines of a kind through and says later how many like them were left out. */
+/**
+ * Rate-limits repeated messages. The first line of the next window reports how many were omitted.
+ */
 function limited(winston: WinstonLogger, now: () => number): Logger {
   const seen = new Map<string, { since: number; count: number }>();
   const log = (level: LogLevel, message: string, fields: LogFields = {}): void => {
@@ -129,7 +131,9 @@ function quoted(value: string): string {
   return /^[\w.:@/+,-]+$/.test(value) ? value : `"${escaped(value).replaceAll('"', '\\"')}"`;
 }
 
-/** Line ends and control characters could forge lines or drive a terminal. */
+/**
+ * Escapes line breaks and control characters, which could forge log lines or control a terminal.
+ */
 function escaped(text: string): string {
   return text.replaceAll(/[\p{Cc}\u2028\u2029]/gu, (character) => {
     if (character === '\n') return '\\n';

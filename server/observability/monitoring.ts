@@ -11,7 +11,7 @@ import type { PeerObserver } from './peer-observer.ts';
 import { raftStat, type PeerId } from '../raft/index.ts';
 import { status as grpcStatus } from '@grpc/grpc-js';
 
-/** What monitoring needs of the running server. */
+/** The part of the running server that monitoring uses. */
 export type Monitored = {
   readonly groups: readonly GroupServer[];
   readonly options: ServerOptions;
@@ -21,7 +21,7 @@ export type Monitored = {
 
 const SAMPLES_MAX = 600;
 
-/** Everything the HTTP port shows, put together from the groups of this server. */
+/** Builds the data source of the HTTP port from this server's groups. */
 export function monitoringSource(
   server: Monitored,
   observer: PeerObserver,
@@ -43,7 +43,7 @@ export function monitoringSource(
   };
 }
 
-/** What the metrics show of each group, as of now. */
+/** Returns the current measurements of each group, for metrics. */
 export function measurements(groups: readonly GroupServer[]): readonly GroupMeasurements[] {
   return groups.map(({ group, node, stateMachine }) => ({
     group,
@@ -53,7 +53,7 @@ export function measurements(groups: readonly GroupServer[]): readonly GroupMeas
   }));
 }
 
-/** The handlers of atomic.v1.MonitoringService. */
+/** Creates the handlers of atomic.v1.MonitoringService. */
 export function monitoringService(server: Monitored): MonitoringServiceServer {
   return {
     getActivity: ({ request }, respond) => {
@@ -81,7 +81,9 @@ function failureOf({ groups }: Monitored): string | undefined {
   return undefined;
 }
 
-/** Why this server should get no calls, by group; empty: it should. */
+/**
+ * Returns the reasons why this server is not ready, one per group, or an empty list if it is ready.
+ */
 export function notReady({ groups, stopping }: Monitored): readonly string[] {
   if (stopping()) return ['the server is stopping'];
   return groups.flatMap(({ group, node }) => {

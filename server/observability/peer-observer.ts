@@ -14,10 +14,10 @@ import type { MemberActivityView, MemberStatusView } from '../http/view.ts';
 import { peerAddress, type PeerId } from '../raft/index.ts';
 import { metadataWith, type SharedSecret } from '../raft/transport/shared-secret.ts';
 
-/** A member that takes longer is shown as not reachable. */
+/** A member that takes longer to respond is shown as unreachable. */
 const ANSWER_TIMEOUT_MS = 1_000;
 
-/** A member that was moved has another address under its name, and is looked for soon. */
+/** A rescheduled member keeps its name but gets a new address, so resolve and reconnect quickly. */
 const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.dns_min_time_between_resolutions_ms': 1_000,
   'grpc.max_reconnect_backoff_ms': 2_000,
@@ -25,7 +25,9 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 
 type Clients = { readonly cli: CliServiceClient; readonly monitoring: MonitoringServiceClient };
 
-/** Asks other members how they are, so that one server's page shows the whole group. */
+/**
+ * Queries the status of other members, so that one server's status page can show the whole group.
+ */
 export class PeerObserver {
   readonly #clients = new Map<string, Clients>();
   readonly #secret: SharedSecret | undefined;

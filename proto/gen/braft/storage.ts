@@ -12,8 +12,8 @@ export const protobufPackage = "braft";
 export const protobufFileName = "braft/storage.proto";
 
 /**
- * braft's messages on disk, with the same wire bytes. Proto3 with explicit presence; fields from
- * 100 on are ours and unknown to braft, which skips them.
+ * braft's on-disk messages, with the same encoding (proto3 with explicit presence). Fields numbered
+ * 100 and above are Atomicraft extensions, which braft ignores.
  */
 
 export const FileSource = { FILE_SOURCE_LOCAL: 0, FILE_SOURCE_REFERENCE: 1, UNRECOGNIZED: -1 } as const;
@@ -33,7 +33,7 @@ export interface ConfigurationPBMeta {
   extension?: ConfigurationExtension | undefined;
 }
 
-/** What braft's configurations lack. */
+/** Configuration fields that braft does not have. */
 export interface ConfigurationExtension {
   learners: string[];
   incarnations: BoundMember[];

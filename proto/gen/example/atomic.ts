@@ -26,8 +26,8 @@ export const protobufFileName = "example/atomic.proto";
 /**
  * braft's example/atomic service, so that programs written for it need only a new address.
  *
- * Proto3 with explicit presence has the same wire bytes as braft's proto2; a server refuses a
- * request that lacks a field braft calls required, and always writes required fields itself.
+ * Proto3 with explicit presence has the same encoding as braft's proto2. The server rejects a
+ * request that lacks a field that braft requires, and always sets required fields in its responses.
  */
 
 /** Reads an id. Required in braft: id. */
@@ -35,7 +35,7 @@ export interface GetRequest {
   id?: bigint | undefined;
 }
 
-/** Stores a value and answers the one before. Required in braft: id, value. */
+/** Stores a value and returns the previous one. Required in braft: id, value. */
 export interface ExchangeRequest {
   id?: bigint | undefined;
   value?: bigint | undefined;
@@ -48,7 +48,7 @@ export interface CompareExchangeRequest {
   newValue?: bigint | undefined;
 }
 
-/** A reply without old_value is a redirect: nothing was proposed. Required in braft: success. */
+/** A response without old_value is a redirect: nothing was proposed. Required in braft: success. */
 export interface AtomicResponse {
   success?: boolean | undefined;
   id?: bigint | undefined;

@@ -3,15 +3,15 @@ import type { DeadlineSweep, Waiting } from '../service/deadlines.ts';
 type Held = Waiting & { readonly operations: number };
 
 /**
- * The streams that were refused as busy, and are not read until it is their turn. Reading a request only to
- * refuse it costs a good part of what doing it would: callers that go on regardless would take the time of what
- * was admitted, and of heartbeats.
+ * Queue of streams that are paused because their requests were rejected as busy. Reading and
+ * rejecting a request costs a large part of executing it, so clients that keep sending would take
+ * CPU time from admitted requests and from heartbeats.
  */
 export class Backpressure {
   readonly #deadlines: DeadlineSweep;
-  /** The oldest first. */
+  /** Paused streams, oldest first. */
   readonly #held = new Set<Held>();
-  /** Operations that have ended, and whose room no stream was resumed for yet. */
+  /** Capacity, in operations, that has been freed but not yet assigned to a paused stream. */
   #room = 0;
 
   constructor(deadlines: DeadlineSweep) {
@@ -19,8 +19,9 @@ export class Backpressure {
   }
 
   /**
-   * Calls `resume` once: when room was made for the streams before this one and for its `operations`, or at
-   * `deadline`, in the clock's milliseconds. The room is not reserved.
+   * Calls `resume` once: when enough capacity has been freed for all earlier streams and for
+   * `operations`, or at `deadline` (milliseconds on the service's clock). The capacity is not
+   * reserved.
    */
   hold(operations: number, deadline: number, resume: () => void): void {
     const expire = (): void => {
@@ -34,7 +35,7 @@ export class Backpressure {
     this.#deadlines.add(held);
   }
 
-  /** So many operations are no longer in flight; Infinity resumes all streams. */
+  /** Frees the capacity of completed operations. Pass Infinity to resume all streams. */
   release(operations: number): void {
     if (this.#held.size === 0) return;
     this.#room += operations;

@@ -11,13 +11,13 @@ import { grpcErrorOf, invalid, type Failure } from './failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { UnaryOperations, type UnaryResult } from './unary.ts';
 
-/** Failures that braft's clients understand as "ask the leader". */
+/** Status codes that are reported to braft's clients as a redirect to the leader. */
 const REDIRECTS: ReadonlySet<status> = new Set([status.FAILED_PRECONDITION, status.UNAVAILABLE]);
 
 /**
- * The handlers of example.AtomicService, as braft's example answers: required fields are always
- * written, and a reply without old_value is a redirect. Unlike braft's, a redirect is only given
- * when nothing was proposed; an unknown outcome is a gRPC error.
+ * Creates the handlers of example.AtomicService, which respond as braft's example does: required
+ * fields are always set, and a response without old_value is a redirect. Unlike in braft, a
+ * redirect is sent only if nothing was proposed; an unknown outcome is a gRPC error.
  */
 export function createBraftService(groups: ServedGroups) {
   return {

@@ -2,23 +2,25 @@ import type { Metadata, StatusObject } from '@grpc/grpc-js';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import type { CallMetadata } from './origin.ts';
 
-/** gRPC tells until when a caller waits, or for how many milliseconds. */
+/** A call's time limit, as an absolute deadline or as a timeout in milliseconds. */
 type TimedCall =
   | { getDeadline(): Date | number }
-  /** Undefined: it does not say. */
+  /** `timeoutMs` is undefined if the client set no timeout. */
   | { readonly timeoutMs: number | undefined };
 
-/** What the counters' services use of a unary call, however it came. */
+/** The part of a unary call that the counter services use. */
 export type UnaryCall<Request> = TimedCall & {
   readonly request: Request;
   readonly metadata: CallMetadata;
   sendMetadata(metadata: Metadata): void;
 };
 
-/** Answers a unary call, once. */
+/** Sends the response of a unary call. Must be called exactly once. */
 export type Answer<Response> = (error: StatusObject | null, response?: Response) => void;
 
-/** The deadline of a unary call on the core's clock; without one, the server's default. */
+/**
+ * Returns the deadline of a unary call on the core's clock, or the server's default if it has none.
+ */
 export function deadlineOf(call: TimedCall, core: AtomicServiceCore): number {
   const leftMs = timeLeftMs(call);
   return leftMs === undefined ? core.deadlineAfter(0) : core.clock.now() + leftMs;
@@ -28,6 +30,6 @@ function timeLeftMs(call: TimedCall): number | undefined {
   if ('timeoutMs' in call) return call.timeoutMs;
   const deadline = call.getDeadline();
   const at = typeof deadline === 'number' ? deadline : deadline.getTime();
-  // It is wall-clock time; what is left of it counts on any clock.
+  // The deadline is wall-clock time, so convert it to a duration, which is valid on any clock.
   return Number.isFinite(at) ? at - Date.now() : undefined;
 }

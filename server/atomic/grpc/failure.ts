@@ -2,36 +2,39 @@ import { Metadata, status, type StatusObject } from '@grpc/grpc-js';
 import { OutcomeDetail, OutcomeDetail_Outcome } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
 
-/** The binary trailer that says whether a failed call was proposed. */
+/** Name of the binary trailer that reports whether a failed call was proposed. */
 export const OUTCOME_TRAILER = 'atomic-outcome-bin';
 
-/** Why a request was not answered with a result, and whether it may have been executed. */
+/** Describes why a request failed and whether it may have been executed. */
 export type Failure = {
   readonly outcome: 'notProposed' | 'unknown';
   readonly status: status;
-  /** A Raft error's name, or SESSION_EXPIRED. */
+  /** The Raft error code, SESSION_EXPIRED or INTERNAL. */
   readonly reason: RaftErrorCode | 'SESSION_EXPIRED' | 'INTERNAL';
   readonly message: string;
-  /** The peer that leads, when known and another. */
+  /** Peer ID of the leader, if it is known and is not this node. */
   readonly leader?: string | undefined;
 };
 
-/** A request that certainly was not proposed. */
+/** Returns the failure of a request that was definitely not proposed. */
 export function notProposed(failure: Omit<Failure, 'outcome'>): Failure {
   return { outcome: 'notProposed', ...failure };
 }
 
-/** The request itself is wrong; repeating it cannot help. */
+/** Returns the failure of an invalid request, which retrying cannot fix. */
 export function invalid(message: string): Failure {
   return notProposed({ status: status.INVALID_ARGUMENT, reason: 'EINVAL', message });
 }
 
-/** A bound of this server is reached; later it may work. */
+/** Returns the failure of a request that exceeded a server limit; a later retry may succeed. */
 export function exhausted(reason: 'EBUSY' | 'ENOSPC', message: string): Failure {
   return notProposed({ status: status.RESOURCE_EXHAUSTED, reason, message });
 }
 
-/** This node does not lead: go to `leader`, or come back when there is one. */
+/**
+ * Returns a failure that redirects the client to `leader`, or asks it to retry if no leader is
+ * known.
+ */
 export function notLeader(leader: string | undefined): Failure {
   if (leader === undefined) {
     const message = 'no leader is known now; try again';
@@ -44,14 +47,16 @@ export function notLeader(leader: string | undefined): Failure {
 export const SESSION_EXPIRED: Failure = notProposed({
   status: status.FAILED_PRECONDITION,
   reason: 'SESSION_EXPIRED',
-  message: 'the session is unknown or has forgotten this serial: register another one',
+  message:
+    'the session is unknown or no longer holds the result for this sequence number: register a ' +
+    'new session',
 });
 
 export const WRITE_TIMED_OUT: Failure = {
   outcome: 'unknown',
   status: status.UNKNOWN,
   reason: 'ETIMEDOUT',
-  message: 'the deadline passed after the write was proposed: it may still happen',
+  message: 'the deadline passed after the write was proposed: it may still be applied',
 };
 
 export const TOO_LATE: Failure = notProposed({
@@ -66,17 +71,19 @@ export const STOPPING: Failure = notProposed({
   message: 'the server is stopping',
 });
 
-/** The state machine did not see an entry that the node says was applied. */
+/** The node reported an entry as applied, but the state machine did not fill in its results. */
 export const LOST_ANSWER: Failure = {
   outcome: 'unknown',
   status: status.UNKNOWN,
   reason: 'EIO',
-  message: 'the write was committed but its answer is lost',
+  message: 'the write was committed but its result is lost',
 };
 
 const EXHAUSTED: ReadonlySet<RaftErrorCode> = new Set(['EBUSY', 'ENOSPC', 'ETRANSFERLEADERSHIP']);
 
-/** What a failed proposal means. What is no RaftError may have happened anywhere on the way. */
+/**
+ * Converts the error of a failed proposal. Any error other than a RaftError has an unknown outcome.
+ */
 export function failureOfWrite(error: unknown, leader: string | undefined): Failure {
   if (!(error instanceof RaftError)) {
     const message = 'internal error';
@@ -98,14 +105,14 @@ export function failureOfWrite(error: unknown, leader: string | undefined): Fail
   return notProposed({ status: status.UNAVAILABLE, reason, message });
 }
 
-/** What a failed read means: it never changes anything, so it may always be repeated. */
+/** Converts the error of a failed read. Reads change nothing, so they are always safe to retry. */
 export function failureOfRead(error: unknown, leader: string | undefined): Failure {
   const failure = failureOfWrite(error, leader);
   if (failure.outcome === 'notProposed') return failure;
   return { ...failure, outcome: 'notProposed', status: status.UNAVAILABLE };
 }
 
-/** The failure as it goes into a batch's result and into the trailer. */
+/** Converts a failure to the message used in batch results and in the outcome trailer. */
 export function detailOf(failure: Failure): OutcomeDetail {
   const { outcome, message, reason, leader } = failure;
   return {
@@ -120,7 +127,7 @@ export function detailOf(failure: Failure): OutcomeDetail {
   };
 }
 
-/** The failure as a gRPC error with its trailer. */
+/** Converts a failure to a gRPC error with the outcome trailer. */
 export function grpcErrorOf(failure: Failure): StatusObject {
   const metadata = new Metadata();
   const detail = OutcomeDetail.encode(detailOf(failure)).finish();

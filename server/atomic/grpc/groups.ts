@@ -4,17 +4,20 @@ import type { AtomicServiceCore } from '../service/service-core.ts';
 import { grpcErrorOf, notProposed } from './failure.ts';
 import type { CallMetadata } from './origin.ts';
 
-/** The metadata by which a call names its group. */
+/** Metadata key that selects the group of a call. */
 export const GROUP_METADATA = 'atomic-group';
 
-/** What a group is found by, and answers with, before a stream begins. */
+/** The part of a streaming call needed to select its group, send metadata and reject it. */
 export type ServedStream = {
   readonly metadata: Metadata;
   sendMetadata(metadata: Metadata): void;
   emit(event: 'error', end: StatusObject): unknown;
 };
 
-/** The groups behind one port. A call that names none, as braft's clients do, is for the first. */
+/**
+ * Routes calls to the groups served on one port. A call without a group name (braft's clients send
+ * none) goes to the first group.
+ */
 export class ServedGroups {
   readonly #cores: ReadonlyMap<string, AtomicServiceCore>;
 
@@ -23,8 +26,8 @@ export class ServedGroups {
   }
 
   /**
-   * Serves a unary call with the group that it is for, or refuses it. The handler answers by the
-   * function that it is given.
+   * Passes a unary call to `handler` with the call's group, or rejects the call. The handler must
+   * respond through its second argument.
    */
   serve<Response>(
     call: UnaryCall<object>,
@@ -36,7 +39,7 @@ export class ServedGroups {
       done(this.#unknownGroup(call.metadata));
       return;
     }
-    // Not before the answer: it would take a packet of its own.
+    // Send the metadata together with the response; sending it earlier would cost an extra packet.
     const answer: Answer<Response> = (...answered) => {
       call.sendMetadata(core.origin.current());
       done(...answered);
@@ -47,7 +50,7 @@ export class ServedGroups {
     else answer(grpcErrorOf(refusal));
   }
 
-  /** Opens a stream with the group that it is for, or refuses it. */
+  /** Passes a stream to `handler` with the stream's group, or rejects the stream. */
   open(call: ServedStream, handler: (core: AtomicServiceCore) => void): void {
     const core = this.#find(call.metadata);
     if (core === undefined) {
@@ -60,14 +63,13 @@ export class ServedGroups {
     else call.emit('error', grpcErrorOf(refusal));
   }
 
-  /** The group that the call is for, or undefined when this server does not have it. */
+  /** Returns the call's group, or undefined if this server does not serve it. */
   #find(metadata: CallMetadata): AtomicServiceCore | undefined {
     const [named] = metadata.get(GROUP_METADATA);
     const [first] = this.#cores.values();
     return named === undefined ? first : this.#cores.get(String(named));
   }
 
-  /** Says that the call names a group which is not here. */
   #unknownGroup(metadata: CallMetadata): StatusObject {
     const [named = ''] = metadata.get(GROUP_METADATA);
     const known = [...this.#cores.keys()].join(', ');

@@ -7,13 +7,13 @@ import { peerAddress, type PeerId } from '../../raft/index.ts';
 
 const TIMEOUT_MS = 2_000;
 
-/** A member that was moved has another address under its name, and is looked for soon. */
+/** A rescheduled member keeps its name but gets a new address, so resolve and reconnect quickly. */
 const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.dns_min_time_between_resolutions_ms': 1_000,
   'grpc.max_reconnect_backoff_ms': 2_000,
 };
 
-/** Asks other members for the hash that they noted at a checkpoint: the self-check's port. */
+/** Fetches the state hash that other members recorded at a checkpoint, for the self-check. */
 export class HashClient implements Disposable {
   readonly #group: string;
   readonly #credentials: ChannelCredentials;
@@ -24,7 +24,9 @@ export class HashClient implements Disposable {
     this.#credentials = credentials;
   }
 
-  /** Undefined when the member keeps none for `index`; rejects when it does not answer. */
+  /**
+   * Resolves to undefined if the member has no hash for `index`; rejects if it does not respond.
+   */
   fetchHash(peer: PeerId, index: number): Promise<bigint | undefined> {
     const client = this.#clientOf(peer);
     const deadline = Date.now() + TIMEOUT_MS;

@@ -18,11 +18,11 @@ import { RaftError, type NodeApi, type SnapshotReader } from '../../raft/index.t
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 
-/** What the service needs of one group on this server. */
+/** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
   readonly node: Pick<NodeApi<Proposal>, 'snapshot'>;
   readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
-  /** The newest snapshot on disk; the service closes it. */
+  /** Opens the newest snapshot on disk. The service closes the reader. */
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
 };
 
@@ -31,7 +31,7 @@ type BackupCall = ServerWritableStream<BackupRequest, BackupResponse>;
 const CHUNK_BYTES = 256 * 1024;
 const BUSY_RETRY_MS = 20;
 
-/** The handlers of atomic.v1.MaintenanceService. */
+/** Creates the handlers of atomic.v1.MaintenanceService. */
 export function createMaintenanceService(
   groups: ReadonlyMap<string, MaintainedGroup>,
 ): MaintenanceServiceServer {
@@ -62,9 +62,9 @@ export function createMaintenanceService(
   };
 }
 
-/** Saves what is new, then streams the newest snapshot's files. */
+/** Takes a snapshot if the state has changed, then streams the files of the newest snapshot. */
 async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
-  // One that is being saved already may lack writes that were acknowledged before this call.
+  // A snapshot that is already in progress may lack writes that were acknowledged before this call.
   while (!(await trySnapshot(group))) {
     await setTimeout(BUSY_RETRY_MS);
     if (call.cancelled) return;
@@ -79,7 +79,7 @@ async function backUp(group: MaintainedGroup, call: BackupCall): Promise<void> {
   call.end();
 }
 
-/** False while another snapshot is saved or installed. */
+/** Returns false if another snapshot is being saved or installed. */
 async function trySnapshot({ node }: MaintainedGroup): Promise<boolean> {
   try {
     await node.snapshot();
@@ -104,7 +104,7 @@ async function streamFiles(reader: SnapshotReader, call: BackupCall): Promise<vo
       offset += data.length;
       ended = offset >= file.size;
       if (data.length === 0 && !ended) {
-        throw new RaftError('EIO', `the snapshot file ${file.name} is cut off`);
+        throw new RaftError('EIO', `the snapshot file ${file.name} is truncated`);
       }
       await send(call, {
         file: file.name,
@@ -121,7 +121,7 @@ async function streamFiles(reader: SnapshotReader, call: BackupCall): Promise<vo
   }
 }
 
-/** Waits while the client takes nothing; ends also when it is gone. */
+/** Writes a chunk and waits until the stream drains or the client disconnects. */
 function send(call: BackupCall, chunk: BackupResponse): Promise<void> {
   if (call.cancelled || call.write(chunk)) return Promise.resolve();
   return new Promise((resolve) => {

@@ -3,8 +3,8 @@ import { continues, type NodeApi, type Origin } from '../../raft/index.ts';
 import { notProposed, type Failure } from './failure.ts';
 
 /**
- * Where an answer comes from, in the initial metadata of every answer; and, but for the disk, what a
- * caller has seen, in the metadata of its calls. All percent-encoded.
+ * Metadata keys for the origin of a response, sent in its initial metadata. Clients send the
+ * lineage and cluster ID that they last saw under the same keys. All values are percent-encoded.
  */
 const KEYS = {
   lineage: 'atomic-lineage',
@@ -13,27 +13,28 @@ const KEYS = {
   superseded: 'atomic-superseded',
 } as const;
 
-/** What a call says of itself, in text. */
+/** Read access to a call's metadata. */
 export type CallMetadata = Pick<Metadata, 'get'>;
 
 type NodeOrigin = ReturnType<NodeApi<unknown>['origin']>;
 
-/** The stream began in another history than the one that its answers would come from now. */
+/** The group's lineage has changed since the stream was opened. */
 export const OTHER_HISTORY: Failure = notProposed({
   status: status.UNAVAILABLE,
   reason: 'ESTALE',
-  message: 'the group has gone on to another lineage since this stream began: open another one',
+  message: 'the group has moved to another lineage since this stream was opened: open a new stream',
 });
 
-/** Exactly-once sessions are numbered by the log: after a reset the number may be somebody else's. */
+/** A session ID is a log index, so after a reset the same ID may belong to another client. */
 const OTHER_SESSIONS: Failure = notProposed({
   status: status.UNAVAILABLE,
   reason: 'ESTALE',
   message:
-    'the group has gone on to another lineage than the caller has seen, and old sessions are void: register another one',
+    'the group has moved to a newer lineage than the client has seen, so old sessions are ' +
+    'invalid: register a new session',
 });
 
-/** What callers of one group are told of the history that answers them, and must not have outlived. */
+/** Builds the origin metadata of a group's responses and checks the origin that clients send. */
 export class OriginMetadata {
   readonly #origin: () => NodeOrigin;
   #of: NodeOrigin = { clusterId: '', lineage: '', incarnation: '' };
@@ -43,7 +44,10 @@ export class OriginMetadata {
     this.#origin = origin;
   }
 
-  /** For every answer. Made once: as long as it is the same object, the history is the same. */
+  /**
+   * Returns the metadata for a response. The object is cached: it stays the same while the origin
+   * does.
+   */
   current(): Metadata {
     const origin = this.#origin();
     const { clusterId, lineage, incarnation, superseded } = this.#of;
@@ -63,9 +67,9 @@ export class OriginMetadata {
   }
 
   /**
-   * Why nothing may be done for a caller: it has seen a history that has gone on from this one, or
-   * another one altogether. So an old majority does not even write for those who know better. Or it
-   * has not seen the latest one, and may number its writes.
+   * Returns a failure if the client has seen a later or an unrelated lineage, which keeps a
+   * superseded majority from serving clients that know of the reset. With `mayUseSession`, also
+   * returns a failure if the client has not yet seen the current lineage.
    */
   refusal(caller: CallMetadata, mayNumber: boolean): Failure | undefined {
     const seen = originOf(caller);
@@ -76,13 +80,16 @@ export class OriginMetadata {
         ? OTHER_SESSIONS
         : undefined;
     }
-    const text = `this server is of ${originText(this.#of)}`;
+    const text = `this server belongs to ${originText(this.#of)}`;
     const message = `${text}, and the caller has seen ${originText(seen)}`;
     return notProposed({ status: status.FAILED_PRECONDITION, reason: 'ESTALE', message });
   }
 }
 
-/** Text that no UTF-8 can hold becomes text that it can. */
+/**
+ * Percent-encodes `text`. The round trip through UTF-8 replaces lone surrogates, which cannot be
+ * encoded.
+ */
 function encoded(text: string): string {
   return encodeURIComponent(Buffer.from(text).toString());
 }

@@ -15,7 +15,7 @@ import { grpcErrorOf, invalid } from './failure.ts';
 import { SessionStream, consistencyOf, type SessionCall } from './session.ts';
 import { UnaryOperations, type UnaryResult } from './unary.ts';
 
-/** The handler of atomic.v1.AtomicService for streams of batches. */
+/** Creates the streaming handler (Session) of atomic.v1.AtomicService. */
 export function createAtomicStreams(groups: ServedGroups) {
   return {
     session: (call: SessionCall & ServedStream) => {
@@ -24,7 +24,7 @@ export function createAtomicStreams(groups: ServedGroups) {
   };
 }
 
-/** Those that answer one request each. */
+/** Creates the unary handlers of atomic.v1.AtomicService. */
 export function createAtomicCalls(groups: ServedGroups) {
   return {
     get: (call: UnaryCall<GetRequest>, done: Answer<GetResponse>) => {

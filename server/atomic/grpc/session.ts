@@ -20,7 +20,7 @@ export type SessionCall = {
   on(event: 'end' | 'drain' | 'cancelled' | 'error' | 'close', listener: () => void): unknown;
   /** Ends the call with a status. */
   emit(event: 'error', end: StatusObject): unknown;
-  /** False: nothing more should be written until `drain`. */
+  /** Returns false if the caller should wait for `drain` before writing more. */
   write(response: SessionResponse): boolean;
   pause(): unknown;
   resume(): unknown;
@@ -29,28 +29,29 @@ export type SessionCall = {
 
 const NO_BYTES = new Uint8Array(0);
 /**
- * All that our client has under way by default: none of its requests lies unread through more than one pause,
- * and callers that ask little hear at once that the server is busy.
+ * Number of operations rejected as busy after which a stream is paused. It equals our client's
+ * default in-flight limit, so none of its requests stays unread for more than one pause, and
+ * clients that send little learn at once that the server is busy.
  */
 export const REFUSED_UNTIL_PAUSE = 8_192;
 
 /**
- * One client's stream of batches. Results that come together leave in one message, in any order. What
- * is not yet answered is bounded by admission; while the client does not take its answers, and for a
- * while after much was refused as busy, no more requests are read.
+ * Serves one client's stream of batches. Results that complete together are sent in one message, in
+ * any order. Admission control bounds the pending batches. Reading pauses while the client does not
+ * consume its responses, and briefly after many operations were rejected as busy.
  */
 export class SessionStream {
   readonly #call: SessionCall;
   readonly #core: AtomicServiceCore;
   #results: BatchResult[] = [];
   #waiting = 0;
-  /** Operations refused as busy since it last waited for room. */
+  /** Operations rejected as busy since the stream last waited for capacity. */
   #refused = 0;
-  /** What has to come before more requests are read. */
+  /** The events that must occur before reading resumes. */
   readonly #pausedFor = new Set<'drain' | 'room'>();
-  /** The client sends nothing more. */
+  /** True once the client has closed its side of the stream. */
   #ended = false;
-  /** Why the server takes nothing more. */
+  /** Set once the server accepts no more batches; the stream will end with this failure. */
   #farewell: Failure | undefined;
   #gone = false;
 
@@ -64,7 +65,8 @@ export class SessionStream {
         this.#refuse();
         return;
       }
-      // What was taken before is still answered: the new history contains it.
+      // Batches accepted earlier still get their results, because the new lineage contains their
+      // entries.
       if (core.origin.current() !== origin) this.#farewell ??= OTHER_HISTORY;
       const bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
       const refusal = this.#farewell ?? core.refuseMessage(bytes);
@@ -89,12 +91,12 @@ export class SessionStream {
     }
   }
 
-  /** Ends the stream over a message that was not even read. */
+  /** Ends the stream because a message has too many batches to be decoded. */
   #refuse(): void {
     if (this.#gone) return;
     this.#gone = true;
-    const text = `a message of more than ${MESSAGE_BATCHES_MAX} batches: send several messages`;
-    // The error is about all that is unanswered, of which some may have been proposed.
+    const text = `the message has more than ${MESSAGE_BATCHES_MAX} batches: send several messages`;
+    // The error applies to all pending batches, and some of them may have been proposed.
     const isAnswered = this.#waiting === 0 && this.#results.length === 0;
     const outcome = isAnswered ? 'notProposed' : 'unknown';
     this.#call.emit('error', grpcErrorOf({ ...invalid(text), outcome }));
@@ -160,7 +162,7 @@ export class SessionStream {
     if (this.#gone) return;
     this.#results.push(result);
     if (this.#results.length > 1) return;
-    // Not with the next turn: what has arrived meanwhile would be worked on before this leaves.
+    // Use nextTick: in the next event loop turn, new input would be processed before these results.
     process.nextTick(() => {
       this.#send();
     });
@@ -178,7 +180,7 @@ export class SessionStream {
     if (this.#gone || (!this.#ended && this.#farewell === undefined)) return;
     if (this.#waiting > 0 || this.#results.length > 0) return;
     this.#gone = true;
-    // Every batch that was taken is answered: what the client still misses was not proposed.
+    // Every accepted batch has a result, so a batch without one was not proposed.
     if (this.#farewell === undefined) this.#call.end();
     else this.#call.emit('error', grpcErrorOf(this.#farewell));
   }
@@ -188,7 +190,7 @@ function bytesOf({ kinds, ids, expectedValues, newValues }: OperationBatch): num
   return kinds.length + ids.length + expectedValues.length + newValues.length;
 }
 
-/** What a request's consistency asks for; linearizable unless it says otherwise. */
+/** Converts a request's consistency level. The default is linearizable. */
 export function consistencyOf(consistency: Consistency): ReadConsistency {
   switch (consistency) {
     case Consistency.CONSISTENCY_LEASE:

@@ -6,15 +6,15 @@ import type { AtomicServiceCore } from '../service/service-core.ts';
 import type { Failure } from './failure.ts';
 import type { WriteId } from '../state/write-id.ts';
 
-/** What a single operation came to. */
+/** Result of a single operation. */
 export type UnaryResult =
   | { readonly ok: true; readonly done: boolean; readonly oldValue: bigint }
   | { readonly ok: false; readonly failure: Failure };
 
-/** When the caller stops waiting and how fresh a read must be. */
+/** The deadline (milliseconds on the core's clock) and, for an exactly-once write, its ID. */
 export type CallOptions = { readonly deadline: number; readonly writeId?: WriteId | undefined };
 
-/** Single operations over the batching core: a batch of one each. */
+/** Runs single operations on the batching core, each as a batch of one. */
 export class UnaryOperations {
   readonly #core: AtomicServiceCore;
 

@@ -9,17 +9,17 @@ import type { CounterMap } from '../state/counter-map.ts';
 import { INT64_BYTES } from '../state/int64.ts';
 import { exhausted, invalid, type Failure } from '../grpc/failure.ts';
 
-/** Bounds of the service of one group. */
+/** Limits of one group's service. */
 export type ServiceLimits = {
-  /** Bytes of operations in one message of a caller. */
+  /** Bytes of operations in one client message. */
   readonly messageBytesMax: number;
-  /** Operations in one batch of a caller. */
+  /** Operations in one client batch. */
   readonly batchOperationsMax: number;
-  /** Operations in one log entry; a larger batch still goes alone. */
+  /** Operations in one log entry. A larger batch is not split; it gets an entry of its own. */
   readonly entryOperationsMax: number;
-  /** Operations admitted and not yet answered. */
+  /** Operations admitted and not yet completed. */
   readonly inFlightOperationsMax: number;
-  /** Bytes of writes admitted and not yet answered. */
+  /** Bytes of writes admitted and not yet completed. */
   readonly inFlightBytesMax: number;
   /** Counters in the map. */
   readonly mapEntriesMax: number;
@@ -29,13 +29,13 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
   messageBytesMax: 4 * (1 << 20),
   batchOperationsMax: 65_536,
   entryOperationsMax: 8_192,
-  // More would only wait longer, and take memory.
+  // A higher limit would only add queueing delay and memory use.
   inFlightOperationsMax: 100_000,
   inFlightBytesMax: 64 * (1 << 20),
   mapEntriesMax: 16_777_216,
 };
 
-/** Counts what is in flight and decides whether more may come. */
+/** Admission control: counts in-flight operations and rejects requests that exceed a limit. */
 export class Admission {
   readonly #limits: ServiceLimits;
   readonly #counters: () => CounterMap;
@@ -45,8 +45,8 @@ export class Admission {
   #writes = 0;
 
   /**
-   * @param counters - the map as it is at the time of the call.
-   * @param released - told of operations that are no longer in flight.
+   * @param counters - returns the current map, which loading a snapshot replaces.
+   * @param released - called with the number of operations that are no longer in flight.
    */
   constructor(
     limits: ServiceLimits,
@@ -62,15 +62,15 @@ export class Admission {
     return this.#operations;
   }
 
-  /** Says why a message of this size is not taken, if it is not. */
+  /** Returns a failure if a message of this size is too large. */
   checkMessage(bytes: number): Failure | undefined {
     const { messageBytesMax } = this.#limits;
     if (bytes <= messageBytesMax) return undefined;
-    const text = `a message with ${bytes} bytes of operations; at most ${messageBytesMax} may come`;
+    const text = `the message has ${bytes} bytes of operations, but the limit is ${messageBytesMax}`;
     return invalid(`${text}: send smaller batches or raise message_bytes_max at the servers`);
   }
 
-  /** Counts a batch of writes in, or says why it must not be proposed. */
+  /** Admits a batch of writes, or returns why it must not be proposed. */
   admitWrite(columns: WriteColumns): Failure | undefined {
     const operations = columns.kinds.length;
     const refusal =
@@ -84,26 +84,26 @@ export class Admission {
     return undefined;
   }
 
-  /** The write was answered, or will never be. */
+  /** Releases the capacity of a write that has completed or failed. */
   releaseWrite(columns: WriteColumns): void {
     this.#writes -= columns.kinds.length;
     this.#bytes -= writeBytes(columns);
     this.#release(columns.kinds.length);
   }
 
-  /** Counts the opening of a session in, or says why not. */
+  /** Admits a session registration, or returns why it is rejected. */
   admitRegistration(): Failure | undefined {
     const refusal = this.#checkRoom(1, 0);
     if (refusal === undefined) this.#operations += 1;
     return refusal;
   }
 
-  /** The session is open, or will never be. */
+  /** Releases the capacity of a registration that has completed or failed. */
   releaseRegistration(): void {
     this.#release(1);
   }
 
-  /** Counts reads in, or says why not. `ids` is an int64 column. */
+  /** Admits a batch of reads, or returns why it is rejected. `ids` is an int64 column. */
   admitRead(ids: Uint8Array): Failure | undefined {
     const operations = ids.length / INT64_BYTES;
     if (!Number.isInteger(operations) || operations === 0) {
@@ -127,7 +127,9 @@ export class Admission {
   #checkRoom(operations: number, bytes: number): Failure | undefined {
     const { batchOperationsMax, inFlightOperationsMax, inFlightBytesMax } = this.#limits;
     if (operations > batchOperationsMax) {
-      return invalid(`a batch of ${operations} operations; at most ${batchOperationsMax} may come`);
+      return invalid(
+        `the batch has ${operations} operations, but the limit is ${batchOperationsMax}`,
+      );
     }
     if (this.#operations + operations > inFlightOperationsMax) {
       return exhausted('EBUSY', 'too many operations are in flight; try again later');
@@ -139,8 +141,8 @@ export class Admission {
   }
 
   /**
-   * The map must not outgrow its bound through what is already on the way. Every write in flight
-   * counts as one to a new id, but only close to the bound, and writes to present ids always pass.
+   * Rejects a batch that could grow the map beyond its limit, assuming that every in-flight write
+   * creates a counter. IDs are looked up only near the limit; writes to existing IDs always pass.
    */
   #checkSize({ ids, kinds }: WriteColumns): Failure | undefined {
     const { mapEntriesMax } = this.#limits;
@@ -153,11 +155,11 @@ export class Admission {
       if (!counters.find(view.getInt32(at, true), view.getInt32(at + 4, true))) absent++;
     }
     if (absent === 0 || absent <= room) return undefined;
-    return exhausted('ENOSPC', `the map is full: it may hold ${mapEntriesMax} counters`);
+    return exhausted('ENOSPC', `the map is full: the limit is ${mapEntriesMax} counters`);
   }
 }
 
-/** Whether all kinds of a batch are gets. */
+/** Returns true if every operation of a batch is a get. */
 export function allGets(kinds: Uint8Array): boolean {
   for (const kind of kinds) if (kind !== GET) return false;
   return true;
@@ -187,8 +189,9 @@ function checkWrite(columns: WriteColumns): Failure | undefined {
   const { sessionId, serial, lowestUnanswered } = writeId;
   const lastSerial = serial + kinds.length;
   if (![sessionId, lastSerial, lowestUnanswered].every(Number.isSafeInteger) || serial < 1) {
-    return invalid('write_id: serials start at 1 and end below 2^53');
+    return invalid('write_id: sequence numbers must be at least 1 and below 2^53');
   }
-  if (lowestUnanswered > serial) return invalid('write_id: lowest_unanswered is above the serial');
+  if (lowestUnanswered > serial)
+    return invalid('write_id: lowest_pending is greater than sequence');
   return undefined;
 }

@@ -6,15 +6,15 @@ import type { Failure } from '../grpc/failure.ts';
 import type { ServiceNode } from './service-node.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 
-/** What one caller asked for in one batch. Exactly one of the two calls follows, once. */
+/** One batch from one client. Either `succeeded` or `failed` is called, exactly once. */
 export type BatchRequest = {
-  /** In the clock's milliseconds. */
+  /** Milliseconds on the service's clock. */
   readonly deadline: number;
   readonly answered: (answers: AnswerColumns) => void;
   readonly failed: (failure: Failure) => void;
 };
 
-/** What the batching of reads and of writes stands on. */
+/** Dependencies shared by the read and write batchers. */
 export type BatcherPorts = {
   readonly node: ServiceNode;
   readonly stateMachine: AtomicStateMachine;

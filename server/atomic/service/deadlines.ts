@@ -1,12 +1,14 @@
 import type { Clock } from '../../raft/index.ts';
 
-/** How late a deadline may be noticed. */
+/** Maximum delay before a passed deadline is detected. */
 const SWEEP_INTERVAL_MS = 20;
 
-/** Something with a deadline, in the clock's milliseconds. */
+/** An item with a deadline, in milliseconds on the service's clock. */
 export type Waiting = { readonly deadline: number; readonly expire: () => void };
 
-/** Notices passed deadlines, with one timer for all, which runs only while something waits. */
+/**
+ * Expires items at their deadlines using one shared timer, which runs only while there are items.
+ */
 export class DeadlineSweep {
   readonly #clock: Clock;
   readonly #waiting = new Set<Waiting>();
@@ -17,7 +19,7 @@ export class DeadlineSweep {
     this.#clock = clock;
   }
 
-  /** Calls `expire` once when the deadline passes, unless removed before. */
+  /** Calls `expire` once when the deadline passes, unless the item is removed first. */
   add(waiting: Waiting): void {
     this.#waiting.add(waiting);
     if (this.#cancel === undefined) this.#arm();
@@ -28,7 +30,7 @@ export class DeadlineSweep {
     if (this.#closed) this.closeWhenIdle();
   }
 
-  /** Stops the timer as soon as nothing waits any more. */
+  /** Stops the timer as soon as no items remain. */
   closeWhenIdle(): void {
     this.#closed = true;
     if (this.#waiting.size > 0) return;

@@ -10,7 +10,7 @@ type Applied = SingleResult & {
   readonly index: number;
 };
 
-/** Logs an operation of braft's shape after it was applied. */
+/** Logs an applied operation from an entry in braft's format. */
 export function logSingle(
   logger: Logger,
   applied: {
@@ -24,7 +24,7 @@ export function logSingle(
   logger.info(lineOf({ ...result, name, id: command.id, index }));
 }
 
-/** Logs the operations of a batch after it was applied, a line for each. */
+/** Logs the operations of an applied batch, one line each. */
 export function logBatch(
   logger: Logger,
   applied: {
@@ -57,7 +57,7 @@ export function logBatch(
   }
 }
 
-/** The line that braft's example writes under the same flag. */
+/** Formats the line that braft's example logs with --log_applied_task. */
 function lineOf({ name, id, index, success, oldValue, newValue }: Applied): string {
   return (
     `Handled operation ${name} on id=${id} at log_index=${index} success=${Number(success)} ` +

@@ -6,14 +6,14 @@ import type { BatcherPorts, BatchRequest } from './batching.ts';
 import type { Waiting } from './deadlines.ts';
 import { TOO_LATE, failureOfRead, type Failure } from '../grpc/failure.ts';
 
-/** The reads of one caller. */
+/** A batch of reads from one client. */
 export type ReadRequest = BatchRequest & {
   /** An int64 column. */
   readonly ids: Uint8Array;
   readonly consistency: ReadConsistency;
 };
 
-/** Confirms all reads of one turn of the event loop by one ReadIndex (dissertation §6.4). */
+/** Confirms all reads of one event loop turn with a single ReadIndex (dissertation §6.4). */
 export class ReadBatcher {
   readonly #ports: BatcherPorts;
   readonly #turn: Record<ReadConsistency, PendingRead[]> = {
@@ -26,7 +26,7 @@ export class ReadBatcher {
     this.#ports = ports;
   }
 
-  /** Takes an admitted request. */
+  /** Queues an admitted request. */
   add(request: ReadRequest): void {
     const { consistency } = request;
     if (this.#turn[consistency].length === 0) {
@@ -45,7 +45,7 @@ export class ReadBatcher {
     try {
       await node.readIndex({ consistency });
     } catch (error) {
-      // Who may ask any member is not sent to the leader.
+      // Any member can serve a `member` read, so do not redirect the client to the leader.
       const failure = failureOfRead(error, consistency === 'member' ? undefined : leader());
       for (const read of reads) read.fail(failure);
       return;
@@ -57,7 +57,7 @@ export class ReadBatcher {
   }
 }
 
-/** One request on its way. Its caller hears of it once. */
+/** An in-flight read request. It notifies its client exactly once. */
 class PendingRead implements Waiting {
   readonly #request: ReadRequest;
   readonly #ports: Pick<BatcherPorts, 'admission' | 'deadlines'>;
@@ -83,7 +83,7 @@ class PendingRead implements Waiting {
     this.#request.failed(failure);
   }
 
-  /** Answers with what the counters hold now; the number of reads done. */
+  /** Responds with the current counter values and returns the number of reads served. */
   answerFrom(counters: CounterMap): number {
     if (this.#told) return 0;
     this.#finish();

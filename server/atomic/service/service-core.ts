@@ -15,28 +15,33 @@ export type AtomicServiceOptions = {
   readonly node: ServiceNode;
   readonly stateMachine: AtomicStateMachine;
   readonly clock: Clock;
-  /** Proposes with the term of this leadership (braft check_term). */
+  /**
+   * Rejects a proposal if the term has changed since this node became leader (braft check_term).
+   */
   readonly checkTerm?: boolean; // true
   readonly limits?: Partial<ServiceLimits>;
   readonly sessionLimits?: SessionLimits;
-  /** For callers that name no deadline. */
+  /** Timeout for requests that have no deadline. */
   readonly requestTimeoutMs?: number; // 5000
-  /** Told how long an entry of writes took from proposing to applied. */
+  /** Called with the time from proposing an entry of writes to applying it. */
   readonly onWriteLatency?: (durationMs: number, operations: number) => void;
-  /** Told how long confirming a batch of reads took. */
+  /** Called with the time that confirming a batch of reads took. */
   readonly onReadLatency?: (durationMs: number, operations: number) => void;
 };
 
 const REQUEST_TIMEOUT_MS = 5_000;
-/** A group that gets nothing done still says so, well within the second that callers wait by default. */
+/**
+ * Maximum pause of a stream, so that a stalled group still reports that it is busy well within the
+ * client's default timeout of one second.
+ */
 const HELD_MS_MAX = 250;
 
 /**
- * The service behind all protocols, for one group: admits requests, puts what arrives in one turn
- * of the event loop into one log entry or one read round, and answers.
+ * The protocol-independent counter service of one group. It admits requests, combines those that
+ * arrive in one event loop turn into one log entry or one read round, and returns the results.
  */
 export class AtomicServiceCore {
-  /** What every caller is told of where its answers come from. */
+  /** The origin (lineage, cluster ID and incarnation) that is sent with every response. */
   readonly origin: OriginMetadata;
   readonly #options: AtomicServiceOptions;
   readonly #admission: Admission;
@@ -86,32 +91,40 @@ export class AtomicServiceCore {
     return this.#admission.operationsInFlight;
   }
 
-  /** The peer that leads, when known and another. */
+  /** Returns the leader's peer ID, if it is known and is not this node. */
   leader(): string | undefined {
     const { node } = this.#options;
     const leader = node.leaderId();
     return leader === node.peer ? undefined : leader;
   }
 
-  /** The deadline of a request that arrives now, in the clock's milliseconds. */
+  /**
+   * Returns the deadline of a request that arrives now, in milliseconds on `clock`. 0 selects the
+   * default timeout.
+   */
   deadlineAfter(timeoutMs: number): number {
     const fallback = this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
     return this.#options.clock.now() + (timeoutMs > 0 ? timeoutMs : fallback);
   }
 
-  /** Says why a message with this many bytes of operations is not taken, if it is not. */
+  /** Returns a failure if a message with this many bytes of operations is too large. */
   refuseMessage(bytes: number): Failure | undefined {
     return this.#admission.checkMessage(bytes);
   }
 
-  /** Proposes with whatever else arrives in this turn. A refusal comes before this returns. */
+  /**
+   * Proposes the writes with all others of this event loop turn. A rejection is reported
+   * synchronously.
+   */
   write(request: WriteRequest): void {
     const refusal = this.#refuseWrite(request.columns, request.deadline);
     if (refusal !== undefined) request.failed(refusal);
     else this.#writes.add(request);
   }
 
-  /** Reads once the state is known to be recent enough. A refusal comes before this returns. */
+  /**
+   * Reads once the state is confirmed to be recent enough. A rejection is reported synchronously.
+   */
   read(request: ReadRequest): void {
     const refusal =
       this.#refuseNow(request.deadline) ??
@@ -123,7 +136,7 @@ export class AtomicServiceCore {
     else this.#reads.add(request);
   }
 
-  /** For a stream of which so many operations were refused as busy: calls `resume` when it should be read again. */
+  /** Calls `resume` when a stream that had `operations` rejected as busy should be read again. */
   whenRoom(operations: number, resume: () => void): void {
     if (this.operationsInFlight === 0) resume();
     else this.#backpressure.hold(operations, this.clock.now() + HELD_MS_MAX, resume);
@@ -148,14 +161,19 @@ export class AtomicServiceCore {
     }
   }
 
-  /** Calls `listener` when the service closes, or soon if it has; the returned function forgets it. */
+  /**
+   * Calls `listener` when the service closes, or in a microtask if it is already closed. Returns a
+   * function that removes the listener.
+   */
   onClose(listener: () => void): () => void {
     if (this.#stopped) queueMicrotask(listener);
     this.#closeListeners.add(listener);
     return () => this.#closeListeners.delete(listener);
   }
 
-  /** Takes nothing more; streams end. What is in flight is still answered. Idempotent. */
+  /**
+   * Stops accepting requests and ends the streams. In-flight requests still complete. Idempotent.
+   */
   close(): void {
     this.#stopped = true;
     this.#backpressure.release(Infinity);

@@ -1,7 +1,7 @@
 import type { NodeApi } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 
-/** What the service needs of a node. */
+/** The part of a Raft node that the service uses. */
 export type ServiceNode = Pick<
   NodeApi<Proposal>,
   'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'origin'

@@ -1,20 +1,25 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { AtomicServiceService, SessionRequest } from '../../../proto/gen/atomic/v1/atomic.ts';
 
-/** Batches in one message. Each takes far more memory than bytes, so bytes alone do not bound it. */
+/**
+ * Maximum batches in one message. A decoded batch is much larger than its encoding, so a byte limit
+ * is not enough.
+ */
 export const MESSAGE_BATCHES_MAX = 16_384;
 
 const BATCHES_FIELD = 1;
-/** Of an empty one: its tag and its length. */
+/** Encoded size of an empty batch: its tag and its length. */
 const BATCH_BYTES_MIN = 2;
 
-/** atomic.v1.AtomicService, with Session messages read by `sessionRequestFrom`. */
+/**
+ * Definition of atomic.v1.AtomicService that decodes Session messages with `sessionRequestFrom`.
+ */
 export const ATOMIC_SERVICE = {
   ...AtomicServiceService,
   session: { ...AtomicServiceService.session, requestDeserialize: sessionRequestFrom },
 } as const;
 
-/** Reads a message; of one with too many batches, only one more than are allowed. */
+/** Decodes a Session message, stopping after `MESSAGE_BATCHES_MAX + 1` batches. */
 export function sessionRequestFrom(bytes: Uint8Array): SessionRequest {
   if (bytes.length < MESSAGE_BATCHES_MAX * BATCH_BYTES_MIN) return SessionRequest.decode(bytes);
   const reader = new BinaryReader(bytes);

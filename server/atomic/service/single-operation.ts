@@ -1,7 +1,7 @@
 import type { Command } from '../state/command.ts';
 import type { CounterMap } from '../state/counter-map.ts';
 
-/** What one operation of braft's shape came to; for a get old and new value are the same. */
+/** Result of one operation in braft's format. For a get, the old and new values are equal. */
 export type SingleResult = {
   readonly success: boolean;
   readonly oldValue: bigint;

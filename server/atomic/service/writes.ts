@@ -12,7 +12,7 @@ import {
   type Failure,
 } from '../grpc/failure.ts';
 
-/** The writes of one caller. */
+/** A batch of writes from one client. */
 export type WriteRequest = BatchRequest & { readonly columns: WriteColumns };
 
 export type WriteBatcherPorts = BatcherPorts & {
@@ -20,7 +20,7 @@ export type WriteBatcherPorts = BatcherPorts & {
   readonly entryOperationsMax: number;
 };
 
-/** Puts all writes of one turn of the event loop, whoever sent them, into one log entry. */
+/** Combines the writes of all clients in one event loop turn into one log entry. */
 export class WriteBatcher {
   readonly #ports: WriteBatcherPorts;
   #turn: PendingWrite[] = [];
@@ -29,7 +29,7 @@ export class WriteBatcher {
     this.#ports = ports;
   }
 
-  /** Takes an admitted request; it is proposed at the end of the turn. */
+  /** Queues an admitted request, which is proposed at the end of the turn. */
   add(request: WriteRequest): void {
     if (this.#turn.length === 0) {
       this.#ports.clock.afterPendingInput(() => {
@@ -83,7 +83,10 @@ export class WriteBatcher {
   }
 }
 
-/** One request on its way. Its caller hears of it once, whatever comes later. */
+/**
+ * An in-flight write request. It notifies its client exactly once, even if it completes after its
+ * deadline.
+ */
 class PendingWrite implements Waiting {
   readonly #request: WriteRequest;
   readonly #ports: Pick<BatcherPorts, 'admission' | 'deadlines'>;
@@ -107,7 +110,7 @@ class PendingWrite implements Waiting {
     return this.#request.deadline;
   }
 
-  /** Its room stays taken until the entry is done: the write is still on its way. */
+  /** Reports a timeout but keeps the admitted capacity, because the entry is still in flight. */
   readonly expire = (): void => {
     this.#told = true;
     this.#request.failed(WRITE_TIMED_OUT);

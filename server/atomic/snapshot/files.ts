@@ -7,15 +7,15 @@ import { SnapshotFormatError } from './format.ts';
 import { snapshotBlocks, type FrozenState } from './save.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 
-/** Our file within a snapshot. */
+/** Name of the state file in a snapshot. */
 const COUNTERS_FILE = 'counters.bin';
-/** The file of braft's example. */
+/** Name of the state file in a snapshot of braft's example. */
 const BRAFT_FILE = 'data';
 
 const WRITE_BYTES = 1 << 20;
 const READ_BYTES = 1 << 20;
 
-/** A new file, written from its start to its end. */
+/** A new file that is written sequentially. */
 export type NewFile = {
   appendFile(bytes: Uint8Array): Promise<void>;
   close(): Promise<void>;
@@ -26,7 +26,7 @@ export type CreateFile = (path: string) => Promise<NewFile>;
 
 export const createOnDisk: CreateFile = (path) => open(path, 'w');
 
-/** Writes the snapshot's file, in pieces of about a megabyte. */
+/** Writes the snapshot's state file in chunks of about 1 MiB. */
 export async function writeSnapshotFile(
   writer: SnapshotWriter,
   frozen: FrozenState,
@@ -52,9 +52,9 @@ export async function writeSnapshotFile(
 }
 
 /**
- * Reads the state from a snapshot written by us or by braft's example.
+ * Reads the state from a snapshot written by this server or by braft's example.
  *
- * @throws SnapshotFormatError when it holds neither file, or a damaged one.
+ * @throws SnapshotFormatError if the state file is missing or corrupt.
  */
 export async function readSnapshotFiles(
   reader: SnapshotReader,
@@ -64,8 +64,8 @@ export async function readSnapshotFiles(
   if (names.has(COUNTERS_FILE)) return loadSnapshot(pieces(reader, COUNTERS_FILE), budget);
   if (names.has(BRAFT_FILE)) return loadBraftText(pieces(reader, BRAFT_FILE), budget);
   throw new SnapshotFormatError(
-    `the snapshot holds neither ${COUNTERS_FILE} nor ${BRAFT_FILE}: ` +
-      `it is not one of counters (files: ${[...names].join(', ')})`,
+    `the snapshot holds neither ${COUNTERS_FILE} nor ${BRAFT_FILE}: it is not a snapshot of ` +
+      `counters (files: ${[...names].join(', ')})`,
   );
 }
 

@@ -3,9 +3,9 @@ import { INT64_BYTES, readSafeInteger, writeSafeInteger } from '../state/int64.t
 import type { SessionLimits } from '../limits.ts';
 import type { AnswerBlock, Session } from '../state/sessions.ts';
 
-// A snapshot file is a row of blocks: type (1 byte), length of the payload (4), CRC32C of the two
-// and the payload (4), payload. All numbers are little-endian. First the header, then one block
-// for each session, then blocks of counters, then the end.
+// A snapshot file is a sequence of blocks. A block is: type (1 byte), payload length (4), CRC32C of
+// type, length and payload (4), payload. All numbers are little-endian. The file holds the header
+// block, one block per session, the counter blocks and the end block, in that order.
 
 export const HEADER_BLOCK = 1;
 export const SESSION_BLOCK = 2;
@@ -15,18 +15,18 @@ export const END_BLOCK = 4;
 export const BLOCK_HEADER_BYTES = 9;
 /** Id and value, 8 bytes each. */
 export const COUNTER_BYTES = 16;
-/** Counters in every block but the last: fixed, so that equal states give equal bytes. */
+/** Counters in every block except the last. Fixed, so that equal states produce identical files. */
 export const COUNTERS_PER_BLOCK = 4_096;
-/** No block of ours is larger; what claims to be is damaged. */
+/** The writer never produces a larger payload, so a larger length indicates corruption. */
 const PAYLOAD_BYTES_MAX = 1 << 28;
 
-/** "ATOMICR" and the version of the format. */
+/** "ATOMICR" followed by the format version. */
 const MAGIC = Uint8Array.of(0x41, 0x54, 0x4f, 0x4d, 0x49, 0x43, 0x52, 1);
 const HEADER_BYTES = 40;
 const SESSION_HEADER_BYTES = 28;
 const ANSWERS_HEADER_BYTES = 12;
 
-/** The file cannot be loaded: damaged, cut off, or of a version that this program cannot read. */
+/** The snapshot file is corrupt, truncated or of an unsupported version. */
 export class SnapshotFormatError extends Error {
   override readonly name = 'SnapshotFormatError';
 }
@@ -35,11 +35,11 @@ export type SnapshotHeader = {
   readonly counters: number;
   readonly sessions: number;
   readonly limits: SessionLimits;
-  /** Of the whole state; checked after loading. */
+  /** Hash of the whole state, verified after loading. */
   readonly hash: bigint;
 };
 
-/** A block with its checksum; `payload` is copied. */
+/** Encodes a block with its checksum. `payload` is copied. */
 export function encodeBlock(type: number, payload: Uint8Array): Uint8Array {
   const block = new Uint8Array(BLOCK_HEADER_BYTES + payload.length);
   block.set(payload, BLOCK_HEADER_BYTES);
@@ -56,9 +56,9 @@ export function sealBlock(block: Uint8Array, type: number): void {
 }
 
 /**
- * The block at the start of `bytes`; undefined when it goes on beyond their end.
+ * Decodes the block at the start of `bytes`, or returns undefined if the block is incomplete.
  *
- * @throws SnapshotFormatError on a wrong checksum.
+ * @throws SnapshotFormatError if the length or the checksum is wrong.
  */
 export function decodeBlock(
   bytes: Uint8Array,
@@ -88,10 +88,10 @@ export function encodeHeader(header: SnapshotHeader): Uint8Array {
   return encodeBlock(HEADER_BLOCK, payload);
 }
 
-/** @throws SnapshotFormatError when it is not a header that this program knows. */
+/** @throws SnapshotFormatError if the payload is not a header of a supported version. */
 export function decodeHeader(payload: Uint8Array): SnapshotHeader {
   if (payload.length !== HEADER_BYTES || MAGIC.some((byte, at) => payload[at] !== byte)) {
-    throw new SnapshotFormatError('not a snapshot of counters in a known version');
+    throw new SnapshotFormatError('not a snapshot of counters, or of an unsupported version');
   }
   const view = viewOf(payload);
   return {
@@ -126,15 +126,16 @@ export function encodeSession(session: Session): Uint8Array {
   return encodeBlock(SESSION_BLOCK, payload);
 }
 
-/** @throws SnapshotFormatError when lengths do not add up. */
+/** @throws SnapshotFormatError if the lengths in the payload are inconsistent. */
 export function decodeSession(payload: Uint8Array): Session {
   const view = viewOf(payload);
-  if (payload.length < SESSION_HEADER_BYTES) throw new SnapshotFormatError('a session is cut off');
+  if (payload.length < SESSION_HEADER_BYTES)
+    throw new SnapshotFormatError('a session is truncated');
   const blocks: AnswerBlock[] = [];
   let at = SESSION_HEADER_BYTES;
   for (let left = view.getUint32(24, true); left > 0; left--) {
     if (at + ANSWERS_HEADER_BYTES > payload.length) {
-      throw new SnapshotFormatError('the answers of a session are cut off');
+      throw new SnapshotFormatError('the results of a session are truncated');
     }
     const count = view.getUint32(at + 8, true);
     const statusesAt = at + ANSWERS_HEADER_BYTES;

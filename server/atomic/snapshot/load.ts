@@ -14,16 +14,16 @@ import {
 } from './format.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 
-/** The pieces of a file in order. */
+/** The chunks of a file, in order. */
 export type FilePieces = AsyncIterable<Uint8Array>;
 
-/** Capacity is only a hint, so a damaged count must not make us reserve memory without end. */
+/** Caps the preallocation, so that a corrupt counter count cannot exhaust memory. */
 const CAPACITY_HINT_MAX = 1 << 24;
 
 /**
- * Reads one of our snapshot files.
+ * Reads a snapshot file in this server's format.
  *
- * @throws SnapshotFormatError when anything in it is damaged or missing.
+ * @throws SnapshotFormatError if the file is corrupt or incomplete.
  */
 export async function loadSnapshot(pieces: FilePieces, budget: TurnBudget): Promise<AtomicState> {
   const loader = new SnapshotLoader();
@@ -41,13 +41,13 @@ export async function loadSnapshot(pieces: FilePieces, budget: TurnBudget): Prom
 }
 
 /**
- * Reads the text that braft's example writes: a line `<id> <value>` for each counter.
+ * Reads the text format of braft's example: one line `<id> <value>` per counter.
  *
- * @throws SnapshotFormatError on a line that is none.
+ * @throws SnapshotFormatError on an invalid line.
  */
 export async function loadBraftText(pieces: FilePieces, budget: TurnBudget): Promise<AtomicState> {
   const state = new AtomicState();
-  // A character for each byte: what is no digit is refused with its line.
+  // Latin-1 decodes any byte, so invalid input is reported together with its line.
   const decoder = new TextDecoder('latin1');
   let rest = '';
   for await (const piece of pieces) {
@@ -67,7 +67,7 @@ class SnapshotLoader {
   #ended = false;
 
   take(type: number, payload: Uint8Array): void {
-    if (this.#ended) throw new SnapshotFormatError('there are blocks after the end');
+    if (this.#ended) throw new SnapshotFormatError('there are blocks after the end block');
     if (type === HEADER_BLOCK) {
       this.#start(payload);
       return;
@@ -82,9 +82,9 @@ class SnapshotLoader {
 
   finish(): AtomicState {
     const state = this.#state;
-    if (state === undefined || !this.#ended) throw new SnapshotFormatError('the file is cut off');
+    if (state === undefined || !this.#ended) throw new SnapshotFormatError('the file is truncated');
     if (state.counters.size !== this.#header?.counters || state.hash() !== this.#header.hash) {
-      throw new SnapshotFormatError('the state does not have the hash that the header states');
+      throw new SnapshotFormatError('the loaded state does not match the hash in the header');
     }
     return state;
   }
@@ -100,7 +100,7 @@ class SnapshotLoader {
 
 function storeCounters({ counters }: AtomicState, payload: Uint8Array): void {
   if (payload.length % COUNTER_BYTES !== 0) {
-    throw new SnapshotFormatError('a counter is cut off');
+    throw new SnapshotFormatError('a counter is truncated');
   }
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
   for (let at = 0; at < payload.length; at += COUNTER_BYTES) {
@@ -113,7 +113,9 @@ function takeLine(state: AtomicState, line: string): void {
   const match = /^(-?\d{1,19}) (-?\d{1,19})\r?$/.exec(line);
   const [, id, value] = match ?? [];
   if (id === undefined || value === undefined) {
-    throw new SnapshotFormatError(`not a line of a snapshot: "${line.slice(0, 60)}"`);
+    throw new SnapshotFormatError(
+      `invalid snapshot line "${line.slice(0, 60)}": expected "<id> <value>"`,
+    );
   }
   state.counters.set(int64(id), int64(value));
 }

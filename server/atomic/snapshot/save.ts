@@ -16,15 +16,15 @@ import {
 import type { Session } from '../state/sessions.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 
-/** The state as of one moment; release it when it is written. */
+/** A point-in-time view of the state. Release `counters` after writing the snapshot. */
 export type FrozenState = {
   readonly counters: FrozenCounters;
-  /** The header, encoded. */
+  /** The encoded header block. */
   readonly header: Uint8Array;
   readonly sessions: readonly Session[];
 };
 
-/** Fixes what a snapshot will hold. Writes that come later do not show. */
+/** Captures the state for a snapshot. Later writes do not affect the result. */
 export function freezeState(state: AtomicState): FrozenState {
   const { counters, sessions } = state;
   const header = encodeHeader({
@@ -36,7 +36,9 @@ export function freezeState(state: AtomicState): FrozenState {
   return { counters: counters.freeze(), header, sessions: sessions.freeze() };
 }
 
-/** The bytes of a snapshot file, block by block; gives way to others when the budget is spent. */
+/**
+ * Generates the blocks of a snapshot file, yielding to the event loop whenever the budget is spent.
+ */
 export async function* snapshotBlocks(
   frozen: FrozenState,
   budget: TurnBudget,
@@ -67,7 +69,7 @@ export async function* snapshotBlocks(
   yield encodeBlock(END_BLOCK, new Uint8Array(0));
 }
 
-/** The counters as braft's example writes them into a snapshot: `<id> <value>` lines. */
+/** Generates the counters in the snapshot format of braft's example: `<id> <value>` lines. */
 export async function* braftText(
   frozen: FrozenCounters,
   budget: TurnBudget,

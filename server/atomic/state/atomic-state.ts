@@ -8,23 +8,23 @@ import { StateHash } from './state-hash.ts';
 
 const COMBINED_HASH_SEED = 4;
 
-/** Some operations in a row of a section, and where their answers go. */
+/** A range of consecutive operations in a section, and the position of their results. */
 type Run = { readonly first: number; readonly count: number; readonly answersAt: number };
 
 /**
- * All that is replicated: the counters and the exactly-once table. What a write does depends on
- * nothing but this state and the entry, so that every member comes to the same.
+ * The replicated state: the counters and the exactly-once session table. The effect of a write
+ * depends only on this state and the entry, so all members reach the same state.
  */
 export class AtomicState {
   readonly counters: CounterMap;
   readonly sessions = new Sessions();
 
-  /** @param capacity - counters to make room for at the start. */
+  /** @param capacity - number of counters to preallocate memory for. */
   constructor(capacity = 0) {
     this.counters = new CounterMap(capacity);
   }
 
-  /** 64-bit hash of everything in here. */
+  /** Returns a 64-bit hash of the whole state. */
   hash(): bigint {
     const combined = new StateHash(COMBINED_HASH_SEED);
     const [sessions, answers] = this.sessions.hashes();
@@ -37,7 +37,10 @@ export class AtomicState {
     return combined.value();
   }
 
-  /** Executes all sections of a batch in order; the entry is at `index`. No `answers`: nobody asks for them. */
+  /**
+   * Executes the sections of the batch at log `index` in order. `results` is undefined if no client
+   * waits for them.
+   */
   applyBatch(sections: readonly Section[], index: number, answers: Answers | undefined): void {
     let answersAt = 0;
     let number = 0;
@@ -45,7 +48,7 @@ export class AtomicState {
       const { count, writeId } = section;
       const run = { first: 0, count, answersAt: answers === undefined ? 0 : answersAt };
       if (writeId === undefined) this.#execute(section, run, answers);
-      // A session keeps its answers on every member.
+      // Every member stores a session's results, even if no client waits for them here.
       else if (
         !this.#executeOnce(section, run, { index, answers: answers ?? new Answers(count) })
       ) {
@@ -56,7 +59,10 @@ export class AtomicState {
     }
   }
 
-  /** False when the session has expired; nothing was executed then. */
+  /**
+   * Executes the writes that the session has not seen. Returns false, executing nothing, if it has
+   * expired.
+   */
   #executeOnce(
     section: Section,
     whole: Run,
@@ -103,7 +109,7 @@ export class AtomicState {
         (readWord(data, expectedAt + offset) === oldLow &&
           readWord(data, expectedAt + offset + 4) === oldHigh);
       answers?.set(answer, matches ? DONE : MISMATCH, oldLow, oldHigh);
-      // A failed compare-exchange leaves an absent id absent.
+      // A failed compare-exchange does not create the counter.
       if (!matches) continue;
       counters.store(readWord(data, newAt + offset), readWord(data, newAt + offset + 4));
     }

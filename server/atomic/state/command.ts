@@ -7,7 +7,9 @@ import { INT64_BYTES, readSafeInteger, readWord, writeSafeInteger, writeWord } f
 import type { SessionLimits } from '../limits.ts';
 import type { WriteId } from './write-id.ts';
 
-/** The first byte of a log entry's data. 1 to 3 are braft's; a number never changes its meaning. */
+/**
+ * Command types, the first byte of a log entry's data. 1 to 3 are braft's. Never reuse a number.
+ */
 export const GET = 1;
 export const EXCHANGE = 2;
 export const COMPARE_EXCHANGE = 3;
@@ -22,18 +24,18 @@ const WRITE_ID_BYTES = 24;
 const HAS_WRITE_ID = 1;
 const COLUMNS_BYTES_PER_OPERATION = 1 + 3 * INT64_BYTES;
 
-/** The writes of one caller, in columns as they came over the wire. */
+/** One client's batch of writes, in the columns of the wire format. */
 export type WriteColumns = {
   /** EXCHANGE or COMPARE_EXCHANGE. */
   readonly kinds: Uint8Array;
   readonly ids: Uint8Array;
   readonly expectedValues: Uint8Array;
   readonly newValues: Uint8Array;
-  /** Makes them exactly-once. */
+  /** Present for exactly-once writes. */
   readonly writeId?: WriteId | undefined;
 };
 
-/** Where the columns of one section lie within the entry's bytes. */
+/** One client's writes within a batch entry, as byte offsets of its columns in `data`. */
 export type Section = {
   readonly data: Uint8Array;
   readonly count: number;
@@ -44,7 +46,9 @@ export type Section = {
   readonly writeId: WriteId | undefined;
 };
 
-/** A log entry's data, decoded. The sections of a batch look into the data and copy nothing. */
+/**
+ * The decoded data of a log entry. The sections of a batch refer to the data without copying it.
+ */
 export type Command =
   | { readonly type: 'get'; readonly id: bigint }
   | { readonly type: 'exchange'; readonly id: bigint; readonly value: bigint }
@@ -59,12 +63,14 @@ export type Command =
   | { readonly type: 'checkpoint' }
   | { readonly type: 'verdict'; readonly index: number; readonly hash: bigint };
 
-/** The bytes cannot be a command: another program wrote them, or they are damaged. */
+/** The data is not a valid command: it is corrupt or was written by another program or version. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
-/** One operation as braft's example writes it: every required field, zero included. */
+/**
+ * Encodes one operation as braft's example does, writing every required field even if it is zero.
+ */
 export function encodeBraftCommand(
   command: Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>,
 ): Uint8Array {
@@ -78,13 +84,13 @@ export function encodeBraftCommand(
   }
 }
 
-/** Bytes that a section of `operations` writes takes in a batch. */
+/** Returns the encoded size in bytes of a section with `operations` writes. */
 export function sectionBytes(operations: number, writeId: WriteId | undefined): number {
   const id = writeId === undefined ? 0 : WRITE_ID_BYTES;
   return SECTION_HEADER_BYTES + id + operations * COLUMNS_BYTES_PER_OPERATION;
 }
 
-/** The writes of several callers as the data of one entry, in the order given. */
+/** Encodes the writes of several clients, in the given order, as the data of one entry. */
 export function encodeBatch(sections: readonly WriteColumns[]): Uint8Array {
   let bytes = BATCH_HEADER_BYTES;
   for (const { kinds, writeId } of sections) bytes += sectionBytes(kinds.length, writeId);
@@ -105,12 +111,14 @@ export function encodeRegisterSession(limits: SessionLimits): Uint8Array {
   return data;
 }
 
-/** Makes every member note the hash of its state at this entry. */
+/** Encodes a checkpoint, at which every member records its state hash. */
 export function encodeCheckpoint(): Uint8Array {
   return Uint8Array.of(CHECKPOINT);
 }
 
-/** States the hash that a majority of the voters noted at an earlier checkpoint. */
+/**
+ * Encodes a verdict: the hash that a majority of the voters recorded at the checkpoint at `index`.
+ */
 export function encodeVerdict(index: number, hash: bigint): Uint8Array {
   const data = new Uint8Array(17);
   const view = new DataView(data.buffer);
@@ -120,7 +128,7 @@ export function encodeVerdict(index: number, hash: bigint): Uint8Array {
   return data;
 }
 
-/** @throws CommandError when the operation is unknown or the rest does not fit it. */
+/** @throws CommandError if the command type is unknown or the data is malformed. */
 export function decodeCommand(data: Uint8Array): Command {
   switch (data[0]) {
     case GET:
@@ -144,7 +152,10 @@ export function decodeCommand(data: Uint8Array): Command {
   }
 }
 
-/** Where the first id of a batch lies, if the batch is sound; undefined for any other command. */
+/**
+ * Returns the offset of a batch's first ID without validating the batch, or undefined for other
+ * commands.
+ */
 export function firstIdAt(data: Uint8Array): number | undefined {
   if (data[0] !== BATCH) return undefined;
   const writeId = data[BATCH_HEADER_BYTES + 4] === HAS_WRITE_ID ? WRITE_ID_BYTES : 0;
@@ -193,7 +204,7 @@ function decodeBraftCommand(operation: number, message: Uint8Array): Command {
     };
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    throw new CommandError(`the request of operation ${operation} is damaged: ${reason}`);
+    throw new CommandError(`the request of operation ${operation} is corrupt: ${reason}`);
   }
 }
 
@@ -209,7 +220,7 @@ function decodeSections(data: Uint8Array): Section[] {
   let at = BATCH_HEADER_BYTES;
   for (let number = 0; number < count; number++) {
     const section = decodeSection(data, at);
-    // Most have one, and the first push would make room for seventeen.
+    // Most batches have one section, and a push onto an empty array would allocate 17 slots.
     if (number === 0) sections = [section];
     else sections.push(section);
     at = section.newAt + section.count * INT64_BYTES;

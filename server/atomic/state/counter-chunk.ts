@@ -1,33 +1,36 @@
 import { hashOfId } from './state-hash.ts';
 
 /**
- * Slots of a chunk: few enough that copying or splitting one takes microseconds, and enough that ten
- * million counters are not too many objects for the garbage collector, which stops everything else.
+ * Slots per chunk. Small enough that copying or splitting a chunk takes microseconds, and large
+ * enough that ten million counters need few objects, which keeps garbage collection pauses short.
  */
 export const CHUNK_SLOTS = 2_048;
-/** A chunk with more counters than this is split. */
+/** Load factor at which a chunk is split. */
 const LOAD_MAX = 0.8;
 const WORDS_PER_SLOT = 4;
 const CACHE_LINE_WORDS = 16;
-/** Bits of a hash by which counters are sorted first: about one counter for each of their values. */
+/** Hash bits used for the first sorting pass, chosen to give about one counter per bucket. */
 const BUCKET_BITS = 11;
 
 /**
- * The counters whose hashes share their first `depth` bits, by open addressing. A slot is four
- * 32-bit words: the halves of the id and of the value, lower one first. A free slot is all zero, so that
- * a search reads one place in memory.
+ * An open-addressing hash table of the counters whose hashes share their first `depth` bits. A slot
+ * is four 32-bit words: the low and high halves of the ID, then of the value. A free slot is all
+ * zero, so a lookup needs no separate occupancy array.
  */
 export class CounterChunk {
   readonly depth: number;
-  /** The map's version when the chunk was made; a snapshot of a later version must not see writes. */
+  /**
+   * The map's version when the chunk was created. The map copies a chunk before writing to it if a
+   * snapshot with a later version is open.
+   */
   readonly version: number;
   readonly words: Int32Array;
   readonly slots: number;
   count = 0;
-  /** Where the id 0 is, whose slot may look free; -1: not in this chunk. */
+  /** Slot of ID 0, which would otherwise look free; -1 if the ID is not in this chunk. */
   #slotOfZero = -1;
 
-  /** Empty; in new memory unless given `words`. */
+  /** Creates an empty chunk, in `words` if given. */
   constructor(shape: {
     readonly depth: number;
     readonly version: number;
@@ -41,18 +44,18 @@ export class CounterChunk {
     this.words = words ?? new Int32Array(slots * WORDS_PER_SLOT);
   }
 
-  /** Whether one more counter would make searches long. */
+  /** True if the chunk has reached its maximum load factor. */
   get full(): boolean {
     return this.count >= this.slots * LOAD_MAX;
   }
 
-  /** Whether there is a counter in the slot. */
+  /** Returns true if the slot is occupied. */
   holds(slot: number): boolean {
     const at = slot * WORDS_PER_SLOT;
     return ((this.words[at] ?? 0) | (this.words[at + 1] ?? 0)) !== 0 || slot === this.#slotOfZero;
   }
 
-  /** The slot that holds the id, or the free one where it belongs. */
+  /** Returns the slot that holds the ID, or the free slot where it would be inserted. */
   slotOf(hash: number, idLow: number, idHigh: number): number {
     const { words } = this;
     const mask = this.slots - 1;
@@ -65,7 +68,9 @@ export class CounterChunk {
     return slot;
   }
 
-  /** Reads where a search for the hash begins, and a cache line further; the result means nothing. */
+  /**
+   * Prefetches the first slot for `hash` and the next cache line. The return value is meaningless.
+   */
   touch(hash: number): number {
     const { words, slots } = this;
     const last = slots * WORDS_PER_SLOT - 1;
@@ -73,7 +78,7 @@ export class CounterChunk {
     return (words[at] ?? 0) ^ (words[(at + CACHE_LINE_WORDS) & last] ?? 0);
   }
 
-  /** Puts an id that is not here into the free slot that `slotOf` found; its value is 0. */
+  /** Inserts a new ID with value 0 into the free slot returned by `slotOf`. */
   occupy(slot: number, idLow: number, idHigh: number): void {
     const at = slot * WORDS_PER_SLOT;
     const { words } = this;
@@ -83,7 +88,7 @@ export class CounterChunk {
     this.count++;
   }
 
-  /** The same counters in memory of their own. */
+  /** Returns a copy that shares no memory with this chunk. */
   copy(version: number): CounterChunk {
     const { depth, slots } = this;
     const copy = new CounterChunk({ depth, version, slots, words: this.words.slice() });
@@ -92,7 +97,7 @@ export class CounterChunk {
     return copy;
   }
 
-  /** The same counters in twice the slots. */
+  /** Returns a copy with twice as many slots. */
   enlarged(version: number): CounterChunk {
     const large = new CounterChunk({ depth: this.depth, version, slots: this.slots * 2 });
     this.#shareOut(large, large);
@@ -100,9 +105,9 @@ export class CounterChunk {
   }
 
   /**
-   * The counters whose hash goes on with a 0, and those whose hash goes on with a 1.
+   * Splits the counters into two chunks by the next bit of their hash (0, then 1).
    *
-   * @param spare - a chunk that nobody reads any more; its memory is used again.
+   * @param spare - a chunk that is no longer read, whose memory is reused.
    */
   split(version: number, spare: CounterChunk | undefined): readonly [CounterChunk, CounterChunk] {
     const depth = this.depth + 1;
@@ -113,12 +118,12 @@ export class CounterChunk {
   }
 
   /**
-   * The occupied slots in the order of (hash, id): the same for the same counters, whatever
-   * happened before. Ids order as unsigned halves, upper one first.
+   * Returns the occupied slots sorted by (hash, ID), an order that does not depend on the insertion
+   * order. IDs compare as unsigned 64-bit numbers.
    */
   sortedSlots(): Int32Array {
     const order = this.#slotsByBucket();
-    // By insertion, for only those of one bucket are out of order.
+    // Insertion sort is fast here, because only slots within one bucket are out of order.
     for (let end = 1; end < order.length; end++) {
       const moving = order[end] ?? 0;
       let at = end;
@@ -130,7 +135,7 @@ export class CounterChunk {
     return order;
   }
 
-  /** A counting sort by the bits that follow the prefix. */
+  /** Sorts the occupied slots by the hash bits that follow the prefix (counting sort). */
   #slotsByBucket(): Int32Array {
     const ends = new Int32Array(2 ** BUCKET_BITS);
     for (let slot = 0; slot < this.slots; slot++) {

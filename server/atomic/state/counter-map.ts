@@ -2,28 +2,30 @@ import { CHUNK_SLOTS, CounterChunk } from './counter-chunk.ts';
 import { fromHalves, highHalf, lowHalf } from './int64.ts';
 import { StateHash, hashOfId } from './state-hash.ts';
 
-/** Prefix bits at which chunks grow instead of splitting; honest ids stay far below. */
+/**
+ * Prefix length at which chunks grow instead of splitting. Only deliberately colliding IDs reach
+ * it.
+ */
 const DEPTH_MAX = 20;
-/** Load of the chunks that are made at the start, so that the first ones need not split. */
+/** Target load factor of preallocated chunks, low enough that they do not split early. */
 const INITIAL_LOAD = 0.6;
 const COUNTER_HASH_SEED = 1;
 
-/** The counters as of one moment; writes that come later do not show. Release it after use. */
+/** A point-in-time view of the counters, unaffected by later writes. Release it after use. */
 export type FrozenCounters = {
   readonly size: number;
-  /** In the order of the hashes that they hold. */
+  /** Sorted by hash prefix. */
   readonly chunks: readonly CounterChunk[];
   /** Lets the map write to these chunks again. Idempotent. */
   release(): void;
 };
 
 /**
- * The replicated counters: int64 to int64, without an object per counter.
+ * The replicated counters: a map from int64 to int64 that allocates no object per counter.
  *
- * Extendible hashing over small chunks: the directory holds, for every prefix of `#depth` hash
- * bits, the chunk of that prefix. A full chunk is split in two, so growing never stops the world;
- * a snapshot takes the chunks as they are, and whoever writes to such a chunk first copies it.
- * An id that was ever stored stays present, also with the value 0.
+ * Uses extendible hashing over small chunks: the directory maps every `#depth`-bit hash prefix to a
+ * chunk. A full chunk is split in two, so growth never causes a long pause. Snapshots share the
+ * chunks, which are then copied on write. An ID stays present once stored, even with the value 0.
  */
 export class CounterMap {
   #directory: CounterChunk[];
@@ -31,22 +33,24 @@ export class CounterMap {
   #size = 0;
   #version = 1;
   readonly #frozen = new Set<number>();
-  /** The newest version that a snapshot still reads; older chunks are copied before a write. */
+  /** Version of the newest open snapshot. Older chunks are copied before a write. */
   #protectedVersion = 0;
-  /** The chunk that was split last, unless a snapshot reads it: growing leaves no garbage. */
+  /**
+   * The most recently split chunk, unless a snapshot reads it. The next split reuses its memory.
+   */
   #spare: CounterChunk | undefined;
 
-  /** Of all (id, value) pairs present. */
+  /** Hash of all (ID, value) pairs. */
   readonly hash = new StateHash(COUNTER_HASH_SEED);
 
-  /** What `find` saw: the value's halves; 0 when absent. */
+  /** Low and high half of the value from the last `find`; 0 if the ID was absent. */
   valueLow = 0;
   valueHigh = 0;
   #foundId = { low: 0, high: 0, hash: 0 };
   #foundChunk: CounterChunk;
   #foundSlot = 0;
 
-  /** @param capacity - counters to make room for at the start; no limit. */
+  /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
     const chunks = Math.ceil(capacity / (CHUNK_SLOTS * INITIAL_LOAD));
     this.#depth = Math.min(DEPTH_MAX, Math.max(0, Math.ceil(Math.log2(Math.max(1, chunks)))));
@@ -61,16 +65,16 @@ export class CounterMap {
     return this.#size;
   }
 
-  /** Bytes of the chunks, for metrics. */
+  /** Memory used by the chunks in bytes, for metrics. */
   get bytes(): number {
     let bytes = 0;
     for (const { words } of this.#chunks()) bytes += words.byteLength;
     return bytes;
   }
 
-  /** Looks an id up; the value is then in `valueLow` and `valueHigh`. */
+  /** Looks up an ID, sets `valueLow` and `valueHigh`, and returns whether the ID is present. */
   find(idLow: number, idHigh: number): boolean {
-    // Signed, for V8 makes an object of a number from 2^31 up.
+    // Keep the hash signed, because V8 allocates numbers from 2^31 up on the heap.
     const hash = hashOfId(idLow, idHigh) | 0;
     const chunk = this.#chunkOf(hash);
     const slot = chunk.slotOf(hash, idLow, idHigh);
@@ -86,18 +90,20 @@ export class CounterMap {
     return present;
   }
 
-  /** Reads the memory that `find` will need for the first `count` hashes. Spoils what the last one saw. */
+  /**
+   * Prefetches the slots of the first `count` hashes. Invalidates the result of the last `find`.
+   */
   touch(hashes: Int32Array, count: number): void {
     let seen = 0;
     for (let at = 0; at < count; at++) {
       const hash = hashes[at] ?? 0;
       seen ^= this.#chunkOf(hash).touch(hash);
     }
-    // What is not used would not be read.
+    // Use the result, so that the compiler cannot eliminate the reads.
     this.valueLow = seen;
   }
 
-  /** Stores a value for the id of the last `find`, which no other call may have followed. */
+  /** Stores a value for the ID of the last `find`. No other method may be called in between. */
   store(valueLow: number, valueHigh: number): void {
     const { low, high } = this.#foundId;
     const present = this.#foundChunk.holds(this.#foundSlot);
@@ -118,7 +124,7 @@ export class CounterMap {
     this.valueHigh = valueHigh;
   }
 
-  /** The value of an id, or undefined when it was never stored. */
+  /** Returns the value of an ID, or undefined if it was never stored. */
   get(id: bigint): bigint | undefined {
     const present = this.find(lowHalf(id), highHalf(id));
     return present ? fromHalves(this.valueLow, this.valueHigh) : undefined;
@@ -129,7 +135,7 @@ export class CounterMap {
     this.store(lowHalf(value), highHalf(value));
   }
 
-  /** The counters as of now, for a snapshot that reads them while writes go on. */
+  /** Returns a point-in-time view that a snapshot can read while writes continue. */
   freeze(): FrozenCounters {
     const version = ++this.#version;
     this.#frozen.add(version);
@@ -152,14 +158,15 @@ export class CounterMap {
     }
   }
 
-  /** The first `#depth` bits of a hash; two shifts, since one by 32 would shift by 0. */
+  /** Returns the first `#depth` bits of a hash. Uses two shifts, because `>>> 32` shifts by 0. */
   #prefixOf(hash: number): number {
     return (hash >>> 1) >>> (31 - this.#depth);
   }
 
   #chunkOf(hash: number): CounterChunk {
     const chunk = this.#directory[this.#prefixOf(hash)];
-    if (chunk === undefined) throw new Error('the directory lacks a prefix');
+    if (chunk === undefined)
+      throw new Error(`the counter directory has no chunk for prefix ${this.#prefixOf(hash)}`);
     return chunk;
   }
 
@@ -191,7 +198,9 @@ export class CounterMap {
     this.#depth++;
   }
 
-  /** Puts chunks, each for an equal share, in the place of the chunk that holds `hash`. */
+  /**
+   * Replaces the chunk that holds `hash`, dividing its directory entries equally among `chunks`.
+   */
   #replace(hash: number, chunks: readonly CounterChunk[]): void {
     const width = 2 ** (this.#depth - this.#chunkOf(hash).depth);
     const start = this.#prefixOf(hash) - (this.#prefixOf(hash) % width);

@@ -4,15 +4,15 @@ import type { CounterMap } from './counter-map.ts';
 import { INT64_BYTES, readWord } from './int64.ts';
 import { hashOfId } from './state-hash.ts';
 
-// A large table is in no cache, and each search would wait for memory before the next begins. Touched in a
-// short loop, many counters are fetched at once.
+// A large map does not fit in the CPU cache, so consecutive lookups would each wait for memory.
+// Touching many slots in a tight loop first lets the CPU fetch them in parallel.
 
-/** Counters that are fetched together. */
+/** Number of counters prefetched at a time. */
 export const PREFETCH_COUNTERS = 32;
 
 const hashes = new Int32Array(PREFETCH_COUNTERS);
 
-/** Fetches the first counter of each of the next entries. Changes nothing, whatever they hold. */
+/** Prefetches the first counter of each upcoming entry. Safe for malformed entries. */
 export function prefetchEntries(iterator: ApplyIterator<unknown>, counters: CounterMap): void {
   for (let ahead = PREFETCH_COUNTERS; ahead > 0; ahead--) {
     const data = iterator.peek(ahead);
@@ -24,7 +24,7 @@ export function prefetchEntries(iterator: ApplyIterator<unknown>, counters: Coun
   counters.touch(hashes, PREFETCH_COUNTERS);
 }
 
-/** Fetches the counters of the next operations of a section, from `first` on. */
+/** Prefetches the counters of a section's operations, starting at `first`. */
 export function prefetchOperations(section: Section, first: number, counters: CounterMap): void {
   const count = Math.min(PREFETCH_COUNTERS, section.count - first);
   if (count < 2) return;

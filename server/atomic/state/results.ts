@@ -1,6 +1,6 @@
 import { INT64_BYTES, writeWord } from './int64.ts';
 
-/** What one operation came to, as on the wire. */
+/** Status of one operation, as sent on the wire. */
 export const DONE = 1;
 export const MISMATCH = 2;
 
@@ -10,7 +10,7 @@ export class Answers {
   readonly statuses: Uint8Array;
   /** The value before each operation: an int64 column. */
   readonly oldValues: Uint8Array;
-  /** Sections whose session is unknown: none of their operations was executed. Seldom any. */
+  /** Sections that were not executed because their session has expired. Usually there are none. */
   #expired: Set<number> | undefined;
 
   constructor(operations: number) {
@@ -24,7 +24,7 @@ export class Answers {
     writeWord(this.oldValues, at * INT64_BYTES + 4, oldHigh);
   }
 
-  /** Copies answers kept from an earlier execution. */
+  /** Copies the stored results of an earlier execution. */
   copyFrom(kept: AnswerColumns, from: number, to: { at: number; count: number }): void {
     const { at, count } = to;
     this.statuses.set(kept.statuses.subarray(from, from + count), at);
@@ -32,7 +32,7 @@ export class Answers {
     this.oldValues.set(bytes, at * INT64_BYTES);
   }
 
-  /** A view of `count` answers; no copy. */
+  /** Returns a view of `count` results without copying them. */
   columns(at: number, count: number): AnswerColumns {
     if (count === this.statuses.length) return this;
     return {
@@ -51,5 +51,5 @@ export class Answers {
   }
 }
 
-/** Statuses and old values of some operations in a row. */
+/** Statuses and old values of consecutive operations. */
 export type AnswerColumns = { readonly statuses: Uint8Array; readonly oldValues: Uint8Array };

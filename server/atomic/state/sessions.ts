@@ -7,23 +7,23 @@ import type { WriteId } from './write-id.ts';
 const SESSION_HASH_SEED = 2;
 const ANSWER_HASH_SEED = 3;
 
-/** The answers of serials in a row that were executed together. */
+/** The results of consecutive sequence numbers that were executed together. */
 export type AnswerBlock = AnswerColumns & { readonly firstSerial: number };
 
 /** One registered client of exactly-once writes. */
 export type Session = {
   readonly id: number;
   lowestUnanswered: number;
-  /** Index of the entry that used it last. */
+  /** Index of the last entry that used the session. */
   lastIndex: number;
-  /** Ordered by serial, without overlap. */
+  /** Sorted by sequence number, without overlap. */
   blocks: AnswerBlock[];
 };
 
 /**
- * The exactly-once table (Raft paper §8, dissertation §6.3): every session's answers from its
- * lowest unanswered serial up, so that a repeat gets the stored answer. Bounded by limits that the
- * log carries; the least recently used session goes first, never by a clock.
+ * The exactly-once session table (Raft paper §8, dissertation §6.3). It stores each session's
+ * results from its lowest pending sequence number up, so that a retry gets the stored result. The
+ * limits come from the log. Eviction is least recently used first and never depends on a clock.
  */
 export class Sessions {
   /** Least recently used first. */
@@ -41,19 +41,19 @@ export class Sessions {
     return this.#sessions.size;
   }
 
-  /** Answers kept. */
+  /** Number of stored results. */
   get answers(): number {
     return this.#answers;
   }
 
-  /** The four halves of the table's hash: sessions, then answers. */
+  /** Returns the hash of the sessions and the hash of their results. */
   hashes(): readonly [StateHash, StateHash] {
     return [this.#sessionHash, this.#answerHash];
   }
 
   /**
-   * The sessions as of now, least recently used first: the order in which `restore` wants them.
-   * Blocks are shared: once recorded they never change.
+   * Returns a copy of the sessions, least recently used first, which is the order that `restore`
+   * expects. Result blocks are immutable and therefore shared.
    */
   freeze(): readonly Session[] {
     return Array.from(this.#sessions.values(), (session) => ({
@@ -75,15 +75,15 @@ export class Sessions {
     for (const block of session.blocks) this.#count(session, block, 'add');
   }
 
-  /** Sets the limits of a loaded table. */
+  /** Sets the limits from a loaded snapshot. */
   restoreLimits(limits: SessionLimits): void {
     this.#limits = limits;
   }
 
   /**
-   * Finds the session of a write, notes its use and forgets answers below the lowest unanswered
-   * serial. Undefined when the session is unknown or has already forgotten the serial: then the
-   * write must not be executed.
+   * Returns the session of a write, marks it as used and discards results below the lowest pending
+   * sequence number. Returns undefined if the session is unknown or has already discarded this
+   * sequence number; the write must then not be executed.
    */
   use(id: WriteId, index: number): Session | undefined {
     const session = this.#sessions.get(id.sessionId);
@@ -98,9 +98,12 @@ export class Sessions {
     return id.serial < session.lowestUnanswered ? undefined : session;
   }
 
-  /** Keeps the answers of writes that were just executed; then evicts what is too much. */
+  /**
+   * Stores the results of writes that were just executed, then evicts sessions to meet the limits.
+   */
   record(session: Session, block: AnswerBlock): void {
-    // Its own answers may have been too many: then it is gone, and its repeats expire.
+    // The session may have been evicted by its own earlier results. Its retries then fail as
+    // expired.
     if (this.#sessions.get(session.id) !== session) return;
     const { blocks } = session;
     const last = blocks.at(-1);
@@ -146,7 +149,9 @@ export class Sessions {
   }
 }
 
-/** The block that holds `serial`, or undefined; and where the next block starts. */
+/**
+ * Returns the block that holds `sequence`, if any, and the first sequence number of the next block.
+ */
 export function blockAt(
   session: Session,
   serial: number,
@@ -159,7 +164,7 @@ export function blockAt(
   return { block: holds ? candidate : undefined, nextStart };
 }
 
-/** Position of the first block that starts above `serial`. */
+/** Returns the position of the first block that starts after `sequence`. */
 function firstAfter(blocks: readonly AnswerBlock[], serial: number): number {
   let low = 0;
   let high = blocks.length;

@@ -1,8 +1,8 @@
 const GOLDEN = 0x9e3779b9;
 
 /**
- * The hash that places an id (given as its halves) in the map. It also decides the order of ids in
- * snapshots, so members of one group must agree on it: it never changes.
+ * Hashes an ID, given as two halves, for the counter map. The hash also determines the order of IDs
+ * in snapshots, which must be the same on all members, so it must never change.
  */
 export function hashOfId(low: number, high: number): number {
   let hash = Math.imul(low ^ GOLDEN, 0x85ebca6b);
@@ -14,8 +14,8 @@ export function hashOfId(low: number, high: number): number {
 }
 
 /**
- * A 64-bit hash of a set of items, each of four 32-bit words. Items come and go one by one at a
- * cost that does not depend on how many there are, and their order does not matter.
+ * An incremental, order-independent 64-bit hash of a set of items of four 32-bit words each. Adding
+ * or removing an item takes constant time.
  */
 export class StateHash {
   readonly #seed: number;
@@ -23,7 +23,7 @@ export class StateHash {
   low = 0;
   high = 0;
 
-  /** Sets with different seeds hash differently. */
+  /** @param seed - distinguishes the hashes of different sets. */
   constructor(seed: number) {
     this.#seed = seed;
   }
@@ -34,25 +34,25 @@ export class StateHash {
     this.high = (this.high + rest(absorb(seed ^ GOLDEN, fourth), third, second, first)) | 0;
   }
 
-  /** Takes back what `add` did with the same words. */
+  /** Removes an item that was added with the same words. */
   subtract(first: number, second: number, third: number, fourth: number): void {
     const seed = this.#seed;
     this.low = (this.low - rest(absorb(seed, first), second, third, fourth)) | 0;
     this.high = (this.high - rest(absorb(seed ^ GOLDEN, fourth), third, second, first)) | 0;
   }
 
-  /** The hash as an unsigned 64-bit number. */
+  /** Returns the hash as an unsigned 64-bit number. */
   value(): bigint {
     return (BigInt(this.high >>> 0) << 32n) | BigInt(this.low >>> 0);
   }
 }
 
-/** Murmur of four words, the first of which is already absorbed into `start`. */
+/** Completes the MurmurHash3 of four words, the first of which is already absorbed into `start`. */
 function rest(start: number, second: number, third: number, fourth: number): number {
   return finish(absorb(absorb(absorb(start, second), third), fourth));
 }
 
-/** One round and the end of the 32-bit Murmur hash, version 3. */
+/** One mixing round of 32-bit MurmurHash3; `finish` is its finalizer. */
 function absorb(hash: number, word: number): number {
   const scrambled = Math.imul(rotated(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593);
   return (Math.imul(rotated(hash ^ scrambled, 13), 5) + 0xe6546b64) | 0;

@@ -1,7 +1,10 @@
-/** Names the first write of a run of exactly-once writes; the serials of the others follow on. */
+/**
+ * Identifies the first of a batch of exactly-once writes. The others have consecutive sequence
+ * numbers.
+ */
 export type WriteId = {
   readonly sessionId: number;
   readonly serial: number;
-  /** Answers of serials below this one may be forgotten; at most `serial`. */
+  /** The server may discard results below this sequence number. At most `sequence`. */
   readonly lowestUnanswered: number;
 };

@@ -13,34 +13,46 @@ import { statusToWire } from './node-status.ts';
 import { unaryHandler } from '../transport/raft-service.ts';
 import type { SharedSecret } from '../transport/shared-secret.ts';
 
-/** Ids of operations stay in the log and in every configuration that follows. */
+/**
+ * Operation IDs are limited because they are stored in the log and in every later configuration.
+ */
 const OPERATION_ID_LENGTH_MAX = 256;
 const PEERS_MAX = 100;
 
-/** What the admin service needs to know. */
 export type CliServiceOptions = {
-  /** All nodes of a group in this process. */
+  /** Returns all nodes of a group in this process. */
   readonly findNodes: (group: string) => readonly AdministeredNode[];
-  /** Refuses everything but GetLeader with EACCES (braft disable_cli). */
+  /** Rejects every call except GetLeader with EACCES (braft disable_cli). */
   readonly disabled: boolean;
-  /** Asked of every caller but those who look for the leader or the members; absent: of none. */
+  /**
+   * Required for every call except GetLeader and ListPeers. If absent, calls are not authenticated.
+   */
   readonly secret?: SharedSecret | undefined;
-  /** Of the program. */
+  /** The server's version. */
   readonly version: string;
-  /** Sets the disk of a node that is no member aside and stops the server; absent: cannot be done. */
+  /**
+   * Quarantines the data of a node that is not a member and stops the server. If absent, JoinFresh
+   * fails.
+   */
   readonly joinFresh?: (group: string, old: Incarnation) => Promise<void>;
-  /** Of the state machine of the only node of a group, in this moment. */
+  /** Returns the current state hash of the group's only node. */
   readonly stateHash?: (group: string) => StateHashAt | undefined;
-  /** What those who look for the leader or the members are told of where the answer comes from. */
+  /** Returns the origin metadata to send with GetLeader and ListPeers responses. */
   readonly origin?: (group: string) => Metadata | undefined;
-  /** Ends the server in order, to be started again; absent: the caller must. */
+  /**
+   * Shuts the server down gracefully so that it can be restarted. If absent, the client must
+   * restart it.
+   */
   readonly restart?: (group: string, reason: string) => void;
 };
 
-/** A node as the admin service uses it: it proposes nothing, so the context does not matter. */
+/**
+ * A node without `apply`. The admin service proposes no commands, so the context type is
+ * irrelevant.
+ */
 export type AdministeredNode = Omit<NodeApi<unknown>, 'apply'>;
 
-/** The handlers of raft.v1.CliService, after braft's cli_service.cpp. */
+/** Creates the handlers of raft.v1.CliService, modelled on braft's cli_service.cpp. */
 export function cliService(options: CliServiceOptions) {
   const guarded = guardedBy(options, options.secret);
   const find = (group: string, id: string | undefined): AdministeredNode =>
@@ -66,7 +78,10 @@ type Guarded = <Request, Response>(
 ) => handleUnaryCall<Request, Response>;
 type Find = (group: string, id: string | undefined) => AdministeredNode;
 
-/** Makes handlers that ask for the secret, and refuse everybody where the service is disabled. */
+/**
+ * Returns a wrapper for handlers that requires the secret and rejects all calls if the service is
+ * disabled.
+ */
 export function guardedBy(
   { disabled }: Pick<CliServiceOptions, 'disabled'>,
   secret?: SharedSecret,
@@ -78,7 +93,7 @@ export function guardedBy(
     }, secret);
 }
 
-/** The handler, whose every answer begins with where it comes from. */
+/** Wraps a handler so that it sends the origin metadata before every response. */
 function withOrigin<Request extends { readonly groupId: string }, Response>(
   { origin }: CliServiceOptions,
   handler: handleUnaryCall<Request, Response>,
@@ -156,7 +171,8 @@ function nodeHandlers(guarded: Guarded, find: Find) {
 
 function inspectionHandlers(options: CliServiceOptions, find: Find) {
   const guarded = guardedBy(options, options.secret);
-  // As open as GetLeader: clients of the counters learn from it who came and who went.
+  // ListPeers needs no secret, like GetLeader, because clients use it to discover membership
+  // changes.
   const open = guardedBy(options);
   return {
     listPeers: withOrigin(
@@ -180,7 +196,7 @@ function inspectionHandlers(options: CliServiceOptions, find: Find) {
   };
 }
 
-/** What concerns the disk of a server that is no member yet, or no longer. */
+/** Creates the handlers for a server that is not yet, or no longer, a member. */
 function diskHandlers(options: CliServiceOptions, find: Find) {
   const guarded = guardedBy(options, options.secret);
   return {
@@ -193,7 +209,7 @@ function diskHandlers(options: CliServiceOptions, find: Find) {
       const node = find(groupId, peerId);
       checkMayLeave(node.status(), oldIncarnation);
       if (options.joinFresh === undefined) {
-        throw new RaftError('EINVAL', 'this server cannot set its disk aside');
+        throw new RaftError('EINVAL', 'this server does not support JoinFresh');
       }
       await options.joinFresh(groupId, node.status().identity.incarnation);
       return {};
@@ -201,7 +217,9 @@ function diskHandlers(options: CliServiceOptions, find: Find) {
   };
 }
 
-/** @throws RaftError unless `old` is the disk of this node and the group does without it. */
+/**
+ * @throws RaftError unless `old` is this node's incarnation and the group no longer needs the node.
+ */
 export function checkMayLeave(status: NodeStatus, old: string): void {
   const { identity, state, leader, configuration, committedConfigurationIndex } = status;
   if (old !== identity.incarnation) {
@@ -210,7 +228,7 @@ export function checkMayLeave(status: NodeStatus, old: string): void {
   }
   if (identity.reset !== undefined) {
     const { planHash } = identity.reset;
-    const text = `the reset of plan ${planHash} is not at its end here`;
+    const text = `the reset of plan ${planHash} is still in progress on this server`;
     throw new RaftError('EBUSY', `${text}: reopen or undo it first`);
   }
   if (state === 'leader' || state === 'transferring') {
@@ -220,11 +238,14 @@ export function checkMayLeave(status: NodeStatus, old: string): void {
   const removed = settled && !membersOf(configuration.configuration).has(status.peer);
   if (removed || leader === undefined) return;
   const text = `this server is a member of the group that ${leader} leads, or is becoming one`;
-  const advice = 'remove it first; one that was just removed learns of it within seconds';
+  const advice =
+    'remove it first; a server that was just removed learns of its removal within seconds';
   throw new RaftError('EPERM', `${text}: ${advice}`);
 }
 
-/** The node meant: the named one, or the only one of the group (braft get_node). */
+/**
+ * Returns the node with peer ID `id`, or the group's only node if no ID is given (braft get_node).
+ */
 function findNode(
   { findNodes }: CliServiceOptions,
   group: string,
@@ -244,13 +265,13 @@ function findNode(
   if (nodes.length > 1) {
     throw new RaftError(
       'EINVAL',
-      `several nodes of group "${group}" here: name one by its peer id`,
+      `this server has several nodes of group "${group}": specify a peer id`,
     );
   }
   return node;
 }
 
-/** The first leader that any of the nodes knows (braft CliServiceImpl::get_leader). */
+/** Returns the first leader that any of the nodes knows (braft CliServiceImpl::get_leader). */
 function knownLeader(
   options: CliServiceOptions,
   request: wire.GetLeaderRequest,
@@ -294,7 +315,7 @@ function required(text: string): PeerId {
   return parsed.peer;
 }
 
-/** A peer that is, or may become, a member. */
+/** Parses a peer ID and checks that it is valid for a member. */
 function member(text: string): PeerId {
   const peer = required(text);
   const { port, role } = peerFields(peer);
@@ -306,7 +327,10 @@ function member(text: string): PeerId {
 function peerSet(texts: readonly string[]): ReadonlySet<PeerId> {
   if (texts.length === 0) throw new RaftError('EINVAL', 'the new set of peers is empty');
   if (texts.length > PEERS_MAX) {
-    throw new RaftError('EINVAL', `${texts.length} peers; a group may have ${PEERS_MAX}`);
+    throw new RaftError(
+      'EINVAL',
+      `${texts.length} peers were given, but a group may have at most ${PEERS_MAX}`,
+    );
   }
   const peers = new Set(texts.map(member));
   if (peers.size < texts.length) throw new RaftError('EINVAL', 'the same peer is listed twice');
@@ -317,7 +341,10 @@ function guardFrom(guard: wire.ChangeGuard | undefined): ChangeGuard {
   if (guard === undefined) return {};
   const { expectedConfigurationIndex: expected, fence, operationId } = guard;
   if ((expected ?? 0) < 0 || (fence ?? 0) < 0) {
-    throw new RaftError('EINVAL', 'an expected configuration index or a fence is not negative');
+    throw new RaftError(
+      'EINVAL',
+      'the expected configuration index and the fence must not be negative',
+    );
   }
   if ((operationId ?? '').length > OPERATION_ID_LENGTH_MAX) {
     const text = `the operation id has more than ${OPERATION_ID_LENGTH_MAX} characters`;
@@ -334,7 +361,7 @@ function changed({ oldVoters, newVoters }: MembershipResult): wire.AddPeerRespon
   return { oldPeers: [...oldVoters], newPeers: [...newVoters] };
 }
 
-/** The role does not take part in who is who (braft PeerId::operator==). */
+/** Compares peer IDs, ignoring the role (braft PeerId::operator==). */
 function samePeer(a: PeerId, b: PeerId): boolean {
   return a.slice(0, a.lastIndexOf(':')) === b.slice(0, b.lastIndexOf(':'));
 }

@@ -2,7 +2,7 @@ import type { FollowerStatus, GetStatusResponse } from '../../../proto/gen/raft/
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { NodeStatus, PeerStatus } from '../node/node-status.ts';
 
-/** A node's status as the admin service tells it. */
+/** Converts a node's status to a GetStatus response. */
 export function statusToWire(status: NodeStatus, version: string): GetStatusResponse {
   const { configuration, identity } = status;
   const { voters, outgoing, learners } = configuration.configuration;

@@ -1,10 +1,10 @@
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { NodeStatus, ResetStatus } from '../node/node-status.ts';
 
-/** A hash of the state machine, and the index up to which it has applied. */
+/** A hash of the state machine and the applied index that it corresponds to. */
 export type StateHashAt = { readonly hash: bigint; readonly index: number };
 
-/** What GetReplica answers of a node. */
+/** Converts a node's status to a GetReplica response. */
 export function replicaToWire(
   status: NodeStatus,
   facts: {
@@ -42,7 +42,7 @@ export function replicaToWire(
   };
 }
 
-/** A reset that the next start undoes is still closed. */
+/** A reset that the next start will undo is still reported as closed. */
 const PHASES: Readonly<Record<ResetStatus['phase'], string>> = {
   prepared: 'PREPARED',
   committed: 'COMMITTED',

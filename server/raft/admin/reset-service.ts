@@ -15,7 +15,7 @@ type Guarded = <Request, Response>(
   serve: (request: Request) => Promise<Response>,
 ) => handleUnaryCall<Request, Response>;
 
-/** CommitResetRequest and those that follow it are alike. */
+/** The commit, reopen, close and undo requests all have the same fields. */
 type StepRequest = wire.CommitResetRequest;
 
 type Resettable = Pick<
@@ -23,13 +23,16 @@ type Resettable = Pick<
   'prepareReset' | 'commitReset' | 'reopenReset' | 'closeReset' | 'undoReset'
 >;
 
-/** The steps of a planned reset, each for one node. */
+/** Creates the handlers for the steps of a planned reset. Each call affects one node. */
 export function resetHandlers(
   guarded: Guarded,
   tools: {
     readonly find: (group: string, id: string) => Resettable;
     readonly peers: (texts: readonly string[]) => ReadonlySet<PeerId>;
-    /** Ends the server in order, to be started again. Absent: the caller must. */
+    /**
+     * Shuts the server down gracefully so that it can be restarted. If undefined, the client must
+     * restart it.
+     */
     readonly restart: ((group: string, reason: string) => void) | undefined;
   },
 ) {
@@ -58,17 +61,24 @@ export function resetHandlers(
   };
 }
 
-/** The plan in a request, whose peers are parsed already. @throws RaftError EINVAL. */
+/**
+ * Builds the plan from a request and its parsed peers.
+ *
+ * @throws RaftError EINVAL if a log position is missing.
+ */
 export function planFrom(
   request: wire.PrepareResetRequest,
   voters: ReadonlySet<PeerId>,
 ): ResetPlan {
   const { planHash, term, lastLog, expectedLastLog } = request;
   if (expectedLastLog === undefined) {
-    throw new RaftError('EINVAL', 'expected_last_log is missing: say where the log must end');
+    throw new RaftError(
+      'EINVAL',
+      'expected_last_log is missing: specify the last log entry that this server must have',
+    );
   }
   if (lastLog === undefined) {
-    const text = 'last_log is missing: say where the longest log of the survivors ends';
+    const text = 'last_log is missing: specify the last entry of the longest surviving log';
     throw new RaftError('EINVAL', text);
   }
   return {

@@ -28,20 +28,20 @@ export const protobufPackage = "atomic.v1";
 export const protobufFileName = "atomic/v1/atomic.proto";
 
 /**
- * The replicated counters: int64 ids to int64 values. An absent id reads as 0.
+ * The replicated counters: a map from int64 ids to int64 values. An absent id reads as 0.
  *
- * Errors: FAILED_PRECONDITION with an OutcomeDetail naming the leader, RESOURCE_EXHAUSTED and
- * UNAVAILABLE mean that nothing was proposed; UNKNOWN means that a write may have happened.
+ * Errors: FAILED_PRECONDITION (with an OutcomeDetail naming the leader), RESOURCE_EXHAUSTED and
+ * UNAVAILABLE mean that nothing was proposed. UNKNOWN means that a write may have been applied.
  *
- * Metadata: `atomic-group` names the group that a call is for. Without it a call is for the first
- * group of the server; a name that the server does not know is NOT_FOUND.
+ * Metadata: `atomic-group` selects the group of a call and defaults to the server's first group. An
+ * unknown group fails with NOT_FOUND.
  *
- * Every answer begins with `atomic-lineage`, `atomic-cluster-id` and `atomic-incarnation`,
- * percent-encoded: the history that it comes from, a path of resets, and the disk that holds it (see
- * GetReplicaResponse). A disk that the group has gone on without, and that knows it, tells of the new
- * history with `atomic-superseded` in place of `atomic-incarnation`. A caller that sends the first two,
- * as it has seen them last, is refused before anything is done by a server that the group has gone on
- * without.
+ * The initial metadata of every response holds `atomic-lineage`, `atomic-cluster-id` and
+ * `atomic-incarnation`, percent-encoded. The lineage identifies the group's sequence of resets, and
+ * the incarnation identifies the server's disk (see GetReplicaResponse). A server that knows that
+ * it was superseded by a reset reports the new lineage, with `atomic-superseded` in place of
+ * `atomic-incarnation`. If a client sends the lineage and cluster id that it last saw, a server of
+ * an older lineage rejects the call without executing it.
  */
 
 /** How fresh a read must be. */
@@ -50,11 +50,11 @@ export const Consistency = {
   CONSISTENCY_UNSPECIFIED: 0,
   /** CONSISTENCY_LINEARIZABLE - Confirmed by a quorum after the call arrived (ReadIndex). */
   CONSISTENCY_LINEARIZABLE: 1,
-  /** CONSISTENCY_LEASE - Answered under the leader lease when it is enabled and valid; needs bounded clock drift. */
+  /** CONSISTENCY_LEASE - Served under the leader lease if it is enabled and valid. Requires bounded clock drift. */
   CONSISTENCY_LEASE: 2,
   /**
-   * CONSISTENCY_MEMBER - As linearizable, by whichever member is asked: it asks the leader how much it must have applied, and
-   * answers from its own state.
+   * CONSISTENCY_MEMBER - Linearizable, but served by any member. The member asks the leader for a read index, waits
+   * until it has applied that index, and reads its own state.
    */
   CONSISTENCY_MEMBER: 3,
   UNRECOGNIZED: -1,
@@ -70,12 +70,15 @@ export namespace Consistency {
   export type UNRECOGNIZED = typeof Consistency.UNRECOGNIZED;
 }
 
-/** Makes a write exactly-once: a repeat with the same serial returns the stored answer. */
+/** Makes a write exactly-once: a retry with the same sequence number returns the stored result. */
 export interface WriteId {
   sessionId: number;
-  /** Rises by one with each write of the session, from 1. */
+  /** Starts at 1 and increases by one with each write of the session. */
   serial: number;
-  /** Answers of serials below this one may be forgotten. */
+  /**
+   * The lowest sequence number whose result the client has not received. The server may discard the
+   * results below it.
+   */
   lowestUnanswered: number;
 }
 
@@ -126,16 +129,16 @@ export interface SessionRequest {
 }
 
 /**
- * Operations of one kind of path: all reads, or all writes. A batch of writes is one log entry,
- * proposed whole or not at all, and applied in order.
+ * A batch of either only reads or only writes. A batch of writes goes into one log entry, is
+ * proposed entirely or not at all, and is applied in order.
  *
- * The columns hold one element per operation. Int64 columns are 8 bytes each, little-endian: the
- * same bytes as a packed `repeated sfixed64`, so a client may declare them so.
+ * The columns hold one element per operation. Int64 columns use 8 bytes per element, little-endian.
+ * This is the encoding of a packed `repeated sfixed64`, so a client may declare them as that type.
  */
 export interface OperationBatch {
   /** Chosen by the client, unique within the stream. */
   number: number;
-  /** One byte an operation: 1 get, 2 exchange, 3 compare-exchange. */
+  /** One byte per operation: 1 get, 2 exchange, 3 compare-exchange. */
   kinds: Uint8Array;
   /** Int64 column. */
   ids: Uint8Array;
@@ -145,11 +148,14 @@ export interface OperationBatch {
   newValues: Uint8Array;
   /** For reads. */
   consistency: Consistency;
-  /** For exactly-once writes: the serial of the first operation; the others follow on. */
+  /**
+   * For exactly-once writes: identifies the first operation. The others have consecutive sequence
+   * numbers.
+   */
   firstWriteId?:
     | WriteId
     | undefined;
-  /** Milliseconds the caller is willing to wait; 0: the server's default. */
+  /** Timeout in milliseconds. 0 selects the server's default. */
   timeoutMs: number;
 }
 
@@ -160,34 +166,34 @@ export interface SessionResponse {
 export interface BatchResult {
   /** The number of the request's batch. */
   number: number;
-  /** One byte an operation: 1 done, 2 compare-exchange found another value. */
+  /** One byte per operation: 1 done, 2 compare-exchange found a different value. */
   statuses: Uint8Array;
-  /** Int64 column: the value before (for a get: the value). */
+  /** Int64 column: the previous value, or the current value for a get. */
   oldValues: Uint8Array;
   /** Set when the batch failed; the columns are then empty. */
   failure?: OutcomeDetail | undefined;
 }
 
 /**
- * Whether something failed before it was proposed. Attached to gRPC errors as the binary trailer
+ * Reports whether a failed request was proposed. Attached to gRPC errors as the binary trailer
  * `atomic-outcome-bin`, and to failed batches.
  */
 export interface OutcomeDetail {
   outcome: OutcomeDetail_Outcome;
-  /** The gRPC status code that a unary call would have got. */
+  /** The gRPC status code that a unary call would have returned. */
   status: number;
   message: string;
   /** The name of the Raft error, as in braft (EPERM, EBUSY, ...), or SESSION_EXPIRED. */
   reason: string;
-  /** The peer id of the leader, when known and another. */
+  /** The peer id of the leader, if it is known and is not the responding server. */
   leader?: string | undefined;
 }
 
 export const OutcomeDetail_Outcome = {
   OUTCOME_UNSPECIFIED: 0,
-  /** OUTCOME_NOT_PROPOSED - Certainly not done: safe to repeat. */
+  /** OUTCOME_NOT_PROPOSED - Definitely not executed: safe to retry. */
   OUTCOME_NOT_PROPOSED: 1,
-  /** OUTCOME_UNKNOWN - May be done now or later: repeat only what is idempotent. */
+  /** OUTCOME_UNKNOWN - May have been executed, or may be executed later: retry only idempotent operations. */
   OUTCOME_UNKNOWN: 2,
   UNRECOGNIZED: -1,
 } as const;
@@ -216,14 +222,17 @@ export interface BackupRequest {
   group: string;
 }
 
-/** Chunks of one file after another; the first chunk of a file carries its size and checksum. */
+/**
+ * A chunk of a snapshot file. Files are sent one after another, and the first chunk of each carries
+ * its size and checksum.
+ */
 export interface BackupResponse {
   file: string;
   offset: number;
   data: Uint8Array;
   fileSize: number;
   fileChecksum: string;
-  /** Index and term the snapshot stands for; in the first chunk. */
+  /** Index and term of the last entry in the snapshot. Set only in the first chunk. */
   lastIncludedIndex: number;
   lastIncludedTerm: number;
   /** True in the very last chunk. */
@@ -1714,7 +1723,7 @@ export const AtomicServiceService = {
     responseSerialize: (value: GetResponse): Buffer => Buffer.from(GetResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetResponse => GetResponse.decode(value),
   },
-  /** Stores a value and returns the one before. */
+  /** Stores a value and returns the previous one. */
   exchange: {
     path: "/atomic.v1.AtomicService/Exchange" as const,
     requestStream: false as const,
@@ -1736,7 +1745,7 @@ export const AtomicServiceService = {
       Buffer.from(CompareExchangeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CompareExchangeResponse => CompareExchangeResponse.decode(value),
   },
-  /** Many operations over one stream, in batches; responses come as batches finish, in any order. */
+  /** Streams batches of operations. Results are returned as batches complete, in any order. */
   session: {
     path: "/atomic.v1.AtomicService/Session" as const,
     requestStream: true as const,
@@ -1746,7 +1755,7 @@ export const AtomicServiceService = {
     responseSerialize: (value: SessionResponse): Buffer => Buffer.from(SessionResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SessionResponse => SessionResponse.decode(value),
   },
-  /** Opens a session for exactly-once writes; its id is the index of a log entry. */
+  /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
   registerSession: {
     path: "/atomic.v1.AtomicService/RegisterSession" as const,
     requestStream: false as const,
@@ -1763,13 +1772,13 @@ export const AtomicServiceService = {
 export interface AtomicServiceServer extends UntypedServiceImplementation {
   /** Reads one id. */
   get: handleUnaryCall<GetRequest, GetResponse>;
-  /** Stores a value and returns the one before. */
+  /** Stores a value and returns the previous one. */
   exchange: handleUnaryCall<ExchangeRequest, ExchangeResponse>;
   /** Stores new_value if the current value equals expected_value. */
   compareExchange: handleUnaryCall<CompareExchangeRequest, CompareExchangeResponse>;
-  /** Many operations over one stream, in batches; responses come as batches finish, in any order. */
+  /** Streams batches of operations. Results are returned as batches complete, in any order. */
   session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
-  /** Opens a session for exactly-once writes; its id is the index of a log entry. */
+  /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
   registerSession: handleUnaryCall<RegisterSessionRequest, RegisterSessionResponse>;
 }
 
@@ -1787,7 +1796,7 @@ export interface AtomicServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetResponse) => void,
   ): ClientUnaryCall;
-  /** Stores a value and returns the one before. */
+  /** Stores a value and returns the previous one. */
   exchange(
     request: ExchangeRequest,
     callback: (error: ServiceError | null, response: ExchangeResponse) => void,
@@ -1819,11 +1828,11 @@ export interface AtomicServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CompareExchangeResponse) => void,
   ): ClientUnaryCall;
-  /** Many operations over one stream, in batches; responses come as batches finish, in any order. */
+  /** Streams batches of operations. Results are returned as batches complete, in any order. */
   session(): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(options: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;
-  /** Opens a session for exactly-once writes; its id is the index of a log entry. */
+  /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
   registerSession(
     request: RegisterSessionRequest,
     callback: (error: ServiceError | null, response: RegisterSessionResponse) => void,
@@ -1850,10 +1859,10 @@ export const AtomicServiceClient = makeGenericClientConstructor(
   serviceName: string;
 };
 
-/** What members of a group tell each other about their state, and backups. */
+/** State hash comparison between members, and backups. */
 export type MaintenanceServiceService = typeof MaintenanceServiceService;
 export const MaintenanceServiceService = {
-  /** The state's hash at one checkpoint; found is false when it is not kept (any more). */
+  /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
   getStateHash: {
     path: "/atomic.v1.MaintenanceService/GetStateHash" as const,
     requestStream: false as const,
@@ -1864,7 +1873,7 @@ export const MaintenanceServiceService = {
       Buffer.from(GetStateHashResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetStateHashResponse => GetStateHashResponse.decode(value),
   },
-  /** Saves a snapshot if anything changed since the newest one, then streams the newest. */
+  /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
   backup: {
     path: "/atomic.v1.MaintenanceService/Backup" as const,
     requestStream: false as const,
@@ -1877,14 +1886,14 @@ export const MaintenanceServiceService = {
 } as const;
 
 export interface MaintenanceServiceServer extends UntypedServiceImplementation {
-  /** The state's hash at one checkpoint; found is false when it is not kept (any more). */
+  /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
   getStateHash: handleUnaryCall<GetStateHashRequest, GetStateHashResponse>;
-  /** Saves a snapshot if anything changed since the newest one, then streams the newest. */
+  /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
 }
 
 export interface MaintenanceServiceClient extends Client {
-  /** The state's hash at one checkpoint; found is false when it is not kept (any more). */
+  /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
   getStateHash(
     request: GetStateHashRequest,
     callback: (error: ServiceError | null, response: GetStateHashResponse) => void,
@@ -1900,7 +1909,7 @@ export interface MaintenanceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetStateHashResponse) => void,
   ): ClientUnaryCall;
-  /** Saves a snapshot if anything changed since the newest one, then streams the newest. */
+  /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
   backup(request: BackupRequest, options?: Partial<CallOptions>): ClientReadableStream<BackupResponse>;
   backup(
     request: BackupRequest,

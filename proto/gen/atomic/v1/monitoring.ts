@@ -23,11 +23,11 @@ export const protobufPackage = "atomic.v1";
 
 export const protobufFileName = "atomic/v1/monitoring.proto";
 
-/** How busy a server is, for status pages and tools. The figures are measured, never voted on. */
+/** Load statistics for status pages and tools. They are measured locally and are not replicated. */
 
 export interface GetActivityRequest {
   group: string;
-  /** How many of the newest samples to answer with. */
+  /** Maximum number of samples to return; the newest are returned. */
   samplesMax: number;
 }
 
@@ -36,7 +36,7 @@ export interface GetActivityResponse {
   uptimeMs: number;
   /** Resident memory of the process. */
   memoryBytes: number;
-  /** Where the status page of this server is, as host:port; empty: nowhere. */
+  /** Address of this server's status page as host:port; empty if it has none. */
   httpAddress: string;
   /** Operations applied since the server started. */
   appliedOperations: number;
@@ -48,11 +48,11 @@ export interface GetActivityResponse {
 
 /** One interval of about a second. */
 export interface ActivitySample {
-  /** Time from the end of the interval to this answer. */
+  /** Time from the end of the interval to this response. */
   ageMs: number;
   intervalMs: number;
   appliedOperations: number;
-  /** From proposal to applied here; zero writes: this server did not lead. */
+  /** Time from proposing to applying on this server. The count is 0 if it was not the leader. */
   writes:
     | LatencySummary
     | undefined;
@@ -60,7 +60,7 @@ export interface ActivitySample {
   reads:
     | LatencySummary
     | undefined;
-  /** The longest that the event loop was held up. */
+  /** Longest event loop delay in the interval. */
   loopDelayMaxMs: number;
 }
 

@@ -24,23 +24,23 @@ export const protobufPackage = "raft.v1";
 export const protobufFileName = "raft/v1/cli.proto";
 
 /**
- * Administration of a group's members: braft's CliService, one to one, and what it lacks.
+ * Group administration: all of braft's CliService, with extensions.
  *
- * Peer ids are texts `host:port[:index[:role]]`. Errors carry the Raft error's name and number in
- * the trailers `raft-error` and `raft-error-number`.
+ * Peer ids have the form `host:port[:index[:role]]`. Errors carry the Raft error's name and number
+ * in the trailers `raft-error` and `raft-error-number`.
  */
 
-/** Guards of a membership change; all optional. */
+/** Optional preconditions of a membership change. */
 export interface ChangeGuard {
-  /** Refuse unless this is the index of the last committed, stable configuration. */
+  /** Reject the change unless this is the index of the last committed, stable configuration. */
   expectedConfigurationIndex?:
     | number
     | undefined;
-  /** Refuse if a higher fence was accepted before. */
+  /** Reject the change if a higher fence was accepted before. */
   fence?:
     | number
     | undefined;
-  /** A repeat with the same id returns the first result and changes nothing. */
+  /** A retry with the same id returns the first result and changes nothing. */
   operationId?: string | undefined;
 }
 
@@ -105,14 +105,14 @@ export interface GetLeaderRequest {
 
 export interface GetLeaderResponse {
   leaderId: string;
-  /** Voters, outgoing voters and learners, as far as the server that answers knows them. */
+  /** Voters, outgoing voters and learners, as known to the responding server. */
   members: string[];
 }
 
 export interface TransferLeaderRequest {
   groupId: string;
   leaderId: string;
-  /** Absent or 0.0.0.0:0:0:0: the most up-to-date follower. */
+  /** If absent or 0.0.0.0:0:0:0, the leader chooses the most up-to-date follower. */
   peerId?: string | undefined;
 }
 
@@ -173,9 +173,9 @@ export interface ClaimOperatorResponse {
 
 export interface BootstrapRequest {
   groupId: string;
-  /** Of the server that is called, as the only voter. */
+  /** Peer id of the called server, which becomes the only voter. */
   peerId: string;
-  /** Of the new cluster, kept on every disk that joins it; never empty. */
+  /** Id of the new cluster, stored on every disk that joins it. Must not be empty. */
   clusterId: string;
 }
 
@@ -186,7 +186,7 @@ export interface BootstrapResponse {
 export interface JoinFreshRequest {
   groupId: string;
   peerId: string;
-  /** Refused unless this is the incarnation of the disk. */
+  /** The call is rejected unless this is the disk's current incarnation. */
   oldIncarnation: string;
 }
 
@@ -219,7 +219,10 @@ export interface GetStatusRequest {
   peerId?:
     | string
     | undefined;
-  /** Answer only as a leader that a quorum has confirmed since the call came (ReadIndex). */
+  /**
+   * Respond only after a quorum has confirmed this node's leadership since the call arrived
+   * (ReadIndex).
+   */
   linearizable: boolean;
 }
 
@@ -239,7 +242,7 @@ export interface GetStatusResponse {
   incarnation: string;
   lineage: string;
   clusterId: string;
-  /** False while the disk is empty and waits to be addressed by a leader. */
+  /** False while the disk is empty and no leader has contacted the server. */
   joined: boolean;
   peers: string[];
   outgoingPeers: string[];
@@ -248,9 +251,9 @@ export interface GetStatusResponse {
   committedConfigurationIndex: number;
   fence: number;
   formatVersion: number;
-  /** Filled by the leader. */
+  /** Set only by the leader. */
   followers: FollowerStatus[];
-  /** Of the program. */
+  /** The server's version. */
   version: string;
 }
 
@@ -260,7 +263,7 @@ export interface FollowerStatus {
   voter: boolean;
   matchIndex: number;
   nextIndex: number;
-  /** Milliseconds since the last answer; -1 when there was none yet. */
+  /** Milliseconds since the follower's last response; -1 if it has not responded yet. */
   lastContactMs: number;
   installingSnapshot: boolean;
   readonly: boolean;
@@ -271,7 +274,7 @@ export interface GetReplicaRequest {
   peerId?:
     | string
     | undefined;
-  /** Read log and snapshot through before answering. */
+  /** Read and verify the whole log and snapshot before responding. */
   verify: boolean;
 }
 
@@ -282,12 +285,15 @@ export interface GetReplicaResponse {
   clusterId: string;
   incarnation: string;
   /**
-   * A path of histories: `ROOT`, and behind each reset `.LEAF` for a planned one, `~LEAF` for a plain
-   * one. Empty before the disk belongs to a group.
+   * The sequence of resets: `ROOT`, followed by `.LEAF` for each planned reset and `~LEAF` for each
+   * plain reset. Empty before the disk belongs to a group.
    */
   lineage: string;
   joined: boolean;
-  /** The later lineage that this disk has met: it serves nothing and votes for nobody. Empty: none. */
+  /**
+   * The later lineage that superseded this member, or empty. A superseded member neither serves
+   * requests nor votes.
+   */
   supersededBy: string;
   term: number;
   votedFor: string;
@@ -300,15 +306,15 @@ export interface GetReplicaResponse {
   learners: string[];
   configurationIndex: number;
   fence: number;
-  /** Absent: no planned reset, or one that was reopened. */
+  /** Absent if there is no planned reset or it was reopened. */
   reset:
     | ReplicaReset
     | undefined;
-  /** What is wrong with the disk, in words; empty: nothing that was looked at. */
+  /** Description of the corruption found on the disk; empty if none was found in the checked parts. */
   damage: string;
-  /** Log and snapshot were read through for this answer. */
+  /** True if the whole log and snapshot were verified for this response. */
   verified: boolean;
-  /** Of the program. */
+  /** The server's version. */
   version: string;
   /** Hash of the counters at known_applied_index; empty while the disk is only inspected. */
   stateHash: string;
@@ -321,7 +327,7 @@ export interface ReplicaLogId {
 
 export interface ReplicaReset {
   planHash: string;
-  /** PREPARED; COMMITTED: reads only; CLOSED: to be undone. */
+  /** PREPARED, COMMITTED (serves reads only) or CLOSED (waiting to be undone). */
   phase: string;
 }
 
@@ -329,17 +335,20 @@ export interface PrepareResetRequest {
   groupId: string;
   peerId: string;
   planHash: string;
-  /** The present lineage, and one `.LEAF` more. */
+  /** The current lineage with one more `.LEAF` appended. */
   lineage: string;
   newPeers: string[];
-  /** Above every term that one of the survivors has seen. */
+  /** Must be greater than every term that a surviving member has seen. */
   term: number;
   expectedIncarnation: string;
   expectedLineage: string;
   expectedLastLog:
     | ReplicaLogId
     | undefined;
-  /** The end of the longest log of the survivors: nobody leads the new lineage without all of it. */
+  /**
+   * Last entry of the longest surviving log. A member needs all entries up to it to lead the new
+   * lineage.
+   */
   lastLog: ReplicaLogId | undefined;
 }
 
@@ -4564,7 +4573,7 @@ export const CliServiceService = {
       Buffer.from(TransferLeaderResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TransferLeaderResponse => TransferLeaderResponse.decode(value),
   },
-  /** The voters, as the leader knows them. */
+  /** Returns the members, as the leader knows them. */
   listPeers: {
     path: "/raft.v1.CliService/ListPeers" as const,
     requestStream: false as const,
@@ -4613,7 +4622,7 @@ export const CliServiceService = {
       Buffer.from(PromoteLearnerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PromoteLearnerResponse => PromoteLearnerResponse.decode(value),
   },
-  /** Same members, a new fencing token. */
+  /** Records a new fencing token without changing the members. */
   claimOperator: {
     path: "/raft.v1.CliService/ClaimOperator" as const,
     requestStream: false as const,
@@ -4624,7 +4633,7 @@ export const CliServiceService = {
       Buffer.from(ClaimOperatorResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ClaimOperatorResponse => ClaimOperatorResponse.decode(value),
   },
-  /** Campaign soon, in spite of a healthy leader (braft Node::vote). */
+  /** Starts an election soon, even if there is a healthy leader (braft Node::vote). */
   campaign: {
     path: "/raft.v1.CliService/Campaign" as const,
     requestStream: false as const,
@@ -4644,8 +4653,8 @@ export const CliServiceService = {
     responseDeserialize: (value: Buffer): SetReadonlyResponse => SetReadonlyResponse.decode(value),
   },
   /**
-   * Makes an empty disk the only voter of a new group; repeating it with the same cluster id is
-   * harmless. Refused on a disk that belongs to a group.
+   * Makes a server with an empty disk the only voter of a new group. Idempotent for the same
+   * cluster id. Rejected if the disk already belongs to a group.
    */
   bootstrap: {
     path: "/raft.v1.CliService/Bootstrap" as const,
@@ -4657,8 +4666,8 @@ export const CliServiceService = {
     responseDeserialize: (value: Buffer): BootstrapResponse => BootstrapResponse.decode(value),
   },
   /**
-   * For a server that the group has removed: its data moves to a quarantine folder beside the new,
-   * and the server starts again with an empty disk under a new incarnation, ready to be added.
+   * Quarantines the data of a server that was removed from its group. The server then restarts with
+   * an empty disk and a new incarnation, ready to be added.
    */
   joinFresh: {
     path: "/raft.v1.CliService/JoinFresh" as const,
@@ -4670,8 +4679,8 @@ export const CliServiceService = {
     responseDeserialize: (value: Buffer): JoinFreshResponse => JoinFreshResponse.decode(value),
   },
   /**
-   * What the disk of one server holds, with or without a leader; also a disk that it cannot start
-   * from, and one that a later history has taken over from.
+   * Returns what one server's disk holds. Works without a leader, for a disk that the server cannot
+   * start from, and for a disk that a later lineage has superseded.
    */
   getReplica: {
     path: "/raft.v1.CliService/GetReplica" as const,
@@ -4683,8 +4692,9 @@ export const CliServiceService = {
     responseDeserialize: (value: Buffer): GetReplicaResponse => GetReplicaResponse.decode(value),
   },
   /**
-   * Checks that the disk is as the plan found it, closes it - no message is sent or taken until the
-   * plan is committed or undone - and copies what makes it a member to safety/PLAN_HASH.
+   * Checks that the disk matches the plan, closes the member and copies its Raft state to
+   * safety/PLAN_HASH. A closed member sends and accepts no messages until the plan is committed or
+   * undone.
    */
   prepareReset: {
     path: "/raft.v1.CliService/PrepareReset" as const,
@@ -4697,8 +4707,8 @@ export const CliServiceService = {
     responseDeserialize: (value: Buffer): PrepareResetResponse => PrepareResetResponse.decode(value),
   },
   /**
-   * The disk goes over to the new lineage and its voters, in one write. Reads are served as soon as
-   * the new group has a leader; writes are refused until ReopenReset.
+   * Atomically switches the member to the new lineage and its voters. Reads are served as soon as
+   * the new group has a leader; writes are rejected until ReopenReset.
    */
   commitReset: {
     path: "/raft.v1.CliService/CommitReset" as const,
@@ -4709,7 +4719,7 @@ export const CliServiceService = {
     responseSerialize: (value: CommitResetResponse): Buffer => Buffer.from(CommitResetResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CommitResetResponse => CommitResetResponse.decode(value),
   },
-  /** Writes are taken from here on; the plan can no longer be undone. */
+  /** Enables writes. After this call the plan can no longer be undone. */
   reopenReset: {
     path: "/raft.v1.CliService/ReopenReset" as const,
     requestStream: false as const,
@@ -4719,7 +4729,7 @@ export const CliServiceService = {
     responseSerialize: (value: ReopenResetResponse): Buffer => Buffer.from(ReopenResetResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReopenResetResponse => ReopenResetResponse.decode(value),
   },
-  /** Closes a committed disk again, so that UndoReset can follow. Refused once it was reopened. */
+  /** Closes a committed member again, so that UndoReset can follow. Rejected after ReopenReset. */
   closeReset: {
     path: "/raft.v1.CliService/CloseReset" as const,
     requestStream: false as const,
@@ -4729,7 +4739,7 @@ export const CliServiceService = {
     responseSerialize: (value: CloseResetResponse): Buffer => Buffer.from(CloseResetResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CloseResetResponse => CloseResetResponse.decode(value),
   },
-  /** The disk is again what it was before PrepareReset, of its former lineage. */
+  /** Restores the disk, including its lineage, to its state before PrepareReset. */
   undoReset: {
     path: "/raft.v1.CliService/UndoReset" as const,
     requestStream: false as const,
@@ -4749,47 +4759,48 @@ export interface CliServiceServer extends UntypedServiceImplementation {
   snapshot: handleUnaryCall<SnapshotRequest, SnapshotResponse>;
   getLeader: handleUnaryCall<GetLeaderRequest, GetLeaderResponse>;
   transferLeader: handleUnaryCall<TransferLeaderRequest, TransferLeaderResponse>;
-  /** The voters, as the leader knows them. */
+  /** Returns the members, as the leader knows them. */
   listPeers: handleUnaryCall<ListPeersRequest, ListPeersResponse>;
   getStatus: handleUnaryCall<GetStatusRequest, GetStatusResponse>;
   addLearner: handleUnaryCall<AddLearnerRequest, AddLearnerResponse>;
   removeLearner: handleUnaryCall<RemoveLearnerRequest, RemoveLearnerResponse>;
   promoteLearner: handleUnaryCall<PromoteLearnerRequest, PromoteLearnerResponse>;
-  /** Same members, a new fencing token. */
+  /** Records a new fencing token without changing the members. */
   claimOperator: handleUnaryCall<ClaimOperatorRequest, ClaimOperatorResponse>;
-  /** Campaign soon, in spite of a healthy leader (braft Node::vote). */
+  /** Starts an election soon, even if there is a healthy leader (braft Node::vote). */
   campaign: handleUnaryCall<CampaignRequest, CampaignResponse>;
   setReadonly: handleUnaryCall<SetReadonlyRequest, SetReadonlyResponse>;
   /**
-   * Makes an empty disk the only voter of a new group; repeating it with the same cluster id is
-   * harmless. Refused on a disk that belongs to a group.
+   * Makes a server with an empty disk the only voter of a new group. Idempotent for the same
+   * cluster id. Rejected if the disk already belongs to a group.
    */
   bootstrap: handleUnaryCall<BootstrapRequest, BootstrapResponse>;
   /**
-   * For a server that the group has removed: its data moves to a quarantine folder beside the new,
-   * and the server starts again with an empty disk under a new incarnation, ready to be added.
+   * Quarantines the data of a server that was removed from its group. The server then restarts with
+   * an empty disk and a new incarnation, ready to be added.
    */
   joinFresh: handleUnaryCall<JoinFreshRequest, JoinFreshResponse>;
   /**
-   * What the disk of one server holds, with or without a leader; also a disk that it cannot start
-   * from, and one that a later history has taken over from.
+   * Returns what one server's disk holds. Works without a leader, for a disk that the server cannot
+   * start from, and for a disk that a later lineage has superseded.
    */
   getReplica: handleUnaryCall<GetReplicaRequest, GetReplicaResponse>;
   /**
-   * Checks that the disk is as the plan found it, closes it - no message is sent or taken until the
-   * plan is committed or undone - and copies what makes it a member to safety/PLAN_HASH.
+   * Checks that the disk matches the plan, closes the member and copies its Raft state to
+   * safety/PLAN_HASH. A closed member sends and accepts no messages until the plan is committed or
+   * undone.
    */
   prepareReset: handleUnaryCall<PrepareResetRequest, PrepareResetResponse>;
   /**
-   * The disk goes over to the new lineage and its voters, in one write. Reads are served as soon as
-   * the new group has a leader; writes are refused until ReopenReset.
+   * Atomically switches the member to the new lineage and its voters. Reads are served as soon as
+   * the new group has a leader; writes are rejected until ReopenReset.
    */
   commitReset: handleUnaryCall<CommitResetRequest, CommitResetResponse>;
-  /** Writes are taken from here on; the plan can no longer be undone. */
+  /** Enables writes. After this call the plan can no longer be undone. */
   reopenReset: handleUnaryCall<ReopenResetRequest, ReopenResetResponse>;
-  /** Closes a committed disk again, so that UndoReset can follow. Refused once it was reopened. */
+  /** Closes a committed member again, so that UndoReset can follow. Rejected after ReopenReset. */
   closeReset: handleUnaryCall<CloseResetRequest, CloseResetResponse>;
-  /** The disk is again what it was before PrepareReset, of its former lineage. */
+  /** Restores the disk, including its lineage, to its state before PrepareReset. */
   undoReset: handleUnaryCall<UndoResetRequest, UndoResetResponse>;
 }
 
@@ -4899,7 +4910,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TransferLeaderResponse) => void,
   ): ClientUnaryCall;
-  /** The voters, as the leader knows them. */
+  /** Returns the members, as the leader knows them. */
   listPeers(
     request: ListPeersRequest,
     callback: (error: ServiceError | null, response: ListPeersResponse) => void,
@@ -4975,7 +4986,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: PromoteLearnerResponse) => void,
   ): ClientUnaryCall;
-  /** Same members, a new fencing token. */
+  /** Records a new fencing token without changing the members. */
   claimOperator(
     request: ClaimOperatorRequest,
     callback: (error: ServiceError | null, response: ClaimOperatorResponse) => void,
@@ -4991,7 +5002,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ClaimOperatorResponse) => void,
   ): ClientUnaryCall;
-  /** Campaign soon, in spite of a healthy leader (braft Node::vote). */
+  /** Starts an election soon, even if there is a healthy leader (braft Node::vote). */
   campaign(
     request: CampaignRequest,
     callback: (error: ServiceError | null, response: CampaignResponse) => void,
@@ -5023,8 +5034,8 @@ export interface CliServiceClient extends Client {
     callback: (error: ServiceError | null, response: SetReadonlyResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Makes an empty disk the only voter of a new group; repeating it with the same cluster id is
-   * harmless. Refused on a disk that belongs to a group.
+   * Makes a server with an empty disk the only voter of a new group. Idempotent for the same
+   * cluster id. Rejected if the disk already belongs to a group.
    */
   bootstrap(
     request: BootstrapRequest,
@@ -5042,8 +5053,8 @@ export interface CliServiceClient extends Client {
     callback: (error: ServiceError | null, response: BootstrapResponse) => void,
   ): ClientUnaryCall;
   /**
-   * For a server that the group has removed: its data moves to a quarantine folder beside the new,
-   * and the server starts again with an empty disk under a new incarnation, ready to be added.
+   * Quarantines the data of a server that was removed from its group. The server then restarts with
+   * an empty disk and a new incarnation, ready to be added.
    */
   joinFresh(
     request: JoinFreshRequest,
@@ -5061,8 +5072,8 @@ export interface CliServiceClient extends Client {
     callback: (error: ServiceError | null, response: JoinFreshResponse) => void,
   ): ClientUnaryCall;
   /**
-   * What the disk of one server holds, with or without a leader; also a disk that it cannot start
-   * from, and one that a later history has taken over from.
+   * Returns what one server's disk holds. Works without a leader, for a disk that the server cannot
+   * start from, and for a disk that a later lineage has superseded.
    */
   getReplica(
     request: GetReplicaRequest,
@@ -5080,8 +5091,9 @@ export interface CliServiceClient extends Client {
     callback: (error: ServiceError | null, response: GetReplicaResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Checks that the disk is as the plan found it, closes it - no message is sent or taken until the
-   * plan is committed or undone - and copies what makes it a member to safety/PLAN_HASH.
+   * Checks that the disk matches the plan, closes the member and copies its Raft state to
+   * safety/PLAN_HASH. A closed member sends and accepts no messages until the plan is committed or
+   * undone.
    */
   prepareReset(
     request: PrepareResetRequest,
@@ -5099,8 +5111,8 @@ export interface CliServiceClient extends Client {
     callback: (error: ServiceError | null, response: PrepareResetResponse) => void,
   ): ClientUnaryCall;
   /**
-   * The disk goes over to the new lineage and its voters, in one write. Reads are served as soon as
-   * the new group has a leader; writes are refused until ReopenReset.
+   * Atomically switches the member to the new lineage and its voters. Reads are served as soon as
+   * the new group has a leader; writes are rejected until ReopenReset.
    */
   commitReset(
     request: CommitResetRequest,
@@ -5117,7 +5129,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CommitResetResponse) => void,
   ): ClientUnaryCall;
-  /** Writes are taken from here on; the plan can no longer be undone. */
+  /** Enables writes. After this call the plan can no longer be undone. */
   reopenReset(
     request: ReopenResetRequest,
     callback: (error: ServiceError | null, response: ReopenResetResponse) => void,
@@ -5133,7 +5145,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReopenResetResponse) => void,
   ): ClientUnaryCall;
-  /** Closes a committed disk again, so that UndoReset can follow. Refused once it was reopened. */
+  /** Closes a committed member again, so that UndoReset can follow. Rejected after ReopenReset. */
   closeReset(
     request: CloseResetRequest,
     callback: (error: ServiceError | null, response: CloseResetResponse) => void,
@@ -5149,7 +5161,7 @@ export interface CliServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CloseResetResponse) => void,
   ): ClientUnaryCall;
-  /** The disk is again what it was before PrepareReset, of its former lineage. */
+  /** Restores the disk, including its lineage, to its state before PrepareReset. */
   undoReset(
     request: UndoResetRequest,
     callback: (error: ServiceError | null, response: UndoResetResponse) => void,
