@@ -9,7 +9,7 @@ const FIXTURES = join(import.meta.dirname, '../fixtures/braft-data');
 const HEADER_BYTES = 24;
 const DATA_ENTRY = 2;
 
-/** The data of all DATA entries in a log folder, by braft's record header. */
+/** Returns the data of all DATA entries in a log folder, parsed from braft's record format. */
 async function dataEntries(folder: string): Promise<Uint8Array[]> {
   const entries: Uint8Array[] = [];
   const segments = (await readdir(folder)).filter(
@@ -44,7 +44,7 @@ describe("data directories of braft's example", () => {
     ['log-only.peer1', 'log-only'],
     ['snapshot-and-log', 'snapshot-and-log'],
     ['snapshot-and-log.peer1', 'snapshot-and-log'],
-  ])('%s gives the values that braft answered', async (directory, expectation) => {
+  ])('%s yields the values that braft returned', async (directory, expectation) => {
     const machine = new AtomicStateMachine();
     const folder = join(FIXTURES, directory);
     const snapshot = await newestSnapshot(join(folder, 'snapshot'));

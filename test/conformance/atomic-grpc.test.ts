@@ -55,7 +55,7 @@ describe('atomic.v1.AtomicService', () => {
     expect(read).toEqual({ value: 0n });
   });
 
-  it('refuses a request that lacks a field', async () => {
+  it('rejects a request that lacks a field', async () => {
     await using rig = await AtomicGrpc.start(22_011);
     const { atomic } = rig;
     const calls = [
@@ -69,7 +69,7 @@ describe('atomic.v1.AtomicService', () => {
     expect(rig.node.proposed).toEqual([]);
   });
 
-  it('names the leader and says that nothing was proposed', async () => {
+  it('names the leader and reports that nothing was proposed', async () => {
     await using rig = await AtomicGrpc.start(22_012);
     rig.node.stepDown(OTHER);
     const { code, detail } = await failureOf(
@@ -83,7 +83,7 @@ describe('atomic.v1.AtomicService', () => {
     });
   });
 
-  it('says that the outcome is unknown', async () => {
+  it('reports an unknown outcome', async () => {
     await using rig = await AtomicGrpc.start(22_013);
     rig.node.applyError = LOST;
     const { code, detail } = await failureOf(
@@ -93,7 +93,7 @@ describe('atomic.v1.AtomicService', () => {
     expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_UNKNOWN);
   });
 
-  it('serves the group that the metadata names and refuses one that it does not have', async () => {
+  it('serves the group named in the metadata and rejects an unknown group', async () => {
     await using rig = await AtomicGrpc.start(22_015);
     const naming = (group: string): Metadata => {
       const metadata = new Metadata();
@@ -132,7 +132,7 @@ describe('atomic.v1.AtomicService', () => {
 });
 
 describe('Session', () => {
-  it('answers many batches in one entry, one read round and few messages', async () => {
+  it('combines many batches into one entry and few response messages', async () => {
     await using rig = await AtomicGrpc.start(22_020);
     const stream = rig.atomic.session();
     const results = new Map<number, BatchResult>();
@@ -168,7 +168,7 @@ describe('Session', () => {
     await ended;
   });
 
-  it('refuses every batch of a message over the limit and takes the next message', async () => {
+  it('rejects every batch of an oversized message and accepts the next message', async () => {
     await using rig = await AtomicGrpc.start(22_026);
     const stream = rig.atomic.session();
     const results: BatchResult[] = [];
@@ -190,7 +190,7 @@ describe('Session', () => {
     expect(rig.node.proposed).toHaveLength(1);
   });
 
-  it('ends over a message of more batches than it reads, without a word on what is under way', async () => {
+  it('ends with an unknown outcome on a message with too many batches while a write is in flight', async () => {
     await using rig = await AtomicGrpc.start(22_028);
     rig.node.held = true;
     const stream = rig.atomic.session();
@@ -205,14 +205,14 @@ describe('Session', () => {
     rig.node.release();
   });
 
-  it('reads no more of a message than one batch too many', () => {
+  it('stops decoding a message one batch past the limit', () => {
     const bytes = Buffer.alloc(2 * 100_000);
     for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
     expect(sessionRequestFrom(bytes).batches).toHaveLength(16_385);
     expect(sessionRequestFrom(bytes.subarray(0, 40)).batches).toHaveLength(20);
   });
 
-  it('answers everything before the stream ends', async () => {
+  it('returns all results before the stream ends', async () => {
     await using rig = await AtomicGrpc.start(22_021);
     const stream = rig.atomic.session();
     const results: BatchResult[] = [];
@@ -226,7 +226,7 @@ describe('Session', () => {
     expect(results.map(({ number }) => number).sort()).toEqual([1, 2]);
   });
 
-  it('ends when the server stops: after the answers, and saying that no more was proposed', async () => {
+  it('returns pending results when the server stops, then reports that nothing else was proposed', async () => {
     await using rig = await AtomicGrpc.start(22_023);
     rig.node.held = true;
     const stream = rig.atomic.session();
@@ -243,7 +243,7 @@ describe('Session', () => {
     expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED);
   });
 
-  it('goes on after a client has gone', async () => {
+  it('applies a write after its client has disconnected', async () => {
     await using rig = await AtomicGrpc.start(22_022);
     rig.node.held = true;
     const stream = rig.atomic.session();
@@ -262,7 +262,7 @@ describe('Session', () => {
 });
 
 describe('example.AtomicService', () => {
-  /** Calls with bytes as any program made from braft's own description would. */
+  /** Makes a call with raw bytes, as a client generated from braft's own proto file would. */
   async function raw(address: string, method: string, request: string): Promise<string> {
     const client = new Client(address, credentials.createInsecure());
     const asIs = (bytes: Buffer): Buffer => bytes;
@@ -278,7 +278,7 @@ describe('example.AtomicService', () => {
     }
   }
 
-  it('answers with the bytes of braft', async () => {
+  it('responds with the same bytes as braft', async () => {
     await using rig = await AtomicGrpc.start(22_030);
     const call = (method: string, request: string) => raw(rig.address, method, request);
     expect(await call('get', '0805')).toBe('0801100518002000');
@@ -304,7 +304,7 @@ describe('example.AtomicService', () => {
     expect(await raw(rig.address, 'exchange', '08051003')).toBe('0800');
   });
 
-  it('refuses a request that lacks a field, and never redirects what may have happened', async () => {
+  it('rejects a request that lacks a field, and does not redirect a write with an unknown outcome', async () => {
     await using rig = await AtomicGrpc.start(22_032);
     const { braft } = rig;
     for (const call of [
@@ -321,7 +321,7 @@ describe('example.AtomicService', () => {
 });
 
 describe('atomic.v1.MaintenanceService', () => {
-  it('tells hashes and streams the newest snapshot', async () => {
+  it('returns state hashes and streams the newest snapshot', async () => {
     await using folder = await SnapshotFolder.create();
     const big = Buffer.alloc(600_000, 'x');
     await mkdir(folder.path, { recursive: true });
@@ -364,7 +364,7 @@ describe('atomic.v1.MaintenanceService', () => {
     expect(chunks.filter(({ last }) => last)).toHaveLength(1);
   });
 
-  it('backs up what was written until the call, also while an older snapshot is being saved', async () => {
+  it('backs up all writes made before the call, even while an older snapshot is being saved', async () => {
     await using folder = await SnapshotFolder.create();
     await writeFile(join(folder.path, 'a.bin'), 'x');
     let refusals = 2;

@@ -48,40 +48,40 @@ function exchangeOf(number: number): OperationBatch {
   return { number, ...columns, consistency, timeoutMs: 0, firstWriteId: undefined };
 }
 
-describe('every answer about counters', () => {
+describe('the origin metadata of counter responses', () => {
   const ALL = [OLD, 'Z%C3%BCrich%201', DISK];
   const write = { id: 1n, value: 5n };
 
   it.each([
-    ['of atomic.v1', () => rig.atomic.exchange(write, ignored)],
-    ['of braft’s service', () => rig.braft.exchange(write, ignored)],
-    ['to who opens a session', () => rig.atomic.registerSession({}, ignored)],
-    ['on a stream, before anything is asked', () => rig.atomic.session().on('error', ignored)],
-  ])('tells lineage, cluster and disk: %s', async (_, call) => {
+    ['atomic.v1', () => rig.atomic.exchange(write, ignored)],
+    ['braft’s service', () => rig.braft.exchange(write, ignored)],
+    ['RegisterSession', () => rig.atomic.registerSession({}, ignored)],
+    ['a stream, before the first request', () => rig.atomic.session().on('error', ignored)],
+  ])('holds lineage, cluster id and incarnation: %s', async (_, call) => {
     expect(await heard(call())).toEqual(ALL);
   });
 
-  it('tells them with a refusal too, and anew when they change', async () => {
+  it('is also sent with a rejection, and follows changes', async () => {
     rig.node.stepDown(undefined);
     expect(await heard(rig.atomic.exchange(write, ignored))).toEqual(ALL);
     rig.node.history = { lineage: NEW, clusterId: '', incarnation: '', superseded: DISK };
     expect(await heard(rig.atomic.exchange(write, ignored))).toEqual([NEW, DISK]);
   });
 
-  it('costs no metadata of its own while the history is the same', () => {
+  it('is cached while the origin is unchanged', () => {
     const { origin } = rig.core;
     expect(origin.current()).toBe(origin.current());
   });
 });
 
-describe('a caller that has seen', () => {
+describe('a client that has seen', () => {
   const write = { id: 1n, value: 5n };
 
   it.each([
-    ['a later history', { 'atomic-lineage': NEW }],
-    ['another history', { 'atomic-lineage': OTHER }],
+    ['a later lineage', { 'atomic-lineage': NEW }],
+    ['an unrelated lineage', { 'atomic-lineage': OTHER }],
     ['another cluster', { 'atomic-lineage': OLD, 'atomic-cluster-id': 'Bern' }],
-  ])('%s is refused before anything is done', async (_, seen) => {
+  ])('%s is rejected before anything is proposed', async (_, seen) => {
     const stream = rig.atomic.session(having(seen));
     const calls = [
       called((done) => rig.atomic.exchange(write, having(seen), done)),
@@ -95,21 +95,23 @@ describe('a caller that has seen', () => {
         outcome: OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED,
         reason: 'ESTALE',
       });
-      expect(detail?.message).toContain(`this server is of lineage ${OLD} of cluster ${CLUSTER}`);
+      expect(detail?.message).toContain(
+        `this server belongs to lineage ${OLD} of cluster ${CLUSTER}`,
+      );
     }
     expect(rig.node.proposed).toEqual([]);
   });
 
   it.each([
-    ['this history', { 'atomic-lineage': NEW, 'atomic-cluster-id': 'Z%C3%BCrich%201' }],
-    ['the one before', { 'atomic-lineage': OLD }],
+    ['the current lineage', { 'atomic-lineage': NEW, 'atomic-cluster-id': 'Z%C3%BCrich%201' }],
+    ['the previous lineage', { 'atomic-lineage': OLD }],
   ])('%s is served', async (_, seen) => {
     rig.node.history = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
     const exchanged = called((done) => rig.atomic.exchange(write, having(seen), done));
     expect(await exchanged).toEqual({ oldValue: 0n });
   });
 
-  it('the one before may not number its writes: the session may be somebody else’s', async () => {
+  it('the previous lineage cannot use sessions, whose ids may now belong to other clients', async () => {
     rig.node.history = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
     const seen = having({ 'atomic-lineage': OLD });
     const writeId = { sessionId: 1, serial: 1, lowestUnanswered: 1 };
@@ -122,14 +124,14 @@ describe('a caller that has seen', () => {
     for (const { code, detail } of await Promise.all(calls.map(failureOf))) {
       expect(code).toBe(status.UNAVAILABLE);
       expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED);
-      expect(detail?.message).toContain('old sessions are void');
+      expect(detail?.message).toContain('old sessions are invalid');
     }
     expect(rig.node.proposed).toEqual([]);
   });
 });
 
-describe('a stream that outlives its history', () => {
-  it('answers what it took before, takes nothing more, and ends saying so', async () => {
+describe('a stream that is open when the lineage changes', () => {
+  it('completes accepted batches, rejects new ones and ends with an error', async () => {
     rig.node.held = true;
     const stream = rig.atomic.session();
     const results = new Map<number, BatchResult>();

@@ -141,8 +141,8 @@ describe('a data directory is inspected offline', () => {
     async () => {
       const refused = await cluster.atomic('admin', 'inspect', victim.dataPath);
       expect(refused.code).toBe(255);
-      expect(refused.stderr).toContain(`a server runs on ${victim.dataPath} (process `);
-      const [, command = ''] = /ask it: atomic (.*)/.exec(refused.stderr) ?? [];
+      expect(refused.stderr).toContain(`a server is running on ${victim.dataPath} (process `);
+      const [, command = ''] = /query it with: atomic (.*)/.exec(refused.stderr) ?? [];
       const asked = await cluster.atomic(...command.trim().split(' '));
       expect(asked.code).toBe(0);
       expect(asked.stdout).toMatch(/^state +FOLLOWER$/m);
@@ -154,8 +154,8 @@ describe('a data directory is inspected offline', () => {
 
   it.each([
     ['no folder', () => join(cluster.folder, 'absent'), /there is no folder/],
-    ['a file', () => victim.log, /is no folder/],
-    ['a folder of others', () => join(victim.dataPath, 'log'), /is no data directory: .*log_0/],
+    ['a file', () => victim.log, /is not a folder/],
+    ['a folder of others', () => join(victim.dataPath, 'log'), /is not a data directory: .*log_0/],
   ])('%s is refused in one sentence', async (_, path, message) => {
     const { code, stdout, stderr } = await cluster.atomic('admin', 'inspect', path());
     expect({ code, stdout }).toEqual({ code: 255, stdout: '' });

@@ -81,7 +81,7 @@ it('a restore whose preparation was cut short is no empty disk', async () => {
   const flags = ['--port=25050', '--conf=127.0.0.1:25050', `--data_path=${dataPath}`];
   const started = await runProgram('server/main.ts', flags);
   expect(started.code).toBe(74);
-  expect(started.stderr).toContain('was not prepared completely');
+  expect(started.stderr).toContain('the preparation of a restore was interrupted');
 });
 
 describe('scripts/jepsen-control', () => {

@@ -12,7 +12,7 @@ class Group {
   readonly leader = new FakeAtomicNode(new AtomicStateMachine());
   readonly second = new AtomicStateMachine();
   readonly third = new AtomicStateMachine();
-  /** Members that do not answer. */
+  /** Members that do not respond. */
   readonly silent = new Set<PeerId>();
   readonly results: StateCheckResult[] = [];
   readonly check: SelfCheck;
@@ -29,7 +29,7 @@ class Group {
       attemptsMax: 2,
       onResult: (result) => this.results.push(result),
       fetchHash: (member, index) => {
-        if (this.silent.has(member)) return Promise.reject(new Error('no answer'));
+        if (this.silent.has(member)) return Promise.reject(new Error('no response'));
         const machine = member === OTHER ? this.second : this.third;
         return Promise.resolve(machine.checkpoints.hashAt(index));
       },
@@ -41,13 +41,13 @@ class Group {
   }
 }
 
-/** Changes one counter behind the log's back. */
+/** Changes one counter without a log entry. */
 function damage(machine: AtomicStateMachine): void {
   machine.state.counters.set(1n, 666n);
 }
 
 describe('SelfCheck', () => {
-  it('finds equal members equal, and rests until something is written', async () => {
+  it('finds no difference between equal members and skips checks until the next write', async () => {
     const group = new Group();
     await group.write(5n);
     expect(await group.check.run()).toMatchObject({ type: 'judged', index: 2, differing: [] });
@@ -56,7 +56,7 @@ describe('SelfCheck', () => {
     expect(await group.check.run()).toMatchObject({ type: 'judged', index: 5 });
   });
 
-  it('names a member that differs', async () => {
+  it('reports a member that differs', async () => {
     const group = new Group();
     await group.write(5n);
     damage(group.third);
@@ -70,7 +70,7 @@ describe('SelfCheck', () => {
     await expect(group.check.run()).rejects.toThrow(/index 2 differs from that of the majority/);
   });
 
-  it('stops a member that could not be asked, by the verdict in the log', async () => {
+  it('stops an unreachable member through the verdict in the log', async () => {
     const group = new Group();
     await group.write(5n);
     damage(group.third);
@@ -81,14 +81,14 @@ describe('SelfCheck', () => {
     expect(applyData(group.second, 4, verdict)).toBeUndefined();
   });
 
-  it('judges nobody without a majority', async () => {
+  it('writes no verdict without a majority', async () => {
     const group = new Group();
     await group.write(5n);
     group.silent.add(OTHER).add(THIRD);
     expect(await group.check.run()).toEqual({ type: 'noMajority', index: 2 });
   });
 
-  it('leaves a member alone that has no hash of the checkpoint', async () => {
+  it('does not stop a member that has no hash for the checkpoint', async () => {
     const group = new Group();
     await group.write(5n);
     await group.check.run();
@@ -96,7 +96,7 @@ describe('SelfCheck', () => {
     expect(applyData(new AtomicStateMachine(), 3, verdict)).toBeUndefined();
   });
 
-  it('tells what each check has found, also the one that stops its own member', async () => {
+  it('reports the result of every check, including one that stops the leader', async () => {
     const group = new Group();
     await group.write(5n);
     await group.check.run();

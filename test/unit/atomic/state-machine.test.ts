@@ -15,7 +15,9 @@ import { int64Values, writes, type Write } from '../../support/atomic-writes.ts'
 
 type Single = Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>;
 
-/** Applies one batch; per operation 1 (done) or 2 (mismatch), and the values before. */
+/**
+ * Applies one batch and returns each operation's status (1 done, 2 mismatch) and previous value.
+ */
 function applyBatch(machine: AtomicStateMachine, index: number, operations: readonly Write[]) {
   const answers = new Answers(operations.length);
   const data = encodeBatch([writes(operations)]);
@@ -52,7 +54,7 @@ describe('results', () => {
       INT64_MIN,
       INT64_MAX,
     ],
-    ['the sign counts', -1n, ['cas', 5n, 1n, 2n], 2, -1n, -1n],
+    ['a difference in sign only', -1n, ['cas', 5n, 1n, 2n], 2, -1n, -1n],
   ])('%s', (...row) => {
     const [, before, write, status, old, after] = row;
     const machine = new AtomicStateMachine();
@@ -71,7 +73,7 @@ describe('results', () => {
     expect(other.state.hash()).toBe(machine.state.hash());
   });
 
-  it('shows every operation of a batch to the next one', () => {
+  it('makes each operation of a batch visible to the next', () => {
     const machine = new AtomicStateMachine();
     const operations: Write[] = [
       ['cas', 1n, 0n, 1n],
@@ -92,12 +94,12 @@ describe('results', () => {
   });
 });
 
-describe('what stops the node', () => {
+describe('entries that stop the node', () => {
   it.each([
     ['an unknown operation', Uint8Array.of(20), /index 9 .* operation 20 is unknown/],
     ['an empty entry', new Uint8Array(0), /index 9 .* empty entry is unknown/],
-    ['a damaged request', Uint8Array.of(2, 8), /index 9 .* damaged/],
-    ['a damaged batch', Uint8Array.of(16, 1), /index 9 .* header/],
+    ['a corrupt request', Uint8Array.of(2, 8), /index 9 .* corrupt/],
+    ['a corrupt batch', Uint8Array.of(16, 1), /index 9 .* header/],
   ])('%s', (_, data, message) => {
     const machine = new AtomicStateMachine();
     applyBatch(machine, 8, [['exchange', 1n, 1n]]);
@@ -107,7 +109,7 @@ describe('what stops the node', () => {
     expect(machine.appliedIndex).toBe(8);
   });
 
-  it('applies nothing of a batch whose last section is damaged', () => {
+  it('applies nothing of a batch whose last section is corrupt', () => {
     const machine = new AtomicStateMachine();
     const data = encodeBatch([writes([['exchange', 1n, 1n]]), writes([['exchange', 2n, 1n]])]);
     expect(applyData(machine, 1, data.subarray(0, -1))).toMatch(/ends within a section/);

@@ -9,7 +9,7 @@ import { RaftError, silentLogger } from '../../../server/raft/index.ts';
 
 const PORT = 27_480;
 const TIMEOUT_MS = 30_000;
-const CAUSE = new RaftError('EIO', 'the device does not answer');
+const CAUSE = new RaftError('EIO', 'the device does not respond');
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-inspect-server-'));
 cpSync('test/fixtures/braft-data/log-only', folder, { recursive: true });
@@ -36,7 +36,7 @@ async function start(...flags: readonly string[]): Promise<ReplicaClient> {
   });
 }
 
-it('tells why a server did not start when reading alone finds nothing wrong', async () => {
+it('reports the startup error when reading the disk finds no corruption', async () => {
   using client = await start();
   const report = await client.replica({ verify: false, timeoutMs: TIMEOUT_MS });
   expect(report).toMatchObject({
@@ -47,7 +47,7 @@ it('tells why a server did not start when reading alone finds nothing wrong', as
   expect(report.lastLog?.index).toBeGreaterThan(0);
 });
 
-it('tells nobody where the admin service is disabled, as any other server', async () => {
+it('rejects all calls when the admin service is disabled', async () => {
   using client = await start('--disable_cli');
   const disabled = { code: 'EACCES' };
   const report = client.replica({ verify: false, timeoutMs: TIMEOUT_MS });

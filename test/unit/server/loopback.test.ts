@@ -12,7 +12,7 @@ describe('isLoopback', () => {
     '::ffff:7f00:1',
     'localhost',
     'LocalHost',
-  ])('is true of %s', (host) => {
+  ])('is true for %s', (host) => {
     expect(isLoopback(host)).toBe(true);
   });
 
@@ -28,7 +28,7 @@ describe('isLoopback', () => {
     'localhost.example.net',
     'atomic-0',
     '',
-  ])('is false of %s', (host) => {
+  ])('is false for %s', (host) => {
     expect(isLoopback(host)).toBe(false);
   });
 });

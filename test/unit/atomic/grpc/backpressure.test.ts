@@ -30,7 +30,10 @@ class Call extends EventEmitter {
   }
 }
 
-/** A stream on a service that has room for two writes, and commits none until it is released. */
+/**
+ * Creates a stream on a service with capacity for two writes, whose node commits nothing until
+ * released.
+ */
 function stream() {
   const stateMachine = new AtomicStateMachine();
   const node = new FakeAtomicNode(stateMachine);
@@ -53,8 +56,8 @@ async function refusedStream({ takesAnswers = true } = {}) {
   return made;
 }
 
-describe('a stream that was refused as busy', () => {
-  it('is read on until the refusals add up', async () => {
+describe('a stream with requests rejected as busy', () => {
+  it('is read until the rejections reach the threshold', async () => {
     const { call } = stream();
     await call.send(2);
     await call.send(REFUSED_UNTIL_PAUSE - 1);
@@ -63,14 +66,14 @@ describe('a stream that was refused as busy', () => {
     expect(call.isRead).toBe(false);
   });
 
-  it('is told at once, and read again when there is room', async () => {
+  it('gets the rejection at once and resumes when capacity is freed', async () => {
     const { node, call } = await refusedStream();
     node.release();
     await settled();
     expect(call).toMatchObject({ heard: ['EBUSY', 'done'], isRead: true });
   });
 
-  it('is read again after a while, and refused again, by a group that gets nothing done', async () => {
+  it('resumes after a timeout and is rejected again if the group is stalled', async () => {
     const { clock, call } = await refusedStream();
     await clock.advance(300);
     expect(call.isRead).toBe(true);
@@ -78,19 +81,19 @@ describe('a stream that was refused as busy', () => {
     expect(call).toMatchObject({ heard: ['EBUSY', 'EBUSY'], isRead: false });
   });
 
-  it('is read again when the service closes, to hear of that', async () => {
+  it('resumes when the service closes', async () => {
     const { core, call } = await refusedStream();
     core.close();
     expect(call.isRead).toBe(true);
   });
 
-  it('is not read just because it takes its answers again', async () => {
+  it('does not resume on drain alone', async () => {
     const { call } = await refusedStream({ takesAnswers: false });
     call.emit('drain');
     expect(call.isRead).toBe(false);
   });
 
-  it('is not read while it takes no answers, though there is room', async () => {
+  it('does not resume before drain, even if there is capacity', async () => {
     const { node, call } = await refusedStream({ takesAnswers: false });
     node.release();
     await settled();
@@ -99,14 +102,14 @@ describe('a stream that was refused as busy', () => {
     expect(call.isRead).toBe(true);
   });
 
-  it('does not wait when nothing is in flight that could make room', async () => {
+  it('is not paused when no in-flight operation could free capacity', async () => {
     const { call } = stream();
     await call.send(REFUSED_UNTIL_PAUSE);
     expect(call).toMatchObject({ heard: ['EBUSY'], isRead: true });
   });
 });
 
-it('resumes streams in the order of their refusals, each once, and no more than there is room for', async () => {
+it('resumes streams once each, in rejection order, as far as capacity allows', async () => {
   const clock = new ManualClock();
   const backpressure = new Backpressure(new DeadlineSweep(clock));
   const resumed: number[] = [];

@@ -28,7 +28,10 @@ const write = (count: number): SessionRequest => ({
 });
 const TOO_MANY = write(MESSAGE_BATCHES_MAX + 1);
 
-/** A stream on a service that executes each write at once; answers leave with the next tick. */
+/**
+ * Creates a stream on a service that executes writes immediately. Results are sent on the next
+ * tick.
+ */
 function stream() {
   const origin = new Metadata();
   const seen = { executed: 0, sent: 0, outcomes: [] as OutcomeDetail_Outcome[] };
@@ -54,8 +57,8 @@ function stream() {
   return { call, seen };
 }
 
-describe('a session stream that ends over a message of too many batches', () => {
-  it('does not call a write "not proposed" whose answer has not left yet', async () => {
+describe('a session stream that is ended by a message with too many batches', () => {
+  it('reports an unknown outcome if the result of a write is still unsent', async () => {
     const { call, seen } = stream();
     call.emit('data', write(1));
     call.emit('data', TOO_MANY);
@@ -67,7 +70,7 @@ describe('a session stream that ends over a message of too many batches', () => 
     });
   });
 
-  it('executes nothing that comes after it has said that nothing was proposed', () => {
+  it('executes no further writes after reporting that nothing was proposed', () => {
     const { call, seen } = stream();
     call.emit('data', TOO_MANY);
     call.emit('data', write(1));

@@ -59,7 +59,10 @@ const ID = int64Column([1n]);
 const empty = new Uint8Array(0);
 const unknownLoss = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
 
-/** Every way to return early: where, what the caller hears, and whether anything was proposed. */
+/**
+ * One early return: its name, its trigger, the expected failure and the expected number of
+ * proposals.
+ */
 type Row = readonly [
   point: string,
   act: (rig: Rig) => Promise<Outcome>,
@@ -137,12 +140,12 @@ const WRITE_ROWS: readonly Row[] = [
     refusal(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
-    'serial 0',
+    'sequence 0',
     (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, serial: 0, lowestUnanswered: 0 } }),
     refusal(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
-    'lowest above serial',
+    'lowest pending above sequence',
     (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, serial: 1, lowestUnanswered: 2 } }),
     refusal(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
@@ -181,7 +184,7 @@ const WRITE_ROWS: readonly Row[] = [
     2,
   ],
   [
-    'map full with what is in flight',
+    'map full including in-flight writes',
     (rig) => {
       rig.node.held = true;
       void rig.write(FOUR);
@@ -195,7 +198,7 @@ const WRITE_ROWS: readonly Row[] = [
     refusal(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
   ],
   [
-    'refused: busy',
+    'node rejects: busy',
     (rig) => {
       rig.node.applyError = new RaftError('EBUSY', 'busy');
       return rig.write(ONE);
@@ -203,7 +206,7 @@ const WRITE_ROWS: readonly Row[] = [
     refusal(status.RESOURCE_EXHAUSTED, 'EBUSY'),
   ],
   [
-    'refused: disk full',
+    'node rejects: disk full',
     (rig) => {
       rig.node.applyError = new RaftError('ENOSPC', 'full');
       return rig.write(ONE);
@@ -211,7 +214,7 @@ const WRITE_ROWS: readonly Row[] = [
     refusal(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
   ],
   [
-    'refused: transferring',
+    'node rejects: transferring',
     (rig) => {
       rig.node.applyError = new RaftError('ETRANSFERLEADERSHIP', 'x');
       return rig.write(ONE);
@@ -219,7 +222,7 @@ const WRITE_ROWS: readonly Row[] = [
     refusal(status.RESOURCE_EXHAUSTED, 'ETRANSFERLEADERSHIP'),
   ],
   [
-    'refused: read-only',
+    'node rejects: read-only',
     (rig) => {
       rig.node.applyError = new RaftError('EREADONLY', 'x');
       return rig.write(ONE);
@@ -227,7 +230,7 @@ const WRITE_ROWS: readonly Row[] = [
     refusal(status.FAILED_PRECONDITION, 'EREADONLY'),
   ],
   [
-    'refused: not leader',
+    'node rejects: not leader',
     (rig) => {
       rig.node.applyError = new RaftError('EPERM', 'x');
       rig.node.leader = OTHER;
@@ -236,7 +239,7 @@ const WRITE_ROWS: readonly Row[] = [
     refusal(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
   [
-    'refused: no leader',
+    'node rejects: no leader',
     (rig) => {
       rig.node.applyError = new RaftError('EPERM', 'x');
       rig.node.leader = undefined;
@@ -254,7 +257,7 @@ const WRITE_ROWS: readonly Row[] = [
     { outcome: 'unknown', status: status.UNKNOWN, reason: 'EPERM' },
   ],
   [
-    'a fault in the node',
+    'unexpected error in the node',
     (rig) => {
       rig.node.applyError = new TypeError('x');
       return rig.write(ONE);
@@ -262,7 +265,7 @@ const WRITE_ROWS: readonly Row[] = [
     { outcome: 'unknown', status: status.UNKNOWN, reason: 'INTERNAL' },
   ],
   [
-    'answer lost',
+    'result lost',
     (rig) => {
       rig.node.machine.onApply = (entry) => {
         entry.next();
@@ -338,7 +341,7 @@ const READ_ROWS: readonly Row[] = [
     refusal(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
   ['no ids', (rig) => rig.read(empty), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
-  ['ids cut off', (rig) => rig.read(ID.subarray(1)), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
+  ['ids truncated', (rig) => rig.read(ID.subarray(1)), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
   ['too many', (rig) => rig.read(new Uint8Array(40)), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
   [
     'too much in flight',
@@ -358,7 +361,7 @@ const READ_ROWS: readonly Row[] = [
     refusal(status.UNAVAILABLE, 'EPERM'),
   ],
   [
-    'refused: not leader',
+    'node rejects: not leader',
     (rig) => {
       rig.node.readError = new RaftError('EPERM', 'x');
       const r = rig.read(ID);
@@ -391,7 +394,7 @@ describe('early returns of a read', () => {
 });
 
 describe('batching', () => {
-  it('puts all writes of one turn into one entry, and answers each caller', async () => {
+  it("combines all writes of one turn into one entry and returns each client's results", async () => {
     const rig = new Rig();
     const outcomes = await Promise.all([
       rig.write(
@@ -408,13 +411,13 @@ describe('batching', () => {
     expect(rig.node.proposed[0]?.expectedTerm).toBe(1);
   });
 
-  it('begins another entry at the bound', async () => {
+  it('starts a new entry at the operation limit', async () => {
     const rig = new Rig({ entryOperationsMax: 2 });
     await Promise.all([1n, 2n, 3n].map((id) => rig.write(writes([['exchange', id, id]]))));
     expect(rig.node.proposed).toHaveLength(2);
   });
 
-  it('confirms all reads of one turn by one round', async () => {
+  it('confirms all reads of one turn in one round', async () => {
     const rig = new Rig();
     await rig.write(ONE);
     const outcomes = await Promise.all([rig.read(ID), rig.read(int64Column([2n, 1n]))]);
@@ -422,7 +425,7 @@ describe('batching', () => {
     expect(rig.node.readRounds).toBe(1);
   });
 
-  it('expires one caller of an entry and serves the others', async () => {
+  it('fails the write of an expired session and serves the other writes of the entry', async () => {
     const rig = new Rig();
     const session = await rig.core.registerSession();
     expect(session).toBe(1);
@@ -436,13 +439,13 @@ describe('batching', () => {
     expect(outcomes[2]).toEqual({ old: [5n] });
   });
 
-  it('writes to present ids when the map is full', async () => {
+  it('writes to existing ids when the map is full', async () => {
     const rig = new Rig({ mapEntriesMax: 1 });
     await rig.write(ONE);
     expect(await rig.write(ONE)).toEqual({ old: [5n] });
   });
 
-  it('frees the room of everything that ended', async () => {
+  it('frees the capacity of completed and failed operations', async () => {
     const rig = new Rig(LIMITS);
     await Promise.all([rig.write(ONE), rig.read(ID)]);
     rig.node.applyError = unknownLoss;
@@ -450,7 +453,7 @@ describe('batching', () => {
     expect(rig.core.operationsInFlight).toBe(0);
   });
 
-  it('opens no session beyond what may be in flight, and frees the room of each', async () => {
+  it('counts session registrations against the in-flight limit and frees their capacity', async () => {
     const rig = new Rig({ inFlightOperationsMax: 2 });
     const answers = await Promise.all([1, 2, 3].map(() => rig.core.registerSession()));
     expect(answers.slice(0, 2)).toEqual([1, 2]);
@@ -458,7 +461,7 @@ describe('batching', () => {
     expect(rig.core.operationsInFlight).toBe(0);
   });
 
-  it('keeps the room of a write that timed out until its entry is done', async () => {
+  it('keeps the capacity of a timed-out write until its entry completes', async () => {
     const rig = new Rig(LIMITS);
     rig.node.held = true;
     const write = rig.write(ONE);

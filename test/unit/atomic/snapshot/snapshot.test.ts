@@ -14,7 +14,7 @@ import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 
 const LIMITS = { sessionsMax: 4, answersMax: 50 };
 
-/** Entries 1.. of some history with counters and sessions. */
+/** Returns the data of log entries 1 to `entries`, which use both counters and sessions. */
 function history(entries: number): Uint8Array[] {
   return Array.from({ length: entries }, (_, at) => {
     if (at < 3) return encodeRegisterSession(LIMITS);
@@ -44,7 +44,7 @@ async function bytesOf(machine: AtomicStateMachine): Promise<Buffer> {
   return await readFile(join(folder.path, folder.added[0] ?? ''));
 }
 
-/** A member that has loaded the snapshot of another. */
+/** Returns a new state machine loaded from a snapshot of `machine`. */
 async function loadedFrom(machine: AtomicStateMachine, index: number): Promise<AtomicStateMachine> {
   await using folder = await SnapshotFolder.create();
   await machine.onSnapshotSave(folder);
@@ -54,7 +54,7 @@ async function loadedFrom(machine: AtomicStateMachine, index: number): Promise<A
 }
 
 describe('snapshots', () => {
-  it('bring back counters, sessions and the hash', async () => {
+  it('restore counters, sessions and the hash', async () => {
     const machine = new AtomicStateMachine();
     apply(machine, history(300));
     const loaded = await loadedFrom(machine, 300);
@@ -64,7 +64,7 @@ describe('snapshots', () => {
     expect(loaded.appliedIndex).toBe(300);
   });
 
-  it('are equal byte for byte at one index, after loading as after applying everything', async () => {
+  it('are byte-identical at the same index, whether the state was loaded or replayed', async () => {
     const entries = history(400);
     const applied = new AtomicStateMachine({ mapCapacity: 50_000 });
     const donor = new AtomicStateMachine();
@@ -75,8 +75,8 @@ describe('snapshots', () => {
     expect((await bytesOf(loaded)).equals(await bytesOf(applied))).toBe(true);
   });
 
-  it('hold the state as of the call while entries are applied', async () => {
-    // Every look at this clock finds the turn's time spent, so the writing goes turn by turn.
+  it('capture the state at the time of the call while entries are applied', async () => {
+    // Every reading of this clock exhausts the turn budget, so saving takes many turns.
     let now = 0;
     const clock = { ...systemClock, now: () => MonotonicMs((now += 10)) };
     const entries = history(400);
@@ -94,7 +94,7 @@ describe('snapshots', () => {
     expect(machine.state.hash()).toBe(reference.state.hash());
   });
 
-  it.each([0, 3])('rest while writes are applied, and no longer: %i times', async (busyTurns) => {
+  it.each([0, 3])('pause only while writes are being applied: %i times', async (busyTurns) => {
     const entries = history(400);
     let now = 0;
     let rests = 0;
@@ -120,7 +120,7 @@ describe('snapshots', () => {
   });
 
   it.each([4_095, 4_096, 4_097, 8_192])(
-    'hold %i counters, at the end of a block',
+    'hold %i counters, near a block boundary',
     async (count) => {
       const machine = new AtomicStateMachine();
       for (let id = 0n; id < count; id++) machine.state.counters.set(id, -id);
@@ -128,12 +128,12 @@ describe('snapshots', () => {
     },
   );
 
-  it('of nothing load as nothing', async () => {
+  it('of an empty state load as empty', async () => {
     const loaded = await loadedFrom(new AtomicStateMachine(), 1);
     expect(loaded.state.counters.size).toBe(0);
   });
 
-  it('are refused when any byte is changed or missing, and leave the state alone', async () => {
+  it('are rejected without changing the state when corrupt or truncated', async () => {
     const machine = new AtomicStateMachine();
     apply(machine, history(6));
     const good = await bytesOf(machine);
@@ -153,7 +153,7 @@ describe('snapshots', () => {
     expect(target.state.hash()).toBe(hash);
   });
 
-  it('of another program are refused with a reason', async () => {
+  it('of another program are rejected with a reason', async () => {
     await using folder = await SnapshotFolder.create();
     await writeFile(join(folder.path, 'other'), 'x');
     const reader = await folder.reader();
@@ -163,8 +163,8 @@ describe('snapshots', () => {
   });
 });
 
-describe("braft's text", () => {
-  it('comes back from what is exported', async () => {
+describe("braft's text snapshot format", () => {
+  it('round-trips the counters', async () => {
     const machine = new AtomicStateMachine();
     apply(machine, history(40));
     const frozen = machine.freezeCounters();
@@ -179,7 +179,7 @@ describe("braft's text", () => {
   });
 
   it.each(['1', '1 2 3', 'a 1', '9223372036854775808 1', '1 -9223372036854775809', '1 2\xff'])(
-    'is refused with the line "%s"',
+    'rejects the line "%s"',
     async (line) => {
       await using folder = await SnapshotFolder.create();
       await writeFile(join(folder.path, 'data'), `1 2\n${line}\n`, 'latin1');

@@ -24,7 +24,7 @@ describe('braft commands', () => {
     [{ type: 'compareExchange', id: 5n, expectedValue: 1n, newValue: 3n }, '03080510011803'],
     [{ type: 'exchange', id: 6n, value: 4n }, '0208061004'],
     [{ type: 'exchange', id: 0n, value: 0n }, '0208001000'],
-  ] as const)('has the bytes of %p', (command, expected) => {
+  ] as const)('encodes and decodes %p as braft does', (command, expected) => {
     expect(hex(encodeBraftCommand(command))).toBe(expected);
     expect(decodeCommand(bytes(expected))).toEqual(command);
   });
@@ -39,25 +39,25 @@ describe('decodeCommand', () => {
   it.each([
     ['nothing', ''],
     ['the operation 0', '00'],
-    ['an operation of the future', '14'],
-    ['a text', '7465787400'],
+    ['an unknown operation', '14'],
+    ['plain text', '7465787400'],
     ['a get without id', '01'],
     ['an exchange without value', '020806'],
     ['a compare-exchange without new value', '0308051000'],
-    ['a request that is cut off', '0108'],
+    ['a truncated request', '0108'],
     ['a batch without header', '1000'],
     ['a batch without its section', '1001000000'],
     ['a batch with trailing bytes', '100000000000'],
     ['a section with unknown flags', '10010000000000000002'],
     ['a section longer than the entry', '1001000000ffffffff00'],
     ['a checkpoint with trailing bytes', '1200'],
-    ['a verdict that is cut off', '1300'],
-    ['a registration that is cut off', '110000'],
-  ])('refuses %s', (_, text) => {
+    ['a truncated verdict', '1300'],
+    ['a truncated registration', '110000'],
+  ])('rejects %s', (_, text) => {
     expect(() => decodeCommand(bytes(text))).toThrow(CommandError);
   });
 
-  it('refuses a batch with a get, cut off anywhere or with a byte too many', () => {
+  it('rejects a batch that contains a get, is truncated or has a trailing byte', () => {
     const data = encodeBatch([writes([['exchange', 1n, 2n]])]);
     expect(() => decodeCommand(data.with(10, 1))).toThrow(/unknown kind 1/);
     for (let end = 0; end < data.length; end++) {
@@ -66,7 +66,7 @@ describe('decodeCommand', () => {
     expect(() => decodeCommand(Buffer.concat([data, bytes('00')]))).toThrow(CommandError);
   });
 
-  it('reads back what was encoded', () => {
+  it('round-trips encoded commands', () => {
     const limits = { sessionsMax: 7, answersMax: 2 ** 32 - 1 };
     expect(decodeCommand(encodeRegisterSession(limits))).toEqual({
       type: 'registerSession',
@@ -80,7 +80,7 @@ describe('decodeCommand', () => {
     });
   });
 
-  it('has fixed bytes for a batch', () => {
+  it('keeps the encoding of a batch stable', () => {
     const writeId = { sessionId: 3, serial: 2, lowestUnanswered: 1 };
     const data = encodeBatch([
       writes([['exchange', 1n, 2n]]),
@@ -104,7 +104,7 @@ describe('decodeCommand', () => {
     );
   });
 
-  it('finds the columns of every section wherever the data lies', () => {
+  it('finds the columns of every section at any buffer offset', () => {
     const operation = fc.tuple(
       fc.constantFrom('exchange' as const, 'cas' as const),
       fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),

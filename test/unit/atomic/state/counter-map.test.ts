@@ -30,14 +30,14 @@ function contents(frozen: FrozenCounters): [bigint, bigint][] {
 const sorted = (pairs: Iterable<readonly [bigint, bigint]>): string[] =>
   [...pairs].map(([id, value]) => `${id}=${value}`).sort();
 
-/** Far apart ids, in the order of a shuffle by `seed`. */
+/** Returns ids spaced `seed` apart, in shuffled order. */
 function manyIds(count: number, seed: bigint): bigint[] {
   const ids = Array.from({ length: count }, (_, at) => BigInt.asIntN(64, BigInt(at) * seed));
   return ids.sort((a, b) => Number(BigInt.asUintN(20, a * 7n) - BigInt.asUintN(20, b * 7n)));
 }
 
 describe('CounterMap', () => {
-  it('answers as a map of bigints', () => {
+  it('behaves like a Map of bigints', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(int64, int64), { maxLength: 60 }), (writes) => {
         const map = new CounterMap();
@@ -62,7 +62,7 @@ describe('CounterMap', () => {
   });
 
   it.each([0n, undefined])(
-    'tells the id 0 from a free slot through copies and splits: %s',
+    'distinguishes id 0 from a free slot across copies and splits: %s',
     (value) => {
       const map = new CounterMap();
       if (value !== undefined) map.set(0n, value);
@@ -77,10 +77,10 @@ describe('CounterMap', () => {
     },
   );
 
-  it('lists its contents by hash, and those of one hash by id', () => {
+  it('sorts its contents by hash, then by id', () => {
     const hashOf = (id: bigint): number => hashOfId(lowHalf(id), highHalf(id));
     const rank = (id: bigint): bigint => (BigInt(hashOf(id)) << 64n) | BigInt.asUintN(64, id);
-    // The upper half undoes what the hash has made of the lower one. More than a chunk takes.
+    // The high half cancels the low half's effect on the hash. These ids overflow one chunk.
     const colliding = Array.from({ length: 2_000 }, (_, low) => {
       const mixed = Math.imul(low ^ 0x9e3779b9, 0x85ebca6b);
       return fromHalves(low, mixed ^ (mixed >>> 15));
@@ -93,7 +93,7 @@ describe('CounterMap', () => {
     expect(contents(map.freeze()).map(([id]) => id)).toEqual(expected);
   });
 
-  it('holds everything while chunks split, whatever the initial capacity', () => {
+  it('keeps all counters across splits, for any initial capacity', () => {
     const ids = manyIds(30_000, 0x9e3779b97f4a7c15n);
     for (const capacity of [0, 1, 5_000, 100_000]) {
       const map = new CounterMap(capacity);
@@ -103,7 +103,7 @@ describe('CounterMap', () => {
     }
   });
 
-  it('freezes its contents while it grows and changes', () => {
+  it('keeps frozen views unchanged while it grows and changes', () => {
     const plan = fc.record({
       before: fc.nat(6_000),
       after: fc.nat(6_000),
@@ -132,10 +132,11 @@ describe('CounterMap', () => {
     );
   });
 
-  it('never uses the memory of a split chunk again while a snapshot reads it', () => {
+  it('does not reuse the memory of a split chunk while a snapshot reads it', () => {
     const ids = manyIds(20_000, 0x2545f4914f6cdd1dn);
     const map = new CounterMap();
-    // As many as one chunk takes: the next one splits it, where others would have it copied.
+    // Fill exactly one chunk, so that the next insert splits the frozen chunk instead of copying
+    // it.
     for (const id of ids.slice(0, 1_639)) map.set(id, id);
     const frozen = map.freeze();
     expect(frozen.chunks.map(({ full }) => full)).toEqual([true]);
@@ -145,7 +146,7 @@ describe('CounterMap', () => {
     expect(ids.filter((id) => map.get(id) !== id)).toEqual([]);
   });
 
-  it('orders its contents and hashes them independently of history', () => {
+  it('has an order and a hash that do not depend on the order of writes', () => {
     const ids = manyIds(9_000, 0x2545f4914f6cdd1dn);
     const first = new CounterMap();
     for (const id of ids) first.set(id, id);
@@ -156,7 +157,7 @@ describe('CounterMap', () => {
     expect(second.hash.value()).toBe(first.hash.value());
   });
 
-  it('has another hash for every other content', () => {
+  it('has different hashes for different contents', () => {
     const map = new CounterMap();
     const seen = new Set([map.hash.value()]);
     const steps: [bigint, bigint][] = [
@@ -173,7 +174,7 @@ describe('CounterMap', () => {
     expect(seen.size).toBe(6);
   });
 
-  it('hashes as before when a value returns', () => {
+  it('returns to the previous hash when a value is restored', () => {
     const map = new CounterMap();
     map.set(5n, 1n);
     const hash = map.hash.value();

@@ -18,7 +18,7 @@ function runOf(dataOf: (at: number) => Uint8Array): EntryIterator<undefined> {
 }
 
 it.each([undefined, { sessionId: 1, serial: 1, lowestUnanswered: 1 }])(
-  'fetches the counters of the entries after the current one, with the write id %j',
+  'prefetches the counters of the following entries, with write id %j',
   (writeId) => {
     const counters = new CounterMap();
     const touch = jest.spyOn(counters, 'touch');
@@ -32,7 +32,7 @@ it.each([undefined, { sessionId: 1, serial: 1, lowestUnanswered: 1 }])(
   },
 );
 
-it('leaves batches that make no sense to whoever applies them', () => {
+it('tolerates malformed batches', () => {
   const [batch = 0] = encodeBatch([]);
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60, size: 'max' }), (rest) => {
@@ -44,7 +44,7 @@ it('leaves batches that make no sense to whoever applies them', () => {
   );
 });
 
-it('fetches every counter of a batch once, and nothing behind the last', () => {
+it('prefetches every counter of a batch exactly once', () => {
   const ids = Array.from({ length: 2 * PREFETCH_COUNTERS + 5 }, (_, id) => id);
   const command = decodeCommand(
     encodeBatch([writes(ids.map((id) => ['exchange', BigInt(id), 7n]))]),

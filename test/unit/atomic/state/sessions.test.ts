@@ -11,7 +11,7 @@ type Once = {
   readonly lowestUnanswered?: number;
 };
 
-/** A state machine with a log of its own. */
+/** A state machine that assigns log indexes itself. */
 class Log {
   readonly machine = new AtomicStateMachine();
   #index = 0;
@@ -21,7 +21,7 @@ class Log {
     return this.#index;
   }
 
-  /** The values before each write, or 'expired'. */
+  /** Returns the previous value of each write, or 'expired'. */
   write(id: Once, operations: readonly Write[]): bigint[] | 'expired' {
     const writeId = { lowestUnanswered: 1, ...id };
     const answers = new Answers(operations.length);
@@ -40,7 +40,7 @@ class Log {
 const set = (value: bigint): Write => ['exchange', 1n, value];
 
 describe('exactly-once writes', () => {
-  it('answers a repeat with the stored answer and executes nothing', () => {
+  it('returns the stored result for a retry without executing it', () => {
     const log = new Log();
     const sessionId = log.register();
     expect(log.write({ sessionId, serial: 1 }, [set(5n)])).toEqual([0n]);
@@ -49,7 +49,7 @@ describe('exactly-once writes', () => {
     expect(log.get(1n)).toBe(6n);
   });
 
-  it('repeats a failed compare-exchange as failed', () => {
+  it('returns the stored mismatch for a retried compare-exchange', () => {
     const log = new Log();
     const sessionId = log.register();
     expect(log.write({ sessionId, serial: 1 }, [['cas', 1n, 7n, 8n]])).toEqual([0n]);
@@ -58,7 +58,7 @@ describe('exactly-once writes', () => {
     expect(log.get(1n)).toBe(7n);
   });
 
-  it('executes only what a partly repeated batch adds', () => {
+  it('executes only the new writes of a partly retried batch', () => {
     const log = new Log();
     const sessionId = log.register();
     log.write({ sessionId, serial: 3 }, [set(3n), set(4n)]);
@@ -69,7 +69,7 @@ describe('exactly-once writes', () => {
     expect(log.machine.state.sessions.answers).toBe(5);
   });
 
-  it('executes serials that come out of order once each', () => {
+  it('executes out-of-order sequence numbers once each', () => {
     const log = new Log();
     const sessionId = log.register();
     expect(log.write({ sessionId, serial: 2 }, [set(2n)])).toEqual([0n]);
@@ -78,13 +78,13 @@ describe('exactly-once writes', () => {
     expect(log.get(1n)).toBe(1n);
   });
 
-  it('expires an unknown session without executing', () => {
+  it('reports an unknown session as expired without executing', () => {
     const log = new Log();
     expect(log.write({ sessionId: 77, serial: 1 }, [set(1n)])).toBe('expired');
     expect(log.get(1n)).toBeUndefined();
   });
 
-  it('forgets answers below the lowest unanswered serial, and never executes those again', () => {
+  it('discards results below the lowest pending sequence number and never executes those writes again', () => {
     const log = new Log();
     const sessionId = log.register();
     log.write({ sessionId, serial: 1 }, [set(1n)]);
@@ -105,7 +105,7 @@ describe('exactly-once writes', () => {
     expect(log.write({ sessionId: third, serial: 1 }, [set(4n)])).toEqual([3n]);
   });
 
-  it('evicts whole sessions when too many answers are kept', () => {
+  it('evicts whole sessions when too many results are stored', () => {
     const log = new Log();
     const limits = { sessionsMax: 5, answersMax: 3 };
     const [first, second] = [log.register(limits), log.register(limits)];
@@ -116,7 +116,7 @@ describe('exactly-once writes', () => {
     expect(log.machine.state.sessions.answers).toBe(2);
   });
 
-  it('answers a batch larger than the table once, and then forgets its session', () => {
+  it('executes a batch larger than the table once and then evicts its session', () => {
     const log = new Log();
     const sessionId = log.register({ sessionsMax: 5, answersMax: 1 });
     expect(log.write({ sessionId, serial: 1 }, [set(1n), set(2n)])).toEqual([0n, 1n]);
@@ -124,7 +124,7 @@ describe('exactly-once writes', () => {
     expect(log.machine.state.sessions.answers).toBe(0);
   });
 
-  it('has a hash that shows kept answers, their use and the limits', () => {
+  it('changes the state hash on registration, on a write and on a retry', () => {
     const log = new Log();
     const seen = [log.machine.state.hash()];
     const sessionId = log.register();

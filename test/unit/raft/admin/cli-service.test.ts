@@ -21,7 +21,7 @@ const A1 = peerId('127.0.0.1:8300:1');
 const B = peerId('127.0.0.1:8301');
 const C = peerId('127.0.0.1:8302');
 
-/** Notes calls; each fails with `failure` while that is set. */
+/** Records calls. Every call fails with `failure` while it is set. */
 class RecordingNode implements AdministeredNode {
   readonly group = 'g';
   readonly peer: PeerId;
@@ -90,7 +90,7 @@ class RecordingNode implements AdministeredNode {
 
 type Answer<T> = (error: ServiceError | null, response: T) => void;
 
-/** The answer of a call, or the RaftError it failed with. */
+/** Resolves to the response of a call, or rejects with its RaftError. */
 function answerTo<T>(start: (answer: Answer<T>) => unknown): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   start((error, response) => {
@@ -194,7 +194,7 @@ describe('CliService', () => {
       ['claimOperator', guardSeen],
     ],
     [
-      'resets a peer, whatever the old peers',
+      'resets a peer, ignoring the old peers',
       (done) => client.resetPeer({ groupId, peerId: A, oldPeers: ['x'], newPeers: [b] }, done),
       ['resetPeers', [B]],
     ],
@@ -210,12 +210,12 @@ describe('CliService', () => {
       ['transferLeadershipTo', 'any'],
     ],
     [
-      'transfers to the best when none is named',
+      'transfers to any peer when none is named',
       (done) => client.transferLeader({ groupId, leaderId }, done),
       ['transferLeadershipTo', 'any'],
     ],
     [
-      'campaigns with its own timeout',
+      'campaigns with the current timeout',
       (done) => client.campaign({ groupId, electionTimeoutMs: 0 }, done),
       ['vote', 1_000],
     ],
@@ -241,7 +241,7 @@ describe('CliService', () => {
     await expect(answerTo(call)).rejects.toMatchObject({ code: 'ECATCHUP', leader: B });
   });
 
-  it('answers a change with the voters before and after', async () => {
+  it('returns the voters before and after a change', async () => {
     const answer = await answerTo<{ oldPeers: string[]; newPeers: string[] }>((done) =>
       client.addPeer({ groupId, leaderId, peerId: b, guard }, done),
     );
@@ -261,7 +261,7 @@ describe('CliService', () => {
     await expect(refused).rejects.toMatchObject({ code: 'EPERM', leader: B });
   });
 
-  it('asks a quorum before a linearizable status, and says when it cannot', async () => {
+  it('confirms leadership before a linearizable status and fails if it cannot', async () => {
     const ask = (linearizable: boolean) =>
       answerTo((done) => client.getStatus({ groupId, linearizable }, done));
     await ask(false);
@@ -272,14 +272,14 @@ describe('CliService', () => {
     await expect(ask(true)).rejects.toMatchObject({ code: 'EPERM' });
   });
 
-  it('bootstraps the named node and tells its incarnation', async () => {
+  it('bootstraps the named node and returns its incarnation', async () => {
     const request = { groupId, peerId: A, clusterId: 'c1' };
     const answer = await answerTo((done) => client.bootstrap(request, done));
     expect(answer).toEqual({ incarnation: 'disk-a' });
     expect(node.calls).toEqual([['bootstrap', 'c1']]);
   });
 
-  describe('sets a disk aside', () => {
+  describe('JoinFresh', () => {
     const others = {
       ...LEADER_STATUS.configuration,
       configuration: { ...LEADER_STATUS.configuration.configuration, voters: new Set([B]) },
@@ -291,9 +291,15 @@ describe('CliService', () => {
     const settled = { committedConfigurationIndex: LogIndex(7) };
 
     it.each<[string, Partial<NodeStatus>]>([
-      ['that is no member', { ...follower, ...settled, configuration: without }],
-      ['that knows no leader', { state: 'follower', leader: undefined }],
-      ['that campaigns', { state: 'candidate', leader: undefined }],
+      [
+        'quarantines the disk of a removed member',
+        { ...follower, ...settled, configuration: without },
+      ],
+      [
+        'quarantines the disk of a follower without a leader',
+        { state: 'follower', leader: undefined },
+      ],
+      ['quarantines the disk of a candidate', { state: 'candidate', leader: undefined }],
     ])('%s', async (_name, facts) => {
       node.facts = facts;
       const request = { groupId, peerId: A, oldIncarnation: 'disk-a' };
@@ -302,17 +308,17 @@ describe('CliService', () => {
     });
 
     it.each<[string, string, string, Partial<NodeStatus>]>([
-      ['another disk', 'ESTALE', 'disk-x', { state: 'follower', leader: undefined }],
+      ['a different incarnation', 'ESTALE', 'disk-x', { state: 'follower', leader: undefined }],
       ['a leader', 'EPERM', 'disk-a', { ...settled, configuration: without }],
       ['a member', 'EPERM', 'disk-a', { ...follower, ...settled }],
+      ['an outgoing voter', 'EPERM', 'disk-a', { ...follower, ...settled, configuration: others }],
       [
-        'one that is leaving',
+        'a member whose removal is not committed',
         'EPERM',
         'disk-a',
-        { ...follower, ...settled, configuration: others },
+        { ...follower, configuration: without },
       ],
-      ['one not surely removed', 'EPERM', 'disk-a', { ...follower, configuration: without }],
-    ])('but not %s: %s', async (_name, code, oldIncarnation, facts) => {
+    ])('rejects %s with %s', async (_name, code, oldIncarnation, facts) => {
       node.facts = facts;
       const request = { groupId, peerId: A, oldIncarnation };
       const answer = answerTo((done) => client.joinFresh(request, done));
@@ -328,7 +334,7 @@ describe('CliService', () => {
       return metadata;
     };
 
-    it('refuses who does not show it, before anything else', async () => {
+    it('rejects a caller without the secret before any other check', async () => {
       const request = { groupId: 'absent', linearizable: false };
       for (const metadata of [new Metadata(), withSecret('no')]) {
         const failed = answerTo((done) => secretClient.getStatus(request, metadata, done));
@@ -340,7 +346,7 @@ describe('CliService', () => {
       }
     });
 
-    it('serves who shows it', async () => {
+    it('serves a caller with the secret', async () => {
       const request = { groupId, linearizable: false };
       const answer = answerTo<{ peerId: string }>((done) =>
         secretClient.getStatus(request, withSecret('good'), done),
@@ -348,7 +354,7 @@ describe('CliService', () => {
       expect((await answer).peerId).toBe(A);
     });
 
-    it('tells everybody who leads and who is a member: clients of the counters ask that', async () => {
+    it('serves GetLeader and ListPeers without the secret', async () => {
       const leader = answerTo((done) => secretClient.getLeader({ groupId }, done));
       expect(await leader).toEqual({ leaderId: A, members: [A, B, C] });
       const list = answerTo((done) => secretClient.listPeers({ groupId }, done));
@@ -356,7 +362,7 @@ describe('CliService', () => {
     });
   });
 
-  it('tells a status in full', async () => {
+  it('returns the full status', async () => {
     expect(
       await answerTo((done) => client.getStatus({ groupId, linearizable: false }, done)),
     ).toMatchObject({
@@ -381,7 +387,7 @@ describe('CliService', () => {
     });
   });
 
-  it('refuses all but the question for the leader when disabled', async () => {
+  it('rejects everything except GetLeader when disabled', async () => {
     const change = answerTo((done) =>
       disabledClient.addPeer({ groupId, leaderId, peerId: b, guard }, done),
     );
@@ -392,7 +398,7 @@ describe('CliService', () => {
   });
 });
 
-describe('the node that CliService means', () => {
+describe('the node that a CliService call selects', () => {
   const snapshotOf = (peer?: string, group = 'g'): Promise<unknown> => {
     const named = peer === undefined ? {} : { peerId: peer };
     return answerTo((done) => client.snapshot({ groupId: group, ...named }, done));
@@ -404,7 +410,7 @@ describe('the node that CliService means', () => {
     expect(node.calls).toHaveLength(2);
   });
 
-  it('is the named one, by two, three or four fields and whatever its role', async () => {
+  it('is the named one, with two, three or four id fields and ignoring the role', async () => {
     nodes = [new RecordingNode(A1), node];
     for (const id of ['127.0.0.1:8300', '127.0.0.1:8300:0', '127.0.0.1:8300:0:1']) {
       await snapshotOf(id);
@@ -414,9 +420,9 @@ describe('the node that CliService means', () => {
 
   it.each([
     ['an unknown group', 'EN', 'other', 'ENOENT'],
-    ['a peer that is not here', '127.0.0.1:8399', 'g', 'ENOENT'],
+    ['a peer on another server', '127.0.0.1:8399', 'g', 'ENOENT'],
     ['a malformed id', 'localhost', 'g', 'EINVAL'],
-    ['an id with garbage behind it', '127.0.0.1:8300:0:0junk', 'g', 'EINVAL'],
+    ['an id with trailing garbage', '127.0.0.1:8300:0:0junk', 'g', 'EINVAL'],
   ])('is not found: %s', async (_, peer, group, code) => {
     const named = group === 'other' ? undefined : peer;
     await expect(snapshotOf(named, group)).rejects.toMatchObject({ code });
@@ -427,7 +433,7 @@ describe('the node that CliService means', () => {
     await expect(snapshotOf()).rejects.toMatchObject({ code: 'EINVAL' });
   });
 
-  it('is any that knows the leader when the leader is asked for', async () => {
+  it('is any node that knows the leader, for GetLeader', async () => {
     const lost = new RecordingNode(A1);
     lost.leader = undefined;
     nodes = [lost, node];
@@ -448,7 +454,7 @@ describe('the node that CliService means', () => {
     ['a witness', ['127.0.0.1:8300', '127.0.0.1:8301:0:1']],
     ['a peer without a port', ['127.0.0.1:8300', '127.0.0.1:0']],
     ['too many peers', Array.from({ length: 101 }, (_, at) => `127.0.0.1:${at + 1}`)],
-  ])('is not asked to change to %s', async (_, newPeers) => {
+  ])('is not called for a change to %s', async (_, newPeers) => {
     const change = answerTo((done) =>
       client.changePeers({ groupId, leaderId, newPeers, guard: undefined }, done),
     );
@@ -459,7 +465,7 @@ describe('the node that CliService means', () => {
   it.each([
     ['negative', { expectedConfigurationIndex: -1 }],
     ['too long', { operationId: 'x'.repeat(257) }],
-  ])('is not asked with a guard that is %s', async (_, wrong) => {
+  ])('is not called with a guard that is %s', async (_, wrong) => {
     const change = answerTo((done) =>
       client.addPeer({ groupId, leaderId, peerId: b, guard: wrong }, done),
     );

@@ -25,11 +25,11 @@ afterAll(async () => {
   await server.close(1_000);
 });
 
-describe('who looks for the leader or the members', () => {
+describe('leader and member lookups', () => {
   it.each([
     ['getLeader', () => client.getLeader({ groupId: 'g' }, ignored)],
     ['listPeers', () => client.listPeers({ groupId: 'g' }, ignored)],
-  ])('is told where the answer comes from, also if it is a refusal: %s', async (_, ask) => {
+  ])('send the origin metadata, even with an error: %s', async (_, ask) => {
     const [metadata] = (await once(ask(), 'metadata')) as [Metadata];
     expect(metadata.get('where-from')).toEqual(['here']);
   });

@@ -43,7 +43,7 @@ function configFile(content: string): string {
 }
 
 describe('parseServerFlags', () => {
-  it("has the seed's defaults", () => {
+  it("has the defaults of braft's example", () => {
     expect(options()).toMatchObject({
       port: 8100,
       conf: new Set(),
@@ -108,7 +108,7 @@ describe('parseServerFlags', () => {
     ]);
   });
 
-  it('takes values from a config file and lets the command line win', () => {
+  it('reads a config file and gives the command line precedence', () => {
     const path = configFile('port: 8200\nelection-timeout-ms: 300\nconf: [a:1, b:2]\n');
     const parsed = options(`--config=${path}`, '--port=8201');
     expect(parsed.port).toBe(8201);
@@ -121,7 +121,7 @@ describe('parseServerFlags', () => {
     [['--tls_path=/t', '--tls_peer_names=a', '--tls_mode=prefer'], 'prefer'],
     [['--peer=b:1', '--tls_mode=off'], undefined],
     [['--tls_mode=off'], undefined],
-  ])('takes from %j whether to encrypt', (argv, mode) => {
+  ])('derives the TLS mode from %j', (argv, mode) => {
     expect(options(...argv).tls?.mode).toBe(mode);
   });
 
@@ -131,7 +131,7 @@ describe('parseServerFlags', () => {
     [['--peer=[::1]:1']],
     [['--peer=localhost:1']],
     [['--listen_address=localhost']],
-  ])('does without certificates where only this machine hears it: %j', (argv) => {
+  ])('needs no certificates on a loopback address: %j', (argv) => {
     const { tls, listenAddress } = options(...argv);
     expect(tls).toBeUndefined();
     expect(isLoopback(listenAddress)).toBe(true);
@@ -144,18 +144,18 @@ describe('parseServerFlags', () => {
     [['--peer=10.0.0.1:1', '--listen_address=127.0.0.1'], '10.0.0.1'],
     [['--listen_address=0.0.0.0'], '0.0.0.0'],
     [['--listen_address=[::]', '--tls_mode=require'], '::'],
-  ])('wants certificates, or to be told that there are none, with %j', (argv, host) => {
+  ])('requires certificates or --tls_mode=off with %j', (argv, host) => {
     const said = complaint(...argv);
-    expect(said).toContain(`${host} is no loopback address`);
+    expect(said).toContain(`${host} is not a loopback address`);
     expect(said).toContain('give the folder with the certificates, or --tls_mode=off');
     expect(complaint(...argv, '--tls_mode=off')).toBe('');
   });
 
-  it('reads tls_mode: off in a config file as a word', () => {
+  it('reads tls_mode: off in a config file as a string', () => {
     expect(options(`--config=${configFile('peer: a:1\ntls_mode: off\n')}`).tls).toBeUndefined();
   });
 
-  it('shows the group by HTTP where it listens, unless told otherwise', () => {
+  it('defaults the HTTP address to the listen address', () => {
     expect(options('--peer=a:1', '--tls_mode=off').httpAddress).toBe('0.0.0.0');
     expect(options('--listen_address=127.0.0.1', '--http_address=[::1]').httpAddress).toBe('::1');
   });
@@ -163,7 +163,7 @@ describe('parseServerFlags', () => {
   it('explains every flag with its default', () => {
     const help = printed('--help');
     expect(help).toMatch(/--election_timeout_ms <number> .*\(default: +5000\)/s);
-    expect(help).toMatch(/--allow_absent_key .*without effect/s);
+    expect(help).toMatch(/--allow_absent_key .*no effect/s);
     expect(help).toContain('Exit codes');
   });
 
@@ -183,7 +183,7 @@ describe('parseServerFlags', () => {
     [['--conf=a:1,a:1:0'], 'the same peer is listed twice'],
     [['--peer=a:1:0:1'], 'witnesses (role 1) are not supported'],
     [['--conf=a:1:0:1'], 'witnesses are not supported'],
-    [['--peer=0.0.0.0:1'], 'is no address others can reach'],
+    [['--peer=0.0.0.0:1'], 'other members cannot connect to 0.0.0.0'],
     [['--initial_state=new'], 'a new group needs its voters'],
     [['--initial_state=new', '--conf=a:1'], "does not contain this server's peer id"],
     [['--group=../x'], 'must be 1 to 100 letters'],
@@ -192,16 +192,19 @@ describe('parseServerFlags', () => {
     [['--http_port=8100'], '--http_port: must differ from --port'],
     [['--config=/nonexistent/x.yaml'], '--config: cannot read /nonexistent/x.yaml'],
     [['extra'], 'arguments must be flags'],
-    [['--tls_mode=prefer'], '--tls_path: other flags want TLS'],
-    [['--tls_client_names=a'], '--tls_path: other flags want TLS'],
-    [['--tls_mode=off', '--tls_path=/t'], '--tls_mode=off: other flags want TLS'],
-    [['--tls_mode=off', '--tls_peer_names=a'], '--tls_mode=off: other flags want TLS'],
-    [['--tls_path=/tls', '--tls_peer_names=,'], '--tls_peer_names: say which names'],
-  ])('refuses %j', (argv, sentence) => {
+    [['--tls_mode=prefer'], '--tls_path: required by the other --tls_* flags'],
+    [['--tls_client_names=a'], '--tls_path: required by the other --tls_* flags'],
+    [['--tls_mode=off', '--tls_path=/t'], '--tls_mode=off: conflicts with the other --tls_* flags'],
+    [
+      ['--tls_mode=off', '--tls_peer_names=a'],
+      '--tls_mode=off: conflicts with the other --tls_* flags',
+    ],
+    [['--tls_path=/tls', '--tls_peer_names=,'], '--tls_peer_names: list the certificate names'],
+  ])('rejects %j', (argv, sentence) => {
     expect(complaint(...argv)).toContain(sentence);
   });
 
-  it('names every wrong flag in a line of its own', () => {
+  it('reports each invalid flag on its own line', () => {
     expect(complaint('--port=a', '--log_level=b').split('\n')).toHaveLength(2);
   });
 
@@ -210,9 +213,9 @@ describe('parseServerFlags', () => {
     ['- 1', 'expected lines such as'],
     ['prot: 1', 'unknown flag "prot"'],
     ['config: other.yaml', 'unknown flag "config"'],
-    ['port: {a: 1}', 'expected a text, a number, true or false'],
+    ['port: {a: 1}', 'expected a string, a number, true or false'],
     ['port: abc', 'port: expected a whole number'],
-  ])('refuses a config file with %j', (content, sentence) => {
+  ])('rejects a config file with %j', (content, sentence) => {
     const path = configFile(content);
     const said = complaint(`--config=${path}`);
     expect(said).toContain(path);

@@ -51,14 +51,14 @@ const quarantined = (): string[] => names('quarantine', OLD);
 const ALL = ['identity.json', 'log', 'raft_meta', 'snapshot'];
 
 describe('a fresh start', () => {
-  it('does nothing without an order', async () => {
+  it('does nothing without a request', async () => {
     await carryOut();
     expect(names()).toEqual(['identity.json', 'log', 'others', 'raft_meta', 'snapshot']);
     await quarantineIfOrdered({ name: 'g', dataPath: join(base, 'absent') }, silentLogger);
     expect(existsSync(join(base, 'absent'))).toBe(false);
   });
 
-  it('moves all that makes a member, and nothing else', async () => {
+  it('quarantines the identity and Raft state, and nothing else', async () => {
     await order();
     await carryOut();
     expect(names()).toEqual(['lock', 'others', 'quarantine']);
@@ -68,7 +68,7 @@ describe('a fresh start', () => {
   });
 
   it.each(ALL.map((_, moved) => moved + 1))(
-    'goes on after a crash with %d moved',
+    'resumes after a crash with %d items moved',
     async (moved) => {
       await order();
       mkdirSync(join(dataPath, 'quarantine', OLD), { recursive: true });
@@ -81,7 +81,7 @@ describe('a fresh start', () => {
     },
   );
 
-  it('leaves a disk alone that is another one already', async () => {
+  it('leaves a directory with a different incarnation unchanged', async () => {
     await order();
     writeIdentity('disk-2');
     await carryOut();
@@ -99,11 +99,11 @@ describe('a fresh start', () => {
   });
 
   it.each([
-    ['cut short', (text: string) => text.slice(0, 9)],
-    ['of another disk by a damaged letter', (text: string) => text.replace(OLD, 'disk-3')],
-    ['of a newer version', () => sealed({ format: 2, oldIncarnation: OLD })],
-    ['for a place outside', () => sealed({ format: 1, oldIncarnation: '../up' })],
-  ])('refuses to start on an order that is not valid: %s', async (_what, change) => {
+    ['truncated', (text: string) => text.slice(0, 9)],
+    ['one corrupt character in the incarnation', (text: string) => text.replace(OLD, 'disk-3')],
+    ['a newer format version', () => sealed({ format: 2, oldIncarnation: OLD })],
+    ['a path outside the directory', () => sealed({ format: 1, oldIncarnation: '../up' })],
+  ])('fails on an invalid request: %s', async (_what, change) => {
     await order();
     const path = join(dataPath, 'fresh-start.json');
     writeFileSync(path, change(readFileSync(path, 'utf8')));

@@ -51,7 +51,7 @@ async function serve(changes: Partial<MonitoringSource> = {}): Promise<string> {
 }
 
 describe('the HTTP port', () => {
-  it('serves the page and its assets, and nothing of others', async () => {
+  it('serves the page and all its assets from its own origin', async () => {
     const home = await serve();
     const page = await fetch(`${home}/`);
     expect(page.headers.get('content-security-policy')).toContain("default-src 'self'");
@@ -77,28 +77,28 @@ describe('the HTTP port', () => {
     [{}, '/status.json?group=unknown', 404, 'no such group on this server\n'],
     [{}, '/status.json?samples=-1', 400, 'samples: expected a whole number\n'],
     [{}, '/%E0%A4%A', 400, 'the path is not valid\n'],
-    [{}, '/assets/../../package.json', 404, 'nothing here; see / for the status page\n'],
-  ] as const)('with %j answers %s with %d', async (changes, path, status, body) => {
+    [{}, '/assets/../../package.json', 404, 'not found; see / for the status page\n'],
+  ] as const)('with %j responds to %s with %d', async (changes, path, status, body) => {
     const home = await serve(changes);
     const response = await fetch(home + path, { headers: { accept: '*/*' } });
     expect(response.status).toBe(status);
     expect(await response.text()).toBe(body);
   });
 
-  it('gives browsers raft_stat as escaped HTML', async () => {
+  it('serves raft_stat to browsers as escaped HTML', async () => {
     const home = await serve();
     const response = await fetch(`${home}/raft_stat`, { headers: { accept: 'text/html' } });
     expect(await response.text()).toContain('[A&lt;B]<br>');
   });
 
-  it('allows only reading', async () => {
+  it('allows only GET and HEAD', async () => {
     const home = await serve();
     const response = await fetch(`${home}/healthz`, { method: 'POST' });
     expect(response.status).toBe(405);
     expect(response.headers.get('allow')).toBe('GET, HEAD');
   });
 
-  it('answers a fault with 500 and goes on', async () => {
+  it('responds to an internal error with 500 and keeps serving', async () => {
     const home = await serve({ metrics: () => Promise.reject(new Error('broken')) });
     expect((await fetch(`${home}/metrics`)).status).toBe(500);
     expect((await fetch(`${home}/healthz`)).status).toBe(200);

@@ -10,7 +10,9 @@ const [A, B, C, D, E] = [1, 2, 3, 4, 5].map((host) => peerId(`10.0.0.${String(ho
 ];
 const GROUP = { name: 'Atomic', dataPath: tmpdir() };
 
-/** What a leader sees of `voters`, all of which answer but those in `peers`. */
+/**
+ * Returns the status of a leader of `voters`. All peers are healthy unless overridden in `peers`.
+ */
 function seen(
   voters: readonly PeerId[],
   peers: ReadonlyMap<PeerId, Partial<typeof FOLLOWER_STATUS>> = new Map(),
@@ -33,14 +35,14 @@ function seen(
   };
 }
 
-/** Metrics of a node with the status that `status` gives at the time. */
+/** Creates the metrics of a node whose status is read from `status` at each scrape. */
 function metricsOf(status: () => NodeStatus, group = GROUP): ServerMetrics {
   return createServerMetrics('1.0.0', [group], () => [
     { group: group.name, status: status(), appliedOperations: 7, counters: 3 },
   ]);
 }
 
-/** The samples of one metric, each without its name and the label of the group. */
+/** Returns the samples of one metric, without the metric name and the group label. */
 async function samples(metrics: ServerMetrics, name: string): Promise<readonly string[]> {
   const { body } = await metrics.text();
   return body
@@ -50,7 +52,7 @@ async function samples(metrics: ServerMetrics, name: string): Promise<readonly s
 }
 
 describe('the metrics of a server', () => {
-  it('say what the leader sees of its peers, and no more once it does not lead', async () => {
+  it('report peer progress only while the node is leader', async () => {
     let status = seen([A, B], new Map([[B, { lastContactMs: 2_001 }]]));
     const metrics = metricsOf(() => status);
     const contact = 'raft_peer_last_contact_seconds';
@@ -61,7 +63,7 @@ describe('the metrics of a server', () => {
     expect(await samples(metrics, 'raft_fault_tolerance')).toEqual([]);
   });
 
-  it('say that a peer which never answered this leader is silent', async () => {
+  it('report a peer that has never responded as unresponsive', async () => {
     const metrics = metricsOf(() => seen([A, B], new Map([[B, { lastContactMs: undefined }]])));
     expect(await samples(metrics, 'raft_peer_answering')).toEqual([`{peer="${B}"} 0`]);
     expect(await samples(metrics, 'raft_peer_last_contact_seconds')).toEqual([]);
@@ -69,19 +71,19 @@ describe('the metrics of a server', () => {
 
   const silent = { lastContactMs: 60_000 };
   it.each<[number, string, NodeStatus]>([
-    [0, 'a lone member', seen([A])],
+    [0, 'a single member', seen([A])],
     [0, 'two members', seen([A, B])],
     [1, 'three members', seen([A, B, C])],
-    [0, 'three members, one of them silent', seen([A, B, C], new Map([[C, silent]]))],
+    [0, 'three members, one of them unresponsive', seen([A, B, C], new Map([[C, silent]]))],
     [
       0,
-      'three members, one of them receiving a snapshot',
+      'three members, one of them installing a snapshot',
       seen([A, B, C], new Map([[C, { installingSnapshot: true }]])),
     ],
-    [1, 'five members, one of them silent', seen([A, B, C, D, E], new Map([[E, silent]]))],
+    [1, 'five members, one of them unresponsive', seen([A, B, C, D, E], new Map([[E, silent]]))],
     [0, 'a change from two members to five', seen([A, B, C, D, E], new Map(), [A, B])],
     [0, 'a change from five members to two', seen([A, B], new Map(), [A, B, C, D, E])],
-  ])('say that %d more may fail of %s', async (tolerance, _, status) => {
+  ])('report a fault tolerance of %d for %s', async (tolerance, _, status) => {
     const found = await samples(
       metricsOf(() => status),
       'raft_fault_tolerance',
@@ -89,7 +91,7 @@ describe('the metrics of a server', () => {
     expect(found).toEqual([`{} ${String(tolerance)}`]);
   });
 
-  it('count state checks from nothing on, so that the first one shows', async () => {
+  it('start the state check counters at 0', async () => {
     const metrics = metricsOf(() => LEADER_STATUS);
     const differs = async (): Promise<string | undefined> =>
       (await samples(metrics, 'atomic_state_checks_total')).find((one) => one.includes('differs'));
@@ -98,7 +100,7 @@ describe('the metrics of a server', () => {
     expect(await differs()).toMatch(/ 1$/);
   });
 
-  it.each([1, 300])('have all of %d durations at the next scrape', async (durations) => {
+  it.each([1, 300])('include all %d recorded durations in the next scrape', async (durations) => {
     const metrics = metricsOf(() => LEADER_STATUS);
     for (let each = 0; each < durations; each++) metrics.recordLogSync('Atomic', 3);
     const counts = `{} ${String(durations)}`;
@@ -107,7 +109,7 @@ describe('the metrics of a server', () => {
     expect(await samples(metrics, 'raft_log_sync_seconds_bucket')).toContain(upTo5Ms);
   });
 
-  it('tell the space on the disk, and do without it where the disk does not answer', async () => {
+  it('report disk space, and omit it if the disk cannot be queried', async () => {
     const [size = ''] = await samples(
       metricsOf(() => LEADER_STATUS),
       'atomic_disk_size_bytes',

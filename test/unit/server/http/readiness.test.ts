@@ -14,7 +14,7 @@ type Facts = {
   readonly applied?: number;
 };
 
-/** What readiness looks at, of a follower that is ready. */
+/** Returns the status fields that readiness reads, with defaults for a caught-up follower. */
 function statusOf({ members = {}, joined = true, leader, state, applied = 90_000 }: Facts) {
   const configuration = { voters: new Set([SELF, OTHER]), learners: new Set(), ...members };
   return {
@@ -37,7 +37,7 @@ describe('readiness', () => {
     ['a leader', { state: 'leader', leader: SELF }],
     ['a learner', { leader, members: { voters: none, learners: new Set([SELF]) } }],
     ['a voter that is leaving', { leader, members: { voters: none, outgoing: new Set([SELF]) } }],
-  ])('is there for %s', (_name, facts) => {
+  ])('reports %s as ready', (_name, facts) => {
     expect(notReadyReason(statusOf(facts))).toBeUndefined();
   });
 
@@ -49,7 +49,7 @@ describe('readiness', () => {
     ['lags', { leader, applied: 89_999 }, 'catching up: 10001 entries'],
     ['failed', { state: 'error', leader }, 'failure'],
     ['stops', { state: 'shutting', leader }, 'shutting'],
-  ])('is missing for a server that %s', (_name, facts, reason) => {
+  ])('reports a server that %s as not ready', (_name, facts, reason) => {
     expect(notReadyReason(statusOf(facts))).toContain(reason);
   });
 });

@@ -56,7 +56,7 @@ describe('ActivityLog', () => {
     ]);
   });
 
-  it('shows no negative rate when the count starts anew', () => {
+  it('reports no negative rate when the applied count decreases', () => {
     const source = { now: 0, applied: 10 };
     const log = logOver(source);
     source.applied = 3;
@@ -64,7 +64,7 @@ describe('ActivityLog', () => {
     expect(log.samples(1)).toMatchObject([{ appliedOperations: 0 }]);
   });
 
-  it('keeps a bounded history and answers the newest', () => {
+  it('keeps a bounded number of samples and returns the newest', () => {
     const source = { now: 0, applied: 0 };
     const log = logOver(source);
     for (let i = 1; i <= ACTIVITY_SAMPLES_MAX + 5; i++) {

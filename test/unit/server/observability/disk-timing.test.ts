@@ -3,7 +3,7 @@ import { timedFileSystem } from '../../../../server/observability/disk-timing.ts
 import { SimulatedDisk } from '../../../support/simulated-disk.ts';
 
 describe('a timed file system', () => {
-  it('withIoMetric: tells of syncs of files that are written on in its folder, and of no others', async () => {
+  it('withIoMetric: times only the syncs of files opened for writing in its directory', async () => {
     const disk = new SimulatedDisk();
     const syncs: number[] = [];
     const fileSystem = timedFileSystem(disk, {

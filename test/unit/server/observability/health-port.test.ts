@@ -11,7 +11,7 @@ async function statuses(): Promise<readonly string[]> {
 }
 
 describe('HealthPort', () => {
-  it('is alive from the first moment, started once, and ready or not', async () => {
+  it('reports liveness at once, and startup and readiness as they are set', async () => {
     const port = await HealthPort.open('127.0.0.1', PORT);
     expect(await statuses()).toEqual(['NOT_SERVING', 'SERVING', 'NOT_SERVING', 'NOT_SERVING']);
     port.started();
@@ -23,7 +23,7 @@ describe('HealthPort', () => {
     await port.close();
   });
 
-  it('says which flag names a port that is taken', async () => {
+  it('names the flag when the port is in use', async () => {
     const port = await HealthPort.open('127.0.0.1', PORT);
     const second = HealthPort.open('127.0.0.1', PORT);
     await expect(second).rejects.toMatchObject({ code: 'EBUSY' });

@@ -19,7 +19,7 @@ function recordingLogger(options: Partial<LoggingOptions> = {}) {
 }
 
 describe('createServerLogger', () => {
-  it('writes one JSON object a line', () => {
+  it('writes one JSON object per line', () => {
     const { logger, lines } = recordingLogger();
     logger.warn('disk is slow', { ms: 12, path: 'a\nb' });
     expect(lines.map((line) => JSON.parse(line) as unknown)).toEqual([
@@ -33,7 +33,7 @@ describe('createServerLogger', () => {
     ]);
   });
 
-  it('keeps a field from posing as level, time or message', () => {
+  it('does not let a field overwrite level, time or message', () => {
     const { logger, lines } = recordingLogger();
     logger.info('true words', { message: 'false words', level: 'error' });
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({
@@ -44,7 +44,7 @@ describe('createServerLogger', () => {
     });
   });
 
-  it('escapes line ends and control characters for people', () => {
+  it('escapes line breaks and control characters in the human format', () => {
     const { logger, lines } = recordingLogger({ format: 'human' });
     logger.info('one\ntwo\u001b[31m', { key: 'a "b"\r\n', absent: undefined });
     expect(lines).toEqual([
@@ -52,7 +52,7 @@ describe('createServerLogger', () => {
     ]);
   });
 
-  it('leaves out what is below the level', () => {
+  it('omits lines below the level', () => {
     const { logger, lines } = recordingLogger({ level: 'warn' });
     logger.info('no');
     logger.debug('no');
@@ -60,7 +60,7 @@ describe('createServerLogger', () => {
     expect(lines).toHaveLength(1);
   });
 
-  it('holds back repeated lines and says how many', () => {
+  it('rate-limits repeated lines and reports how many were omitted', () => {
     const { logger, lines, time } = recordingLogger();
     for (let i = 0; i < 120; i++) logger.warn('refused', { i });
     logger.warn('something else');
