@@ -20,7 +20,7 @@ const MAIN = '(^|/)main\\.ts$';
 /** The files that assemble a program from the layers. */
 const COMPOSITION = [
   '^(server|client|operator)/[^/]+\\.ts$',
-  '^server/(config|data-dir|observability)/',
+  '^server/(config|data-dir|library|observability)/',
 ];
 
 /** The parts of the client that the operator and the plugin use. */

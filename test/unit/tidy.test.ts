@@ -42,6 +42,7 @@ describe('names', () => {
   it('keeps index.ts for the public entries', () => {
     const entries = CODE.filter((file) => basename(file) === 'index.ts');
     const allowed = [
+      'server/library/index.ts',
       'server/raft/index.ts',
       'server/raft/core/index.ts',
       'client/index.ts',

@@ -1,0 +1,47 @@
+// A replicated key-value store: three Raft nodes in one process, with snapshots.
+// Run it twice with `node main.ts`: the second run recovers the first run's data from ./data.
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { startNode, type StateMachine } from 'atomicraft/raft';
+
+type Entry = [key: string, value: string];
+const voters = ['127.0.0.1:7101', '127.0.0.1:7102', '127.0.0.1:7103'];
+
+async function startMember(peer: string, index: number) {
+  const map = new Map<string, string>();
+  const stateMachine: StateMachine = {
+    onApply(entries) {
+      for (; entries.valid(); entries.next()) {
+        map.set(...(JSON.parse(Buffer.from(entries.data()).toString()) as Entry));
+      }
+    },
+    async onSnapshotSave(writer) {
+      // Serialize before the first await: onApply continues while the file is written.
+      await writeFile(join(writer.path, 'map.json'), JSON.stringify([...map]));
+      writer.addFile('map.json');
+    },
+    async onSnapshotLoad(reader) {
+      const saved = JSON.parse(await readFile(join(reader.path, 'map.json'), 'utf8')) as Entry[];
+      map.clear();
+      for (const [key, value] of saved) map.set(key, value);
+    },
+  };
+  return { map, node: await startNode({ dataPath: `data/${index}`, peer, voters, stateMachine }) };
+}
+
+const members = await Promise.all(voters.map(startMember));
+let leader;
+while (!(leader = members.find(({ node }) => node.isLeader()))) await setTimeout(50);
+
+// After readIndex, the local state includes every write that was acknowledged before the call.
+await leader.node.readIndex();
+const runs = Number(leader.map.get('runs') ?? 0) + 1;
+await leader.node.apply({ data: Buffer.from(JSON.stringify(['runs', String(runs)])) });
+
+for (const { node, map } of members) {
+  await node.readIndex({ consistency: 'member' });
+  await node.snapshot();
+  console.log(`${node.peer} runs=${map.get('runs') ?? ''}`);
+}
+await Promise.all(members.map(({ node }) => node.shutdown()));

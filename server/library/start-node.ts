@@ -1,0 +1,228 @@
+import { randomInt, randomUUID } from 'node:crypto';
+import { resolve } from 'node:path';
+import { RaftServiceService } from '../../proto/gen/raft/v1/raft.ts';
+import { NameRule } from '../../proto/security/name-rule.ts';
+import { SecretFile } from '../../proto/security/secret-file.ts';
+import { checkFits, tlsFromFolder } from '../../proto/security/tls-identity.ts';
+import { isLoopback } from '../config/loopback.ts';
+import { dialingTls } from '../config/tls.ts';
+import { GrpcPort } from '../grpc/grpc-port.ts';
+import { LAST_PLANE } from '../grpc/service-roles.ts';
+import type { ServerTls } from '../grpc/tls-acceptor.ts';
+import {
+  Node,
+  parsePeerId,
+  parsePeers,
+  peerFields,
+  RaftError,
+  silentLogger,
+  systemClock,
+  type Logger,
+  type NodeOptions,
+  type PeerId,
+  type StateMachine,
+} from '../raft/index.ts';
+import { lockDirectory } from '../raft/storage/fs/directory-lock.ts';
+import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
+import { openStorage } from '../raft/storage/open-storage.ts';
+import { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
+import { PEER_MESSAGE_BYTES_MAX } from '../raft/transport/peer/peer-channel-options.ts';
+import { raftService } from '../raft/transport/raft-service.ts';
+import { fetchSnapshot } from '../raft/transport/snapshot/copier.ts';
+import { newCopyId } from '../raft/transport/snapshot/copy-id.ts';
+
+/** How long a shutdown waits for open calls before it closes their connections. */
+const SHUTDOWN_GRACE_MS = 1_000;
+
+/** Mutual TLS between the members of a group. */
+export type StartNodeTls = {
+  /** A directory with `tls.crt`, `tls.key` and `ca.crt`. Changed files are reloaded. */
+  readonly path: string;
+  /** The names that members' certificates may have, for example `*.raft.example.net`. */
+  readonly peerNames: readonly string[];
+};
+
+/** Where and how a node runs. The tuning options are those of `NodeOptions`. */
+export type StartNodeOptions<Context = unknown> = Pick<
+  NodeOptions<Context>,
+  | 'electionTimeoutMs'
+  | 'leaderLease'
+  | 'clockDriftMaxMs'
+  | 'snapshotIntervalMs'
+  | 'snapshotLogBytes'
+  | 'pendingTasksMax'
+  | 'pendingBytesMax'
+> & {
+  /** The directory for the log, votes and snapshots. Created if it does not exist. */
+  readonly dataPath: string;
+  /** This member's address as the others reach it: `host:port`. */
+  readonly peer: string;
+  /**
+   * The voters of a new group, including `peer`; the same list on every member. Ignored once the
+   * data directory holds a configuration. Omit it for a member that joins an existing group: the
+   * node then waits until the leader calls `addPeer`.
+   */
+  readonly voters?: readonly string[];
+  /** Must start empty: the node loads the latest snapshot into it and replays the log. */
+  readonly stateMachine: StateMachine<Context>;
+  /** The name of the group, the same on every member. Default: `default`. */
+  readonly group?: string;
+  /** The local address to listen on. Default: the host of `peer`. */
+  readonly listenAddress?: string;
+  /** Required unless the node uses only loopback addresses. Pass `'off'` on a trusted network. */
+  readonly tls?: StartNodeTls | 'off';
+  /** A file with a shared secret. The node sends it to its peers and requires it from callers. */
+  readonly secretFile?: string;
+  /** Default: nothing is logged. */
+  readonly logger?: Logger;
+};
+
+/**
+ * Starts one member of a Raft group, with its log on disk and a gRPC port for its peers. Resolves
+ * when the port is open, which can be before a leader is elected. `shutdown` of the returned node
+ * closes the port and unlocks the data directory.
+ *
+ * @throws RaftError EINVAL for invalid options or a data directory of another member; EBUSY if the
+ *   port or the directory is in use; EIO if the directory is corrupt. Nothing is left open.
+ */
+export async function startNode<Context = unknown>(
+  options: StartNodeOptions<Context>,
+): Promise<Node<Context>> {
+  const { dataPath, group = 'default', logger = silentLogger, stateMachine } = options;
+  const peer = parsePeer(options.peer);
+  const initialVoters = parseVoters(options.voters ?? [], peer);
+  checkStateMachine(stateMachine);
+  const { host, port } = peerFields(peer);
+  const { listenAddress = host } = options;
+
+  const clock = systemClock;
+  const tls = openTls(options.tls, [host, listenAddress], logger);
+  const secret = openSecret(options.secretFile, logger);
+  const transport = new NetworkTransport({ clock, logger, secret, tls: dialingTls(tls) });
+  const limits = { receiveBytesMax: PEER_MESSAGE_BYTES_MAX };
+  const listener = new GrpcPort({ clock, logger, limits, tls, peers: transport });
+  listener.addService(RaftServiceService, raftService(transport), LAST_PLANE.raft);
+  const node = new ListeningNode<Context>(group, peer, async () => {
+    await transport.close();
+    await listener.close(SHUTDOWN_GRACE_MS);
+  });
+
+  try {
+    const storage = await openStorage(nodeFileSystem, {
+      dataPath: resolve(dataPath),
+      group,
+      peer,
+      drawIncarnation: randomUUID,
+      lock: lockDirectory,
+    });
+    await node.init({
+      ...options,
+      storage,
+      transport,
+      clock,
+      logger,
+      seed: randomInt(2 ** 32),
+      initialVoters,
+      initialState: initialVoters.size > 0 ? 'new' : 'existing',
+      copySnapshot: fetchSnapshot,
+      newCopyId,
+    });
+    await listener.listen(listenAddress, port);
+    return node;
+  } catch (error) {
+    await node.shutdown();
+    throw error;
+  }
+}
+
+/** A node that owns its transport and port and closes them when it shuts down. */
+class ListeningNode<Context> extends Node<Context> {
+  readonly #closeNetwork: () => Promise<void>;
+  #closed: Promise<void> | undefined;
+
+  constructor(group: string, peer: PeerId, closeNetwork: () => Promise<void>) {
+    super(group, peer);
+    this.#closeNetwork = closeNetwork;
+  }
+
+  override shutdown(): Promise<void> {
+    this.#closed ??= super.shutdown().finally(this.#closeNetwork);
+    return this.#closed;
+  }
+
+  override async join(): Promise<void> {
+    await super.join();
+    await Promise.allSettled([this.#closed]);
+  }
+}
+
+function parsePeer(text: string): PeerId {
+  const parsed = parsePeerId(text);
+  if (!parsed.ok) throw new RaftError('EINVAL', `peer: ${parsed.reason}`);
+  if (peerFields(parsed.peer).port === 0) {
+    throw new RaftError('EINVAL', 'peer: other members cannot reach port 0; choose a fixed port');
+  }
+  return parsed.peer;
+}
+
+function parseVoters(voters: readonly string[], peer: PeerId): ReadonlySet<PeerId> {
+  const parsed = parsePeers(voters.join(','));
+  if (!parsed.ok) throw new RaftError('EINVAL', `voters: ${parsed.reason}`);
+  if (parsed.peers.size > 0 && !parsed.peers.has(peer)) {
+    throw new RaftError(
+      'EINVAL',
+      `voters: the list does not contain ${peer}; add it, or omit voters to join an existing group`,
+    );
+  }
+  return parsed.peers;
+}
+
+/** A snapshot that cannot be loaded would replace the log and make the next start fail. */
+function checkStateMachine<Context>(stateMachine: StateMachine<Context>): void {
+  if ((stateMachine.onSnapshotSave === undefined) !== (stateMachine.onSnapshotLoad === undefined)) {
+    throw new RaftError(
+      'EINVAL',
+      'stateMachine: implement both onSnapshotSave and onSnapshotLoad, or neither',
+    );
+  }
+}
+
+function openTls(
+  tls: StartNodeOptions['tls'],
+  hosts: readonly string[],
+  logger: Logger,
+): ServerTls | undefined {
+  if (tls === 'off') return undefined;
+  if (tls === undefined) {
+    const exposed = hosts.find((host) => !isLoopback(host));
+    if (exposed === undefined) return undefined;
+    throw new RaftError(
+      'EINVAL',
+      `tls: ${exposed} is not a loopback address, so other hosts could read and change the ` +
+        "group's data; pass certificates, or tls: 'off' on a trusted network",
+    );
+  }
+  const peers = new NameRule(tls.peerNames.join(','));
+  const identity = tlsFromFolder(tls.path, {
+    now: () => systemClock.now(),
+    accept: (certificate) => {
+      const isPast = (date: string): boolean => Date.parse(date) < Date.now();
+      checkFits(certificate, peers, { isPast, source: 'tls.peerNames ' });
+    },
+    onProblem: (reason) => {
+      logger.error('cannot reload the certificate; the previous one stays active', { reason });
+    },
+  });
+  const none = new NameRule('');
+  return { mode: 'require', identity, rules: { peers, admins: none, clients: none } };
+}
+
+function openSecret(file: string | undefined, logger: Logger): SecretFile | undefined {
+  if (file === undefined) return undefined;
+  return new SecretFile(file, {
+    now: () => systemClock.now(),
+    onProblem: (reason) => {
+      logger.error('cannot reload the secret; the previous one stays active', { reason });
+    },
+  });
+}
