@@ -34,20 +34,26 @@ import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
 const HEALTH_INTERVAL_MS = 250;
-/** Beside the operations in a message: so one that is too large is told how large it may be. */
+/**
+ * Headroom above --message_bytes_max, so that a slightly oversized message gets an error that
+ * states the limit.
+ */
 const MESSAGE_ROOM_BYTES = 65_536;
-/** A leader with a quorum commits what it has long before this; another one never will. */
+/**
+ * Maximum wait for in-flight operations at shutdown. A leader with a quorum finishes much sooner;
+ * one without never does.
+ */
 const ANSWER_MAX_MS = 1_000;
 const ANSWER_LOOK_MS = 2;
 const NANOSECONDS_PER_MILLISECOND = 1_000_000;
 
 type Tools = { readonly logger: Logger; readonly version: string };
 
-/** The whole process: its groups, the gRPC port, the HTTP port. Owns and closes them all. */
+/** The server process. Owns and closes its groups, its gRPC port and its HTTP port. */
 export class AtomicServer {
-  /** Resolves with the reason when a node has failed: the process must be replaced. */
+  /** Resolves with the reason when a node has failed and the process must be restarted. */
   readonly failed: Promise<string>;
-  /** Resolves with the reason when an administrator has asked for a stop in order. */
+  /** Resolves with the reason when an admin call has requested a graceful stop. */
   readonly stopRequested: Promise<string>;
   readonly #options: ServerOptions;
   readonly #logger: Logger;
@@ -97,10 +103,9 @@ export class AtomicServer {
   }
 
   /**
-   * Starts everything; resolves when all ports are open.
+   * Starts the server and resolves when all ports are open. Closes everything if it fails.
    *
-   * @throws RaftError, or UsageError for secret or certificates, with one sentence; nothing is left
-   *   running then.
+   * @throws RaftError, or UsageError for an invalid secret or certificate.
    */
   static async start(options: ServerOptions, tools: Tools): Promise<AtomicServer> {
     const server = new AtomicServer(options, tools);
@@ -113,7 +118,10 @@ export class AtomicServer {
     }
   }
 
-  /** Answers what is under way, hands leadership over, closes everything; waits up to `graceMs`. */
+  /**
+   * Drains in-flight operations, transfers leadership and closes everything. `graceMs` bounds each
+   * wait for calls.
+   */
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
     this.#setReady(false);
@@ -129,7 +137,7 @@ export class AtomicServer {
     this.#loopDelay.disable();
   }
 
-  /** What fails now must not keep the ports open. */
+  /** Logs shutdown errors instead of throwing, so that the ports are still closed. */
   async #closeGroups(): Promise<void> {
     const shutdowns = this.#groups.map(({ group, node }) =>
       node.shutdown().catch((error: unknown) => {
@@ -139,7 +147,7 @@ export class AtomicServer {
     await Promise.all(shutdowns);
   }
 
-  /** Waits for what the groups have taken in: stepping down now would leave its outcome unknown. */
+  /** Waits for in-flight operations, because stepping down would leave their outcomes unknown. */
   async #answered(waitMs: number): Promise<void> {
     const end = performance.now() + waitMs;
     const busy = () => this.#groups.some(({ service }) => service.operationsInFlight > 0);
@@ -150,7 +158,7 @@ export class AtomicServer {
     const { listenAddress, port, peer, healthPort } = this.#options;
     this.#loopDelay.enable();
     if (healthPort !== 0) this.#healthPort = await HealthPort.open(listenAddress, healthPort);
-    // First of all: what is damaged may be what has to go.
+    // Quarantine before opening any storage, because the data to discard may be corrupt.
     for (const group of this.#options.groups) {
       await quarantineIfOrdered(group, this.#logger).catch(explained(group.dataPath));
     }
@@ -201,7 +209,7 @@ export class AtomicServer {
     addCounterServices(this.#port, this.#groups);
     this.#health.addToServer(this.#port);
     if (!this.#options.reflection) return;
-    // What it needs takes as long to load as all the rest of this folder.
+    // Imported lazily, because its dependencies take as long to load as the rest of this folder.
     const { addReflection } = await import('./reflection.ts');
     addReflection(this.#port);
   }
@@ -210,10 +218,10 @@ export class AtomicServer {
     return this.#groups.find(({ group }) => group === name);
   }
 
-  /** Leaves the order for the next start, and asks for the end of this one. */
+  /** Writes a fresh-start request for the next start and stops the server. */
   async #joinFresh(group: string, old: Incarnation): Promise<void> {
     await orderFreshStart(this.#options, group, old);
-    this.#requestStop(`an administrator wants group ${group} to begin anew with an empty disk`);
+    this.#requestStop(`an administrator requested that group ${group} restart with an empty disk`);
   }
 
   async #startHttp(): Promise<void> {
@@ -232,7 +240,7 @@ export class AtomicServer {
     };
   }
 
-  /** Keeps the health service true and notices a node that gave up. */
+  /** Updates the health services and reports a failed node. */
   #watch(): void {
     const ready = notReady(this.#monitored()).length === 0;
     this.#setReady(ready);
@@ -260,7 +268,9 @@ export class AtomicServer {
   }
 }
 
-/** Turns what the system says of a data directory into a sentence. */
+/**
+ * Returns a handler that converts a system error in a data directory to a RaftError with a remedy.
+ */
 function explained(dataPath: string): (error: unknown) => never {
   return (cause) => {
     if (!(cause instanceof Error) || cause instanceof RaftError || !('syscall' in cause))

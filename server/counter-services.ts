@@ -9,7 +9,7 @@ import type { GroupServer } from './group-server.ts';
 import type { GrpcPort } from './grpc/grpc-port.ts';
 import { LAST_PLANE } from './grpc/service-roles.ts';
 
-/** Adds the services of the counters: ours and braft's over the same handlers. */
+/** Registers atomic.v1.AtomicService, braft's example service and the maintenance service. */
 export function addCounterServices(port: GrpcPort, groups: readonly GroupServer[]): void {
   addServedGroups(port, new ServedGroups(new Map(groups.map((one) => [one.group, one.service]))));
   const maintained = new Map(groups.map((group) => [group.group, group]));
@@ -17,7 +17,7 @@ export function addCounterServices(port: GrpcPort, groups: readonly GroupServer[
   port.addService(MaintenanceServiceService, maintenance, LAST_PLANE.maintenance);
 }
 
-/** Adds what every client may call. */
+/** Registers the services that any client may call. */
 export function addServedGroups(port: GrpcPort, groups: ServedGroups): void {
   const calls = createAtomicCalls(groups);
   const streams = createAtomicStreams(groups);

@@ -24,7 +24,7 @@ import type { Transport } from './raft/transport/transport.ts';
 const MILLISECONDS = 1_000;
 const MIB = 1_048_576;
 
-/** One Raft group on this server: its node, its counters and how busy it is. */
+/** One Raft group on this server: its node, state machine, service and activity log. */
 export type GroupServer = {
   readonly group: string;
   readonly node: Node<Proposal>;
@@ -32,15 +32,15 @@ export type GroupServer = {
   readonly service: AtomicServiceCore;
   readonly activity: ActivityLog;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
-  /** Ends what runs beside the node: the service and the self-check. */
+  /** Stops the service and the self-check, but not the node. */
   readonly close: () => void;
 };
 
-/** What the groups of one server share. */
+/** Dependencies shared by the groups of one server. */
 export type GroupTools = {
   readonly transport: Transport;
   readonly logger: Logger;
-  /** For channels to other servers. */
+  /** Credentials for channels to other servers. */
   readonly credentials: ChannelCredentials;
   readonly loopDelayMaxMs: () => number;
   readonly recorder: Recorder;
@@ -49,7 +49,7 @@ export type GroupTools = {
 /**
  * Opens the data directory of a group and starts its node.
  *
- * @throws RaftError with one sentence that says what is wrong with the directory.
+ * @throws RaftError if the directory cannot be used.
  */
 export async function startGroup(
   group: ServerGroup,
@@ -118,7 +118,7 @@ export async function startGroup(
   };
 }
 
-/** What a started node needs beside it: the service, its figures and the self-check. */
+/** Starts the service, the activity log and the self-check for a running node. */
 function serve(
   node: Node<Proposal>,
   stateMachine: AtomicStateMachine,

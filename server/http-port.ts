@@ -2,7 +2,11 @@ import type { ServerOptions } from './config/server-options.ts';
 import { MonitoringHttpServer, type HttpRoutes } from './http/http-server.ts';
 import { RaftError, type Logger } from './raft/index.ts';
 
-/** Opens the HTTP port, if the flags want one. @throws RaftError EBUSY. */
+/**
+ * Opens the HTTP port unless it is disabled.
+ *
+ * @throws RaftError EBUSY if the server cannot listen on it.
+ */
 export async function openHttpPort(
   { httpPort, httpAddress }: Pick<ServerOptions, 'httpPort' | 'httpAddress'>,
   routes: HttpRoutes,

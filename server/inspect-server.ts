@@ -26,14 +26,14 @@ import { LAST_PLANE } from './grpc/service-roles.ts';
 import { serverTls } from './config/tls.ts';
 
 /**
- * What runs in place of a server that cannot start from its disk: it lives, is never ready, and tells
- * what is on the disk (GetReplica). It changes nothing there, unless an administrator has the data
- * set aside (JoinFresh). All else is refused with the reason.
+ * Runs in place of a server that cannot start from its disk. It is live but never ready, and serves
+ * only GetReplica, which reports the disk's contents, and JoinFresh, which has them quarantined.
+ * All other calls fail with the startup error.
  */
 export class InspectServer {
-  /** Never resolves: there is nothing left to fail. */
+  /** Never resolves, because no node is running. */
   readonly failed = Promise.withResolvers<string>().promise;
-  /** Resolves with the reason when an administrator has asked for a stop in order. */
+  /** Resolves with the reason when an admin call has requested a graceful stop. */
   readonly stopRequested: Promise<string>;
   readonly #options: ServerOptions;
   readonly #groups: ReadonlyMap<string, InspectedDirectory>;
@@ -64,9 +64,10 @@ export class InspectServer {
   }
 
   /**
-   * Reads the disk and opens the ports of the server that could not start because of `cause`.
+   * Reads the disk and opens the ports of a server that failed to start with `cause`. Closes
+   * everything if it fails.
    *
-   * @throws RaftError, or UsageError for secret or certificates; nothing is left running then.
+   * @throws RaftError, or UsageError for an invalid secret or certificate.
    */
   static async start(
     options: ServerOptions,
@@ -95,12 +96,15 @@ export class InspectServer {
     if (healthPort !== 0) this.#healthPort = await HealthPort.open(listenAddress, healthPort);
     await this.#port.listen(listenAddress, port);
     this.#http = await openHttpPort(this.#options, routesOf(cause.message), this.#logger);
-    // A supervisor that waited for the start would end the process in time.
+    // Pass the startup probe; otherwise the kubelet would eventually kill the process.
     this.#healthPort?.started();
-    const advice = 'mend it and start again, or let the group replace this member';
-    this.#logger.error(`the disk cannot be used; only what is on it is told: ${advice}`, {
-      reason: cause.message,
-    });
+    const advice = 'repair it and restart the server, or replace this member';
+    this.#logger.error(
+      `the disk cannot be used, so the server only reports its contents: ${advice}`,
+      {
+        reason: cause.message,
+      },
+    );
   }
 
   #addServices(cause: RaftError): void {
@@ -133,7 +137,9 @@ export class InspectServer {
   async #joinFresh({ groupId, oldIncarnation }: JoinFreshRequest): Promise<object> {
     checkMayLeave(this.#find(groupId).status, oldIncarnation);
     await orderFreshStart(this.#options, groupId, Incarnation(oldIncarnation));
-    this.#requestStop(`an administrator wants group ${groupId} to begin anew with an empty disk`);
+    this.#requestStop(
+      `an administrator requested that group ${groupId} restart with an empty disk`,
+    );
     return {};
   }
 
@@ -144,7 +150,9 @@ export class InspectServer {
   }
 }
 
-/** What the disk of each group holds. `reason` stands for what reading alone does not find. */
+/**
+ * Inspects each group's directory. If no corruption is found, reports `reason` as the corruption.
+ */
 async function inspectGroups(
   { groups, peer }: ServerOptions,
   reason: string,
@@ -154,14 +162,14 @@ async function inspectGroups(
   return new Map(
     groups.map(({ name }, at) => {
       const found = inspected[at];
-      if (found === undefined) throw new RangeError('every group has a directory');
+      if (found === undefined) throw new RangeError(`no inspection result for group ${name}`);
       const damage = isExplained ? found.replica.damage : reason;
       return [name, { ...found, replica: { ...found.replica, peerId: peer, damage } }];
     }),
   );
 }
 
-/** Whoever opens the status page reads what is wrong. */
+/** Serves /healthz normally and responds to every other path with 503 and `reason`. */
 function routesOf(reason: string): HttpRoutes {
   return ({ path }) => (path === '/healthz' ? plain(200, 'ok\n') : plain(503, `${reason}\n`));
 }

@@ -10,9 +10,9 @@ import { RaftError, type Logger, type RaftErrorCode } from './raft/index.ts';
 import { checkNodeVersion } from './node-version.ts';
 import { packageVersion } from './version.ts';
 
-/** A stop that takes longer than this is cut off. */
+/** The process exits forcibly if a graceful stop takes longer than this. */
 const STOP_GUARD_MS = 9_500;
-/** A server whose disk or state failed must be gone soon, so that it can be replaced. */
+/** Shorter limit after a disk or state failure, so that the server can be replaced quickly. */
 const FAILURE_GUARD_MS = 500;
 const PARENT_POLL_MS = 500;
 
@@ -48,16 +48,16 @@ async function run(options: ServerOptions): Promise<void> {
     stop('SIGINT', 0);
   });
   void server.failed.then((reason) => {
-    logger.error('the server stops', { reason });
+    logger.error('stopping after a failure', { reason });
     setTimeout(() => process.exit(EXIT.failed), FAILURE_GUARD_MS).unref();
     stop(reason, EXIT.failed);
   });
   void server.stopRequested.then((reason) => {
     stop(reason, 0);
   });
-  // Nothing is known about the state after one of these: no graceful stop, no more answers.
+  // The state is unknown after an uncaught exception, so exit without sending further responses.
   process.on('uncaughtException', (error) => {
-    logger.error('a fault in the program stops the server', {
+    logger.error('exiting after an uncaught exception', {
       error: error.stack ?? String(error),
     });
     process.exit(EXIT.failed);
@@ -65,7 +65,7 @@ async function run(options: ServerOptions): Promise<void> {
   if (options.stopWithParent !== 0) watchParent(options.stopWithParent, stop);
 }
 
-/** What runs, whichever it is. */
+/** The interface shared by `AtomicServer` and `InspectServer`. */
 type RunningServer = Pick<AtomicServer, 'failed' | 'stopRequested' | 'stop'>;
 
 async function start(options: ServerOptions, logger: Logger): Promise<RunningServer> {
@@ -77,12 +77,18 @@ async function start(options: ServerOptions, logger: Logger): Promise<RunningSer
   }
 }
 
-/** A full disk is none of these: it has room again by the next start, or by the one after. */
+/**
+ * Returns true if the disk is corrupt or unreadable. A full disk does not count: a later start may
+ * find free space.
+ */
 function isOfDisk(error: unknown): error is RaftError {
   return exitCodeOf(error) === EXIT.data && error instanceof RaftError && error.code !== 'ENOSPC';
 }
 
-/** Stops once: hand leadership over, drain, exit; cut off when that takes too long. */
+/**
+ * Returns an idempotent function that stops the server gracefully and exits, forcibly after a
+ * timeout.
+ */
 function stopper(
   server: RunningServer,
   options: ServerOptions,
@@ -106,10 +112,13 @@ function stopper(
   };
 }
 
-/** Its id comes from itself: it may be gone before this program runs. */
+/**
+ * Stops the server when its parent exits. The ID is passed in, because the parent may exit before
+ * this code runs.
+ */
 function watchParent(parent: number, stop: (reason: string, exitCode: number) => void): void {
   setInterval(() => {
-    if (process.ppid !== parent) stop('the process that started this server is gone', 0);
+    if (process.ppid !== parent) stop('the parent process has exited', 0);
   }, PARENT_POLL_MS).unref();
 }
 

@@ -1,7 +1,7 @@
 const MAJOR_MIN = 22;
 const MINOR_MIN = 19;
 
-/** @throws Error when this Node is too old for the program. */
+/** @throws Error if the running Node.js version is too old. */
 export function checkNodeVersion(): void {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
   if (major > MAJOR_MIN || (major === MAJOR_MIN && minor >= MINOR_MIN)) return;

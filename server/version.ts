@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-/** The version in package.json, from the sources as well as from the compiled package. */
+/** Returns the version from package.json, both in the source tree and in the compiled package. */
 export function packageVersion(): string {
   for (const path of ['../package.json', '../../package.json']) {
     const version = versionIn(new URL(path, import.meta.url));
