@@ -72,7 +72,7 @@ async function start(options: ServerOptions, logger: Logger): Promise<RunningSer
   try {
     return await AtomicServer.start(options, { logger, version: packageVersion() });
   } catch (error) {
-    if (!options.inspectOnDamage || !isOfDisk(error)) throw error;
+    if (!options.inspectOnCorruption || !isOfDisk(error)) throw error;
     return InspectServer.start(options, { logger, cause: error });
   }
 }

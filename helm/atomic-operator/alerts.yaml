@@ -73,7 +73,7 @@ groups:
       # Where no other member may fail, AtomicClusterToleranceZero tells.
       - alert: AtomicMemberSilent
         expr: |
-          min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_answering) == 0
+          min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 0
           and on (namespace, atomicraft_dev_cluster, group)
           max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) > 0
         for: 15m
@@ -86,7 +86,7 @@ groups:
         expr: |
           max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
           and
-          max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_answering) == 1
+          max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 1
         for: 10m
         labels:
           severity: warning
@@ -114,7 +114,7 @@ groups:
         expr: |
           max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
           or
-          sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_refused_messages_total{reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
+          sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_rejected_messages_total{reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
         for: 15m
         labels:
           severity: warning

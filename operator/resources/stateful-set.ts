@@ -256,7 +256,7 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
     '--data_path=/data/atomic',
     '--initial_state=existing',
     // Whoever looks after the cluster sees what is wrong, where a crash loop would only be silent.
-    '--inspect_on_damage',
+    '--inspect_on_corruption',
     '--auth_secret_file=/etc/atomicraft/auth/secret',
     `--election_timeout_ms=${String(durationMs(raft.electionTimeout))}`,
     `--catch_up_timeout_ms=${String(CATCH_UP_TIMEOUT_MS)}`,

@@ -32,7 +32,7 @@ export type SelfCheckOutcome =
   | { readonly type: 'skipped'; readonly reason: 'notLeader' | 'unchanged' }
   | { readonly type: 'noMajority'; readonly index: number }
   | {
-      readonly type: 'judged';
+      readonly type: 'checked';
       readonly index: number;
       /** Voters whose hash differs from the majority's. */
       readonly differing: readonly PeerId[];
@@ -102,7 +102,7 @@ export class SelfCheck {
       logger.error('the state of members differs from the majority', { index, peers });
     }
     await node.apply({ data: encodeVerdict(index, hash), expectedTerm: term });
-    return { type: 'judged', index, differing };
+    return { type: 'checked', index, differing };
   }
 
   async #collect(voters: readonly PeerId[], index: number): Promise<ReadonlyMap<PeerId, bigint>> {

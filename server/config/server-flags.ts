@@ -157,7 +157,7 @@ const STORAGE_FLAGS = {
       'Sync to disk before acknowledging a write. With false, acknowledged writes can be lost ' +
       'when machines crash.',
   }),
-  inspectOnDamage: boolean(false, {
+  inspectOnCorruption: boolean(false, {
     section: storage,
     help:
       'If the data directory is corrupt or cannot be opened, keep running instead of exiting. ' +

@@ -44,7 +44,7 @@ mean the same. A YAML file given by --config holds the same names.
 
 Exit codes: 0 stopped on request; 1 failed while running; 64 wrong flags, config, secret or
 certificates; 69 a port cannot be listened on; 74 the data directory cannot be read or written, or is
-corrupt (with --inspect_on_damage only when it is full);
+corrupt (with --inspect_on_corruption only when it is full);
 78 the data directory is in use, or belongs to another group, peer or cluster.`;
 
 /**

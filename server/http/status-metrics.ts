@@ -72,7 +72,7 @@ const PEER_GAUGES: readonly (readonly [
     (seen, status) => Math.max(0, status.lastIndex - seen.matchIndex),
   ],
   [
-    'raft_peer_answering',
+    'raft_peer_responsive',
     '1 if the peer has recently responded to the leader, otherwise 0.',
     (seen, status) => Number(isAnswering(seen, status)),
   ],
@@ -190,7 +190,7 @@ function addPeerGauges(registry: Registry, measure: Measure): void {
 function addCounts(registry: Registry, measure: Measure): void {
   const registers = [registry];
   const refused: Counter = new Counter({
-    name: 'raft_refused_messages_total',
+    name: 'raft_rejected_messages_total',
     help: 'Peer messages that were rejected, by reason.',
     labelNames: ['group', 'reason'],
     registers,

@@ -199,7 +199,7 @@ describe.each(Object.keys(DAMAGES))('a disk with %s', (name) => {
   it(
     'leaves one alive that inspects it: never ready, with the report, refusing all else',
     async () => {
-      cluster.restart(victim, ['--inspect_on_damage']);
+      cluster.restart(victim, ['--inspect_on_corruption']);
       await inspecting();
       expect(await health('liveness')).toBe('SERVING');
       expect(await health('readiness')).toBe('NOT_SERVING');
@@ -230,7 +230,7 @@ describe('a member whose server inspects a damaged disk', () => {
   it(
     'is replaced without anybody at its disk',
     async () => {
-      cluster.restart(victim, ['--inspect_on_damage']);
+      cluster.restart(victim, ['--inspect_on_corruption']);
       await inspecting();
       const { incarnation: old } = await admin.getReplica(victim.peer);
       await expect(admin.joinFresh(victim.peer, 'another')).rejects.toMatchObject({
@@ -240,7 +240,7 @@ describe('a member whose server inspects a damaged disk', () => {
       const ended = once(victim.child, 'exit');
       await admin.joinFresh(victim.peer, old);
       await ended;
-      cluster.restart(victim, ['--inspect_on_damage']);
+      cluster.restart(victim, ['--inspect_on_corruption']);
       await inspecting();
       expect(readdirSync(join(victim.dataPath, 'quarantine'))).toEqual([old]);
       await admin.addPeer(victim.peer);
@@ -252,7 +252,7 @@ describe('a member whose server inspects a damaged disk', () => {
 });
 
 it('a server does not live on for other reasons than its disk', async () => {
-  const flags = ['--inspect_on_damage', `--data_path=${join(cluster.folder, 'other')}`];
+  const flags = ['--inspect_on_corruption', `--data_path=${join(cluster.folder, 'other')}`];
   const { port } = await cluster.leader();
   const taken = await runProgram('server/main.ts', [...flags, `--port=${String(port)}`]);
   expect(taken.code).toBe(69);

@@ -36,7 +36,7 @@ it.each([
   }
   await ended;
   while (isRunning(Number(String(pid)))) await pause(20);
-  expect(readFileSync(log, 'utf8')).toContain('the process that started this server is gone');
+  expect(readFileSync(log, 'utf8')).toContain('the parent process has exited');
 });
 
 function isReady(): Promise<boolean> {

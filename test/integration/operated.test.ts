@@ -140,7 +140,7 @@ describe('servers as an operator runs them', () => {
     expect(await health(2, 'liveness')).toBe('SERVING');
     await admin.joinFresh(peer(2), old);
     expect(await ended(server)).toBe(0);
-    expect(readFileSync(server.log, 'utf8')).toContain('begin anew');
+    expect(readFileSync(server.log, 'utf8')).toContain('restart with an empty disk');
 
     cluster.restart(server);
     await turns(2, 'startup', 'SERVING');

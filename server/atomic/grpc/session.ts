@@ -48,7 +48,7 @@ export class SessionStream {
   /** Operations rejected as busy since the stream last waited for capacity. */
   #refused = 0;
   /** The events that must occur before reading resumes. */
-  readonly #pausedFor = new Set<'drain' | 'room'>();
+  readonly #pausedFor = new Set<'drain' | 'capacity'>();
   /** True once the client has closed its side of the stream. */
   #ended = false;
   /** Set once the server accepts no more batches; the stream will end with this failure. */
@@ -132,22 +132,22 @@ export class SessionStream {
   }
 
   #refusedAsBusy(operations: number): void {
-    if (this.#gone || this.#pausedFor.has('room')) return;
+    if (this.#gone || this.#pausedFor.has('capacity')) return;
     this.#refused += operations;
     if (this.#refused < REFUSED_UNTIL_PAUSE) return;
-    this.#pause('room');
+    this.#pause('capacity');
     this.#core.whenRoom(this.#refused, () => {
       this.#refused = 0;
-      this.#resume('room');
+      this.#resume('capacity');
     });
   }
 
-  #pause(until: 'drain' | 'room'): void {
+  #pause(until: 'drain' | 'capacity'): void {
     this.#pausedFor.add(until);
     this.#call.pause();
   }
 
-  #resume(after: 'drain' | 'room'): void {
+  #resume(after: 'drain' | 'capacity'): void {
     this.#pausedFor.delete(after);
     if (this.#pausedFor.size === 0) this.#call.resume();
   }

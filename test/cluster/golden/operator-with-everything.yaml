@@ -296,7 +296,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "sum(1 - raft_peer_answering{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) or (max(raft_voters{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) - count(raft_voters{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}))",
+              "expr": "sum(1 - raft_peer_responsive{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) or (max(raft_voters{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) - count(raft_voters{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}))",
               "legendFormat": "",
               "instant": true,
               "range": false
@@ -1232,7 +1232,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "sum by (reason) (60 * rate(raft_refused_messages_total{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}[$__rate_interval]))",
+              "expr": "sum by (reason) (60 * rate(raft_rejected_messages_total{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}[$__rate_interval]))",
               "legendFormat": "{{reason}}"
             }
           ]
@@ -2657,7 +2657,7 @@ spec:
         # Where no other member may fail, AtomicClusterToleranceZero tells.
         - alert: AtomicMemberSilent
           expr: |
-            min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_answering) == 0
+            min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 0
             and on (namespace, atomicraft_dev_cluster, group)
             max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) > 0
           for: 15m
@@ -2670,7 +2670,7 @@ spec:
           expr: |
             max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
             and
-            max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_answering) == 1
+            max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 1
           for: 10m
           labels:
             severity: warning
@@ -2698,7 +2698,7 @@ spec:
           expr: |
             max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
             or
-            sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_refused_messages_total{reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
+            sum by (namespace, atomicraft_dev_cluster, pod) (increase(raft_rejected_messages_total{reason=~"lineageMismatch|clusterMismatch"}[10m])) > 0
           for: 15m
           labels:
             severity: warning

@@ -50,17 +50,17 @@ describe('SelfCheck', () => {
   it('finds no difference between equal members and skips checks until the next write', async () => {
     const group = new Group();
     await group.write(5n);
-    expect(await group.check.run()).toMatchObject({ type: 'judged', index: 2, differing: [] });
+    expect(await group.check.run()).toMatchObject({ type: 'checked', index: 2, differing: [] });
     expect(await group.check.run()).toEqual({ type: 'skipped', reason: 'unchanged' });
     await group.write(6n);
-    expect(await group.check.run()).toMatchObject({ type: 'judged', index: 5 });
+    expect(await group.check.run()).toMatchObject({ type: 'checked', index: 5 });
   });
 
   it('reports a member that differs', async () => {
     const group = new Group();
     await group.write(5n);
     damage(group.third);
-    expect(await group.check.run()).toMatchObject({ type: 'judged', differing: [THIRD] });
+    expect(await group.check.run()).toMatchObject({ type: 'checked', differing: [THIRD] });
   });
 
   it('stops a leader that differs', async () => {
@@ -75,7 +75,7 @@ describe('SelfCheck', () => {
     await group.write(5n);
     damage(group.third);
     group.silent.add(THIRD);
-    expect(await group.check.run()).toMatchObject({ type: 'judged', differing: [] });
+    expect(await group.check.run()).toMatchObject({ type: 'checked', differing: [] });
     const verdict = group.leader.proposed.at(-1)?.data ?? new Uint8Array(0);
     expect(applyData(group.third, 4, verdict)).toMatch(/index 2 differs from that of the majority/);
     expect(applyData(group.second, 4, verdict)).toBeUndefined();

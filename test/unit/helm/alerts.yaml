@@ -18,7 +18,7 @@ tests:
         values: 3x60
       - series: 'raft_voters{namespace="demo",atomicraft_dev_cluster="pair",group="Atomic",pod="pair-0"}'
         values: 2x60
-      - series: 'raft_peer_answering{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",peer="b",pod="counters-0"}'
+      - series: 'raft_peer_responsive{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",peer="b",pod="counters-0"}'
         values: 1x60
       - series: 'raft_peer_lag_entries{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",peer="b",pod="counters-0"}'
         values: 50x60
@@ -26,7 +26,7 @@ tests:
         values: 3x30 900x30
       - series: 'raft_superseded{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-0"}'
         values: 0x60
-      - series: 'raft_refused_messages_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",reason="lineageMismatch",pod="counters-0"}'
+      - series: 'raft_rejected_messages_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",reason="lineageMismatch",pod="counters-0"}'
         values: 7x60
       - series: 'atomic_state_checks_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",result="differs",pod="counters-0"}'
         values: 0x60
@@ -141,17 +141,17 @@ tests:
         values: 3x40
       - series: 'raft_fault_tolerance{namespace="demo",atomicraft_dev_cluster="three",group="Atomic",pod="three-0"}'
         values: 0x40
-      - series: 'raft_peer_answering{namespace="demo",atomicraft_dev_cluster="three",group="Atomic",peer="three-2",pod="three-0"}'
+      - series: 'raft_peer_responsive{namespace="demo",atomicraft_dev_cluster="three",group="Atomic",peer="three-2",pod="three-0"}'
         values: 0x40
       - series: 'raft_voters{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",pod="five-0"}'
         values: 5x40
       - series: 'raft_fault_tolerance{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",pod="five-0"}'
         values: 1x40
-      - series: 'raft_peer_answering{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",peer="five-2",pod="five-0"}'
+      - series: 'raft_peer_responsive{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",peer="five-2",pod="five-0"}'
         values: 0x40
       - series: 'raft_peer_lag_entries{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",peer="five-2",pod="five-0"}'
         values: 500000x40
-      - series: 'raft_peer_answering{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",peer="five-3",pod="five-0"}'
+      - series: 'raft_peer_responsive{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",peer="five-3",pod="five-0"}'
         values: 1x40
       - series: 'raft_peer_lag_entries{namespace="demo",atomicraft_dev_cluster="five",group="Atomic",peer="five-3",pod="five-0"}'
         values: 250000x40
@@ -274,9 +274,9 @@ tests:
     input_series:
       - series: 'raft_superseded{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-2"}'
         values: 1x40
-      - series: 'raft_refused_messages_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",reason="lineageMismatch",pod="counters-0"}'
+      - series: 'raft_rejected_messages_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",reason="lineageMismatch",pod="counters-0"}'
         values: 0+30x40
-      - series: 'raft_refused_messages_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",reason="incarnationMismatch",pod="counters-1"}'
+      - series: 'raft_rejected_messages_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",reason="incarnationMismatch",pod="counters-1"}'
         values: 0+30x40
     alert_rule_test:
       - alertname: AtomicOtherHistory

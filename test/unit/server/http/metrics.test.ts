@@ -57,7 +57,7 @@ describe('the metrics of a server', () => {
     const metrics = metricsOf(() => status);
     const contact = 'raft_peer_last_contact_seconds';
     expect(await samples(metrics, contact)).toEqual([`{peer="${B}"} 2.001`]);
-    expect(await samples(metrics, 'raft_peer_answering')).toEqual([`{peer="${B}"} 0`]);
+    expect(await samples(metrics, 'raft_peer_responsive')).toEqual([`{peer="${B}"} 0`]);
     status = { ...status, state: 'follower', stableFollowers: new Map() };
     expect(await samples(metrics, contact)).toEqual([]);
     expect(await samples(metrics, 'raft_fault_tolerance')).toEqual([]);
@@ -65,7 +65,7 @@ describe('the metrics of a server', () => {
 
   it('report a peer that has never responded as unresponsive', async () => {
     const metrics = metricsOf(() => seen([A, B], new Map([[B, { lastContactMs: undefined }]])));
-    expect(await samples(metrics, 'raft_peer_answering')).toEqual([`{peer="${B}"} 0`]);
+    expect(await samples(metrics, 'raft_peer_responsive')).toEqual([`{peer="${B}"} 0`]);
     expect(await samples(metrics, 'raft_peer_last_contact_seconds')).toEqual([]);
   });
 
