@@ -7,7 +7,7 @@ import { env } from 'node:process';
 import { parse } from 'yaml';
 import { run } from './environment/command.ts';
 import { findPrograms } from './environment/programs.ts';
-import { ownCluster } from './support/cluster-access.ts';
+import { externalKubeconfig } from './support/cluster-access.ts';
 import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
 
 const GOLDEN = join(import.meta.dirname, 'golden');
@@ -85,7 +85,8 @@ const helm = (args: readonly string[], values: object): Promise<string> =>
   run(program, [...args, '--values=-'], { input: JSON.stringify(values) });
 
 beforeAll(async () => {
-  if (ownCluster === undefined) program = join(await findPrograms(['helm'], console.log), 'helm');
+  if (externalKubeconfig === undefined)
+    program = join(await findPrograms(['helm'], console.log), 'helm');
 }, INSTALL_MS);
 
 describe.each(Object.entries(RENDERS))('%s', (name, { chart, values }) => {

@@ -22,12 +22,12 @@ import {
 } from '../../operator/resources/resource-types.ts';
 import { podTemplate, statefulSet } from '../../operator/resources/stateful-set.ts';
 import { eventually } from './environment/wait.ts';
-import { ELSEWHERE, GuardedApiServer, HERE } from './support/guarded-api-server.ts';
+import { OTHER_NAMESPACE, GuardedApiServer, NAMESPACE } from './support/guarded-api-server.ts';
 
 const MINUTES = 60_000;
 const GUARD = 'atomicraft-recovery-approvals';
-const MUST_HAVE = 'only who has the verb approve on atomicclusterrecoveries may say this';
-const NOT_YOURS = 'the operator sets the number of pods: scale the AtomicCluster instead';
+const APPROVAL_DENIED = 'only who has the verb approve on atomicclusterrecoveries may say this';
+const SCALING_DENIED = 'the operator sets the number of pods: scale the AtomicCluster instead';
 
 type Recovery = KubernetesObject & { readonly spec: Partial<RecoverySpec> };
 type Scalable = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
@@ -40,7 +40,7 @@ let names = 0;
 
 beforeAll(async () => {
   server = await GuardedApiServer.start();
-  await policiesInForce();
+  await waitForPolicies();
 }, 20 * MINUTES);
 
 afterAll(async () => {
@@ -48,17 +48,17 @@ afterAll(async () => {
 });
 
 /** Waits until the policies are enforced, which happens shortly after they are written. */
-async function policiesInForce(): Promise<void> {
-  await eventually('approvals are guarded', () => isRefused(create(server.editor, APPROVAL)));
+async function waitForPolicies(): Promise<void> {
+  await eventually('approvals are guarded', () => isRejected(create(server.editor, APPROVAL)));
   await eventually('replicas are guarded', () => isGuarded(setReplicas));
   await eventually('scales are guarded', () => isGuarded(scale));
   await eventually('deletions are guarded', async () => {
     const recovery = await createAt('ReadOnly');
-    return isRefused(server.admin.delete(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery)));
+    return isRejected(server.admin.delete(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery)));
   });
 }
 
-function isRefused(request: Promise<unknown>): Promise<boolean> {
+function isRejected(request: Promise<unknown>): Promise<boolean> {
   return request.then(
     () => false,
     () => true,
@@ -67,7 +67,7 @@ function isRefused(request: Promise<unknown>): Promise<boolean> {
 
 async function isGuarded(change: ScalableChange): Promise<boolean> {
   const set = await createSet();
-  const guarded = await isRefused(change(server.editor, set, 2));
+  const guarded = await isRejected(change(server.editor, set, 2));
   await server.operator.delete(STATEFUL_SETS, keyOf(set));
   return guarded;
 }
@@ -86,7 +86,7 @@ function create(
   api: ApiClient,
   spec: object,
   {
-    namespace = HERE,
+    namespace = NAMESPACE,
     name = newName(),
   }: { readonly namespace?: string; readonly name?: string } = {},
 ): Promise<Recovery> {
@@ -99,8 +99,8 @@ function create(
 /** Creates a recovery and sets its state as the operator. */
 async function createAt(state: string): Promise<Recovery> {
   const recovery = await create(server.operator, {});
-  const told = { body: { status: { state } }, subresource: 'status' };
-  return server.operator.patch(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery), told);
+  const patched = { body: { status: { state } }, subresource: 'status' };
+  return server.operator.patch(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery), patched);
 }
 
 function change(api: ApiClient, recovery: Recovery, spec: object): Promise<Recovery> {
@@ -122,14 +122,14 @@ describe('a user who can edit recoveries but not approve them', () => {
     'cannot create a recovery with %s, and the error names the required role',
     async (_, spec) => {
       const request = create(server.editor, spec);
-      await expect(request).rejects.toThrow(MUST_HAVE);
+      await expect(request).rejects.toThrow(APPROVAL_DENIED);
       await expect(request).rejects.toThrow('--clusterrole=atomicraft-recovery-approver');
     },
   );
 
   it.each(APPROVALS)('cannot patch a recovery with %s', async (_, spec) => {
     const recovery = await create(server.editor, {});
-    await expect(change(server.editor, recovery, spec)).rejects.toThrow(MUST_HAVE);
+    await expect(change(server.editor, recovery, spec)).rejects.toThrow(APPROVAL_DENIED);
     const live = await server.admin.get<Recovery>(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery));
     expect(live?.spec).toEqual(recovery.spec);
   });
@@ -138,13 +138,13 @@ describe('a user who can edit recoveries but not approve them', () => {
     const recovery = await create(server.editor, {});
     const approved = { ...recovery, spec: { ...recovery.spec, ...APPROVAL } };
     const { metadata, spec } = approved;
-    const bare = { metadata: { namespace: HERE, name: metadata.name }, spec };
+    const bare = { metadata: { namespace: NAMESPACE, name: metadata.name }, spec };
     const manager = { fieldManager: 'editor' };
     const applied = server.editor.apply(ATOMIC_CLUSTER_RECOVERY, bare, manager);
-    await expect(applied).rejects.toThrow(MUST_HAVE);
-    const path = pathOf(ATOMIC_CLUSTER_RECOVERY, HERE, metadata.name);
+    await expect(applied).rejects.toThrow(APPROVAL_DENIED);
+    const path = pathOf(ATOMIC_CLUSTER_RECOVERY, NAMESPACE, metadata.name);
     const replaced = server.editor.request({ method: 'PUT', path, body: approved });
-    await expect(replaced).rejects.toThrow(MUST_HAVE);
+    await expect(replaced).rejects.toThrow(APPROVAL_DENIED);
   });
 
   it('can change the survivors, add labels and abort', async () => {
@@ -159,22 +159,24 @@ describe('a user who can edit recoveries but not approve them', () => {
   it("can abort an approved recovery but cannot undo the approver's decisions", async () => {
     const approved = await create(server.approver, { ...APPROVAL, reopen: 'Automatic' });
     const manual = change(server.editor, approved, { reopen: 'Manual' });
-    await expect(manual).rejects.toThrow(MUST_HAVE);
+    await expect(manual).rejects.toThrow(APPROVAL_DENIED);
     await change(server.editor, approved, { resolution: 'Abort' });
     const none = change(server.editor, approved, { resolution: 'None' });
-    await expect(none).rejects.toThrow(MUST_HAVE);
+    await expect(none).rejects.toThrow(APPROVAL_DENIED);
     const reopened = await create(server.approver, { ...APPROVAL, resolution: 'Reopen' });
     const abort = change(server.editor, reopened, { resolution: 'Abort' });
-    await expect(abort).rejects.toThrow(MUST_HAVE);
+    await expect(abort).rejects.toThrow(APPROVAL_DENIED);
   });
 });
 
 describe('an approver', () => {
   it('can approve when creating a recovery and afterwards', async () => {
-    const word = { ...APPROVAL, acceptMissing: ['counters-1'], reopen: 'Automatic' };
-    await expect(create(server.approver, word)).resolves.toMatchObject({ spec: word });
+    const approval = { ...APPROVAL, acceptMissing: ['counters-1'], reopen: 'Automatic' };
+    await expect(create(server.approver, approval)).resolves.toMatchObject({ spec: approval });
     const recovery = await create(server.editor, {});
-    await expect(change(server.approver, recovery, word)).resolves.toMatchObject({ spec: word });
+    await expect(change(server.approver, recovery, approval)).resolves.toMatchObject({
+      spec: approval,
+    });
     const { spec } = await change(server.approver, recovery, { resolution: 'RollBack' });
     expect(spec.resolution).toBe('RollBack');
   });
@@ -182,7 +184,7 @@ describe('an approver', () => {
   it('can use generateName', async () => {
     const { metadata } = await server.approver.request<Recovery>({
       method: 'POST',
-      path: pathOf(ATOMIC_CLUSTER_RECOVERY, HERE),
+      path: pathOf(ATOMIC_CLUSTER_RECOVERY, NAMESPACE),
       body: {
         apiVersion: apiVersionOf(ATOMIC_CLUSTER_RECOVERY),
         kind: ATOMIC_CLUSTER_RECOVERY.kind,
@@ -194,13 +196,13 @@ describe('an approver', () => {
   });
 
   it('cannot approve in another namespace', async () => {
-    const request = create(server.approver, APPROVAL, { namespace: ELSEWHERE });
-    await expect(request).rejects.toThrow(MUST_HAVE);
+    const request = create(server.approver, APPROVAL, { namespace: OTHER_NAMESPACE });
+    await expect(request).rejects.toThrow(APPROVAL_DENIED);
   });
 
   it('can be restricted to one recovery by name', async () => {
     const other = await create(server.editor, {});
-    await expect(change(server.approverOfOne, other, APPROVAL)).rejects.toThrow(MUST_HAVE);
+    await expect(change(server.approverOfOne, other, APPROVAL)).rejects.toThrow(APPROVAL_DENIED);
     const one = await create(server.editor, {}, { name: 'the-one' });
     const { spec } = await change(server.approverOfOne, one, APPROVAL);
     expect(spec).toMatchObject(APPROVAL);
@@ -215,9 +217,9 @@ describe('the operator', () => {
   it('can create recoveries and update their status, but cannot approve them or change their spec', async () => {
     const recovery = await create(server.operator, {});
     const status = { body: { status: { state: 'Planned' } }, subresource: 'status' };
-    const told = await server.operator.patch(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery), status);
-    expect(told).toMatchObject({ status: { state: 'Planned' } });
-    await expect(create(server.operator, APPROVAL)).rejects.toThrow(MUST_HAVE);
+    const patched = await server.operator.patch(ATOMIC_CLUSTER_RECOVERY, keyOf(recovery), status);
+    expect(patched).toMatchObject({ status: { state: 'Planned' } });
+    await expect(create(server.operator, APPROVAL)).rejects.toThrow(APPROVAL_DENIED);
     for (const spec of [APPROVAL, { survivors: ['counters-0'] }]) {
       const request = change(server.operator, recovery, spec);
       await expect(request).rejects.toThrow('cannot patch resource');
@@ -244,7 +246,12 @@ describe('deleting a recovery', () => {
 
 /** Creates a cluster's StatefulSet as the operator does. */
 function createSet(name = newName()): Promise<Scalable> {
-  const source = { namespace: HERE, name, spec: atomicClusterSpecSchema.parse({}), image: 'a:1' };
+  const source = {
+    namespace: NAMESPACE,
+    name,
+    spec: atomicClusterSpecSchema.parse({}),
+    image: 'a:1',
+  };
   const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name, uid: '1' };
   const object = statefulSet(source, podTemplate(source), { hash: '1', owner, claimSize: '1Gi' });
   const spec = { ...object.spec, replicas: 1 };
@@ -257,7 +264,7 @@ function createForeignSet(name = newName()): Promise<Scalable> {
   const template = { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'w:1' }] } };
   const spec = { replicas: 1, serviceName: name, selector: { matchLabels: labels }, template };
   return server.editor.create<Scalable>(STATEFUL_SETS, {
-    metadata: { namespace: HERE, name, labels },
+    metadata: { namespace: NAMESPACE, name, labels },
     spec,
   });
 }
@@ -271,7 +278,7 @@ function scale(api: ApiClient, set: Scalable, replicas: number): Promise<Scalabl
   return api.patch<Scalable>(STATEFUL_SETS, keyOf(set), patch);
 }
 
-const WAYS: Readonly<Record<string, ScalableChange>> = {
+const SCALING_METHODS: Readonly<Record<string, ScalableChange>> = {
   'a patch': setReplicas,
   'the scale subresource': scale,
   'a patch that also changes the managed-by label': (api, set, replicas) => {
@@ -288,12 +295,12 @@ const WAYS: Readonly<Record<string, ScalableChange>> = {
 };
 
 describe("the replica count of a cluster's StatefulSet", () => {
-  it.each(Object.entries(WAYS))(
+  it.each(Object.entries(SCALING_METHODS))(
     'cannot be changed by other users than the operator with %s',
-    async (_, way) => {
+    async (_, method) => {
       const set = await createSet();
       for (const api of [server.admin, server.editor]) {
-        await expect(way(api, set, 0)).rejects.toThrow(NOT_YOURS);
+        await expect(method(api, set, 0)).rejects.toThrow(SCALING_DENIED);
       }
       const live = await server.admin.get<Scalable>(STATEFUL_SETS, keyOf(set));
       expect(live?.spec['replicas']).toBe(1);
@@ -337,7 +344,7 @@ describe("the operator's check of the approval policy", () => {
 
   afterEach(async () => {
     await server.putPolicies();
-    await policiesInForce();
+    await waitForPolicies();
   });
 
   it('accepts the deployed policies, and trusts only recoveries created after them', async () => {
@@ -366,10 +373,10 @@ describe("the operator's check of the approval policy", () => {
         }),
       'another matchConditions',
     ],
-  ])('detects %s', async (_, spoil, said) => {
-    await spoil();
+  ])('detects %s', async (_, weaken, expected) => {
+    await weaken();
     const recovery = await create(server.editor, {});
-    await expect(unguarded(recovery)).resolves.toContain(said);
+    await expect(unguarded(recovery)).resolves.toContain(expected);
   });
 
   it('reports that it lacks permission to read the policy', async () => {

@@ -47,8 +47,8 @@ describe('the charts', () => {
     ['a value of the wrong type', OPERATOR_CHART, '--set=replicas=many', 'replicas'],
     ['an unknown field of the spec', CLUSTER_CHART, '--set=storage.sice=1Gi', 'sice'],
     ['too many members', CLUSTER_CHART, '--set=replicas=11', 'replicas'],
-  ])('reject %s', async (_name, chart, value, said) => {
-    await expect(helm('template', 'x', chart, value)).rejects.toThrow(said);
+  ])('reject %s', async (_name, chart, value, expected) => {
+    await expect(helm('template', 'x', chart, value)).rejects.toThrow(expected);
   });
 
   it('omit replicas unless it is set, so that kubectl scale works', async () => {
@@ -104,14 +104,14 @@ describe('Helm', () => {
         ['delete', 'nodes', 'no'],
         ['create', 'clusterroles.rbac.authorization.k8s.io', 'no'],
       ];
-      const answers = await Promise.all(
+      const results = await Promise.all(
         table.map(async ([verb, resource]) => [
           verb,
           resource,
           await canI(verb, resource, NAMESPACE),
         ]),
       );
-      expect(answers).toEqual(table);
+      expect(results).toEqual(table);
     },
     2 * MINUTES,
   );

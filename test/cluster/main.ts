@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { CONTROL_PLANE_NAMESPACE } from './environment/addresses.ts';
-import { runningPrograms, startBed, stopBed } from './environment/test-cluster.ts';
+import { runningPrograms, startTestCluster, stopTestCluster } from './environment/test-cluster.ts';
 import { inNamespace } from './environment/network.ts';
 import { ADMIN_KUBECONFIG } from './environment/paths.ts';
-import { crashNode, returnNode } from './support/nodes.ts';
+import { crashNode, restartNode } from './support/nodes.ts';
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -22,7 +22,7 @@ program
   .option('--nodes <n>', 'number of worker nodes', wholeNumber(0, 9), 3)
   .action(async ({ nodes }: { readonly nodes: number }) => {
     const start = performance.now();
-    await startBed(nodes, print);
+    await startTestCluster(nodes, print);
     const seconds = ((performance.now() - start) / 1_000).toFixed(1);
     print(
       `${String(nodes)} nodes are ready after ${seconds} s; try: npm run -s cluster:kubectl -- get nodes`,
@@ -33,7 +33,7 @@ program
   .command('down')
   .description('Stop the cluster and delete its disks.')
   .action(async () => {
-    await stopBed();
+    await stopTestCluster();
   });
 
 program
@@ -41,7 +41,7 @@ program
   .description('Simulate a power failure: kill all processes of the nodes and keep their disks.')
   .argument('<nodes...>')
   .action(async (nodes: readonly string[]) => {
-    programsOfBed();
+    requireRunningCluster();
     await Promise.all(nodes.map(crashNode));
     print(`${nodes.join(', ')} off`);
   });
@@ -51,7 +51,7 @@ program
   .description('Restart nodes.')
   .argument('<nodes...>')
   .action(async (nodes: readonly string[]) => {
-    await Promise.all(nodes.map(returnNode));
+    await Promise.all(nodes.map(restartNode));
     print(`${nodes.join(', ')} ready`);
   });
 
@@ -72,14 +72,17 @@ for (const name of ['kubectl', 'helm']) {
  * Returns the folder with the cluster's programs.
  * @throws Error if no cluster is running.
  */
-function programsOfBed(): string {
+function requireRunningCluster(): string {
   const programs = runningPrograms();
   if (programs !== undefined) return programs;
   throw new Error('no test cluster is running; start one with: npm run cluster:up');
 }
 
 function runAsAdministrator(name: string, args: readonly string[]): void {
-  const inside = inNamespace(CONTROL_PLANE_NAMESPACE, [join(programsOfBed(), name), ...args]);
+  const inside = inNamespace(CONTROL_PLANE_NAMESPACE, [
+    join(requireRunningCluster(), name),
+    ...args,
+  ]);
   const [command = '', ...rest] = inside;
   const env = { ...process.env, KUBECONFIG: ADMIN_KUBECONFIG };
   process.exitCode = spawnSync(command, rest, { stdio: 'inherit', env }).status ?? 1;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { installDefinition } from './support/install.ts';
-import { apply, refusal, restrictedNamespace } from './support/kubectl.ts';
+import { installCrds } from './support/install.ts';
+import { apply, kubectlError, restrictedNamespace } from './support/kubectl.ts';
 import { startLoadPod, underLoad } from './support/load.ts';
 import { OperatorProcess } from './support/operator-process.ts';
 
@@ -14,7 +14,7 @@ const operator = new OperatorProcess('operator');
 const spec = { replicas: 1, raft: { electionTimeout: '1s' } };
 
 beforeAll(async () => {
-  await installDefinition();
+  await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
   operator.start();
   await cluster.apply(spec);
@@ -128,8 +128,8 @@ describe('validation', () => {
     ],
     ['an invalid size', { storage: { size: 'much' } }, 'spec.storage.size'],
   ])('rejects %s', async (_name, fields, expected) => {
-    const said = await refusal(bad(fields), 'apply', '--dry-run=server', '-f', '-');
-    expect(said).toContain(expected);
+    const message = await kubectlError(bad(fields), 'apply', '--dry-run=server', '-f', '-');
+    expect(message).toContain(expected);
   });
 
   it.each([
@@ -138,7 +138,7 @@ describe('validation', () => {
     ['belongs to a built-in ServiceAccount', 'default', 'names of objects of Kubernetes itself'],
   ])('rejects a name that %s', async (_what, name, expected) => {
     const object = { ...bad({}), metadata: { name, namespace: NAMESPACE } };
-    expect(await refusal(object, 'apply', '--dry-run=server', '-f', '-')).toContain(expected);
+    expect(await kubectlError(object, 'apply', '--dry-run=server', '-f', '-')).toContain(expected);
   });
 
   it.each([
@@ -148,6 +148,6 @@ describe('validation', () => {
   ])('rejects %s for an existing cluster', async (_name, fields, expected) => {
     const patch = JSON.stringify({ spec: fields });
     const args = ['patch', 'ac', 'counters', '-n', NAMESPACE, '--type=merge', '-p', patch];
-    expect(await refusal({}, ...args)).toContain(expected);
+    expect(await kubectlError({}, ...args)).toContain(expected);
   });
 });

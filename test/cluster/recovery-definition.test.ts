@@ -11,8 +11,8 @@ import { BareApiServer } from './support/bare-api-server.ts';
 
 const MINUTES = 60_000;
 const NAMESPACE = 'default';
-const ONCE = 'a recovery is approved once';
-const FIXED = 'survivors and accepted risks cannot change any more';
+const ALREADY_APPROVED = 'a recovery is approved once';
+const IMMUTABLE = 'survivors and accepted risks cannot change any more';
 
 type Recovery = KubernetesObject & {
   readonly spec?: Partial<RecoverySpec>;
@@ -80,8 +80,8 @@ describe('a new recovery', () => {
       },
       'spec.acceptMissing: Too many',
     ],
-  ])('is rejected with %s', async (_, object, said) => {
-    await expect(create(object)).rejects.toThrow(said);
+  ])('is rejected with %s', async (_, object, expected) => {
+    await expect(create(object)).rejects.toThrow(expected);
   });
 });
 
@@ -103,22 +103,22 @@ describe('a recovery', () => {
   });
 
   it.each<[string, object, string]>([
-    ['another plan', { approvedPlanHash: 'def' }, ONCE],
-    ['an empty plan hash', { approvedPlanHash: '' }, ONCE],
-    ['the removal of the plan hash', { approvedPlanHash: null }, ONCE],
-    ['other survivors', { survivors: ['counters-1'] }, FIXED],
-    ['fewer survivors', { survivors: null }, FIXED],
-    ['a longer acceptMissing', { acceptMissing: ['counters-2', 'counters-3'] }, FIXED],
-    ['a longer acceptUnfenced', { acceptUnfenced: ['counters-3'] }, FIXED],
+    ['another plan', { approvedPlanHash: 'def' }, ALREADY_APPROVED],
+    ['an empty plan hash', { approvedPlanHash: '' }, ALREADY_APPROVED],
+    ['the removal of the plan hash', { approvedPlanHash: null }, ALREADY_APPROVED],
+    ['other survivors', { survivors: ['counters-1'] }, IMMUTABLE],
+    ['fewer survivors', { survivors: null }, IMMUTABLE],
+    ['a longer acceptMissing', { acceptMissing: ['counters-2', 'counters-3'] }, IMMUTABLE],
+    ['a longer acceptUnfenced', { acceptUnfenced: ['counters-3'] }, IMMUTABLE],
     [
       'another plan with other survivors',
       { approvedPlanHash: 'def', survivors: ['counters-1'] },
-      ONCE,
+      ALREADY_APPROVED,
     ],
-  ])('rejects %s after approval', async (_, spec, said) => {
+  ])('rejects %s after approval', async (_, spec, expected) => {
     const approved = { approvedPlanHash: 'abc', survivors: ['counters-0', 'counters-4'] };
     const recovery = await withSpec({ ...approved, acceptMissing: ['counters-2'] });
-    await expect(change(recovery, spec)).rejects.toThrow(said);
+    await expect(change(recovery, spec)).rejects.toThrow(expected);
   });
 
   it('accepts a resolution and equivalent values after approval', async () => {
@@ -141,9 +141,9 @@ describe('a recovery', () => {
     const key = { namespace: NAMESPACE, name: recovery.metadata.name };
     const body = { spec: { approvedPlanHash: 'abc' }, status: { state: 'Planned' } };
     const patch = { body, subresource: 'status' };
-    const told = await api.patch<Recovery>(ATOMIC_CLUSTER_RECOVERY, key, patch);
-    expect(told.status).toEqual({ state: 'Planned' });
-    expect(told.spec?.approvedPlanHash).toBe('');
+    const patched = await api.patch<Recovery>(ATOMIC_CLUSTER_RECOVERY, key, patch);
+    expect(patched.status).toEqual({ state: 'Planned' });
+    expect(patched.spec?.approvedPlanHash).toBe('');
   });
 
   it('rejects an unknown state', async () => {

@@ -1,9 +1,9 @@
 // Recovery from the permanent loss of a majority. More cases are in long/recovery-faults.test.ts.
 import { describe, expect } from '@jest/globals';
 import { requires } from '../support/requires.ts';
-import { loseNode, returnNode } from './support/nodes.ts';
+import { loseNode, restartNode } from './support/nodes.ts';
 import {
-  boundHolds,
+  checkDataLoss,
   cluster,
   journal,
   members,
@@ -12,8 +12,8 @@ import {
   recoveries,
   reopen,
   setUpRecoveryTests,
-  together,
-  whole,
+  forAllNodes,
+  waitForCompletion,
 } from './support/recovery-fixture.ts';
 
 const MINUTES = 60_000;
@@ -25,7 +25,7 @@ setUpRecoveryTests();
 /**
  * Waits until the watermark in the status, which the operator updates periodically, covers a write.
  */
-async function someAreNoted(): Promise<void> {
+async function waitForWatermark(): Promise<void> {
   await cluster.eventually('the watermark covers a write', async () => {
     const { watermark } = await cluster.status();
     const [first] = await journal.acknowledged();
@@ -41,12 +41,12 @@ describe('after the loss of two of three nodes with their disks, the operator', 
       const { lineage: { sequence } = { sequence: NaN } } = await cluster.status();
       const before = await Promise.all(others.map(({ ordinal }) => cluster.incarnation(ordinal)));
       await journal.begin();
-      await someAreNoted();
-      await together(nodes, loseNode);
+      await waitForWatermark();
+      await forAllNodes(nodes, loseNode);
       await journal.end();
       const start = performance.now();
-      const name = await recoveries.begun();
-      const plan = await recoveries.planned(name);
+      const name = await recoveries.waitForActive();
+      const plan = await recoveries.waitForPlan(name);
       expect(plan).toMatchObject({
         survivors: podsOf(survivors),
         needsAcceptMissing: [],
@@ -55,10 +55,10 @@ describe('after the loss of two of three nodes with their disks, the operator', 
       expect(await promisedBy(plan)).not.toEqual([]);
       await recoveries.approve(name, plan);
       await reopen(name);
-      await boundHolds('two of three nodes are lost', plan);
-      await together(nodes, returnNode);
-      await whole(name, 3);
-      await boundHolds('after all members have rejoined', plan);
+      await checkDataLoss('two of three nodes are lost', plan);
+      await forAllNodes(nodes, restartNode);
+      await waitForCompletion(name, 3);
+      await checkDataLoss('after all members have rejoined', plan);
       const seconds = ((performance.now() - start) / 1_000).toFixed(0);
       process.stderr.write(`from the loss to Completed: ${seconds} s\n`);
       const after = await Promise.all(others.map(({ ordinal }) => cluster.incarnation(ordinal)));

@@ -4,7 +4,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
-import { startBed, stopBed } from './environment/test-cluster.ts';
+import { startTestCluster, stopTestCluster } from './environment/test-cluster.ts';
 
 const NODES = 3;
 const PROJECT = resolve(import.meta.dirname, '../..');
@@ -36,10 +36,10 @@ async function runJest(args: readonly string[]): Promise<number> {
 
 async function main(args: string[]): Promise<number> {
   const repeats = takeRepeats(args);
-  const ownBed = process.env['KUBECONFIG'] === undefined;
-  if (ownBed) {
-    await stopBed();
-    await startBed(NODES, print);
+  const usesTestCluster = process.env['KUBECONFIG'] === undefined;
+  if (usesTestCluster) {
+    await stopTestCluster();
+    await startTestCluster(NODES, print);
   }
   try {
     for (let round = 1; round <= repeats; round++) {
@@ -49,7 +49,7 @@ async function main(args: string[]): Promise<number> {
     }
     return 0;
   } finally {
-    if (ownBed && process.env['KEEP_CLUSTER'] === undefined) await stopBed();
+    if (usesTestCluster && process.env['KEEP_CLUSTER'] === undefined) await stopTestCluster();
   }
 }
 

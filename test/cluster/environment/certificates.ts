@@ -12,7 +12,7 @@ type Certificate = {
   /** Kubernetes takes the user from CN and the groups from O. */
   readonly subject: string;
   readonly extensions: readonly string[];
-  readonly authority?: 'ca' | 'front-ca';
+  readonly ca?: 'ca' | 'front-ca';
 };
 
 /** Users that get a kubeconfig, with their certificates' subjects. */
@@ -25,11 +25,11 @@ const USERS: Readonly<Record<string, string>> = {
 };
 
 /** Creates the CAs, certificates and kubeconfigs. Keeps existing keys and certificates. */
-export async function makeCertificates(nodes: readonly NodeAddress[]): Promise<void> {
+export async function createCertificates(nodes: readonly NodeAddress[]): Promise<void> {
   mkdirSync(PKI_FOLDER, { recursive: true });
-  await makeAuthority('ca', 'kubernetes-ca');
-  await makeAuthority('front-ca', 'front-proxy-ca');
-  await makeServiceAccountKey();
+  await createCa('ca', 'kubernetes-ca');
+  await createCa('front-ca', 'front-proxy-ca');
+  await createServiceAccountKey();
   for (const certificate of controlPlaneCertificates()) await sign(certificate);
   for (const node of nodes) {
     for (const certificate of nodeCertificates(node)) await sign(certificate);
@@ -57,7 +57,7 @@ function controlPlaneCertificates(): readonly Certificate[] {
       name: 'front-proxy-client',
       subject: '/CN=front-proxy-client',
       extensions: [FOR_CLIENTS],
-      authority: 'front-ca',
+      ca: 'front-ca',
     },
     ...Object.entries(USERS).map(([name, subject]) => ({
       name,
@@ -82,36 +82,36 @@ function nodeCertificates({ name, ip }: NodeAddress): readonly Certificate[] {
   ];
 }
 
-async function makeAuthority(name: string, commonName: string): Promise<void> {
+async function createCa(name: string, commonName: string): Promise<void> {
   if (existsSync(file(`${name}.crt`))) return;
-  await makeKey(name);
+  await createKey(name);
   const subject = ['-subj', `/CN=${commonName}`];
   const output = ['-key', file(`${name}.key`), '-out', file(`${name}.crt`)];
   await run('openssl', ['req', '-x509', '-new', '-days', DAYS, ...subject, ...output]);
 }
 
-async function makeServiceAccountKey(): Promise<void> {
+async function createServiceAccountKey(): Promise<void> {
   if (existsSync(file('service-accounts.pub'))) return;
   const key = file('service-accounts.key');
   await run('openssl', ['genrsa', '-out', key, '2048']);
   await run('openssl', ['rsa', '-in', key, '-pubout', '-out', file('service-accounts.pub')]);
 }
 
-async function sign({ name, subject, extensions, authority = 'ca' }: Certificate): Promise<void> {
+async function sign({ name, subject, extensions, ca = 'ca' }: Certificate): Promise<void> {
   if (existsSync(file(`${name}.crt`))) return;
-  await makeKey(name);
+  await createKey(name);
   const key = ['-key', file(`${name}.key`)];
   const request = await run('openssl', ['req', '-new', ...key, '-subj', subject]);
   const extensionFile = file(`${name}.ext`);
   writeFileSync(extensionFile, [...extensions, 'keyUsage=digitalSignature', ''].join('\n'));
-  const issuer = ['-CA', file(`${authority}.crt`), '-CAkey', file(`${authority}.key`)];
+  const issuer = ['-CA', file(`${ca}.crt`), '-CAkey', file(`${ca}.key`)];
   const issued = ['-days', DAYS, '-extfile', extensionFile, '-out', file(`${name}.crt`)];
   await run('openssl', ['x509', '-req', ...issuer, '-CAcreateserial', ...issued], {
     input: request,
   });
 }
 
-async function makeKey(name: string): Promise<void> {
+async function createKey(name: string): Promise<void> {
   const curve = ['-name', 'prime256v1', '-genkey', '-noout'];
   await run('openssl', ['ecparam', ...curve, '-out', file(`${name}.key`)]);
 }

@@ -31,8 +31,8 @@ export async function run(
   child.stdin?.end(input);
   const [code] = (await once(child, 'close')) as [number | null];
   if (code === 0) return stdout;
-  const said = `${stdout}\n${stderr}`.trim().split('\n').slice(-15).join('\n');
-  throw new Error(`${program} ${args.join(' ')}: exit ${String(code)}\n${said}`);
+  const output = `${stdout}\n${stderr}`.trim().split('\n').slice(-15).join('\n');
+  throw new Error(`${program} ${args.join(' ')}: exit ${String(code)}\n${output}`);
 }
 
 /** Runs a program and returns whether it exited with status 0. */

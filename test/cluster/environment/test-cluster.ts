@@ -9,7 +9,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { nodeAddresses, type NodeAddress } from './addresses.ts';
-import { makeCertificates } from './certificates.ts';
+import { createCertificates } from './certificates.ts';
 import { kubectl, startControlPlane } from './control-plane.ts';
 import { killDaemons } from './daemon.ts';
 import { packImages } from './images.ts';
@@ -25,7 +25,7 @@ const PROGRAMS_FILE = join(RUN_FOLDER, 'programs');
 export type Print = (line: string) => void;
 
 /** Installs missing programs and starts a cluster of `nodes` nodes; resolves when all are Ready. */
-export async function startBed(nodes: number, print: Print): Promise<void> {
+export async function startTestCluster(nodes: number, print: Print): Promise<void> {
   await prepareMachine();
   if (existsSync(PROGRAMS_FILE)) {
     throw new Error('a test cluster is already running; stop it with: npm run cluster:down');
@@ -33,7 +33,7 @@ export async function startBed(nodes: number, print: Print): Promise<void> {
   const addresses = nodeAddresses(nodes);
   const programs = await findPrograms(ALL_PROGRAMS, print);
   await packImages();
-  await makeCertificates(addresses);
+  await createCertificates(addresses);
   mkdirSync(RUN_FOLDER, { recursive: true });
   writeFileSync(PROGRAMS_FILE, programs);
   try {
@@ -48,7 +48,7 @@ export async function startBed(nodes: number, print: Print): Promise<void> {
 }
 
 /** Stops the cluster, if it is running, and removes its state. */
-export async function stopBed(): Promise<void> {
+export async function stopTestCluster(): Promise<void> {
   await killDaemons();
   await removeNetwork();
   for (const group of controlGroupsOf('k8s')) removeControlGroup(group);

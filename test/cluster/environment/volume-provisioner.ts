@@ -67,17 +67,21 @@ async function provision(claim: Claim): Promise<void> {
 }
 
 /** Expands a volume. A folder has no size limit, so only the API objects change. */
-async function grow(claim: Claim): Promise<void> {
+async function expand(claim: Claim): Promise<void> {
   const { spec, status, metadata } = claim;
-  const wanted = spec.resources.requests.storage;
+  const requested = spec.resources.requests.storage;
   const { volumeName } = spec;
-  if (status?.phase !== 'Bound' || status.capacity?.storage === wanted || volumeName === undefined)
+  if (
+    status?.phase !== 'Bound' ||
+    status.capacity?.storage === requested ||
+    volumeName === undefined
+  )
     return;
-  const body = { spec: { capacity: { storage: wanted } } };
+  const body = { spec: { capacity: { storage: requested } } };
   await api.patch(VOLUMES, { name: volumeName }, { body });
   const key = { namespace: metadata.namespace ?? '', name: metadata.name };
-  const grown = { status: { capacity: { storage: wanted } } };
-  await api.patch(CLAIMS, key, { body: grown, subresource: 'status' });
+  const expanded = { status: { capacity: { storage: requested } } };
+  await api.patch(CLAIMS, key, { body: expanded, subresource: 'status' });
 }
 
 async function reclaim({ metadata, status }: Volume): Promise<void> {
@@ -103,7 +107,7 @@ const reflectors = [
       (_, { current }) => {
         if (current === undefined || current.metadata.deletionTimestamp !== undefined) return;
         provision(current).catch(report);
-        grow(current).catch(report);
+        expand(current).catch(report);
       },
     ],
   }),

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
-const LOOK_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 const HANG_GUARD_MS = 300_000;
 
 /**
@@ -16,6 +16,6 @@ export async function eventually(
   const end = performance.now() + hangGuardMs;
   while (!(await holds())) {
     if (performance.now() > end) throw new Error(`timed out waiting until ${what}`);
-    await pause(LOOK_EVERY_MS);
+    await pause(POLL_INTERVAL_MS);
   }
 }

@@ -1,19 +1,19 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { requires } from '../../support/requires.ts';
-import { ownCluster } from '../support/cluster-access.ts';
+import { externalKubeconfig } from '../support/cluster-access.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installDefinition } from '../support/install.ts';
-import { killing } from '../support/operator-killer.ts';
+import { installCrds } from '../support/install.ts';
+import { withOperatorKills } from '../support/operator-killer.ts';
 import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { startLoadPod, underLoad } from '../support/load.ts';
 import {
   crashNode,
   drain,
   loseNode,
-  nodeIs,
+  waitForNode,
   restartApi,
-  returnAll,
-  returnNode,
+  restartStoppedNodes,
+  restartNode,
 } from '../support/nodes.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
 
@@ -36,20 +36,20 @@ async function nodeOf(cluster: ClusterUnderTest, ordinal: number): Promise<strin
  * Transfers leadership to a member that is not on the load pod's node; returns its ordinal and
  * node.
  */
-async function leaderApart(
+async function moveLeaderAwayFromLoad(
   cluster: ClusterUnderTest,
 ): Promise<{ readonly ordinal: number; readonly node: string }> {
   const nodes = await Promise.all(ORDINALS.map((ordinal) => nodeOf(cluster, ordinal)));
   expect(new Set(nodes).size).toBe(nodes.length);
-  const loaded = await cluster.kubectl('get', 'pod', 'load', '-o=jsonpath={.spec.nodeName}');
-  const ordinal = nodes.findIndex((node) => node !== loaded);
-  await cluster.lead(ordinal);
+  const loadNode = await cluster.kubectl('get', 'pod', 'load', '-o=jsonpath={.spec.nodeName}');
+  const ordinal = nodes.findIndex((node) => node !== loadNode);
+  await cluster.transferLeadership(ordinal);
   return { ordinal, node: nodes[ordinal] ?? '' };
 }
 
 beforeAll(async () => {
-  if (ownCluster !== undefined) return;
-  await installDefinition();
+  if (externalKubeconfig !== undefined) return;
+  await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
   operator.start();
   await bound.apply({ replicas: 3, memberLossGracePeriod: '15s' });
@@ -59,8 +59,8 @@ beforeAll(async () => {
 }, 5 * MINUTES);
 
 afterAll(async () => {
-  if (ownCluster !== undefined) return;
-  await returnAll();
+  if (externalKubeconfig !== undefined) return;
+  await restartStoppedNodes();
   await kubectl('delete', 'namespace', NAMESPACE, '--wait=true');
   await operator.stop();
 }, 5 * MINUTES);
@@ -69,9 +69,9 @@ describe('the operator', () => {
   it(
     'moves members with network volumes off a drained node, and waits for those with node-bound volumes',
     async () => {
-      const { node, ordinal } = await leaderApart(roaming);
+      const { node, ordinal } = await moveLeaderAwayFromLoad(roaming);
       await underLoad(roaming, 'drain the node of the leader', async () => {
-        await killing(operator, { seed: 11, kills: 2 }, async () => {
+        await withOperatorKills(operator, { seed: 11, kills: 2 }, async () => {
           await drain(node);
           await roaming.ready(3);
         });
@@ -87,17 +87,17 @@ describe('the operator', () => {
   it(
     "keeps a member's identity when its node crashes and restarts",
     async () => {
-      const { node, ordinal } = await leaderApart(bound);
+      const { node, ordinal } = await moveLeaderAwayFromLoad(bound);
       const before = await bound.incarnation(ordinal);
       await underLoad(bound, 'crash the node of the leader', async () => {
-        await killing(operator, { seed: 12, kills: 2 }, async () => {
+        await withOperatorKills(operator, { seed: 12, kills: 2 }, async () => {
           await crashNode(node);
-          await nodeIs(node, 'Unknown');
+          await waitForNode(node, 'Unknown');
           await bound.conditionIs('Ready', 'False/MembersMissing');
         });
       });
       await underLoad(bound, 'restart the node', async () => {
-        await returnNode(node);
+        await restartNode(node);
         await bound.ready(3);
       });
       expect(await bound.incarnation(ordinal)).toBe(before);
@@ -109,16 +109,16 @@ describe('the operator', () => {
   it(
     'replaces a member whose node is deleted',
     async () => {
-      const { node, ordinal } = await leaderApart(bound);
+      const { node, ordinal } = await moveLeaderAwayFromLoad(bound);
       const before = await bound.incarnation(ordinal);
       await underLoad(bound, 'lose the node of the leader', async () => {
-        await killing(operator, { seed: 13, kills: 2 }, async () => {
+        await withOperatorKills(operator, { seed: 13, kills: 2 }, async () => {
           await loseNode(node);
           await bound.replaced(ordinal, before);
         });
       });
       expect(await nodeOf(bound, ordinal)).not.toBe(node);
-      await returnNode(node);
+      await restartNode(node);
       await bound.ready(3);
       await roaming.ready(3);
     },

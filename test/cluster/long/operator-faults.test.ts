@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installDefinition } from '../support/install.ts';
-import { killing } from '../support/operator-killer.ts';
+import { installCrds } from '../support/install.ts';
+import { withOperatorKills } from '../support/operator-killer.ts';
 import { apply, restrictedNamespace } from '../support/kubectl.ts';
 import { startLoadPod, underLoad } from '../support/load.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
@@ -12,7 +12,10 @@ const MINUTES = 60_000;
 const cluster = new ClusterUnderTest(NAMESPACE);
 /** Runs without leader election, so that a restarted operator does not wait for the Lease. */
 const operator = new OperatorProcess('operator-killed', ['--no-leader-elect']);
-const patient = [new OperatorProcess('operator-a'), new OperatorProcess('operator-b')] as const;
+const electedOperators = [
+  new OperatorProcess('operator-a'),
+  new OperatorProcess('operator-b'),
+] as const;
 
 const spec = { replicas: 3 };
 
@@ -57,14 +60,14 @@ async function replaceDisk(): Promise<void> {
   await cluster.replaced(1, before);
 }
 
-async function sleepAndWake(): Promise<void> {
+async function hibernateAndResume(): Promise<void> {
   await cluster.patch({ hibernate: true });
   await cluster.conditionIs('Hibernated', 'True/Hibernated');
   await cluster.patch({ hibernate: false });
   await cluster.ready(3);
 }
 
-async function createAgain(): Promise<void> {
+async function recreate(): Promise<void> {
   const { clusterID = '' } = await cluster.status();
   await cluster.kubectl('delete', 'ac', cluster.name, '--wait=true');
   await cluster.eventually('the pods are deleted', async () => {
@@ -84,27 +87,27 @@ const UNDER_LOAD: readonly Operation[] = [
 ];
 
 /** Operations during which the cluster serves no clients. */
-const AT_REST: readonly Operation[] = [
-  { name: 'hibernates and resumes the cluster', kills: 2, work: sleepAndWake },
-  { name: 'recreates the cluster on its old volumes', kills: 2, work: createAgain },
+const WITH_DOWNTIME: readonly Operation[] = [
+  { name: 'hibernates and resumes the cluster', kills: 2, work: hibernateAndResume },
+  { name: 'recreates the cluster on its old volumes', kills: 2, work: recreate },
 ];
 
 beforeAll(async () => {
-  await installDefinition();
+  await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
   operator.start();
 }, 5 * MINUTES);
 
 afterAll(async () => {
   await cluster.kubectl('delete', 'namespace', NAMESPACE, '--wait=true');
-  for (const one of [operator, ...patient]) await one.stop();
+  for (const one of [operator, ...electedOperators]) await one.stop();
 }, 5 * MINUTES);
 
 describe('an operator that is killed repeatedly', () => {
   it(
     'converges while it creates a cluster',
     async () => {
-      await killing(operator, { seed: 20, kills: 3 }, async () => {
+      await withOperatorKills(operator, { seed: 20, kills: 3 }, async () => {
         await cluster.apply(spec);
         await cluster.ready(3);
       });
@@ -118,17 +121,17 @@ describe('an operator that is killed repeatedly', () => {
     'converges while it $name under load',
     async ({ name, seed, kills, work }) => {
       await underLoad(cluster, `kills while it ${name}`, async () => {
-        await killing(operator, { seed, kills }, work);
+        await withOperatorKills(operator, { seed, kills }, work);
       });
       await cluster.ready(3);
     },
     10 * MINUTES,
   );
 
-  it.each(AT_REST.map((operation, at) => ({ ...operation, seed: at + 31 })))(
+  it.each(WITH_DOWNTIME.map((operation, at) => ({ ...operation, seed: at + 31 })))(
     'converges while it $name',
     async ({ seed, kills, work }) => {
-      await killing(operator, { seed, kills }, work);
+      await withOperatorKills(operator, { seed, kills }, work);
       await cluster.ready(3);
       expect(await cluster.valueOf('7')).toBe('42');
     },
@@ -137,7 +140,7 @@ describe('an operator that is killed repeatedly', () => {
 });
 
 describe('two operators', () => {
-  const [first, second] = patient;
+  const [first, second] = electedOperators;
 
   it(
     'make each change once even without leader election',

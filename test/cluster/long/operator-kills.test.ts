@@ -4,14 +4,14 @@ import { createControllerMetrics } from '../../../operator/controller/metrics.ts
 import { BareApiServer } from '../support/bare-api-server.ts';
 import { ClusterView } from '../support/cluster-view.ts';
 import { KillRun, type CallName, type Stage, type Steps } from '../support/kill-run.ts';
-import { QuickTime } from '../support/accelerated-time.ts';
+import { AcceleratedTime } from '../support/accelerated-time.ts';
 
 const MINUTES = 60_000;
 /** Number of clusters that are tested concurrently. */
-const AT_ONCE = 16;
-const LOOK_MS = 100;
+const CONCURRENCY = 16;
+const STEP_INTERVAL_MS = 100;
 /** Attempts to kill the operator after a call. Some calls only occur while a cache is stale. */
-const TRIES = 3;
+const ATTEMPTS = 3;
 
 const scaleTo =
   (replicas: number): Steps[number] =>
@@ -23,17 +23,17 @@ const FIRST_LEADS = 'the first member leads';
 const LAST_LEADS = 'the last member leads';
 
 /** Each scenario is a sequence of stages. The operator is killed once in each stage. */
-const LIVES: Readonly<Record<string, Readonly<Record<string, Steps>>>> = {
+const SCENARIOS: Readonly<Record<string, Readonly<Record<string, Steps>>>> = {
   'created, rolled, replaced': {
     create: [(run) => run.create(3)],
     roll: [(run) => run.changeSpec({ version: 'v2' })],
-    [FIRST_LEADS]: [(run) => run.letLead(0)],
+    [FIRST_LEADS]: [(run) => run.transferLeadership(0)],
     replace: [(run) => run.loseDiskOf(1)],
   },
   scaled: {
     'create one': [(run) => run.create(1)],
     'scale 1, 3, 5': [scaleTo(3), scaleTo(5)],
-    [LAST_LEADS]: [(run) => run.letLead(4)],
+    [LAST_LEADS]: [(run) => run.transferLeadership(4)],
     'scale 5, 3, 1': [scaleTo(3), scaleTo(1)],
     'scale 1, 3, 5 on volumes that were members before': [scaleTo(3), scaleTo(5)],
   },
@@ -41,7 +41,7 @@ const LIVES: Readonly<Record<string, Readonly<Record<string, Steps>>>> = {
 
 const lifetime = new AbortController();
 const metrics = createControllerMetrics();
-const time = new QuickTime();
+const time = new AcceleratedTime();
 const running = new Set<KillRun>();
 let server: BareApiServer;
 let view: ClusterView;
@@ -52,11 +52,11 @@ beforeAll(async () => {
   const clock = time.clock(lifetime.signal);
   view = new ClusterView(server.connect(), clock);
   await view.follow(lifetime.signal);
-  const look = (): void => {
+  const step = (): void => {
     for (const run of running) run.world.step(time.now());
-    clock.after(LOOK_MS, look);
+    clock.after(STEP_INTERVAL_MS, step);
   };
-  look();
+  step();
 }, 20 * MINUTES);
 
 afterAll(async () => {
@@ -65,13 +65,13 @@ afterAll(async () => {
   await server[Symbol.asyncDispose]();
 });
 
-type Life = Readonly<Record<string, Steps>>;
+type Scenario = Readonly<Record<string, Steps>>;
 
 /**
  * Runs a scenario. In each stage the operator is killed after the call that `kills` names for it.
  */
-async function live(
-  life: Life,
+async function runScenario(
+  scenario: Scenario,
   api: ApiClient,
   kills: ReadonlyMap<string, CallName> = new Map(),
 ): Promise<ReadonlyMap<string, Stage>> {
@@ -80,7 +80,7 @@ async function live(
   running.add(run);
   try {
     const stages = new Map<string, Stage>();
-    for (const [name, steps] of Object.entries(life)) {
+    for (const [name, steps] of Object.entries(scenario)) {
       const stage = await run.stage(steps, kills.get(name));
       stages.set(name, stage);
       if (stage.failure !== '') break;
@@ -104,16 +104,16 @@ function takeKills(points: ReadonlyMap<string, Kill[]>): ReadonlyMap<string, Kil
   );
 }
 
-describe.each(Object.entries(LIVES))('a cluster that is %s', (_, life) => {
+describe.each(Object.entries(SCENARIOS))('a cluster that is %s', (_, scenario) => {
   it(
     'converges with the operator killed after each of its calls, stage by stage',
     async () => {
-      const undisturbed = await live(life, server.connect());
+      const undisturbed = await runScenario(scenario, server.connect());
       for (const { failure } of undisturbed.values()) expect(failure).toBe('');
       const points = new Map(
         [...undisturbed]
           .filter(([name]) => name !== FIRST_LEADS && name !== LAST_LEADS)
-          .map(([name, { calls }]) => [name, calls.map((call) => ({ ...call, tries: TRIES }))]),
+          .map(([name, { calls }]) => [name, calls.map((call) => ({ ...call, tries: ATTEMPTS }))]),
       );
       const notKilled = new Set(
         [...points].flatMap(([name, calls]) => calls.map(({ call }) => `${name}: ${call}`)),
@@ -121,7 +121,7 @@ describe.each(Object.entries(LIVES))('a cluster that is %s', (_, life) => {
       const work = async (): Promise<void> => {
         const api = server.connect();
         for (let kills = takeKills(points); kills.size > 0; kills = takeKills(points)) {
-          for (const [name, { failure, wasKilled }] of await live(life, api, kills)) {
+          for (const [name, { failure, wasKilled }] of await runScenario(scenario, api, kills)) {
             expect(failure).toBe('');
             const kill = kills.get(name);
             if (kill === undefined) continue;
@@ -130,7 +130,7 @@ describe.each(Object.entries(LIVES))('a cluster that is %s', (_, life) => {
           }
         }
       };
-      await Promise.all(Array.from({ length: AT_ONCE }, work));
+      await Promise.all(Array.from({ length: CONCURRENCY }, work));
       expect([...notKilled]).toEqual([]);
     },
     20 * MINUTES,

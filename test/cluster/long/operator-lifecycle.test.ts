@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installDefinition } from '../support/install.ts';
+import { installCrds } from '../support/install.ts';
 import { apply, restrictedNamespace } from '../support/kubectl.ts';
 import { startLoadPod, underLoad } from '../support/load.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
@@ -14,7 +14,7 @@ const operator = new OperatorProcess('operator-lifecycle');
 const spec = { replicas: 3, raft: { electionTimeout: '1s' } };
 
 beforeAll(async () => {
-  await installDefinition();
+  await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
   operator.start();
   await cluster.apply(spec);
@@ -34,7 +34,7 @@ describe('scaling', () => {
     async () => {
       await cluster.scale(5);
       await cluster.ready(5);
-      await cluster.lead(4);
+      await cluster.transferLeadership(4);
       await underLoad(cluster, "scale down past the leader's ordinal", async () => {
         await cluster.scale(3);
         await cluster.ready(3);
@@ -55,14 +55,14 @@ describe('scaling', () => {
       expect(after).toHaveLength(5);
       expect(after.slice(0, 3)).toEqual(before);
       expect(new Set(after.map(({ incarnation }) => incarnation)).size).toBe(5);
-      const aside = await cluster.kubectl(
+      const quarantined = await cluster.kubectl(
         'exec',
         'counters-4',
         '--',
         'ls',
         '/data/atomic/quarantine',
       );
-      expect(aside).not.toBe('');
+      expect(quarantined).not.toBe('');
       await cluster.scale(3);
       await cluster.ready(3);
     },
@@ -169,7 +169,7 @@ describe('Services and volumes', () => {
   it(
     'route to the leader and the followers after each leadership transfer',
     async () => {
-      const behind = async (service: string): Promise<string> =>
+      const endpointsOf = async (service: string): Promise<string> =>
         cluster.kubectl(
           'get',
           'endpointslices',
@@ -178,11 +178,11 @@ describe('Services and volumes', () => {
           '-o=jsonpath={.items[*].endpoints[*].targetRef.name}',
         );
       for (const ordinal of [0, 2]) {
-        await cluster.lead(ordinal);
+        await cluster.transferLeadership(ordinal);
         await cluster.eventually(
           `counters-${String(ordinal)} is the endpoint of the leader Service`,
           async () => {
-            return (await behind('counters-leader')) === `counters-${String(ordinal)}`;
+            return (await endpointsOf('counters-leader')) === `counters-${String(ordinal)}`;
           },
         );
         const followers = ['counters-0', 'counters-1', 'counters-2'];
@@ -190,7 +190,9 @@ describe('Services and volumes', () => {
         await cluster.eventually(
           'the followers are the endpoints of the read Service',
           async () => {
-            return (await behind('counters-read')).split(' ').sort().join() === followers.join();
+            return (
+              (await endpointsOf('counters-read')).split(' ').sort().join() === followers.join()
+            );
           },
         );
       }

@@ -3,10 +3,10 @@ import { describe, expect } from '@jest/globals';
 import { requires } from '../../support/requires.ts';
 import { flipLastBit } from '../support/disks.ts';
 import { kubectl } from '../support/kubectl.ts';
-import { crashNode, loseNode, nodeIs, restartApi, returnNode } from '../support/nodes.ts';
+import { crashNode, loseNode, waitForNode, restartApi, restartNode } from '../support/nodes.ts';
 import { Partition, runWithHosts } from '../support/partition.ts';
 import {
-  boundHolds,
+  checkDataLoss,
   cluster,
   journal,
   members,
@@ -16,8 +16,8 @@ import {
   recoveries,
   reopen,
   setUpRecoveryTests,
-  together,
-  whole,
+  forAllNodes,
+  waitForCompletion,
   type Member,
 } from '../support/recovery-fixture.ts';
 
@@ -35,12 +35,12 @@ describe('after the loss of two of three members, the operator', () => {
       const { others, nodes } = await members();
       for (const node of nodes) await kubectl('cordon', node);
       await cluster.kubectl('delete', 'pod', ...podsOf(others), '--wait=true');
-      const name = await recoveries.begun();
-      const { message, plan } = await recoveries.is(name, 'Incomplete');
+      const name = await recoveries.waitForActive();
+      const { message, plan } = await recoveries.waitForState(name, 'Incomplete');
       for (const pod of podsOf(others)) expect(message).toContain(`wait for ${pod}`);
       expect(plan).toBeUndefined();
       for (const node of nodes) await kubectl('uncordon', node);
-      await recoveries.is(name, 'Aborted');
+      await recoveries.waitForState(name, 'Aborted');
       await cluster.ready(3);
     },
     10 * MINUTES,
@@ -51,12 +51,12 @@ describe('after the loss of two of three members, the operator', () => {
     async () => {
       const { others, nodes } = await members();
       await journal.begin();
-      await together(nodes, crashNode);
+      await forAllNodes(nodes, crashNode);
       await journal.end();
-      const name = await recoveries.begun();
-      await recoveries.giveUp(name, podsOf(others));
-      for (const node of nodes) await returnNode(node);
-      await recoveries.is(name, 'Aborted');
+      const name = await recoveries.waitForActive();
+      await recoveries.acceptMissing(name, podsOf(others));
+      for (const node of nodes) await restartNode(node);
+      await recoveries.waitForState(name, 'Aborted');
       await cluster.ready(3);
       expect(await journal.lost()).toEqual([]);
     },
@@ -69,26 +69,26 @@ describe('after the loss of two of three members, the operator', () => {
       const { others, nodes } = await members();
       const [during = '', after = ''] = nodes;
       await journal.begin();
-      await together(nodes, crashNode);
+      await forAllNodes(nodes, crashNode);
       await journal.end();
-      const name = await recoveries.begun();
-      const plan = await recoveries.giveUp(name, podsOf(others));
+      const name = await recoveries.waitForActive();
+      const plan = await recoveries.acceptMissing(name, podsOf(others));
       const killer = new AbortController();
       const killed = killInEveryState(name, killer.signal);
       await recoveries.approve(name, plan);
-      await recoveries.is(name, 'ReadOnly');
-      await returnNode(during);
+      await recoveries.waitForState(name, 'ReadOnly');
+      await restartNode(during);
       await reopen(name);
-      await boundHolds('two of three members are down, one returns early', plan);
-      await returnNode(after);
-      await whole(name, 3);
+      await checkDataLoss('two of three members are down, one returns early', plan);
+      await restartNode(after);
+      await waitForCompletion(name, 3);
       killer.abort();
       const states = await killed;
       process.stderr.write(`the operator was killed in ${states.join(', ')}\n`);
       // The states observed before ReadOnly depend on how fast the recovery progresses.
       expect(states).toEqual(expect.arrayContaining(['ReadOnly', 'Rejoining']));
       expect(states.indexOf('ReadOnly')).toBeGreaterThan(0);
-      await boundHolds('after all members have rejoined', plan);
+      await checkDataLoss('after all members have rejoined', plan);
     },
     15 * MINUTES,
   );
@@ -99,20 +99,20 @@ describe('after the loss of two of three members, the operator', () => {
       const { others, nodes } = await members();
       const { lineage } = await cluster.status();
       await journal.begin();
-      await together(nodes, crashNode);
+      await forAllNodes(nodes, crashNode);
       await journal.end();
-      const first = await recoveries.begun();
-      const wrong = await recoveries.giveUp(first, podsOf(others));
+      const first = await recoveries.waitForActive();
+      const wrong = await recoveries.acceptMissing(first, podsOf(others));
       await recoveries.approve(first, { ...wrong, hash: '0123456789abcdef' });
-      const { message } = await recoveries.is(first, 'Failed');
+      const { message } = await recoveries.waitForState(first, 'Failed');
       expect(message).toContain(wrong.hash);
-      const name = await recoveries.begun();
-      const plan = await recoveries.giveUp(name, podsOf(others));
+      const name = await recoveries.waitForActive();
+      const plan = await recoveries.acceptMissing(name, podsOf(others));
       await recoveries.approve(name, plan);
-      await recoveries.is(name, 'ReadOnly');
-      await recoveries.say(name, { resolution: 'RollBack' });
-      await recoveries.is(name, 'RolledBack');
-      await together(nodes, returnNode);
+      await recoveries.waitForState(name, 'ReadOnly');
+      await recoveries.patchSpec(name, { resolution: 'RollBack' });
+      await recoveries.waitForState(name, 'RolledBack');
+      await forAllNodes(nodes, restartNode);
       await cluster.ready(3);
       expect((await cluster.status()).lineage).toEqual(lineage);
       expect(await journal.lost()).toEqual([]);
@@ -126,24 +126,31 @@ describe('after the loss of two of three members, the operator', () => {
       const { survivors, others, nodes } = await members();
       const [leader] = others;
       if (leader === undefined) throw new Error('expected three members on three nodes');
-      await cluster.lead(leader.ordinal);
-      const old = await besides(leader, others);
+      await cluster.transferLeadership(leader.ordinal);
+      const old = await clientOfOldMajority(leader, others);
       await journal.begin();
-      const home = await journal.node();
-      await using partition = new Partition(nodes, [home]);
+      const journalNode = await journal.node();
+      await using partition = new Partition(nodes, [journalNode]);
       await partition.begin();
       await journal.end();
-      for (const node of nodes) await nodeIs(node, 'Unknown');
+      for (const node of nodes) await waitForNode(node, 'Unknown');
       // The old majority still has a quorum and accepts writes.
       expect(await old('exchange', '5', '55')).toBe('0');
-      const name = await recoveries.begun();
-      const plan = await recoveries.giveUp(name, podsOf(others));
+      const name = await recoveries.waitForActive();
+      const plan = await recoveries.acceptMissing(name, podsOf(others));
       expect(plan.needsAcceptUnfenced).toEqual(podsOf(others));
       await recoveries.approve(name, plan);
-      await recoveries.is(name, 'Approved', 'Fencing', 'SafetyCopy', 'Resetting', 'Verifying');
+      await recoveries.waitForState(
+        name,
+        'Approved',
+        'Fencing',
+        'SafetyCopy',
+        'Resetting',
+        'Verifying',
+      );
       await restartApi();
       await reopen(name);
-      await boundHolds('the old majority is partitioned', plan);
+      await checkDataLoss('the old majority is partitioned', plan);
       // As the plan warned, only clients that reach the old majority directly see the old lineage.
       expect(await old('get', '5')).toBe('55');
       expect(await journal.read('5')).toBe('0');
@@ -151,9 +158,9 @@ describe('after the loss of two of three members, the operator', () => {
       await cluster.eventually('the old leader stops serving', async () => {
         return (await old('get', '5').catch(() => 'rejected')) === 'rejected';
       });
-      await whole(name, 3);
+      await waitForCompletion(name, 3);
       expect(await journal.read('5')).toBe('0');
-      await boundHolds('after all members have rejoined', plan);
+      await checkDataLoss('after all members have rejoined', plan);
       expect(podsOf(survivors)).toEqual(plan.survivors);
     },
     15 * MINUTES,
@@ -167,22 +174,22 @@ describe('after the loss of two of three members, the operator', () => {
       if (survivor === undefined)
         throw new Error('expected a member on the node of the journal pod');
       await journal.begin();
-      await together(nodes, loseNode);
+      await forAllNodes(nodes, loseNode);
       await journal.end();
-      const first = await recoveries.begun();
-      const plan = await recoveries.planned(first);
+      const first = await recoveries.waitForActive();
+      const plan = await recoveries.waitForPlan(first);
       const restore = await flipLastBit(cluster, survivor.ordinal);
       await recoveries.approve(first, plan);
-      const { message } = await recoveries.is(first, 'Failed');
+      const { message } = await recoveries.waitForState(first, 'Failed');
       expect(message).toMatch(/payload checksum does not match/);
       restore();
-      const name = await recoveries.begun();
-      const again = await recoveries.planned(name);
-      await recoveries.approve(name, again);
+      const name = await recoveries.waitForActive();
+      const secondPlan = await recoveries.waitForPlan(name);
+      await recoveries.approve(name, secondPlan);
       await reopen(name);
-      await together(nodes, returnNode);
-      await whole(name, 3);
-      await boundHolds('a bit was flipped', again);
+      await forAllNodes(nodes, restartNode);
+      await waitForCompletion(name, 3);
+      await checkDataLoss('a bit was flipped', secondPlan);
     },
     15 * MINUTES,
   );
@@ -194,26 +201,26 @@ describe('after the loss of three of five members, the operator', () => {
     async () => {
       await cluster.scale(5);
       await cluster.ready(5);
-      await journal.move(await nodeOfTwo());
+      await journal.move(await nodeWithTwoMembers());
       const { survivors, others, nodes } = await members();
       expect([survivors.length, others.length]).toEqual([2, 3]);
       await journal.begin();
-      await together(nodes, crashNode);
+      await forAllNodes(nodes, crashNode);
       await journal.end();
-      const name = await recoveries.begun();
-      const plan = await recoveries.giveUp(name, podsOf(others));
+      const name = await recoveries.waitForActive();
+      const plan = await recoveries.acceptMissing(name, podsOf(others));
       expect(plan.survivors).toEqual(podsOf(survivors));
       await recoveries.approve(name, plan);
       const [first, second] = podsOf(survivors);
-      await recoveries.is(name, 'SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly');
+      await recoveries.waitForState(name, 'SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly');
       await cluster.kill(first ?? '', 'KILL');
-      await recoveries.is(name, 'Resetting', 'Verifying', 'ReadOnly');
+      await recoveries.waitForState(name, 'Resetting', 'Verifying', 'ReadOnly');
       await cluster.kill(second ?? '', 'KILL');
       await reopen(name);
-      await boundHolds('three of five members are down', plan);
-      await together(nodes, returnNode);
-      await whole(name, 5);
-      await boundHolds('after all members have rejoined', plan);
+      await checkDataLoss('three of five members are down', plan);
+      await forAllNodes(nodes, restartNode);
+      await waitForCompletion(name, 5);
+      await checkDataLoss('after all members have rejoined', plan);
     },
     15 * MINUTES,
   );
@@ -222,7 +229,7 @@ describe('after the loss of three of five members, the operator', () => {
 /**
  * Returns a client that runs on the old leader's node and resolves only the old majority's names.
  */
-async function besides(
+async function clientOfOldMajority(
   leader: Member,
   others: readonly Member[],
 ): Promise<(...args: readonly string[]) => Promise<string>> {
@@ -237,7 +244,7 @@ async function besides(
 }
 
 /** Returns a node that runs two of the five members, which is a minority. */
-async function nodeOfTwo(): Promise<string> {
+async function nodeWithTwoMembers(): Promise<string> {
   const { survivors, others } = await members();
   const placed = [...survivors, ...others].map(({ node }) => node);
   const found = placed.find((node) => placed.filter((one) => one === node).length === 2);

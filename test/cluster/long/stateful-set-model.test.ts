@@ -74,21 +74,21 @@ describe('the model of the StatefulSet controller', () => {
     'produces the same pods, claims and revisions as the real controller',
     async () => {
       const api = server.connect();
-      const play = async (seed: number): Promise<void> => {
+      const runScript = async (seed: number): Promise<void> => {
         const script = new Script(seed);
         const stages = [new ModelStage(seed), new RealStage(api, view, `script-${String(seed)}`)];
         for (const stage of stages) await stage.create(script.replicas, script.image);
-        let story = `seed ${String(seed)}, ${String(script.replicas)} replicas`;
+        let trace = `seed ${String(seed)}, ${String(script.replicas)} replicas`;
         for (let steps = 0; ; steps++) {
           const [model, real] = await Promise.all(stages.map((stage) => stage.settle()));
-          expect({ story, ...model }).toEqual({ story, ...real });
+          expect({ story: trace, ...model }).toEqual({ story: trace, ...real });
           if (steps === STEPS) return;
           const step = script.next();
-          story += `\n${JSON.stringify(step)}`;
+          trace += `\n${JSON.stringify(step)}`;
           for (const stage of stages) await stage.take(step);
         }
       };
-      await Promise.all(Array.from({ length: SCRIPTS }, (_, at) => play(at + 1)));
+      await Promise.all(Array.from({ length: SCRIPTS }, (_, at) => runScript(at + 1)));
     },
     10 * MINUTES,
   );

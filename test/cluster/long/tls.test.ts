@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { TestAuthority } from '../../support/certificates.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
-import { installDefinition } from '../support/install.ts';
-import { apply, refusal, restrictedNamespace } from '../support/kubectl.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
 import { startLoadPod, underLoad } from '../support/load.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
 
@@ -15,7 +15,7 @@ const cluster = new ClusterUnderTest(NAMESPACE);
 const operator = new OperatorProcess('tls');
 
 /** Creates or updates a TLS Secret in the format of cert-manager. */
-function certify(name: string, names: readonly string[]): Promise<void> {
+function applyCertificate(name: string, names: readonly string[]): Promise<void> {
   const { cert, key } = authority.issue({ names });
   return apply({
     apiVersion: 'v1',
@@ -27,18 +27,18 @@ function certify(name: string, names: readonly string[]): Promise<void> {
 }
 
 /** Returns each pod's UID and restart count, which change when a pod is replaced or restarted. */
-async function lives(): Promise<readonly unknown[]> {
+async function podInstances(): Promise<readonly unknown[]> {
   const pods = await Promise.all([0, 1, 2].map((ordinal) => cluster.pod(ordinal)));
   return pods.map((pod) => [pod?.metadata.uid, pod?.status.containerStatuses?.[0]?.restartCount]);
 }
 
 beforeAll(async () => {
-  await installDefinition();
+  await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
   operator.start();
   await cluster.apply({ replicas: 3 });
   await cluster.ready(3);
-  await certify('client', ['app.tls.test']);
+  await applyCertificate('client', ['app.tls.test']);
   await startLoadPod(cluster, { secretName: 'client', serverNames: MEMBERS });
 }, 5 * MINUTES);
 
@@ -51,13 +51,13 @@ describe('enabling TLS on a running AtomicCluster', () => {
   it(
     'changes nothing while the certificate is missing or has the wrong names',
     async () => {
-      const before = await lives();
+      const before = await podInstances();
       await cluster.patch({ tls: { secretName: 'members' } });
       await cluster.conditionIs('TLSReady', 'False/SecretMissing');
-      await certify('members', ['elsewhere.tls.test']);
+      await applyCertificate('members', ['elsewhere.tls.test']);
       await cluster.conditionIs('TLSReady', 'False/CertificateInvalid');
       await cluster.ready(3);
-      expect(await lives()).toEqual(before);
+      expect(await podInstances()).toEqual(before);
     },
     10 * MINUTES,
   );
@@ -66,7 +66,7 @@ describe('enabling TLS on a running AtomicCluster', () => {
     'switches to TLS under load',
     async () => {
       await underLoad(cluster, 'switch TLS on', async () => {
-        await certify('members', [MEMBERS]);
+        await applyCertificate('members', [MEMBERS]);
         await cluster.conditionIs('TLSReady', 'True/CertificateActive');
         await cluster.eventually('all members require TLS', async () => {
           const path = '-o=jsonpath={.items[*].spec.containers[0].args}';
@@ -78,9 +78,9 @@ describe('enabling TLS on a running AtomicCluster', () => {
       });
       const plain = ['atomic', 'get', '7', '--timeout-ms=5000', '--tls-path='];
       const conf = `--conf=counters.${NAMESPACE}.svc:8100`;
-      expect(await refusal({}, '-n', NAMESPACE, 'exec', 'load', '--', ...plain, conf)).toContain(
-        'certificate',
-      );
+      expect(
+        await kubectlError({}, '-n', NAMESPACE, 'exec', 'load', '--', ...plain, conf),
+      ).toContain('certificate');
     },
     20 * MINUTES,
   );
@@ -88,12 +88,12 @@ describe('enabling TLS on a running AtomicCluster', () => {
   it(
     'loads a renewed certificate without a restart',
     async () => {
-      const before = await lives();
-      await certify('members', [MEMBERS, 'renewed.tls.test']);
+      const before = await podInstances();
+      await applyCertificate('members', [MEMBERS, 'renewed.tls.test']);
       await cluster.conditionIs('TLSReady', 'False/Renewing');
       await cluster.conditionIs('TLSReady', 'True/CertificateActive');
       await cluster.ready(3);
-      expect(await lives()).toEqual(before);
+      expect(await podInstances()).toEqual(before);
     },
     10 * MINUTES,
   );
@@ -101,6 +101,6 @@ describe('enabling TLS on a running AtomicCluster', () => {
   it('rejects disabling TLS in one step', async () => {
     const patch = JSON.stringify({ spec: { tls: null } });
     const command = ['patch', 'ac', 'counters', '-n', NAMESPACE, '--type=merge', '-p', patch];
-    expect(await refusal({}, ...command)).toContain('set tls.mode: Prefer');
+    expect(await kubectlError({}, ...command)).toContain('set tls.mode: Prefer');
   });
 });

@@ -10,9 +10,9 @@ type Timer = { readonly atMs: number; readonly callback: () => void };
  * A time source that runs faster than real time, so that grace periods are short. It advances by a
  * fixed step per timer tick, so on a busy machine it slows down instead of expiring timeouts.
  */
-export class QuickTime implements Disposable {
+export class AcceleratedTime implements Disposable {
   readonly #interval: NodeJS.Timeout;
-  readonly #clocks = new Set<QuickClock>();
+  readonly #clocks = new Set<AcceleratedClock>();
   #nowMs = 0;
 
   constructor() {
@@ -28,7 +28,7 @@ export class QuickTime implements Disposable {
 
   /** Returns a clock whose timers stop firing when `signal` aborts. */
   clock(signal: AbortSignal): Clock {
-    const clock = new QuickClock(this);
+    const clock = new AcceleratedClock(this);
     this.#clocks.add(clock);
     signal.addEventListener('abort', () => {
       this.#clocks.delete(clock);
@@ -41,11 +41,11 @@ export class QuickTime implements Disposable {
   }
 }
 
-class QuickClock implements Clock {
-  readonly #time: QuickTime;
+class AcceleratedClock implements Clock {
+  readonly #time: AcceleratedTime;
   readonly #timers = new Set<Timer>();
 
-  constructor(time: QuickTime) {
+  constructor(time: AcceleratedTime) {
     this.#time = time;
   }
 

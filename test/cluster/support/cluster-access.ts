@@ -6,14 +6,14 @@ import { inNamespace } from '../environment/network.ts';
 import { ADMIN_KUBECONFIG } from '../environment/paths.ts';
 
 /** The kubeconfig of the user's cluster, or undefined if the tests run on the test cluster. */
-export const ownCluster = process.env['KUBECONFIG'];
+export const externalKubeconfig = process.env['KUBECONFIG'];
 
 /** Returns the command line and environment with which `command` can reach the cluster. */
-export function reaching(command: readonly string[]): {
+export function withClusterAccess(command: readonly string[]): {
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
 } {
-  if (ownCluster !== undefined) return { command, env: { KUBECONFIG: ownCluster } };
+  if (externalKubeconfig !== undefined) return { command, env: { KUBECONFIG: externalKubeconfig } };
   return {
     command: inNamespace(CONTROL_PLANE_NAMESPACE, command),
     env: { KUBECONFIG: ADMIN_KUBECONFIG },
@@ -24,7 +24,7 @@ export function reaching(command: readonly string[]): {
  * Returns the path of one of the test cluster's programs, or just its name for an external cluster.
  */
 export function program(name: string): string {
-  if (ownCluster !== undefined) return name;
+  if (externalKubeconfig !== undefined) return name;
   const programs = runningPrograms();
   if (programs === undefined) {
     throw new Error(
@@ -36,8 +36,8 @@ export function program(name: string): string {
 
 /** Runs a command with access to the cluster and resolves with its trimmed output. */
 export async function runInCluster(command: readonly string[], input?: string): Promise<string> {
-  const { command: reached, env } = reaching(command);
-  const [first = '', ...args] = reached;
-  const printed = await run(first, args, { env, ...(input === undefined ? {} : { input }) });
-  return printed.trim();
+  const { command: wrapped, env } = withClusterAccess(command);
+  const [first = '', ...args] = wrapped;
+  const output = await run(first, args, { env, ...(input === undefined ? {} : { input }) });
+  return output.trim();
 }

@@ -64,9 +64,9 @@ export class ClusterUnderTest {
   async valueOf(id: string): Promise<string> {
     let value = '';
     await this.eventually(`counter ${id} can be read`, async () => {
-      const answer = await this.client(`${this.name}-0`, 'get', id).catch(() => undefined);
-      value = answer ?? '';
-      return answer !== undefined;
+      const output = await this.client(`${this.name}-0`, 'get', id).catch(() => undefined);
+      value = output ?? '';
+      return output !== undefined;
     });
     return value;
   }
@@ -94,16 +94,16 @@ export class ClusterUnderTest {
       const { metadata, status = {} } = (await this.get()) ?? {};
       const ready = status.conditions?.find(({ type }) => type === 'Ready');
       const current = status.observedGeneration === metadata?.generation;
-      const whole = status.voters === voters && status.replicas === voters;
-      if (ready?.status !== 'True' || !current || !whole) return false;
+      const complete = status.voters === voters && status.replicas === voters;
+      if (ready?.status !== 'True' || !current || !complete) return false;
       return (await this.#readyPods()) === voters;
     });
   }
 
   async #readyPods(): Promise<number> {
     const label = `atomicraft.dev/cluster=${this.name}`;
-    const answer = await this.kubectl('get', 'pods', '-l', label, '-o=json');
-    const { items } = JSON.parse(answer) as { readonly items: readonly PodObject[] };
+    const output = await this.kubectl('get', 'pods', '-l', label, '-o=json');
+    const { items } = JSON.parse(output) as { readonly items: readonly PodObject[] };
     const isReady = ({ metadata, status }: PodObject): boolean =>
       metadata.deletionTimestamp === undefined &&
       status.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') === true;
@@ -167,7 +167,7 @@ export class ClusterUnderTest {
   }
 
   /** Transfers leadership to a member; resolves when the status shows it as leader. */
-  async lead(ordinal: number): Promise<void> {
+  async transferLeadership(ordinal: number): Promise<void> {
     const leader = `${this.name}-${String(ordinal)}`;
     const host = `${leader}.${this.namespace}.svc:8100`;
     await this.eventually(`${leader} is the leader`, async () => {

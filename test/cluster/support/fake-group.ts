@@ -15,16 +15,16 @@ import {
 } from '../../model/raft-group.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import type { ClusterView } from './cluster-view.ts';
-import { PlayedNodes, type PlayedProcesses } from './fake-nodes.ts';
+import { FakeNodes, type FakeProcesses } from './fake-nodes.ts';
 import type { ApiClient } from '../../../operator/controller/api-client.ts';
 
 /** Interval between steps of the group. In each step all reachable servers exchange messages. */
 const STEP_MS = 1_000;
 /** A group that has had no leader for this long counts as unavailable. */
 const STUCK_MS = 20_000;
-const WRITE_CHANCE = 0.3;
+const WRITE_PROBABILITY = 0.3;
 
-export type PlayedGroupOptions = {
+export type FakeGroupOptions = {
   readonly api: ApiClient;
   readonly view: ClusterView;
   readonly cluster: ClusterName;
@@ -35,10 +35,10 @@ export type PlayedGroupOptions = {
  * Simulates the servers of one AtomicCluster with the Raft group model, for pods on a real API
  * server. The model's invariant checker observes it.
  */
-export class PlayedGroup implements JudgedWorld, PlayedProcesses {
+export class FakeGroup implements JudgedWorld, FakeProcesses {
   readonly group: RaftGroup;
   readonly judge: Judge;
-  readonly nodes: PlayedNodes;
+  readonly nodes: FakeNodes;
   readonly disks: Disk[] = [];
   readonly answeredAtMs = new Map<string, number>();
   nowMs = 0;
@@ -51,7 +51,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
   readonly #afterStep: (() => void)[] = [];
   #leaderlessSinceMs = 0;
 
-  constructor({ api, view, cluster, seed }: PlayedGroupOptions) {
+  constructor({ api, view, cluster, seed }: FakeGroupOptions) {
     this.#view = view;
     this.#cluster = cluster;
     this.#random = new SimulationRandom(seed, 'group');
@@ -59,7 +59,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
     this.judge = new Judge(this);
     const { pods, claims } = view;
     const { namespace } = cluster;
-    this.nodes = new PlayedNodes({ api, namespace, pods, claims, processes: this });
+    this.nodes = new FakeNodes({ api, namespace, pods, claims, processes: this });
   }
 
   get objects(): JudgedWorld['objects'] {
@@ -84,10 +84,10 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
   step(nowMs: number): void {
     if (nowMs - this.nowMs < STEP_MS) return;
     this.nowMs = nowMs;
-    void this.nodes.look();
+    void this.nodes.sync();
     this.#endDisks();
     const reachable = this.taking();
-    if (this.#random.chance(WRITE_CHANCE)) this.group.write(reachable);
+    if (this.#random.chance(WRITE_PROBABILITY)) this.group.write(reachable);
     this.group.step(reachable, nowMs);
     if (reachable.some((one) => this.group.isConfirmed(one, reachable))) {
       this.#leaderlessSinceMs = nowMs;
@@ -154,7 +154,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
   }
 
   /** Requests a leadership transfer. Returns whether the member is now the leader. */
-  letLead(ordinal: number): boolean {
+  transferLeadership(ordinal: number): boolean {
     const leader = this.taking().find(({ leads }) => leads);
     try {
       if (leader !== undefined) this.group.transfer(leader, ordinal, this.taking());
@@ -175,7 +175,7 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
   at(ip: string): Server {
     const pod = this.nodes.pods().find(({ status }) => status?.podIP === ip);
     const server = this.group.get(pod?.metadata.uid ?? '');
-    if (server === undefined) throw refusal('UNAVAILABLE', `${ip} cannot be reached`);
+    if (server === undefined) throw rejection('UNAVAILABLE', `${ip} cannot be reached`);
     return server;
   }
 
@@ -268,6 +268,6 @@ export class PlayedGroup implements JudgedWorld, PlayedProcesses {
 }
 
 /** Returns the error for a request that was rejected or not delivered, and so had no effect. */
-export function refusal(code: string, message: string): MembershipError {
+export function rejection(code: string, message: string): MembershipError {
   return new MembershipError(code, message, { number: 1, outcome: 'notProposed' });
 }

@@ -9,7 +9,7 @@ const NODES = 5;
 const BY_NAMESPACE = 'namespace';
 
 /** The simulated processes in the pods. */
-export type PlayedProcesses = {
+export type FakeProcesses = {
   /**
    * Tries to start the process and returns whether it runs. Called whenever the process is not
    * running.
@@ -20,28 +20,28 @@ export type PlayedProcesses = {
   isReady(podUid: string): boolean;
 };
 
-export type PlayedNodesOptions = {
+export type FakeNodesOptions = {
   readonly api: ApiClient;
   readonly namespace: string;
   /** Must have an index by namespace. */
   readonly pods: ObjectStore<PodObject>;
   readonly claims: ObjectStore<ClaimObject>;
-  readonly processes: PlayedProcesses;
+  readonly processes: FakeProcesses;
 };
 
 /**
  * Simulates the scheduler, kubelets and volume provisioner for the StatefulSet pods in one
  * namespace.
  */
-export class PlayedNodes {
-  readonly #options: PlayedNodesOptions;
+export class FakeNodes {
+  readonly #options: FakeNodesOptions;
   readonly #busy = new Set<string>();
   readonly #started = new Set<string>();
   #addresses = 0;
   /** The first unexpected error. */
   failure: Error | undefined;
 
-  constructor(options: PlayedNodesOptions) {
+  constructor(options: FakeNodesOptions) {
     this.#options = options;
   }
 
@@ -50,7 +50,7 @@ export class PlayedNodes {
   }
 
   /** Performs the next action for each pod; resolves when all have finished. */
-  async look(): Promise<void> {
+  async sync(): Promise<void> {
     const pods = this.pods();
     const present = new Set(pods.map(({ metadata }) => metadata.uid ?? ''));
     for (const uid of this.#started) {
@@ -89,8 +89,8 @@ export class PlayedNodes {
       this.#started.add(uid);
     }
     const ready = processes.isReady(uid);
-    const isTold = pod.status?.phase === 'Running' && isReady(pod) === ready;
-    return isTold ? undefined : () => this.#tell(pod, ready);
+    const isReported = pod.status?.phase === 'Running' && isReady(pod) === ready;
+    return isReported ? undefined : () => this.#reportStatus(pod, ready);
   }
 
   async #do(uid: string, action: () => Promise<unknown>): Promise<void> {
@@ -131,7 +131,7 @@ export class PlayedNodes {
     });
   }
 
-  #tell({ metadata, status }: PodObject, ready: boolean): Promise<unknown> {
+  #reportStatus({ metadata, status }: PodObject, ready: boolean): Promise<unknown> {
     const { api, namespace } = this.#options;
     const { uid, name } = metadata;
     const podIP = status?.podIP ?? this.#newAddress();

@@ -17,9 +17,9 @@ const GROUP = 'rbac.authorization.k8s.io';
 const RELEASE = 'atomicraft-system:atomic-operator';
 
 /** The namespace in which all test users and the single-namespace operator have permissions. */
-export const HERE = 'demo';
+export const NAMESPACE = 'demo';
 /** A namespace in which the approver role is not bound. */
-export const ELSEWHERE = 'other';
+export const OTHER_NAMESPACE = 'other';
 
 const rbac = (kind: string): ResourceType => ({
   group: GROUP,
@@ -109,7 +109,7 @@ export class GuardedApiServer implements AsyncDisposable {
 
   async #prepare(): Promise<void> {
     const namespaces = { group: '', version: 'v1', plural: 'namespaces', kind: 'Namespace' };
-    for (const name of [HERE, ELSEWHERE]) {
+    for (const name of [NAMESPACE, OTHER_NAMESPACE]) {
       await this.admin.create(namespaces, { metadata: { name } });
       await this.#allow('editor', name, [RECOVERIES, STATEFUL]);
       await this.#allow('approver', name, [RECOVERIES]);
@@ -120,11 +120,11 @@ export class GuardedApiServer implements AsyncDisposable {
     for (const role of roles) await this.#put(role);
     await this.putPolicies();
     const approvers = { kind: 'ClusterRole', name: 'atomicraft-recovery-approver' };
-    await this.#bind('approver', HERE, approvers);
+    await this.#bind('approver', NAMESPACE, approvers);
     const one = { ...RECOVERIES, verbs: ['approve'], resourceNames: ['the-one'] };
-    await this.#allow('approver-of-one', HERE, [RECOVERIES, one]);
+    await this.#allow('approver-of-one', NAMESPACE, [RECOVERIES, one]);
     const name = RELEASE.replace(':', '-');
-    await this.#bind('operator-of-one-namespace', HERE, { kind: 'ClusterRole', name });
+    await this.#bind('operator-of-one-namespace', NAMESPACE, { kind: 'ClusterRole', name });
   }
 
   async #put(object: KubernetesObject): Promise<void> {

@@ -5,7 +5,7 @@ import {
 import { applyServerSide, kubectl } from './kubectl.ts';
 
 /** Installs the operator's CRDs; resolves when they are established. */
-export async function installDefinition(): Promise<void> {
+export async function installCrds(): Promise<void> {
   await applyServerSide(atomicClusterDefinition(), atomicClusterRecoveryDefinition());
   const crds = ['atomicclusters', 'atomicclusterrecoveries'].map(
     (plural) => `crd/${plural}.atomicraft.dev`,

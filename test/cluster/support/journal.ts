@@ -88,10 +88,10 @@ export class Journal {
 
   /** Writes once with a new client. Returns the error output, which is empty on success. */
   async write(): Promise<string> {
-    const answer = await this.#sh(
+    const output = await this.#sh(
       'atomic exchange 1 1 --conf="$1" --timeout-ms=10000 2>&1 >/dev/null || true',
     );
-    return answer;
+    return output;
   }
 
   /** Reads a counter with a new client. */

@@ -5,13 +5,13 @@ import type { Logger } from '../../../operator/controller/logger.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ANNOTATIONS, ordinalOf, type ClusterName } from '../../../operator/resources/names.ts';
 import type { ClusterView } from './cluster-view.ts';
-import { MortalOperator } from './killable-operator.ts';
-import { PlayedGroup } from './fake-group.ts';
-import type { QuickTime } from './accelerated-time.ts';
+import { KillableOperator } from './killable-operator.ts';
+import { FakeGroup } from './fake-group.ts';
+import type { AcceleratedTime } from './accelerated-time.ts';
 
 const NAME = 'c';
 /** The cluster has converged when it matches its spec for this many consecutive steps. */
-const QUIET_LOOKS = 3;
+const STABLE_STEPS = 3;
 /** Limit on the time to converge, in accelerated time. */
 const CONVERGENCE_MS = 1_800_000;
 const TRACE_LINES_MAX = 400;
@@ -22,7 +22,7 @@ export type CallName = { readonly call: string; readonly nth: number };
 export type KillRunOptions = {
   readonly api: ApiClient;
   readonly view: ClusterView;
-  readonly time: QuickTime;
+  readonly time: AcceleratedTime;
   readonly metrics: ControllerMetrics;
   readonly namespace: string;
   readonly seed: number;
@@ -41,7 +41,7 @@ export type Steps = readonly ((run: KillRun) => Promise<void>)[];
 
 /** One AtomicCluster with its own namespace and operator, which is killed at chosen calls. */
 export class KillRun {
-  readonly world: PlayedGroup;
+  readonly world: FakeGroup;
   /** The calls of the current stage. */
   #calls: CallName[] = [];
   #killedAfter: CallName | undefined;
@@ -50,17 +50,17 @@ export class KillRun {
   readonly #options: KillRunOptions;
   readonly #cluster: ClusterName;
   readonly #logger: Logger;
-  #operator: MortalOperator | undefined;
+  #operator: KillableOperator | undefined;
 
   constructor(options: KillRunOptions) {
     const { api, view, namespace, seed } = options;
     this.#options = options;
     this.#cluster = { namespace, name: NAME };
-    this.world = new PlayedGroup({ api, view, cluster: this.#cluster, seed });
-    const note: Logger['info'] = (message, fields) => {
-      this.#note(`  ${message} ${JSON.stringify(fields)}`);
+    this.world = new FakeGroup({ api, view, cluster: this.#cluster, seed });
+    const log: Logger['info'] = (message, fields) => {
+      this.#log(`  ${message} ${JSON.stringify(fields)}`);
     };
-    this.#logger = { debug: () => undefined, info: note, warn: note, error: note };
+    this.#logger = { debug: () => undefined, info: log, warn: log, error: log };
   }
 
   /** Creates the cluster and starts an operator. */
@@ -88,8 +88,8 @@ export class KillRun {
       why ??= await this.#settle();
     }
     const { violations } = this.world.judge;
-    const wrong = [...violations, ...(why === undefined ? [] : [`not converged: ${why}`])];
-    const failure = wrong.length === 0 ? '' : [...this.#trace, ...wrong].join('\n');
+    const problems = [...violations, ...(why === undefined ? [] : [`not converged: ${why}`])];
+    const failure = problems.length === 0 ? '' : [...this.#trace, ...problems].join('\n');
     return { calls: this.#calls, wasKilled: this.#wasKilled, failure };
   }
 
@@ -103,8 +103,8 @@ export class KillRun {
   }
 
   /** Makes a member the leader without involving the operator. */
-  letLead(ordinal: number): Promise<void> {
-    return this.#until(() => this.world.letLead(ordinal));
+  transferLeadership(ordinal: number): Promise<void> {
+    return this.#until(() => this.world.transferLeadership(ordinal));
   }
 
   async #until(succeeds: () => boolean): Promise<void> {
@@ -121,7 +121,7 @@ export class KillRun {
     const { generation } =
       (await this.#options.api.get(ATOMIC_CLUSTER, this.#cluster))?.metadata ?? {};
     let why: string | undefined = 'not checked yet';
-    for (let quiet = 0; quiet < QUIET_LOOKS && time.now() < end;) {
+    for (let quiet = 0; quiet < STABLE_STEPS && time.now() < end;) {
       await this.world.stepped();
       why = this.#unsettled(generation);
       quiet = why === undefined ? quiet + 1 : 0;
@@ -137,23 +137,29 @@ export class KillRun {
   #startOperator(): void {
     const [world, cluster, logger] = [this.world, this.#cluster, this.#logger];
     const called = (call: string): boolean => this.#called(call);
-    this.#operator = new MortalOperator({ ...this.#options, world, cluster, logger, called });
+    this.#operator = new KillableOperator({
+      ...this.#options,
+      world,
+      cluster,
+      logger,
+      onCall: called,
+    });
   }
 
   #called(call: string): boolean {
-    this.#note(call);
+    this.#log(call);
     const nth = this.#calls.filter((one) => one.call === call).length + 1;
     this.#calls.push({ call, nth });
     const last = this.#killedAfter;
     if (this.#wasKilled || last?.call !== call || last.nth !== nth) return false;
-    this.#note('-- killed --');
+    this.#log('-- killed --');
     this.#wasKilled = true;
     // Returning true makes the old operator stop.
     this.#startOperator();
     return true;
   }
 
-  #note(line: string): void {
+  #log(line: string): void {
     if (this.#trace.length >= TRACE_LINES_MAX) this.#trace.shift();
     this.#trace.push(`${String(this.world.nowMs / 1_000)}s ${line}`);
   }
@@ -162,32 +168,32 @@ export class KillRun {
     const { failure } = this.world.nodes;
     if (failure !== undefined) throw failure;
     const { spec } = this.#options.view.clusters.get(keyText(this.#cluster)) ?? {};
-    const wanted = spec?.replicas ?? 0;
+    const desired = spec?.replicas ?? 0;
     return (
-      this.#statusDiffers(wanted, generation) ??
-      this.#podsDiffer(wanted) ??
-      this.#votersDiffer(wanted) ??
-      this.#claimsDiffer(wanted)
+      this.#statusDiffers(desired, generation) ??
+      this.#podsDiffer(desired) ??
+      this.#votersDiffer(desired) ??
+      this.#claimsDiffer(desired)
     );
   }
 
-  #statusDiffers(wanted: number, generation: number | undefined): string | undefined {
+  #statusDiffers(desired: number, generation: number | undefined): string | undefined {
     const { status } = this.#options.view.clusters.get(keyText(this.#cluster)) ?? {};
     const { conditions, operation, voters, readyReplicas } = status ?? {};
     const ready = conditions?.find(({ type }) => type === 'Ready');
     if (ready?.status !== 'True' || ready.observedGeneration !== generation)
       return `Ready is ${JSON.stringify(ready)} at generation ${String(generation)}`;
     if (operation !== undefined) return `${operation.type} is in progress`;
-    if (voters === wanted && readyReplicas === wanted) return undefined;
-    return `${String(voters)} voters, ${String(readyReplicas)} ready, not ${String(wanted)}`;
+    if (voters === desired && readyReplicas === desired) return undefined;
+    return `${String(voters)} voters, ${String(readyReplicas)} ready, not ${String(desired)}`;
   }
 
-  #podsDiffer(wanted: number): string | undefined {
+  #podsDiffer(desired: number): string | undefined {
     const set = this.#options.view.sets.get(keyText(this.#cluster));
-    if (set?.spec?.replicas !== wanted) return `replicas: ${String(set?.spec?.replicas)}`;
+    if (set?.spec?.replicas !== desired) return `replicas: ${String(set?.spec?.replicas)}`;
     const pods = this.world.nodes.pods();
     const names = pods.map(({ metadata }) => metadata.name).sort();
-    const expected = ordinals(wanted).map((ordinal) => `${NAME}-${String(ordinal)}`);
+    const expected = ordinals(desired).map((ordinal) => `${NAME}-${String(ordinal)}`);
     if (names.join() !== expected.join()) return `pods ${names.join()}`;
     const revision = set.status?.updateRevision;
     const outdated = pods.find(
@@ -196,25 +202,26 @@ export class KillRun {
     return outdated && `${outdated.metadata.name} is not of revision ${String(revision)}`;
   }
 
-  #votersDiffer(wanted: number): string | undefined {
+  #votersDiffer(desired: number): string | undefined {
     const voters = [...this.world.group.voters()];
     const present = voters.map(([ordinal]) => ordinal).sort((a, b) => a - b);
-    if (present.join() !== ordinals(wanted).join()) return `voters ${present.join()}`;
+    if (present.join() !== ordinals(desired).join()) return `voters ${present.join()}`;
     const lost = voters.find(([, bound]) => !this.world.isIntact(bound));
     return lost && `the disk of voter ${String(lost[0])} is lost`;
   }
 
   /** Checks that exactly the claims of removed members have the quarantine annotation. */
-  #claimsDiffer(wanted: number): string | undefined {
+  #claimsDiffer(desired: number): string | undefined {
     const { claims } = this.#options.view;
     const all = claims.byIndex('namespace', this.#cluster.namespace);
     const marked = all.map(({ metadata }) => {
       const ordinal = ordinalOf(`data-${NAME}`, metadata.name) ?? Infinity;
       return { ordinal, isMarked: metadata.annotations?.[ANNOTATIONS.quarantinedAt] !== undefined };
     });
-    if (marked.filter(({ ordinal }) => ordinal < wanted).length !== wanted) return 'claims missing';
-    const odd = marked.find(({ ordinal, isMarked }) => isMarked !== ordinal >= wanted);
-    return odd && `claim ${String(odd.ordinal)}: marked ${String(odd.isMarked)}`;
+    if (marked.filter(({ ordinal }) => ordinal < desired).length !== desired)
+      return 'claims missing';
+    const mismatch = marked.find(({ ordinal, isMarked }) => isMarked !== ordinal >= desired);
+    return mismatch && `claim ${String(mismatch.ordinal)}: marked ${String(mismatch.isMarked)}`;
   }
 }
 

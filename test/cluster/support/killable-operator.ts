@@ -13,24 +13,24 @@ import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resourc
 import { Judge } from '../../model/judge.ts';
 import { Refused, type Guard, type Server } from '../../model/raft-group.ts';
 import { noResets } from '../../support/operator/no-resets.ts';
-import { refusal, type PlayedGroup } from './fake-group.ts';
-import type { QuickTime } from './accelerated-time.ts';
+import { rejection, type FakeGroup } from './fake-group.ts';
+import type { AcceleratedTime } from './accelerated-time.ts';
 
-export type MortalOperatorOptions = {
+export type KillableOperatorOptions = {
   readonly api: KubernetesApi;
-  readonly world: PlayedGroup;
+  readonly world: FakeGroup;
   readonly cluster: ClusterName;
-  readonly time: QuickTime;
+  readonly time: AcceleratedTime;
   readonly metrics: ControllerMetrics;
   readonly logger: Logger;
   /** Called after each call that took effect. Returning true kills the operator at that point. */
-  readonly called: (call: string) => boolean;
+  readonly onCall: (call: string) => boolean;
 };
 
 /**
  * A call as an action for the invariant checker, or undefined if it cannot violate an invariant.
  */
-type Judged = Action | undefined;
+type CheckedAction = Action | undefined;
 
 /**
  * The real operator, which can be killed at any of its calls. The call takes effect but never
@@ -39,11 +39,11 @@ type Judged = Action | undefined;
  * Reads, rejected calls and Events are not kill points. They change nothing that an operator reads,
  * so a kill there is equivalent to a kill after the previous call.
  */
-export class MortalOperator {
-  readonly #options: MortalOperatorOptions;
-  readonly #death = new AbortController();
+export class KillableOperator {
+  readonly #options: KillableOperatorOptions;
+  readonly #killed = new AbortController();
 
-  constructor(options: MortalOperatorOptions) {
+  constructor(options: KillableOperatorOptions) {
     this.#options = options;
     const { time, metrics, logger, cluster } = options;
     const { manager } = assembleOperator(
@@ -66,31 +66,31 @@ export class MortalOperator {
         connect: (address) => this.#replica(address.replace(/:\d+$/, '')),
         // Each operator gets a new metrics registry, because a collector can be registered only
         // once.
-        clock: time.clock(this.#death.signal),
+        clock: time.clock(this.#killed.signal),
         logger,
         metrics: { ...metrics, registry: new Registry() },
       },
     );
-    void manager.run(this.#death.signal);
+    void manager.run(this.#killed.signal);
   }
 
   kill(): void {
-    this.#death.abort();
+    this.#killed.abort();
   }
 
   #isDead(): boolean {
-    return this.#death.signal.aborted;
+    return this.#killed.signal.aborted;
   }
 
   /** Performs a call that changes state. */
-  async #call<T>(call: string, judged: Judged, effect: () => Promise<T>): Promise<T> {
-    const { world, called } = this.#options;
+  async #call<T>(call: string, action: CheckedAction, effect: () => Promise<T>): Promise<T> {
+    const { world, onCall } = this.#options;
     if (this.#isDead()) return never();
     const judge = new Judge(world);
-    if (judged !== undefined) judge.judge(judged);
+    if (action !== undefined) judge.judge(action);
     const result = await effect();
     world.judge.violations.push(...judge.violations);
-    if (!this.#isDead() && called(call)) this.kill();
+    if (!this.#isDead() && onCall(call)) this.kill();
     return this.#isDead() ? never() : result;
   }
 
@@ -111,9 +111,9 @@ export class MortalOperator {
       watch: (type, options) => this.#watch(type, options),
       create: (type, object) => {
         if (type === EVENTS) return this.#read(() => api.create(type, object));
-        const judged = type === STATEFUL_SETS ? replicasIn('createStatefulSet', object) : undefined;
+        const action = type === STATEFUL_SETS ? replicasIn('createStatefulSet', object) : undefined;
         const call = text('create', type, object.metadata);
-        return this.#call(call, judged, () => api.create(type, object));
+        return this.#call(call, action, () => api.create(type, object));
       },
       apply: (type, object, options) =>
         this.#call(text('apply', type, object.metadata), undefined, () =>
@@ -121,9 +121,9 @@ export class MortalOperator {
         ),
       patch: (type, key, patch) => {
         if (type === EVENTS) return this.#read(() => api.patch(type, key, patch));
-        const judged = type === STATEFUL_SETS ? replicasIn('setReplicas', patch.body) : undefined;
+        const action = type === STATEFUL_SETS ? replicasIn('setReplicas', patch.body) : undefined;
         const call = `${text('patch', type, key)} ${patch.subresource ?? ''}`.trim();
-        return this.#call(call, judged, () => api.patch(type, key, patch));
+        return this.#call(call, action, () => api.patch(type, key, patch));
       },
       delete: (type, key, options) =>
         this.#call(text('delete', type, key), this.#endOf(type, key), () =>
@@ -135,7 +135,7 @@ export class MortalOperator {
   }
 
   async *#watch(...[type, options]: Parameters<KubernetesApi['watch']>): AsyncIterable<WatchEvent> {
-    const signal = AbortSignal.any([options.signal, this.#death.signal]);
+    const signal = AbortSignal.any([options.signal, this.#killed.signal]);
     try {
       yield* this.#options.api.watch(type, { ...options, signal });
     } finally {
@@ -143,7 +143,7 @@ export class MortalOperator {
     }
   }
 
-  #endOf(type: ResourceType, { name }: ObjectKey): Judged {
+  #endOf(type: ResourceType, { name }: ObjectKey): CheckedAction {
     const { cluster } = this.#options;
     const prefix = type === CLAIMS ? `data-${cluster.name}` : cluster.name;
     const ordinal = ordinalOf(prefix, name);
@@ -162,43 +162,43 @@ export class MortalOperator {
         this.#read(() => {
           const server = world.at(ip);
           if (linearizable && !group.isConfirmed(server, world.taking())) {
-            throw refusal('EPERM', 'not the leader, or no quorum has confirmed it');
+            throw rejection('EPERM', 'not the leader, or no quorum has confirmed it');
           }
           return Promise.resolve(world.statusOf(server));
         }),
       bootstrap: (_, clusterId) =>
-        this.#ask('bootstrap', { type: 'bootstrap', clusterId }, () => {
+        this.#request('bootstrap', { type: 'bootstrap', clusterId }, () => {
           group.bootstrap(world.at(ip), clusterId, world.nowMs);
         }),
       joinFresh: (peer, incarnation) => {
         const ordinal = this.#ordinalOf(peer);
-        const judged: Action = { type: 'joinFresh', ordinal, incarnation };
-        return this.#ask(`joinFresh ${String(ordinal)}`, judged, () => {
+        const action: Action = { type: 'joinFresh', ordinal, incarnation };
+        return this.#request(`joinFresh ${String(ordinal)}`, action, () => {
           const server = world.at(ip);
           group.joinFresh(server, incarnation, world.nowMs);
           // The kubelet restarts the server.
           group.stop(server.podUid);
         });
       },
-      claimOperator: async (asked, timeoutMs) => {
-        const guard = guardOf(asked);
-        await this.#ask('claimOperator', undefined, () => {
+      claimOperator: async (requestGuard, timeoutMs) => {
+        const guard = guardOf(requestGuard);
+        await this.#request('claimOperator', undefined, () => {
           group.claim(world.at(ip), guard);
         });
         await this.#committed(world.at(ip), guard.operationId, timeoutMs);
       },
-      changePeers: async (peers, asked, timeoutMs) => {
-        const guard = guardOf(asked);
+      changePeers: async (peers, requestGuard, timeoutMs) => {
+        const guard = guardOf(requestGuard);
         const voters = peers.map((peer) => this.#ordinalOf(peer));
-        const judged: Action = { type: 'changePeers', voters, ...guard };
-        await this.#ask(`changePeers ${voters.join(',')}`, judged, () => {
+        const action: Action = { type: 'changePeers', voters, ...guard };
+        await this.#request(`changePeers ${voters.join(',')}`, action, () => {
           group.changePeers(world.at(ip), voters, guard, world.nowMs);
         });
         await this.#committed(world.at(ip), guard.operationId, timeoutMs);
       },
       transferLeader: (peer) => {
         const to = this.#ordinalOf(peer);
-        return this.#ask('transferLeader', undefined, () => {
+        return this.#request('transferLeader', undefined, () => {
           group.transfer(world.at(ip), to, world.taking());
         });
       },
@@ -206,14 +206,14 @@ export class MortalOperator {
     };
   }
 
-  #ask(call: string, judged: Judged, effect: () => void): Promise<void> {
-    return this.#call(call, judged, async () => {
+  #request(call: string, action: CheckedAction, effect: () => void): Promise<void> {
+    return this.#call(call, action, async () => {
       // Respond asynchronously, as over a network.
       await Promise.resolve();
       try {
         effect();
       } catch (error) {
-        throw error instanceof Refused ? refusal('EBUSY', error.message) : error;
+        throw error instanceof Refused ? rejection('EBUSY', error.message) : error;
       }
     });
   }
@@ -224,8 +224,8 @@ export class MortalOperator {
     const end = world.nowMs + timeoutMs;
     while (!isDone(leader, operationId)) {
       const over = leader.change === undefined && !isBegun(leader, operationId);
-      if (over || !leader.leads) throw refusal('ECATCHUP', 'the change was aborted');
-      if (world.nowMs > end) throw refusal('ETIMEDOUT', 'timed out');
+      if (over || !leader.leads) throw rejection('ECATCHUP', 'the change was aborted');
+      if (world.nowMs > end) throw rejection('ETIMEDOUT', 'timed out');
       await world.stepped();
       if (this.#isDead()) return never();
     }
@@ -259,7 +259,7 @@ function isDone(server: Server, operationId: string): boolean {
   return isBegun(server, operationId) && index <= knownCommit && outgoing === undefined;
 }
 
-function replicasIn(type: 'createStatefulSet' | 'setReplicas', body: unknown): Judged {
+function replicasIn(type: 'createStatefulSet' | 'setReplicas', body: unknown): CheckedAction {
   const { spec } = body as { readonly spec?: { readonly replicas?: number } };
   return spec?.replicas === undefined ? undefined : { type, replicas: spec.replicas };
 }

@@ -26,7 +26,7 @@ export async function applyServerSide(...objects: readonly object[]): Promise<vo
  * Runs kubectl with `input` on standard input and returns its error message.
  * @throws Error if kubectl succeeds.
  */
-export async function refusal(input: object, ...args: readonly string[]): Promise<string> {
+export async function kubectlError(input: object, ...args: readonly string[]): Promise<string> {
   try {
     await runInCluster([program('kubectl'), ...args], JSON.stringify(input));
   } catch (error) {

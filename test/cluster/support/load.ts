@@ -105,8 +105,8 @@ export async function underLoad(
   const before = await counted();
   // Detached, so that it survives a restart of the API server. SIGINT stops it.
   const bench = `echo $$ >${PID_FILE}; exec atomic bench ${flags.join(' ')}`;
-  const kept = `sh -c '${bench}' >${REPORT_FILE} 2>${ERRORS_FILE}; echo $? >${EXIT_FILE}`;
-  await inPod(cluster, `rm -f ${EXIT_FILE}; (${kept}) >/dev/null 2>&1 </dev/null &`);
+  const redirected = `sh -c '${bench}' >${REPORT_FILE} 2>${ERRORS_FILE}; echo $? >${EXIT_FILE}`;
+  await inPod(cluster, `rm -f ${EXIT_FILE}; (${redirected}) >/dev/null 2>&1 </dev/null &`);
   await cluster.eventually('the load has started', async () => {
     return (await counted()) !== before;
   });
@@ -122,9 +122,9 @@ export async function underLoad(
   expect(await inPod(cluster, `cat ${ERRORS_FILE}`)).toBe('');
   const report = JSON.parse(await inPod(cluster, `cat ${REPORT_FILE}`)) as Report;
   const seconds = ((performance.now() - start) / 1_000).toFixed(1);
-  const answered = (100 * report.operations) / (report.operations + report.failures);
+  const successPercent = (100 * report.operations) / (report.operations + report.failures);
   process.stderr.write(
-    `${what}: ${seconds} s, ${String(report.operations)} operations, ${answered.toFixed(3)} % succeeded, ` +
+    `${what}: ${seconds} s, ${String(report.operations)} operations, ${successPercent.toFixed(3)} % succeeded, ` +
       `longest gap ${String(report.longestGapMs)} ms, p99 ${(report.latency.p99Us / 1_000).toFixed(1)} ms\n`,
   );
   expect(report.verdict).toMatchObject({ ok: true });

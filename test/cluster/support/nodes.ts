@@ -13,23 +13,23 @@ const BOOT_MS = 120_000;
 const BOOTS_MAX = 3;
 
 /** Nodes that tests have stopped. */
-const off = new Set<string>();
+const stopped = new Set<string>();
 
 /** Simulates a power failure: kills all processes of a node and keeps its disk. */
 export function crashNode(name: string): Promise<void> {
-  off.add(name);
+  stopped.add(name);
   return killDaemon(nodeDaemon(addressOf(name)));
 }
 
 /** Restarts a node; resolves when it is Ready. */
-export async function returnNode(name: string): Promise<void> {
+export async function restartNode(name: string): Promise<void> {
   // Retry if the node does not become Ready.
   for (let boot = 1; ; boot++) {
     await crashNode(name);
     startNode(addressOf(name), programs());
     try {
-      await nodeIs(name, 'True', BOOT_MS);
-      off.delete(name);
+      await waitForNode(name, 'True', BOOT_MS);
+      stopped.delete(name);
       return;
     } catch (error) {
       if (boot === BOOTS_MAX) throw error;
@@ -38,8 +38,8 @@ export async function returnNode(name: string): Promise<void> {
 }
 
 /** Restarts the nodes that a failed test left stopped, because the next test needs all of them. */
-export async function returnAll(): Promise<void> {
-  await Promise.all([...off].map(returnNode));
+export async function restartStoppedNodes(): Promise<void> {
+  await Promise.all([...stopped].map(restartNode));
 }
 
 /** Simulates the permanent loss of a node: crashes it and deletes its Node object. */
@@ -49,15 +49,15 @@ export async function loseNode(name: string): Promise<void> {
 }
 
 /** Waits until a node's Ready condition has the given status. */
-export async function nodeIs(
+export async function waitForNode(
   name: string,
   ready: 'True' | 'Unknown',
   hangGuardMs = HANG_GUARD_MS,
 ): Promise<void> {
   const path = '-o=jsonpath={.status.conditions[?(@.type=="Ready")].status}';
-  const says = async (): Promise<boolean> =>
+  const hasStatus = async (): Promise<boolean> =>
     (await kubectl('get', 'node', name, path, '--ignore-not-found')) === ready;
-  await eventually(`node ${name} is ${ready}`, says, hangGuardMs);
+  await eventually(`node ${name} is ${ready}`, hasStatus, hangGuardMs);
 }
 
 /** Runs `kubectl drain` on a node. */

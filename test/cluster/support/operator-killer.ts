@@ -13,7 +13,7 @@ export type Kills = {
 };
 
 /** Runs `work` while the operator is repeatedly killed and immediately restarted. */
-export async function killing(
+export async function withOperatorKills(
   operator: OperatorProcess,
   { seed, kills }: Kills,
   work: () => Promise<void>,

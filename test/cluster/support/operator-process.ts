@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LOGS_FOLDER } from '../environment/daemon.ts';
 import { PRODUCT_IMAGE } from '../environment/images.ts';
-import { reaching } from './cluster-access.ts';
+import { withClusterAccess } from './cluster-access.ts';
 
 const MAIN = resolve(import.meta.dirname, '../../../operator/main.ts');
 
@@ -24,7 +24,7 @@ export class OperatorProcess implements AsyncDisposable {
 
   start(): void {
     const flags = ['--image', PRODUCT_IMAGE, '--health-port', '0', '--log-format', 'human'];
-    const { command, env } = reaching([process.execPath, MAIN, ...flags, ...this.#args]);
+    const { command, env } = withClusterAccess([process.execPath, MAIN, ...flags, ...this.#args]);
     const [program = '', ...args] = command;
     mkdirSync(LOGS_FOLDER, { recursive: true });
     const log = openSync(join(LOGS_FOLDER, `${this.#name}.log`), 'a');

@@ -13,7 +13,12 @@ type Recovery = {
 type State = NonNullable<RecoveryStatus['state']>;
 type Plan = NonNullable<RecoveryStatus['plan']>;
 
-const ENDED: readonly (State | undefined)[] = ['Completed', 'Aborted', 'RolledBack', 'Failed'];
+const FINAL_STATES: readonly (State | undefined)[] = [
+  'Completed',
+  'Aborted',
+  'RolledBack',
+  'Failed',
+];
 
 /** Installs the approval policy. Without it the operator ignores approvals. */
 export async function guardApprovals(): Promise<void> {
@@ -45,11 +50,11 @@ export class RecoveriesUnderTest {
   }
 
   /** Waits for an unfinished recovery and returns its name. */
-  async begun(): Promise<string> {
+  async waitForActive(): Promise<string> {
     let name = '';
     await this.#cluster.eventually('a recovery is in progress', async () => {
       const newest = await this.newest();
-      if (newest === undefined || ENDED.includes(newest.status?.state)) return false;
+      if (newest === undefined || FINAL_STATES.includes(newest.status?.state)) return false;
       ({ name } = newest.metadata);
       return true;
     });
@@ -65,7 +70,7 @@ export class RecoveriesUnderTest {
    * Waits until a recovery is in one of `states`.
    * @throws Error with its status, on timeout or if it finishes in another state.
    */
-  async is(name: string, ...states: readonly State[]): Promise<RecoveryStatus> {
+  async waitForState(name: string, ...states: readonly State[]): Promise<RecoveryStatus> {
     let status: RecoveryStatus = {};
     const what = `${name} is ${states.join(' or ')}`;
     try {
@@ -74,7 +79,7 @@ export class RecoveriesUnderTest {
         status = await this.status(name).catch(() => status);
         const { state } = status;
         if (state !== undefined && states.includes(state)) return true;
-        if (ENDED.includes(state)) throw new Error(`${name} is ${String(state)}`);
+        if (FINAL_STATES.includes(state)) throw new Error(`${name} is ${String(state)}`);
         return false;
       });
     } catch (error) {
@@ -84,27 +89,27 @@ export class RecoveriesUnderTest {
   }
 
   /** Waits for the plan of a recovery and returns it. */
-  async planned(name: string): Promise<Plan> {
-    const { plan } = await this.is(name, 'Planned');
+  async waitForPlan(name: string): Promise<Plan> {
+    const { plan } = await this.waitForState(name, 'Planned');
     if (plan === undefined) throw new Error(`${name} is Planned and has no plan`);
     return plan;
   }
 
   /** Accepts the loss of data that only `members` hold, and returns the resulting plan. */
-  async giveUp(name: string, members: readonly string[]): Promise<Plan> {
-    await this.is(name, 'Incomplete');
-    await this.say(name, { acceptMissing: [...members] });
-    return this.planned(name);
+  async acceptMissing(name: string, members: readonly string[]): Promise<Plan> {
+    await this.waitForState(name, 'Incomplete');
+    await this.patchSpec(name, { acceptMissing: [...members] });
+    return this.waitForPlan(name);
   }
 
   async approve(name: string, plan: Plan): Promise<void> {
-    await this.say(name, {
+    await this.patchSpec(name, {
       approvedPlanHash: plan.hash,
       acceptUnfenced: plan.needsAcceptUnfenced,
     });
   }
 
-  async say(name: string, spec: Partial<RecoverySpec>): Promise<void> {
+  async patchSpec(name: string, spec: Partial<RecoverySpec>): Promise<void> {
     const patch = JSON.stringify({ spec });
     await this.#cluster.kubectl(
       'patch',

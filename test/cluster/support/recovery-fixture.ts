@@ -2,12 +2,12 @@
 // recovery plan predicts with a client's journal of acknowledged writes.
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import type { RecoveryStatus } from '../../../operator/api/atomic-cluster-recovery.ts';
-import { ownCluster } from './cluster-access.ts';
+import { externalKubeconfig } from './cluster-access.ts';
 import { ClusterUnderTest } from './cluster-under-test.ts';
-import { installDefinition } from './install.ts';
+import { installCrds } from './install.ts';
 import { Journal } from './journal.ts';
 import { apply, kubectl, restrictedNamespace } from './kubectl.ts';
-import { returnAll } from './nodes.ts';
+import { restartStoppedNodes } from './nodes.ts';
 import { OperatorProcess } from './operator-process.ts';
 import { guardApprovals, RecoveriesUnderTest, unguardApprovals } from './recoveries-under-test.ts';
 
@@ -32,7 +32,7 @@ export async function members(): Promise<{
   readonly nodes: readonly string[];
 }> {
   const { members: all = [] } = await cluster.status();
-  const home = await journal.node();
+  const journalNode = await journal.node();
   const placed = await Promise.all(
     all.map(async ({ name }) => {
       const ordinal = Number(name.split('-').at(-1));
@@ -40,9 +40,9 @@ export async function members(): Promise<{
       return { ordinal, pod: name, node };
     }),
   );
-  const others = placed.filter(({ node }) => node !== home);
+  const others = placed.filter(({ node }) => node !== journalNode);
   return {
-    survivors: placed.filter(({ node }) => node === home),
+    survivors: placed.filter(({ node }) => node === journalNode),
     others,
     nodes: [...new Set(others.map(({ node }) => node))],
   };
@@ -50,7 +50,7 @@ export async function members(): Promise<{
 
 export const podsOf = (some: readonly Member[]): readonly string[] => some.map(({ pod }) => pod);
 
-export async function together(
+export async function forAllNodes(
   nodes: readonly string[],
   act: (node: string) => Promise<void>,
 ): Promise<void> {
@@ -58,7 +58,7 @@ export async function together(
 }
 
 /** Checks that no acknowledged write is lost that the plan promised to keep. */
-export async function boundHolds(what: string, plan: Plan): Promise<void> {
+export async function checkDataLoss(what: string, plan: Plan): Promise<void> {
   const acknowledged = await journal.acknowledged();
   const lost = await journal.lost();
   const { kept, loss } = plan;
@@ -84,26 +84,26 @@ export async function promisedBy({ kept }: Plan): Promise<readonly string[]> {
  * writes.
  */
 export async function reopen(name: string): Promise<void> {
-  await recoveries.is(name, 'ReadOnly');
+  await recoveries.waitForState(name, 'ReadOnly');
   // The Service gets its endpoints shortly after the operator sees the ready members.
   await cluster.eventually('writes are rejected as read-only', async () => {
     return (await journal.write()).includes('read-only');
   });
-  await recoveries.say(name, { resolution: 'Reopen' });
-  await recoveries.is(name, 'Reopened', 'Rejoining', 'Completed');
+  await recoveries.patchSpec(name, { resolution: 'Reopen' });
+  await recoveries.waitForState(name, 'Reopened', 'Rejoining', 'Completed');
   await cluster.eventually('writes are accepted again', async () => (await journal.write()) === '');
 }
 
-export async function whole(name: string, voters: number): Promise<void> {
-  await recoveries.is(name, 'Completed');
+export async function waitForCompletion(name: string, voters: number): Promise<void> {
+  await recoveries.waitForState(name, 'Completed');
   await cluster.ready(voters);
 }
 
 /** Registers the hooks that create a three-member cluster before the tests and delete it afterwards. */
 export function setUpRecoveryTests(): void {
   beforeAll(async () => {
-    if (ownCluster !== undefined) return;
-    await installDefinition();
+    if (externalKubeconfig !== undefined) return;
+    await installCrds();
     await guardApprovals();
     await apply(restrictedNamespace(NAMESPACE));
     operator.start();
@@ -114,8 +114,8 @@ export function setUpRecoveryTests(): void {
   }, 5 * MINUTES);
 
   afterAll(async () => {
-    if (ownCluster !== undefined) return;
-    await returnAll();
+    if (externalKubeconfig !== undefined) return;
+    await restartStoppedNodes();
     await journal.close();
     await kubectl('delete', 'namespace', NAMESPACE, '--wait=true');
     await operator.stop();

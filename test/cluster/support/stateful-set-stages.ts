@@ -14,7 +14,7 @@ import { hashOf, World } from '../../model/kubernetes.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
 import { eventually } from '../environment/wait.ts';
 import type { ClusterView } from './cluster-view.ts';
-import { PlayedNodes } from './fake-nodes.ts';
+import { FakeNodes } from './fake-nodes.ts';
 
 const NAME = 'c';
 const MODEL_STEPS_MAX = 300;
@@ -34,7 +34,7 @@ export type Step =
 type StepOnOrdinal = Extract<Step, { readonly ordinal: number }>;
 
 /** The settled state in which the model and the real controller are compared. */
-type Picture = {
+type SettledState = {
   readonly pods: readonly string[];
   readonly claims: readonly string[];
   readonly observedGeneration: number;
@@ -45,7 +45,7 @@ type Picture = {
 type Stage = {
   create(replicas: number, image: string): Promise<void>;
   take(step: Step): Promise<void>;
-  settle(): Promise<Picture>;
+  settle(): Promise<SettledState>;
 };
 
 /** The model of the StatefulSet controller that the planner's model tests use. */
@@ -76,12 +76,12 @@ export class ModelStage implements Stage {
         world.createSet(step);
         break;
       default:
-        this.#strike(step);
+        this.#applyToOrdinal(step);
     }
     return Promise.resolve();
   }
 
-  #strike(step: StepOnOrdinal): void {
+  #applyToOrdinal(step: StepOnOrdinal): void {
     const world = this.#world;
     const { uid = '' } = world.pod(step.ordinal) ?? {};
     if (step.type === 'deletePod') world.patchPod(uid, { deleting: true });
@@ -91,7 +91,7 @@ export class ModelStage implements Stage {
     else world.frozen.add(uid);
   }
 
-  settle(): Promise<Picture> {
+  settle(): Promise<SettledState> {
     let quiet = 0;
     for (let i = 0; i < MODEL_STEPS_MAX && quiet < MODEL_QUIET_STEPS; i++) {
       this.#world.step();
@@ -140,7 +140,7 @@ type RevisionObject = KubernetesObject & {
 export class RealStage implements Stage {
   readonly #api: ApiClient;
   readonly #namespace: string;
-  readonly #nodes: PlayedNodes;
+  readonly #nodes: FakeNodes;
   readonly #running = new Set<string>();
   readonly #notReady = new Set<string>();
 
@@ -156,7 +156,7 @@ export class RealStage implements Stage {
       runs: (uid: string) => this.#running.has(uid),
       isReady: (uid: string) => !this.#notReady.has(uid),
     };
-    this.#nodes = new PlayedNodes({ api, namespace, pods, claims, processes });
+    this.#nodes = new FakeNodes({ api, namespace, pods, claims, processes });
   }
 
   async create(replicas: number, image: string): Promise<void> {
@@ -198,10 +198,10 @@ export class RealStage implements Stage {
     }
   }
 
-  async settle(): Promise<Picture> {
+  async settle(): Promise<SettledState> {
     const { namespace } = this.#key(NAME);
     await eventually(`${namespace} has settled`, async () => {
-      await this.#nodes.look();
+      await this.#nodes.sync();
       return this.#isSettled();
     });
     const [set, { pods, claims }, revisions] = await Promise.all([
@@ -236,18 +236,18 @@ export class RealStage implements Stage {
     ]);
     const names = new Set(pods.map(({ metadata }) => `data-${metadata.name}`));
     // A claim that is being deleted remains only while a pod uses it.
-    const claimsRest = claims.every(
+    const claimsSettled = claims.every(
       ({ metadata }) => metadata.deletionTimestamp === undefined || names.has(metadata.name),
     );
     return (
-      claimsRest &&
+      claimsSettled &&
       set?.status?.observedGeneration === set?.metadata.generation &&
       pods.length === set?.spec.replicas &&
-      pods.every((pod) => this.#isAtRest(pod, set))
+      pods.every((pod) => this.#isPodSettled(pod, set))
     );
   }
 
-  #isAtRest({ metadata, status }: PodObject, set: SetObject): boolean {
+  #isPodSettled({ metadata, status }: PodObject, set: SetObject): boolean {
     const ready = status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True');
     return (
       metadata.deletionTimestamp === undefined &&
