@@ -12,16 +12,15 @@ import { setSwitch, SWITCHES, type SwitchName } from './commands/switches.ts';
 import type { Terminal } from './io/terminal.ts';
 import { transferLeader } from './commands/transfer.ts';
 
-/** What the commands are given by main, or by a test. */
+/** Dependencies of the whole program, supplied by `run` or by a test. */
 export type Surroundings = {
   readonly terminal: Terminal;
-  /** Called once, by the command that runs. */
+  /** Connects to Kubernetes. Called once, by the command that runs. */
   readonly connect: (flags: ConnectionFlags) => PluginPorts;
   readonly version: string;
 };
 
-const EXIT_CODES = `
-Exit codes: 0 done, 1 failed, 2 wrong arguments.`;
+const EXIT_CODES = `\nExit codes: 0 success, 1 failure, 2 invalid arguments.`;
 
 /** Runs `kubectl atomic` with these arguments and sets the exit code. */
 export async function runPlugin(
@@ -46,7 +45,7 @@ export async function runPlugin(
 }
 
 function usageText({ code, message }: CommanderError): string {
-  if (code === 'commander.help') return 'kubectl atomic: which command? See --help';
+  if (code === 'commander.help') return 'kubectl atomic: missing command; see --help';
   return `kubectl atomic: ${message.replace(/^error: /, '').replace(/\.$/, '')}; see --help`;
 }
 
@@ -54,10 +53,10 @@ function programOf(surroundings: Surroundings): Command {
   const { terminal, version } = surroundings;
   const program = new Command('kubectl atomic')
     .usage('[flags] COMMAND')
-    .description('Shows and explains AtomicClusters, and tells what the operator would do.')
-    .option('--context <name>', 'context of the kubeconfig')
-    .option('--kubeconfig <file>', 'kubeconfig; default: KUBECONFIG, or ~/.kube/config')
-    .option('-n, --namespace <name>', "namespace; default: the context's")
+    .description('Inspect and operate AtomicClusters, and preview what the operator would do.')
+    .option('--context <name>', 'kubeconfig context to use')
+    .option('--kubeconfig <file>', 'kubeconfig file (default: KUBECONFIG, or ~/.kube/config)')
+    .option('-n, --namespace <name>', "namespace (default: the context's namespace)")
     .configureHelp({ showGlobalOptions: true })
     .addHelpText('after', EXIT_CODES);
   program.addCommand(statusCommand(surroundings));
@@ -75,7 +74,7 @@ function programOf(surroundings: Surroundings): Command {
     }),
   );
   program.addCommand(
-    new Command('version').description('Print the version of this program.').action(() => {
+    new Command('version').description('Print the plugin version.').action(() => {
       terminal.print(version);
     }),
   );
@@ -92,13 +91,13 @@ function programOf(surroundings: Surroundings): Command {
   return program;
 }
 
-/** What a command works with, once its flags are read. */
+/** Builds a command's dependencies from its parsed flags. */
 function toolsOf(command: Command, { terminal, connect }: Surroundings) {
   return { terminal, ports: connect(command.optsWithGlobals<ConnectionFlags>()) };
 }
 
 function outputOption(): Option {
-  return new Option('-o, --output <form>', 'text for people, or JSON')
+  return new Option('-o, --output <format>', 'output format')
     .choices(['text', 'json'])
     .default('text');
 }
@@ -111,15 +110,15 @@ function timeoutOption(description: string, value: string): Option {
 
 function statusCommand(surroundings: Surroundings): Command {
   const command = new Command('status')
-    .argument('[NAME]', 'the one to show; default: all of the namespace')
-    .option('-A, --all-namespaces', 'all of all namespaces, as a list')
-    .option('-w, --watch', 'go on: drawn anew, or without a terminal what changes')
+    .argument('[NAME]', 'cluster to show (default: all clusters in the namespace)')
+    .option('-A, --all-namespaces', 'list the clusters in all namespaces')
+    .option('-w, --watch', 'keep watching; without a terminal, print only changes')
     .addOption(outputOption())
-    .description('Show who leads, every member, what goes on, what is amiss.');
+    .description('Show the leader, members, current operation and unhealthy conditions.');
   return command.action((name: string | undefined) => {
     const flags = command.opts<StatusFlags>();
     if (name !== undefined && flags.allNamespaces === true) {
-      throw new UsageError('a name and all namespaces: give one of NAME and -A');
+      throw new UsageError('cannot use NAME together with -A');
     }
     return showStatus(name, flags, toolsOf(command, surroundings));
   });
@@ -129,7 +128,7 @@ function explainCommand(surroundings: Surroundings): Command {
   const command = new Command('explain')
     .argument('<NAME>')
     .addOption(outputOption())
-    .description('Tell what a cluster waits for, since when, and what you can do.');
+    .description('Explain what a cluster is waiting for, since when, and what you can do.');
   return command.action((name: string) =>
     explain(name, command.opts<ExplainFlags>(), toolsOf(command, surroundings)),
   );
@@ -138,10 +137,10 @@ function explainCommand(surroundings: Surroundings): Command {
 function planCommand(surroundings: Surroundings): Command {
   const command = new Command('plan')
     .argument('<NAME>')
-    .option('--replicas <n>', 'what if spec.replicas were this', replicasOf)
-    .option('--version <tag>', 'what if spec.version were this', versionOf)
+    .option('--replicas <n>', 'simulate this value of spec.replicas', replicasOf)
+    .option('--version <tag>', 'simulate this value of spec.version', versionOf)
     .addOption(outputOption())
-    .description('Tell every step the operator would take; nothing is written.');
+    .description('Print every step the operator would take, without changing anything.');
   return command.action((name: string) =>
     showPlan(name, command.opts<PlanFlags>(), toolsOf(command, surroundings)),
   );
@@ -150,9 +149,9 @@ function planCommand(surroundings: Surroundings): Command {
 function transferCommand(surroundings: Surroundings): Command {
   const command = new Command('transfer-leader')
     .argument('<NAME>')
-    .requiredOption('--to <pod>', 'pod of the member that is to lead')
-    .addOption(timeoutOption('how long to wait until it leads', '10s'))
-    .description('Hand leadership to another member.');
+    .requiredOption('--to <pod>', 'pod of the member that should become leader')
+    .addOption(timeoutOption('how long to wait for the transfer', '10s'))
+    .description('Transfer leadership to another member.');
   return command.action((name: string) => {
     const { to, timeout } = command.opts<{ readonly to: string; readonly timeout: number }>();
     return transferLeader(name, { to, timeoutMs: timeout }, toolsOf(command, surroundings));
@@ -172,7 +171,7 @@ function replicasOf(text: string): number {
 
 function versionOf(text: string): string {
   if (/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(text)) return text;
-  throw new InvalidArgumentError('expected the tag of an image.');
+  throw new InvalidArgumentError('expected an image tag.');
 }
 
 function timeoutOf(text: string): number {

@@ -5,19 +5,19 @@ import type { Replica } from '../observation/replicas.ts';
 
 export type PodKey = { readonly namespace: string; readonly name: string };
 
-/** A server that can be called from this machine, until it is disposed of. */
+/** A connection from this machine to a server. Dispose of it to close it. */
 export type OpenReplica = Pick<Replica, 'status' | 'transferLeader'> & AsyncDisposable;
 
-/** What the commands touch the world with; tests have their own. */
+/** The commands' access to Kubernetes, the servers and the clock. Tests supply fakes. */
 export type PluginPorts = {
   readonly api: Pick<KubernetesApi, 'get' | 'list' | 'create' | 'patch'>;
-  /** The JSON of a server's status page. @throws ApiError */
+  /** Fetches the JSON of a server's status page. @throws ApiError */
   readonly readPage: (pod: PodKey) => Promise<unknown>;
-  /** A way to the administration of a server. @throws ApiError */
+  /** Connects to a server's admin API through a port-forward. @throws ApiError */
   readonly openReplica: (pod: PodKey, secret: string, tls?: ReplicaTls) => Promise<OpenReplica>;
   readonly clock: Clock;
-  /** That of the command line, or of the context. */
+  /** Namespace from the command line, or else from the kubeconfig context. */
   readonly namespace: string;
-  /** Flags that lead any other command to the same place, such as `-n demo`. */
+  /** Flags that make a suggested command use the same cluster and namespace, such as `-n demo`. */
   readonly where: string;
 };

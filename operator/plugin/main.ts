@@ -2,7 +2,7 @@
 import { exit, stderr, versions } from 'node:process';
 import { packageVersion } from '../../server/version.ts';
 
-/** Put in when the plugin is made one file, which has no package.json beside it. */
+/** Defined by the bundler, because the single-file plugin has no package.json beside it. */
 declare const BUNDLED_VERSION: string | undefined;
 
 const [major = 0, minor = 0] = versions.node.split('.').map(Number);
@@ -11,6 +11,6 @@ if (major < 22 || (major === 22 && minor < 19)) {
   exit(2);
 }
 
-// Only now: older versions cannot even load it.
+// Imported after the version check, because older Node versions cannot load it.
 const { run } = await import('./run.ts');
 await run(typeof BUNDLED_VERSION === 'string' ? BUNDLED_VERSION : packageVersion());

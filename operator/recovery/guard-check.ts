@@ -6,17 +6,17 @@ import type { Clock } from '../controller/clock.ts';
 import { keyText, type KubernetesObject } from '../controller/kubernetes-object.ts';
 import { ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS } from '../resources/resource-types.ts';
 
-/** So many calls are saved while a recovery waits for the policy; an approval waits no longer. */
+/** How long a result is cached, which saves requests while a recovery waits for the policy. */
 const REMEMBERED_MS = 10_000;
 
-const REMEDY = 'have an administrator apply deploy/guard-policies.yaml of this version';
+const REMEDY = 'ask an administrator to apply deploy/guard-policies.yaml from this version';
 
 type Guarding =
   | { readonly type: 'unguarded'; readonly why: string }
-  /** ISO 8601, as the API server wrote it. */
+  /** `since` is the API server's ISO 8601 timestamp of the guard's last change. */
   | { readonly type: 'guarded'; readonly since: string };
 
-/** Whether the API server lets only those approve a recovery who may; a short memory of it. */
+/** Checks that the admission policy which enforces approval permissions is installed. */
 export class GuardCheck {
   readonly #api: KubernetesApi;
   readonly #clock: Clock;
@@ -30,7 +30,7 @@ export class GuardCheck {
   }: {
     readonly api: KubernetesApi;
     readonly clock: Clock;
-    /** Somebody vouches for it: nothing is looked at. */
+    /** Skips the check, because the administrator enforces approval permissions by other means. */
     readonly guardedElsewhere: boolean;
   }) {
     this.#api = api;
@@ -39,27 +39,31 @@ export class GuardCheck {
   }
 
   /**
-   * Why nothing has made sure that who approved a recovery may do so, and what to do; undefined when
-   * it was made sure. What was written before the guard was there has been judged by nobody, and does
-   * not become an approval when the guard comes: the recovery must be younger than the guard.
+   * Returns why the approver's permission may not have been checked, with the remedy, or undefined
+   * if it was checked. The recovery must be newer than the guard, because the guard did not
+   * validate anything written before it was installed.
    *
-   * @throws ApiError when the API server could not be asked.
+   * @throws ApiError if the request to the API server fails.
    */
   async unguarded({ metadata }: Pick<KubernetesObject, 'metadata'>): Promise<string | undefined> {
     if (this.#guardedElsewhere) return undefined;
     const guarding = await this.#look(REMEMBERED_MS);
     if (guarding.type === 'unguarded') return guarding.why;
     const { name, creationTimestamp = '' } = metadata;
-    // Both are times of the API server, to the second.
+    // Both timestamps come from the API server and have a resolution of one second.
     if (Date.parse(creationTimestamp) > Date.parse(guarding.since)) return undefined;
-    return `${name} is not younger than what guards its approval (${creationTimestamp}, ${guarding.since}), so anybody may have approved it: make another recovery`;
+    return (
+      `${name} is not newer than the approval guard policy (${creationTimestamp}, ` +
+      `${guarding.since}), so the approver's permission may not have been checked; create a ` +
+      'new recovery'
+    );
   }
 
   /**
-   * Why an approval would not be guarded, and what to do; undefined when it would. May be as old as
-   * `maxAgeMs`.
+   * Returns why approval permissions are not enforced, with the remedy, or undefined if they are.
+   * The result may be up to `maxAgeMs` old.
    *
-   * @throws ApiError when the API server could not be asked.
+   * @throws ApiError if the request to the API server fails.
    */
   async problem(maxAgeMs: number): Promise<string | undefined> {
     if (this.#guardedElsewhere) return undefined;
@@ -68,7 +72,7 @@ export class GuardCheck {
   }
 
   async #look(maxAgeMs: number): Promise<Guarding> {
-    // What was seen is as old as the question, not as the answer.
+    // The age of a result counts from the request, not from the response.
     const atMs = this.#clock.now();
     if (this.#known !== undefined && atMs - this.#known.atMs < maxAgeMs) {
       return this.#known.guarding;
@@ -92,19 +96,23 @@ async function lookForGuard(api: KubernetesApi): Promise<Guarding> {
     return { type: 'guarded', since: lastChange([foundPolicy, foundBinding]) };
   } catch (error) {
     if (!(error instanceof ApiError && error.code === 403)) throw error;
-    const why = `the operator may not look whether approvals are guarded (${error.message}): ${REMEDY}, and let the operator get both objects ${APPROVALS_GUARD}, as the chart does with guardPolicies.enabled=true; where approvals are guarded otherwise, start it with --approvals-guarded-elsewhere`;
+    const why =
+      `the operator has no permission to read the approval guard policy (${error.message}); ` +
+      `${REMEDY}, and allow the operator to get the policy and binding ${APPROVALS_GUARD}, as ` +
+      'the chart does with guardPolicies.enabled=true; if approval permissions are enforced by ' +
+      'other means, start the operator with --approvals-guarded-elsewhere';
     return { type: 'unguarded', why };
   }
 }
 
-/** Since when nothing has been changed in what the objects do. */
+/** Returns the latest time at which one of the objects was created or had its spec changed. */
 function lastChange(objects: readonly (Found | undefined)[]): string {
   const times = objects.flatMap((object) => {
     const { creationTimestamp = '', managedFields = [] } = object?.metadata ?? {};
     const changes = managedFields.filter(({ fieldsV1 = {} }) => 'f:spec' in fieldsV1);
     return [creationTimestamp, ...changes.map(({ time = '' }) => time)];
   });
-  // All are of one form, which sorts by time.
+  // The timestamps share one format, so they sort chronologically.
   return times.sort().at(-1) ?? '';
 }
 
@@ -115,26 +123,28 @@ type Found = KubernetesObject & {
   readonly spec?: Readonly<Record<string, unknown>>;
 };
 
-/** What is wrong with an object that guards; undefined: it does all that it should. */
+/**
+ * Returns how an installed guard object differs from the expected one, or undefined if it matches.
+ */
 function flawOf(wanted: GuardObject, found: Found | undefined): string | undefined {
   const what = `${wanted.kind} ${keyText(wanted.metadata)}`;
-  if (found === undefined) return `there is no ${what}: ${REMEDY}`;
-  if (found.metadata.deletionTimestamp !== undefined) return `${what} is being deleted: ${REMEDY}`;
+  if (found === undefined) return `${what} does not exist; ${REMEDY}`;
+  if (found.metadata.deletionTimestamp !== undefined) return `${what} is being deleted; ${REMEDY}`;
   const spec = found.spec ?? {};
   const fields = [...new Set([...Object.keys(wanted.spec), ...Object.keys(spec)])];
   const other = fields.filter((field) => !isAsWanted(field, wanted.spec[field], spec[field]));
   if (other.length === 0) return undefined;
-  return `${what} is not that of this version, it has another ${other.join(', ')}: ${REMEDY}`;
+  return `${what} differs from this version in ${other.join(', ')}; ${REMEDY}`;
 }
 
-/** What the policy does is compared, not a mark on it: whoever changes it need not change the mark. */
+/** Compares the spec itself, because a version label can stay the same when a policy is edited. */
 function isAsWanted(field: string, wanted: unknown, found: unknown): boolean {
-  // Whatever else happens to a request that is denied makes no difference.
+  // Additional actions such as Audit do not matter as long as the request is denied.
   if (field === 'validationActions') return Array.isArray(found) && found.includes('Deny');
   return isDeepStrictEqual(withoutEmpty(found), withoutEmpty(wanted));
 }
 
-/** The API server may leave out what is empty, or fill it in. */
+/** Removes empty values, which the API server may omit or fill in. */
 function withoutEmpty(value: unknown): unknown {
   if (Array.isArray(value)) return value.length === 0 ? undefined : value.map(withoutEmpty);
   if (typeof value !== 'object' || value === null) return value ?? undefined;

@@ -45,7 +45,7 @@ import { VolumeReaders, type ReaderImages, type ReadersPass } from './inventory/
 
 const LOOK_SOON_MS = 500;
 
-/** What one pass over the recoveries of a cluster works with. */
+/** The inputs for one reconciliation of a cluster's recoveries. */
 export type RecoveryPass = {
   readonly observation: Observation;
   readonly objects: ClusterObjects;
@@ -53,34 +53,37 @@ export type RecoveryPass = {
   readonly replicas: Replicas;
   readonly recoveries: readonly RecoveryObject[];
   readonly api: KubernetesApi;
-  /** Why nothing makes sure that only those approve who may; undefined when it is made sure. */
+  /**
+   * Returns why approval permissions were not enforced for a recovery, or undefined if they were.
+   */
   readonly unguarded: (recovery: RecoveryObject) => Promise<string | undefined>;
-  /** Tells a change of state. */
+  /** Reports a state change. */
   readonly tell: (recovery: RecoveryObject, step: Pick<RecoveryStep, 'state' | 'message'>) => void;
-  /** What reads volumes whose own pods cannot run. */
+  /** Images for the Jobs that read volumes whose pods cannot run. */
   readonly images: ReaderImages;
-  /** Monotonic. */
+  /** Monotonic time in milliseconds. */
   readonly nowMs: number;
   readonly signal: AbortSignal;
 };
 
-/** What the rest of the pass must know. */
+/** The result that the rest of the cluster's reconciliation needs. */
 export type RecoveryOutcome = {
   readonly view: RecoveryView | undefined;
   readonly requeueAfterMs: number | undefined;
 };
 
 /**
- * The recoveries of one cluster, the oldest unfinished one of which goes on: look, decide
- * (recovery-step.ts), note what was decided, and only then make the one call that follows. What is
- * remembered here may be lost at any time: the disks and the noted status tell where it stands.
+ * Reconciles the recoveries of one cluster. Only the oldest unfinished one proceeds: observe,
+ * decide (recovery-step.ts), record the decision in the status, and only then make the call. The
+ * in-memory state may be lost at any time, because the disks and the status determine the next
+ * step.
  */
 export class Recoveries {
   readonly #reader: DiskReader;
   readonly #volumes: VolumeReaders;
   #last: { readonly of: string; readonly call: LastCall } | undefined;
 
-  /** `instance`: unlike that of any other process that ever was. */
+  /** `instance` must be unique to this operator process, also across restarts. */
   constructor(cluster: { readonly namespace: string; readonly name: string }, instance: string) {
     this.#reader = new DiskReader(cluster);
     this.#volumes = new VolumeReaders(instance);
@@ -153,7 +156,7 @@ export class Recoveries {
   }
 }
 
-/** Opens members again that a plan has turned away which was taken back; false: nothing was done. */
+/** Readmits members that a rolled-back plan superseded. Returns false if none was readmitted. */
 async function readmit(
   { observation, replicas }: RecoveryPass,
   all: readonly RecoveryObject[],
@@ -172,7 +175,7 @@ function readersPass(
   return { observation, pods, api, images, nowMs, mayBegin, owner: ownerOf(cluster) };
 }
 
-/** The disks are being read, and nobody has approved anything yet. */
+/** Whether the recovery is past its grace period and has no approved plan yet. */
 function isPlanning({ spec, status }: RecoveryObject): boolean {
   const { state = 'Detected' } = status ?? {};
   return state !== 'Detected' && !isBegun(state) && (spec?.approvedPlanHash ?? '') === '';
@@ -236,7 +239,7 @@ async function refusalOf(
   return approvalRefusal({ spec, plan, now, unguarded: await unguarded(recovery) });
 }
 
-/** What was decided stands in the status before anything is done. */
+/** Writes the step to the status. Must complete before the step's call is made. */
 async function noteStep(
   recovery: RecoveryObject,
   step: RecoveryStep,
@@ -261,7 +264,7 @@ async function noteStep(
   });
 }
 
-/** A person may have changed their mind since the pass began. @throws StaleObservation. */
+/** @throws StaleObservation if the recovery's spec changed since this reconciliation began. */
 async function requireUnchanged(
   { metadata }: RecoveryObject,
   { api }: RecoveryPass,
@@ -269,10 +272,10 @@ async function requireUnchanged(
   const { namespace = '', name, generation, uid } = metadata;
   const live = await api.get(ATOMIC_CLUSTER_RECOVERY, { namespace, name });
   if (live?.metadata.uid === uid && live?.metadata.generation === generation) return;
-  throw new StaleObservation('the recovery has just changed');
+  throw new StaleObservation('the recovery changed during this reconciliation');
 }
 
-/** The operator makes the plan by itself; only a person has it carried out. */
+/** Creates a recovery after the majority is lost. It only plans until an administrator approves. */
 async function createIfNeeded(pass: RecoveryPass, all: readonly RecoveryObject[]): Promise<void> {
   if (!isLost(pass) || wasGivenUp(pass, all.at(-1))) return;
   const { observation, api, objects } = pass;
@@ -284,7 +287,7 @@ async function createIfNeeded(pass: RecoveryPass, all: readonly RecoveryObject[]
   try {
     await api.create(ATOMIC_CLUSTER_RECOVERY, object);
   } catch (error) {
-    // Somebody was faster.
+    // A conflict means that the recovery was created concurrently.
     if (!(error instanceof ApiError && error.isConflict)) throw error;
   }
 }
@@ -298,7 +301,9 @@ function isLost({ observation, facts }: RecoveryPass): boolean {
   return !isOff && isPast && status.lineage !== undefined;
 }
 
-/** Nobody is asked twice about one outage: the group must have been well since. */
+/**
+ * Whether an administrator aborted the last recovery and the cluster has not been healthy since.
+ */
 function wasGivenUp({ observation }: RecoveryPass, newest: RecoveryObject | undefined): boolean {
   if (newest?.spec?.resolution !== 'Abort') return false;
   const { since = '' } = newest.status ?? {};

@@ -4,12 +4,12 @@ import type { Replica } from '../observation/replicas.ts';
 import { peerId, podName } from '../resources/names.ts';
 import type { CallFailure, ResetCall } from './recovery-observation.ts';
 
-/** A safety copy may have to be written; what takes longer is asked for again. */
+/** Allows time to write a safety copy. A call that takes longer is retried. */
 const CALL_TIMEOUT_MS = 20_000;
 
 /**
- * Makes one call to each of its members, all at once. Every call may be repeated. Returns the failure
- * that says most: a refusal before a silence.
+ * Sends a call to all its members concurrently. Every call is idempotent. Returns the most
+ * informative failure, if any: a rejection takes precedence over a missing response.
  */
 export async function carryOut(
   call: ResetCall,

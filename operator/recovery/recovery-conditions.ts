@@ -38,7 +38,7 @@ const CARRIED_OUT: ReadonlySet<ReasonOf<'Completed'>> = new Set([
   ...(['Running', 'ReadOnly', 'Rejoining', 'Completed', 'RolledBack'] as const),
 ]);
 
-/** The conditions of a recovery, by the API's conventions. */
+/** Returns a recovery's conditions, following the Kubernetes API conventions. */
 export function recoveryConditions(
   { status, metadata: { generation = 0 } }: RecoveryObject,
   step: RecoveryStep,

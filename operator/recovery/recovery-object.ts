@@ -10,7 +10,7 @@ import {
 import { commonLabels } from '../resources/names.ts';
 import { isFinal } from './phases/step-of.ts';
 
-/** An AtomicClusterRecovery as the API server has it. */
+/** An AtomicClusterRecovery as returned by the API server. */
 export type RecoveryObject = KubernetesObject & {
   readonly spec?: z.input<typeof recoverySpecSchema>;
   readonly status?: RecoveryStatus;
@@ -20,7 +20,7 @@ export function isFinished({ status }: RecoveryObject): boolean {
   return isFinal(status?.state);
 }
 
-/** The older first: it alone goes on. */
+/** Orders recoveries oldest first. Only the oldest unfinished one proceeds. */
 export function byAge(a: RecoveryObject, b: RecoveryObject): number {
   const born = ({ metadata }: RecoveryObject): string => metadata.creationTimestamp ?? '';
   return (
@@ -29,13 +29,13 @@ export function byAge(a: RecoveryObject, b: RecoveryObject): number {
   );
 }
 
-/** The one that goes on, or else the last one. */
+/** Returns the recovery in progress, or else the latest one. */
 export function currentOf(all: readonly RecoveryObject[]): RecoveryObject | undefined {
   const sorted = [...all].sort(byAge);
   return sorted.find((one) => !isFinished(one)) ?? sorted.at(-1);
 }
 
-/** A recovery that goes with its cluster. */
+/** Builds a recovery that is owned by its cluster. */
 export function newRecovery(
   cluster: KubernetesObject,
   { name, spec }: { readonly name: string; readonly spec: NonNullable<RecoveryObject['spec']> },
@@ -48,14 +48,14 @@ export function newRecovery(
   };
 }
 
-/** Whatever has it goes with the cluster. */
+/** Returns an owner reference, so that an object is garbage-collected with the cluster. */
 export function ownerOf({ metadata }: KubernetesObject): OwnerReference {
   const { kind } = ATOMIC_CLUSTER;
   const { name, uid = '' } = metadata;
   return { apiVersion: apiVersionOf(ATOMIC_CLUSTER), kind, name, uid };
 }
 
-/** NAME-recovery-N, N above that of every other. */
+/** Returns NAME-recovery-N, where N is higher than in any existing recovery. */
 export function nextName(cluster: string, all: readonly RecoveryObject[]): string {
   const prefix = `${cluster}-recovery-`;
   const numbers = all.map(({ metadata }) => Number(metadata.name.replace(prefix, '')));
@@ -63,7 +63,7 @@ export function nextName(cluster: string, all: readonly RecoveryObject[]): strin
   return `${prefix}${String(highest + 1)}`;
 }
 
-/** What the rest of the operator and the pages say of a recovery. */
+/** Summarizes a recovery for the rest of the operator and the status pages. */
 export function viewOf(recovery: RecoveryObject | undefined): RecoveryView | undefined {
   if (recovery === undefined) return undefined;
   const { state = 'Detected', message = '', plan } = recovery.status ?? {};

@@ -8,26 +8,28 @@ import type {
 import type { Inventory, LogPosition } from './inventory/inventory.ts';
 
 /**
- * What one pass sees of a recovery and its cluster: plain data, read just before. Spec and status are
- * of one version of the resource.
+ * What one reconciliation observes of a recovery and its cluster. Plain data; `spec` and `status`
+ * come from the same resource version.
  */
 export type RecoveryLook = {
   readonly name: string;
   readonly generation: number;
   readonly spec: RecoverySpec;
-  /** A cache, which may be old or gone: the disks are the truth. */
+  /** May be stale or missing. The disks are authoritative. */
   readonly status: RecoveryStatus;
-  /** An older recovery of the same cluster that is not at its end. */
+  /** Name of an older, unfinished recovery of the same cluster. */
   readonly olderUnfinished: string | undefined;
-  /** What the pass before asked of the servers; undefined: nothing, or it is not remembered. */
+  /**
+   * The previous reconciliation's call; undefined if it made none or the operator has restarted.
+   */
   readonly lastCall: LastCall | undefined;
-  /** Undefined: there is no such AtomicCluster. */
+  /** Undefined if the AtomicCluster does not exist. */
   readonly cluster: ClusterSeen | undefined;
   readonly inventory: Inventory;
   readonly assessment: Assessment;
-  /** Why the approval that spec holds does not count for the plan in status. */
+  /** Why the approval in `spec` is not valid for the plan in `status`. */
   readonly approvalRefusal: ApprovalRefusal | undefined;
-  /** What the leader says, confirmed by a quorum; undefined when nobody answers as leader. */
+  /** The leader's view, confirmed by a quorum; undefined if no member responds as leader. */
   readonly group: GroupSeen | undefined;
   /** Wall clock, ISO 8601. */
   readonly now: string;
@@ -40,13 +42,13 @@ export type ClusterSeen = {
   readonly mode: 'PlanOnly' | 'Disabled';
   readonly graceMs: number;
   readonly noLeaderForMs: number;
-  /** Members that the cluster is to have. */
+  /** Desired number of members. */
   readonly replicas: number;
 };
 
 export type GroupSeen = {
   readonly lineage: string;
-  /** Ordinal. */
+  /** The leader's ordinal. */
   readonly leader: number | undefined;
   readonly term: number;
   readonly commitIndex: number;
@@ -57,24 +59,24 @@ export type GroupSeen = {
   }[];
 };
 
-/** What the facts of one look come to. Disks that are only PREPARED count as what they were before. */
+/** The result of assessing an inventory. PREPARED disks count as unchanged. */
 export type Assessment = {
   readonly replicas: readonly RecoveryReplica[];
   readonly outcome:
     | { readonly type: 'planned'; readonly plan: ProposedPlan }
-    /** Somebody must bring a member back first, or name it as given up. */
+    /** An administrator must first restore a member or list it in acceptMissing. */
     | {
         readonly type: 'incomplete';
         readonly message: string;
         readonly losslessAlternatives: readonly string[];
       }
-    /** A majority is there. */
+    /** A majority is available. */
     | { readonly type: 'notNeeded'; readonly message: string }
-    /** No plan can be made of what was asked for. */
-    | { readonly type: 'refused'; readonly message: string };
+    /** The spec names survivors that cannot be used. */
+    | { readonly type: 'rejected'; readonly message: string };
 };
 
-/** A plan; until when it holds is for whoever keeps it. */
+/** A plan without its expiry time, which is set when the plan is recorded. */
 export type ProposedPlan = Omit<RecoveryPlan, 'expiresAt'>;
 
 export type ApprovalRefusal = {
@@ -82,11 +84,11 @@ export type ApprovalRefusal = {
   readonly message: string;
 };
 
-/** A call, and of its failures the one that says most. */
+/** A call that was made, with its most informative failure. */
 export type LastCall = {
   readonly type: ResetCall['type'];
   readonly planHash: string;
-  /** Ordinals that it went to. */
+  /** Ordinals of the members that were called. */
   readonly members: readonly number[];
   readonly failure: CallFailure | undefined;
 };
@@ -96,21 +98,24 @@ export type CallFailure = {
   readonly member: string;
   readonly code: string;
   readonly message: string;
-  /** The server answered, and certainly did nothing; false: it may have. */
+  /**
+   * True if the server responded and certainly did nothing; false if the call may have taken
+   * effect.
+   */
   readonly refused: boolean;
 };
 
-/** One call to several servers; each may be repeated. */
+/** An idempotent call to several servers. */
 export type ResetCall = {
   readonly planHash: string;
-  /** Ordinals. */
+  /** Ordinals of the members to call. */
   readonly members: readonly number[];
 } & (
   | { readonly type: 'prepare'; readonly requests: readonly PrepareRequest[] }
   | { readonly type: 'commit' | 'reopen' | 'close' | 'undo' }
 );
 
-/** PrepareResetRequest of cli.proto for one member; the group is the only one there is. */
+/** The PrepareResetRequest (cli.proto) for one member, without the group, as there is only one. */
 export type PrepareRequest = {
   readonly ordinal: number;
   readonly peerId: string;
@@ -121,17 +126,17 @@ export type PrepareRequest = {
   readonly expectedIncarnation: string;
   readonly expectedLineage: string;
   readonly expectedLastLog: LogPosition;
-  /** The end of the log that the group goes on with. */
+  /** The end of the log that the recovered group continues with. */
   readonly lastLog: LogPosition;
 };
 
-/** Why an approval, or what spec asks for, is not acted on. */
+/** Why an approval or the requested survivors were rejected. */
 export type RefusalReason = ApprovalRefusal['reason'] | 'FactsChanged' | 'Rejected';
 
 /**
- * Where a recovery stands and the one call that comes next. State and plan are to be noted in the
- * status, against the version of the resource that was looked at, before the call is made: whoever
- * comes after a crash must know that it may have been made.
+ * The state of a recovery and the next call to make. The state and plan must be written to the
+ * status, conditional on the observed resource version, before the call is made. After a crash, the
+ * next operator then knows that the call may have been made.
  */
 export type RecoveryStep = {
   readonly state: RecoveryState;
@@ -140,8 +145,8 @@ export type RecoveryStep = {
   readonly plan: RecoveryPlan | undefined;
   readonly call: ResetCall | undefined;
   readonly refused: RefusalReason | undefined;
-  /** It is at its end: nothing is ever done for it again. */
+  /** The recovery is in a final state and needs no further action. */
   readonly finished: boolean;
-  /** Look again after this long even if nothing is heard. */
+  /** Reconcile again after this many milliseconds, even without an event. */
   readonly requeueAfterMs: number;
 };

@@ -14,18 +14,18 @@ import type { Terminal } from '../io/terminal.ts';
 
 export type ExplainFlags = { readonly output: 'text' | 'json' };
 
-/** Why a cluster is not, or not yet, what its spec asks for. */
+/** Why a cluster does not match its spec. This is the output of `explain -o json`. */
 type Explanation = {
   readonly namespace: string;
   readonly name: string;
   readonly status: string;
-  /** What holds it up, in the operator's words; empty when nothing does. */
+  /** The operation and conditions that block progress, as the operator reports them. */
   readonly gates: readonly Gate[];
-  /** What the operator would do now, by its own plan on what is seen from here, if it is another. */
+  /** The planner's next step for the state observed here; undefined if it repeats a blocker. */
   readonly next: string | undefined;
-  /** What it would have to see. */
+  /** What the operator must observe before it continues. */
   readonly missing: readonly string[];
-  /** What a person can do. */
+  /** Suggested actions for the administrator. */
   readonly advice: readonly string[];
   readonly events: readonly Told[];
   readonly unseen: readonly string[];
@@ -33,7 +33,7 @@ type Explanation = {
 
 type Gate = { readonly what: string; readonly message: string; readonly since: string | undefined };
 
-/** `kubectl atomic explain`: which gate blocks what, since when, and what is missing. */
+/** `kubectl atomic explain`: prints what blocks a cluster, since when, and what to do about it. */
 export async function explain(
   name: string,
   { output }: ExplainFlags,
@@ -62,7 +62,7 @@ function explanationOf(
   const ready = conditionOf(cluster.status, 'Ready');
   const told = { namespace, name, status: ready?.reason ?? 'Unknown', gates: gatesOf(look) };
   const advice = [...operatorAdvice(look), ...recoveryAdvice(cluster)];
-  // Whoever could not read the objects would explain what is not so.
+  // A plan computed from incomplete objects would be misleading.
   if (!isWhole) return { ...told, next: undefined, missing: [], advice, events, unseen };
   const missing = missingEvidence(observed);
   const next = nextOf(name, plan);
@@ -83,7 +83,7 @@ function stalledReason({ cluster, plan }: Look): string | undefined {
   return stalled?.status === 'True' ? stalled.reason : plan.stalled?.reason;
 }
 
-/** The operation first, then whatever the conditions say beyond it. */
+/** Returns the current operation, followed by the suspending and the unhealthy conditions. */
 function gatesOf({ cluster }: Look): readonly Gate[] {
   const { operation, conditions = [] } = cluster.status ?? {};
   const waits = conditions.some(
@@ -94,7 +94,7 @@ function gatesOf({ cluster }: Look): readonly Gate[] {
       ? []
       : [
           {
-            what: `${operation.type}${waits ? ' waits' : ''}`,
+            what: `${operation.type}${waits ? ' waiting' : ''}`,
             message: operation.message,
             since: operation.startedAt,
           },
@@ -110,7 +110,7 @@ function gatesOf({ cluster }: Look): readonly Gate[] {
   return [...first, ...others];
 }
 
-/** Conditions by which a person has stopped things. */
+/** Conditions which show that an administrator has suspended the operator or the cluster. */
 const HOLDING: ReadonlySet<string> = new Set(['Paused', 'Hibernated']);
 
 function nextOf(name: string, { action, operation, stalled }: Plan): string | undefined {
@@ -119,10 +119,12 @@ function nextOf(name: string, { action, operation, stalled }: Plan): string | un
 }
 
 function operatorAdvice({ cluster: { metadata, status } }: Look): readonly string[] {
-  if (status === undefined) return [`see whether the operator runs: ${OPERATOR_PODS}`];
+  if (status === undefined) return [`check that the operator is running: ${OPERATOR_PODS}`];
   const { observedGeneration = 0 } = status;
   if (observedGeneration === metadata.generation) return [];
-  return [`the operator has not seen the newest spec; see whether it runs: ${OPERATOR_PODS}`];
+  return [
+    `the operator has not observed the latest spec; check that it is running: ${OPERATOR_PODS}`,
+  ];
 }
 
 const EVENTS: readonly Column<Told & { readonly age: string }>[] = [
@@ -136,18 +138,15 @@ const EVENTS: readonly Column<Told & { readonly age: string }>[] = [
 function explanationText(found: Explanation, nowMs: number): string {
   const { namespace, name, status, gates, next, missing, advice, events, unseen } = found;
   const isCalm = gates.length === 0 && next === undefined;
-  const calm = 'nothing is waited for, everything is as the spec asks';
+  const calm = 'the cluster matches its spec';
   const aged = events.map((one) => ({ ...one, age: durationText(nowMs - one.atMs) }));
   const sections: readonly (readonly [string, readonly string[]])[] = [
-    ['what holds it up', gates.map((gate) => gateText(gate, nowMs))],
-    [
-      'what the operator would do next, by what is seen from here',
-      next === undefined ? [] : [next],
-    ],
-    ['what is missing', isCalm ? [] : missing],
-    ['what you can do', advice],
-    ['what happened', events.length === 0 ? [] : tableText(EVENTS, aged)],
-    ['what could not be seen', unseen],
+    ['Blocked by:', gates.map((gate) => gateText(gate, nowMs))],
+    ['Expected next step of the operator:', next === undefined ? [] : [next]],
+    ['Waiting for:', isCalm ? [] : missing],
+    ['Suggested actions:', advice],
+    ['Events:', events.length === 0 ? [] : tableText(EVENTS, aged)],
+    ['Missing permissions:', unseen],
   ];
   return [
     `${namespace}/${name}: ${status}${isCalm ? `, ${calm}` : ''}`,

@@ -10,7 +10,7 @@ import { whatIf, type Step, type WhatIf } from '../what-if/what-if.ts';
 
 export type PlanFlags = Goal & { readonly output: 'text' | 'json' };
 
-/** `kubectl atomic plan`: what the operator would do, step by step. Writes nothing. */
+/** `kubectl atomic plan`: prints the steps that the operator would take. Read-only. */
 export async function showPlan(
   name: string,
   flags: PlanFlags,
@@ -24,7 +24,9 @@ export async function showPlan(
   const notes = notesOf(look);
   if (observed.spec.hibernate) {
     const wake = `kubectl atomic wake ${name}`;
-    throw new PluginError(`${name} hibernates, nothing can be said before it runs: ${wake}`);
+    throw new PluginError(
+      `cannot plan for ${name}: the cluster is hibernating; start it with ${wake}`,
+    );
   }
   const found = whatIf({ ...observed, spec: { ...observed.spec, paused: false } });
   if (output === 'json') {
@@ -37,23 +39,24 @@ function mustBeWhole({ isWhole, missingRights, observed }: Look): void {
   if (isWhole) return;
   const commands = missingRights.map(canI).join('; ');
   throw new PluginError(
-    `a plan of ${observed.name} needs to see its StatefulSet, pods and volumes; ask for what these tell is missing: ${commands}`,
+    `cannot plan for ${observed.name}: permission to read its StatefulSet, pods and volumes ` +
+      `is required; ask for the permissions that these commands report as missing: ${commands}`,
   );
 }
 
-/** What a person must know about the plan. */
+/** Returns the caveats that are printed below the plan. */
 function notesOf({ observed, pages, missingRights, cluster }: Look): readonly string[] {
   const { spec } = observed;
   return [
-    ...(spec.paused ? ['spec.paused is set: nothing of it happens before it is resumed'] : []),
+    ...(spec.paused ? ['spec.paused is set: no step runs until the cluster is resumed'] : []),
     ...(spec.updateStrategy.type === 'OnDelete'
-      ? ['updateStrategy is OnDelete: pods get a new template when somebody deletes them']
+      ? ['updateStrategy is OnDelete: a pod gets the new template only when you delete it']
       : []),
     ...(pages.read.size === 0
-      ? ['no status page could be read: members are as the operator has noted them']
+      ? ['no status page could be read: member states come from the AtomicCluster status']
       : []),
     ...missingRights.map(unseenText),
-    ...(cluster.status === undefined ? ['the operator has not looked at it yet'] : []),
+    ...(cluster.status === undefined ? ['the operator has not reconciled this cluster yet'] : []),
   ];
 }
 
@@ -63,13 +66,13 @@ const COLUMNS: readonly Column<Row>[] = [
   { name: 'STEP', cell: ({ number }) => number ?? 'wait', right: true },
   { name: 'OPERATION', cell: ({ operation }) => operation },
   { name: 'ACTION', cell: ({ action }) => action?.replace(/^./, (first) => first.toUpperCase()) },
-  { name: 'WHAT', cell: ({ message }) => message },
+  { name: 'DESCRIPTION', cell: ({ message }) => message },
   { name: 'LEADER', cell: ({ leader }) => leader },
   { name: 'VOTERS', cell: ({ voters }) => voters, right: true },
   { name: 'TOLERANCE', cell: toleranceText, right: true },
 ];
 
-/** In its course, then after it. */
+/** Formats the fault tolerance during the step and, if it differs, after the step. */
 function toleranceText({ tolerance, toleranceMeanwhile }: Step): string | undefined {
   if (tolerance === undefined) return undefined;
   if (toleranceMeanwhile === undefined || toleranceMeanwhile === tolerance)
@@ -99,11 +102,11 @@ function planText(
 
 function endText(acts: number, last: string | undefined, blockedBy: string | undefined): string {
   if (blockedBy !== undefined) {
-    const stop = `after ${stepsText(acts)} it would wait for as long as that lasts`;
-    return blockedBy === last ? stop : `${stop}, and then: ${blockedBy}`;
+    const stop = `after ${stepsText(acts)} the operator would be blocked until this is resolved`;
+    return blockedBy === last ? stop : `${stop}: ${blockedBy}`;
   }
-  const all = acts === 0 ? 'nothing is left to do' : `${stepsText(acts)}, if nothing else happens`;
-  return `${all}; nothing was written`;
+  const all = acts === 0 ? 'no steps needed' : `${stepsText(acts)}, assuming nothing else changes`;
+  return `${all}; nothing was changed`;
 }
 
 function stepsText(count: number): string {

@@ -16,7 +16,7 @@ export type StatusFlags = {
   readonly output: 'text' | 'json';
 };
 
-/** `kubectl atomic status`: one group as a picture, many as a list; with -w as long as it is wanted. */
+/** `kubectl atomic status`: prints one cluster in detail, or several as a list. */
 export async function showStatus(
   name: string | undefined,
   flags: StatusFlags,
@@ -42,8 +42,8 @@ async function viewOf(
 
 function nothingText(everywhere: boolean, namespace: string): string {
   return everywhere
-    ? 'there is no AtomicCluster in any namespace'
-    : `there is no AtomicCluster in namespace ${namespace}: give another one with -n, or -A for all`;
+    ? 'no AtomicCluster found in any namespace'
+    : `no AtomicCluster found in namespace ${namespace}; use -n for another namespace, or -A for all`;
 }
 
 async function pictureView(cluster: AtomicClusterObject, ports: PluginPorts): Promise<View> {

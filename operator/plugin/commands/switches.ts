@@ -7,41 +7,41 @@ import type { Terminal } from '../io/terminal.ts';
 
 const FIELD_MANAGER = 'kubectl-atomic';
 
-/** The commands that set one field of a spec, and what each means for the group. */
+/** The commands that set one boolean spec field, with their help and result messages. */
 export const SWITCHES = {
   pause: {
     field: 'paused',
     value: true,
     done: 'paused',
-    description: 'Let the operator only watch; the members go on.',
-    then: 'the operator only watches; whatever was under way stays as it is',
+    description: 'Pause reconciliation; the members keep running.',
+    then: 'the operator only observes; any operation in progress is suspended',
   },
   resume: {
     field: 'paused',
     value: false,
     done: 'resumed',
-    description: 'Let the operator work again.',
-    then: 'the operator goes on',
+    description: 'Resume reconciliation.',
+    then: 'the operator continues reconciling',
   },
   hibernate: {
     field: 'hibernate',
     value: true,
     done: 'hibernating',
-    description: 'Stop all pods; disks and membership are kept.',
-    then: 'all pods end, and nothing is served until kubectl atomic wake',
+    description: 'Stop all pods; volumes and membership are kept.',
+    then: 'all pods terminate, and no requests are served until you run kubectl atomic wake',
   },
   wake: {
     field: 'hibernate',
     value: false,
     done: 'awake',
-    description: 'Start all pods of a hibernating group again.',
+    description: 'Start all pods of a hibernating cluster.',
     then: 'all members start at once',
   },
 } as const;
 
 export type SwitchName = keyof typeof SWITCHES;
 
-/** Sets the field; says so when it was set already. */
+/** Sets the spec field of a switch, or reports that it already has that value. */
 export async function setSwitch(
   which: SwitchName,
   name: string,
@@ -51,7 +51,7 @@ export async function setSwitch(
   const { spec = {}, status } = await findCluster(name, ports);
   const object = `${ATOMIC_CLUSTER.kind.toLowerCase()}.${ATOMIC_CLUSTER.group}/${name}`;
   if ((spec[field] ?? false) === value) {
-    terminal.print(`${object} unchanged (it is ${done})`);
+    terminal.print(`${object} unchanged (already ${done})`);
     return;
   }
   const { namespace } = ports;
@@ -62,7 +62,7 @@ export async function setSwitch(
   const isStopped = field === 'hibernate' && spec.paused === true;
   const isRecovering = value && conditionOf(status, 'RecoveryRequired')?.status === 'True';
   const hint = isStopped
-    ? 'but it is paused: nothing happens until kubectl atomic resume'
-    : `${then}${isRecovering ? '; its recovery stands still as well' : ''}`;
+    ? 'the cluster is paused, so this takes effect only after kubectl atomic resume'
+    : `${then}${isRecovering ? '; the recovery is suspended too' : ''}`;
   terminal.print(`${object} ${done}: ${hint}`);
 }

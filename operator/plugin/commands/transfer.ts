@@ -14,7 +14,7 @@ import type { Terminal } from '../io/terminal.ts';
 const CALL_TIMEOUT_MS = 5_000;
 const LOOK_AGAIN_MS = 200;
 
-/** `kubectl atomic transfer-leader`: hands leadership over, and waits until it has arrived. */
+/** `kubectl atomic transfer-leader`: transfers leadership and waits until the target is leader. */
 export async function transferLeader(
   name: string,
   { to, timeoutMs }: { readonly to: string; readonly timeoutMs: number },
@@ -25,13 +25,13 @@ export async function transferLeader(
   const heir = heirOf(look, to);
   const leader = leaderOf(look);
   if (leader === heir) {
-    terminal.print(`${to} leads already`);
+    terminal.print(`${to} is already the leader`);
     return;
   }
   const secret = secretToSend(await readSecret(authSecretName(name), ports));
   if (secret === '') {
-    const advice = 'the operator makes it anew';
-    throw new PluginError(`the Secret ${authSecretName(name)} is missing or empty: ${advice}`);
+    const advice = 'wait for the operator to recreate it';
+    throw new PluginError(`the Secret ${authSecretName(name)} is missing or empty; ${advice}`);
   }
   const tls = await readTls(look, ports);
   const pod = { namespace, name: podName(name, leader) };
@@ -40,10 +40,12 @@ export async function transferLeader(
   const peer = peerId({ namespace, name }, heir);
   await server.transferLeader(peer, CALL_TIMEOUT_MS);
   const { term } = await arrived(server, peer, { ports, timeoutMs });
-  terminal.print(`${to} leads in term ${String(term)}; before it was ${pod.name}`);
+  terminal.print(
+    `${to} is the leader in term ${String(term)}; the previous leader was ${pod.name}`,
+  );
 }
 
-/** The ordinal of a pod that may lead. */
+/** Returns the ordinal of pod `to`. @throws PluginError unless it is a participating voter. */
 function heirOf({ observed, status }: Look, to: string): number {
   const ordinal = ordinalOf(observed.name, to);
   const members = status.members ?? [];
@@ -51,12 +53,13 @@ function heirOf({ observed, status }: Look, to: string): number {
   const others = members.filter(({ votes }) => votes).map(({ name }) => name);
   if (ordinal === undefined || member?.votes !== true) {
     throw new PluginError(
-      `${to} is no voter of ${observed.name}: choose one of ${others.join(', ')}`,
+      `${to} is not a voter of ${observed.name}; choose one of ${others.join(', ')}`,
     );
   }
   if (member.state === 'Participating') return ordinal;
   throw new PluginError(
-    `${to} is ${member.state} and cannot lead now: see kubectl atomic explain ${observed.name} -n ${observed.namespace}`,
+    `${to} is ${member.state} and cannot become leader now; see kubectl atomic explain ` +
+      `${observed.name} -n ${observed.namespace}`,
   );
 }
 
@@ -64,7 +67,8 @@ function leaderOf({ observed: { name, namespace }, status: { leader } }: Look): 
   const ordinal = leader === undefined ? undefined : ordinalOf(name, leader);
   if (ordinal !== undefined) return ordinal;
   throw new PluginError(
-    `nobody leads ${name} that could hand over: see kubectl atomic explain ${name} -n ${namespace}`,
+    `cannot transfer leadership: ${name} has no leader; see kubectl atomic explain ${name} ` +
+      `-n ${namespace}`,
   );
 }
 
@@ -76,7 +80,7 @@ function readSecret(
   return withRight(right, () => api.get<SecretObject>(SECRETS, { namespace, name }));
 }
 
-/** What members with TLS are called with; undefined where the spec asks for none. */
+/** Returns the TLS settings for calling members, or undefined if the spec does not enable TLS. */
 async function readTls(
   { observed: { namespace, name, spec } }: Look,
   ports: PluginPorts,
@@ -87,11 +91,11 @@ async function readTls(
   const secret = await readSecret(secretName, ports);
   try {
     const identity = identityIn(secret, serverNames);
-    // A member may not have changed over yet.
+    // A member may not have switched to TLS yet.
     return { serverNames, mode: 'prefer', identity: { current: () => identity } };
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw new PluginError(`the Secret ${secretName} cannot be used: ${why}`);
+    throw new PluginError(`cannot use the Secret ${secretName}: ${why}`);
   }
 }
 
@@ -111,6 +115,7 @@ async function arrived(
     await delay(ports.clock, LOOK_AGAIN_MS, never);
   }
   throw new PluginError(
-    `the transfer was begun, but ${peer} does not lead after ${String(timeoutMs)} ms: see kubectl atomic status`,
+    `the transfer started, but ${peer} is not the leader after ${String(timeoutMs)} ms; see ` +
+      'kubectl atomic status',
   );
 }

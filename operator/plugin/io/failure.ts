@@ -1,17 +1,17 @@
 import { MembershipError } from '../../../client/index.ts';
 import { ApiError } from '../../controller/api-error.ts';
 
-/** A command that cannot do what it was asked for; printed as one sentence. Exit code 1. */
+/** An expected command failure, printed without a stack trace. Exit code 1. */
 export class PluginError extends Error {
   override readonly name = 'PluginError';
 }
 
-/** What the person typed makes no sense. Exit code 2. */
+/** Invalid command-line arguments. Exit code 2. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** The sentence and the exit code for what ended a command; undefined for faults in the program. */
+/** Returns the message and exit code for an expected error, or undefined for a bug. */
 export function endOf(
   error: unknown,
 ): { readonly message: string; readonly exitCode: 1 | 2 } | undefined {
@@ -26,12 +26,13 @@ export function endOf(
 
 function sentenceOf({ code, message }: ApiError): string {
   if (code === 0) {
-    const advice = 'try kubectl cluster-info, or choose another one with --context or --kubeconfig';
-    return `the API server cannot be reached (${message}): ${advice}`;
+    const advice =
+      'try kubectl cluster-info, or choose another cluster with --context or --kubeconfig';
+    return `cannot reach the API server: ${message}; ${advice}`;
   }
   if (code === 401) {
     const advice = 'log in again, or choose another user with --context or --kubeconfig';
-    return `the API server does not accept these credentials: ${advice}`;
+    return `the API server rejected the credentials; ${advice}`;
   }
   return message;
 }

@@ -2,21 +2,24 @@ import process from 'node:process';
 import { createInterface } from 'node:readline/promises';
 import { processOutput } from '../../../client/cli/process-output.ts';
 
-/** Where the commands write, and how they learn that they should stop. */
+/** The commands' access to standard input and output, signals and the exit code. */
 export type Terminal = {
   readonly print: (text: string) => void;
-  /** Complaints. */
+  /** Writes to standard error. */
   readonly warn: (text: string) => void;
-  /** Fires on Ctrl-C, SIGTERM, or when nobody reads the output any more. */
+  /** Returns a signal that aborts on Ctrl-C, on SIGTERM, or when the output pipe is closed. */
   readonly stopSignal: () => AbortSignal;
-  /** Takes over the whole screen; undefined when the output is no terminal. */
+  /** Switches to the alternate screen. Undefined when the output is not a terminal. */
   readonly openScreen: (() => Screen) | undefined;
-  /** The line that a person types after a question; undefined: none. No `ask`: nobody is there. */
+  /**
+   * Prompts for one line; resolves to undefined if the user cancels. The function itself is
+   * undefined when the session is not interactive.
+   */
   readonly ask: ((question: string) => Promise<string | undefined>) | undefined;
   readonly setExitCode: (code: number) => void;
 };
 
-/** A screen that is drawn anew as a whole; what was there before comes back when it is closed. */
+/** A full-screen display. Closing it restores the previous terminal contents. */
 export type Screen = { readonly draw: (text: string) => void; readonly close: () => void };
 
 const ENTER = '\u001b[?1049h\u001b[?25l';
@@ -50,7 +53,7 @@ export function processTerminal(): Terminal {
 async function ask(question: string): Promise<string | undefined> {
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   const closed = new AbortController();
-  // By Ctrl-C or Ctrl-D.
+  // Ctrl-C and Ctrl-D close the interface.
   lines.once('close', () => {
     closed.abort();
   });

@@ -7,15 +7,15 @@ import { withRight, type Right } from './permissions.ts';
 
 const RESOURCE = `${ATOMIC_CLUSTER.plural}.${ATOMIC_CLUSTER.group}`;
 
-/** AtomicClusters are not installed. */
+/** The AtomicCluster CRD is not installed. */
 class UnknownKind extends PluginError {}
 
-/** A right on AtomicClusters. */
+/** Returns the RBAC permission for `verb` on AtomicClusters. */
 export function clusterRight(verb: string, namespace: string | undefined): Right {
   return { verb, resource: RESOURCE, namespace };
 }
 
-/** @throws PluginError when there is none of that name, or the kind is not installed. */
+/** Gets an AtomicCluster. @throws PluginError if it does not exist or the CRD is not installed. */
 export async function findCluster(
   name: string,
   ports: Pick<PluginPorts, 'api' | 'namespace'>,
@@ -27,11 +27,14 @@ export async function findCluster(
   );
   if (found !== undefined) return found;
   throw new PluginError(
-    `there is no AtomicCluster ${name} in namespace ${namespace}: ${await othersText(ports)}`,
+    `AtomicCluster ${name} not found in namespace ${namespace}; ${await othersText(ports)}`,
   );
 }
 
-/** All of a namespace, or of all. @throws PluginError when the kind is not installed. */
+/**
+ * Lists the AtomicClusters in a namespace, or in all namespaces if it is undefined.
+ * @throws PluginError if the CRD is not installed.
+ */
 export async function listClusters(
   { api }: Pick<PluginPorts, 'api'>,
   namespace: string | undefined,
@@ -44,7 +47,8 @@ export async function listClusters(
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 404) throw error;
     throw new UnknownKind(
-      `this Kubernetes does not know AtomicClusters: install the chart atomic-operator, or choose another cluster with --context`,
+      'the AtomicCluster CRD is not installed; install the atomic-operator chart, or choose ' +
+        'another Kubernetes cluster with --context',
     );
   }
 }
@@ -53,10 +57,10 @@ async function othersText(ports: Pick<PluginPorts, 'api' | 'namespace'>): Promis
   try {
     const names = (await listClusters(ports, ports.namespace)).map(({ metadata }) => metadata.name);
     return names.length === 0
-      ? 'there are none at all; give its namespace with -n, or list all with status -A'
-      : `there are ${names.join(', ')}`;
+      ? 'the namespace has none; use -n for another namespace, or list all with status -A'
+      : `the namespace has ${names.join(', ')}`;
   } catch (error) {
     if (!(error instanceof PluginError) || error instanceof UnknownKind) throw error;
-    return 'look for it with status -A, or give its namespace with -n';
+    return 'search with status -A, or use -n for another namespace';
   }
 }

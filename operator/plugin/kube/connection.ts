@@ -10,7 +10,7 @@ import { forwardPort } from './port-forward.ts';
 import type { PluginPorts } from '../dependencies.ts';
 
 const PAGE_TIMEOUT_MS = 3_000;
-/** What the library makes up where nothing is configured. */
+/** The server address that client-node falls back to when it finds no kubeconfig. */
 const UNCONFIGURED = 'http://localhost:8080';
 
 export type ConnectionFlags = {
@@ -19,7 +19,7 @@ export type ConnectionFlags = {
   readonly namespace?: string;
 };
 
-/** The cluster that kubectl would talk to with the same flags and environment. */
+/** Connects to the cluster that kubectl would use with the same flags and environment. */
 export function connectTo(flags: ConnectionFlags): PluginPorts {
   const config = configOf(flags);
   const api = new ApiClient(config);
@@ -52,7 +52,7 @@ export function connectTo(flags: ConnectionFlags): PluginPorts {
   };
 }
 
-/** What was given on the command line, as it is typed again. */
+/** Formats the connection flags so that they can be pasted into a shell. */
 export function whereText({ namespace, context, kubeconfig }: ConnectionFlags): string {
   const flags = { '-n': namespace, '--context': context, '--kubeconfig': kubeconfig };
   return Object.entries(flags)
@@ -60,7 +60,7 @@ export function whereText({ namespace, context, kubeconfig }: ConnectionFlags): 
     .join(' ');
 }
 
-/** As a shell reads it as one word. */
+/** Quotes `text` as one shell word, if necessary. */
 function quoted(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
@@ -72,15 +72,17 @@ function configOf({ kubeconfig, context }: ConnectionFlags): KubeConfig {
     else config.loadFromFile(kubeconfig);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw new PluginError(`the kubeconfig cannot be read: ${why}; name another with --kubeconfig`);
+    throw new PluginError(
+      `cannot read the kubeconfig: ${why}; pass another file with --kubeconfig`,
+    );
   }
   if (config.getCurrentCluster()?.server === UNCONFIGURED) {
-    throw new PluginError('no kubeconfig is found: set KUBECONFIG, or name one with --kubeconfig');
+    throw new PluginError('no kubeconfig found; set KUBECONFIG or pass --kubeconfig');
   }
   if (context === undefined) return config;
   if (config.getContextObject(context) === null) {
     const names = config.getContexts().map(({ name }) => name);
-    throw new PluginError(`there is no context ${context}: choose one of ${names.join(', ')}`);
+    throw new PluginError(`context ${context} not found; choose one of ${names.join(', ')}`);
   }
   config.setCurrentContext(context);
   return config;

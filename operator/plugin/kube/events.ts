@@ -6,7 +6,7 @@ import type { Rights } from './permissions.ts';
 
 const SHOWN_MAX = 10;
 
-/** Something that was told of the cluster, or of a pod or volume of it. */
+/** A Kubernetes event about the cluster or one of its objects. */
 export type Told = {
   readonly atMs: number;
   readonly type: string;
@@ -16,16 +16,18 @@ export type Told = {
   readonly count: number;
 };
 
-/** As the operator writes them, and as older components of Kubernetes do. */
+/** An event with either the current fields or the deprecated ones that older components write. */
 type AnyEvent = KubernetesObject &
-  Partial<Pick<EventObject, 'type' | 'reason' | 'note' | 'regarding' | 'series'>> & {
-    /** Null in those that have the older fields. */
+  Partial<Pick<EventObject, 'type' | 'reason' | 'recordWatermark' | 'regarding' | 'series'>> & {
+    /** Null in events that use the deprecated fields. */
     readonly eventTime?: string | null;
     readonly deprecatedLastTimestamp?: string;
     readonly deprecatedCount?: number;
   };
 
-/** The last events of a cluster, and the warnings about its pods and volumes; newest last. */
+/**
+ * Returns a cluster's latest events, including warnings about its pods and volumes, oldest first.
+ */
 export async function eventsOf(
   { metadata }: KubernetesObject,
   { api }: Pick<PluginPorts, 'api'>,

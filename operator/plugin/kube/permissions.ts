@@ -1,43 +1,43 @@
 import { ApiError } from '../../controller/api-error.ts';
 import { PluginError } from '../io/failure.ts';
 
-/** A permission, as RBAC names it. */
+/** An RBAC permission. */
 export type Right = {
   readonly verb: string;
-  /** With its API group, such as `statefulsets.apps`. */
+  /** Includes the API group, such as `statefulsets.apps`. */
   readonly resource: string;
   readonly subresource?: string;
-  /** Undefined: of all namespaces, or of a kind that has none. */
+  /** Undefined for all namespaces, or for a cluster-scoped resource. */
   readonly namespace?: string | undefined;
 };
 
-/** The command by which a person sees whether they have it. */
+/** Returns the `kubectl auth can-i` command that checks a permission. */
 export function canI({ verb, resource, subresource, namespace }: Right): string {
   const of = subresource === undefined ? '' : ` --subresource=${subresource}`;
   const where = namespace === undefined ? '' : ` -n ${namespace}`;
   return `kubectl auth can-i ${verb} ${resource}${of}${where}`;
 }
 
-/** What cannot be told without a right. */
+/** The information that is unavailable without permission to read each resource. */
 const FOR_WANT_OF: Readonly<Record<string, string>> = {
   pods: 'the pods',
-  'pods/proxy': 'indexes and lag',
+  'pods/proxy': 'log indexes and lag',
   'statefulsets.apps': 'the StatefulSet',
   persistentvolumeclaims: 'the volumes',
   persistentvolumes: 'whether the nodes of volumes exist',
   nodes: 'whether the nodes of volumes exist',
   'events.events.k8s.io': 'the events',
-  'atomicclusterrecoveries.atomicraft.dev': 'the recovery that goes on',
+  'atomicclusterrecoveries.atomicraft.dev': 'the current recovery',
 };
 
-/** What was not seen, and the command that tells which right is missing. */
+/** Describes what a missing permission hides, with the command that checks the permission. */
 export function unseenText(right: Right): string {
   const { resource, subresource } = right;
   const what = subresource === undefined ? resource : `${resource}/${subresource}`;
-  return `${FOR_WANT_OF[what] ?? what}: you may not look, as ${canI(right)} tells`;
+  return `cannot show ${FOR_WANT_OF[what] ?? what}: permission denied; check with ${canI(right)}`;
 }
 
-/** What the person may do shows when it is tried; what they may not is kept, to be told once. */
+/** Records the permissions that optional requests were denied, so that each is reported once. */
 export class Rights {
   readonly #missing = new Map<string, Right>();
 
@@ -45,7 +45,9 @@ export class Rights {
     return [...this.#missing.values()];
   }
 
-  /** Undefined when the right is missing. @throws whatever else goes wrong. */
+  /**
+   * Runs `call`. On HTTP 403, records the permission and returns undefined; rethrows other errors.
+   */
   async attempt<T>(right: Right, call: () => Promise<T>): Promise<T | undefined> {
     try {
       return await call();
@@ -57,7 +59,7 @@ export class Rights {
   }
 }
 
-/** For what a command cannot do without. @throws PluginError when the right is missing. */
+/** Runs a request that the command requires. @throws PluginError if permission is denied. */
 export async function withRight<T>(right: Right, call: () => Promise<T>): Promise<T> {
   try {
     return await call();
@@ -67,7 +69,8 @@ export async function withRight<T>(right: Right, call: () => Promise<T>): Promis
     const what = subresource === undefined ? resource : `${resource}/${subresource}`;
     const where = namespace === undefined ? '' : ` in namespace ${namespace}`;
     throw new PluginError(
-      `you may not ${verb} ${what}${where}: ask for the permission; ${canI(right)} tells when you have it (${error.message})`,
+      `cannot ${verb} ${what}${where}: permission denied; ask an administrator for it, and ` +
+        `check with ${canI(right)} (${error.message})`,
     );
   }
 }

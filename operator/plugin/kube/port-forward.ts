@@ -7,14 +7,14 @@ import type { PodKey } from '../dependencies.ts';
 
 const LOOPBACK = '127.0.0.1';
 
-/** What is used of a WebSocket. */
+/** The part of the WebSocket interface that this file uses. */
 type Tunnel = { onclose: unknown; close(): void };
 
 /**
- * A port of this machine that leads to a port of a pod, through the API server; connections need no
- * route to the pod.
+ * Forwards a local port to a pod's port through the API server, so that no network route to the pod
+ * is needed.
  *
- * @throws ApiError when the API server does not let us.
+ * @throws ApiError if the API server rejects the port-forward.
  */
 export async function forwardPort(
   config: KubeConfig,
@@ -22,7 +22,7 @@ export async function forwardPort(
   port: number,
 ): Promise<{ readonly address: string } & AsyncDisposable> {
   const forward = new PortForward(config);
-  // Errors of later connections reach nobody: what is forbidden shows now.
+  // Errors of later connections cannot be reported to the caller, so probe for permission now.
   const probe = await openTunnel(forward, { pod, port }, new PassThrough(), new PassThrough());
   probe.close();
   const sockets = new Set<Socket>();
@@ -48,7 +48,7 @@ export async function forwardPort(
 
 type Target = { readonly pod: PodKey; readonly port: number };
 
-/** Either end closes the other. */
+/** Connects a local socket to a new tunnel. Closing either one closes the other. */
 async function join(forward: PortForward, target: Target, socket: Socket): Promise<void> {
   let tunnel: Tunnel | undefined;
   const end = (): void => {
@@ -62,7 +62,7 @@ async function join(forward: PortForward, target: Target, socket: Socket): Promi
     tunnel.onclose = end;
     if (socket.destroyed) end();
   } catch {
-    // The caller sees its connection end.
+    // The client sees the failure as a closed connection.
     end();
   }
 }
@@ -81,7 +81,7 @@ async function openTunnel(
   } catch (cause) {
     throw refusalOf(cause, `port ${String(port)} of pod ${name}`);
   }
-  if (!isTunnel(opened)) throw new TypeError('a port-forward without a connection');
+  if (!isTunnel(opened)) throw new TypeError('the port-forward returned no WebSocket');
   return opened;
 }
 
@@ -89,10 +89,10 @@ function isTunnel(value: unknown): value is Tunnel {
   return typeof value === 'object' && value !== null && 'close' in value;
 }
 
-/** What the WebSocket says when the upgrade fails is the HTTP status alone. */
+/** Converts a failed WebSocket upgrade, which reports only the HTTP status, to an ApiError. */
 function refusalOf(cause: unknown, target: string): ApiError {
   const { message = String(cause) } = cause as { readonly message?: string };
   const code = Number(/Unexpected server response: (\d{3})/.exec(message)?.[1] ?? 0);
-  const hint = code === 403 ? '; from Kubernetes 1.35 on it takes the verb create too' : '';
-  return new ApiError(`forwarding ${target}: ${message}${hint}`, { code, cause });
+  const hint = code === 403 ? '; Kubernetes 1.35 and later also require the verb create' : '';
+  return new ApiError(`cannot forward ${target}: ${message}${hint}`, { code, cause });
 }

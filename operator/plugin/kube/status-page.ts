@@ -31,17 +31,17 @@ const pageSchema = z.object({
   members: z.array(memberSchema),
 });
 
-/** What a server tells on its status page of the group, and of the other members it could ask. */
+/** A server's status page: its view of the group, and the status of the members it could reach. */
 export type Page = z.output<typeof pageSchema>;
 export type PageMember = Page['members'][number];
 
-/** The pages of pods by ordinal, and why others have none. */
+/** The status pages that were read and the errors for the other pods, both by ordinal. */
 export type Pages = {
   readonly read: ReadonlyMap<number, Page>;
   readonly silent: ReadonlyMap<number, string>;
 };
 
-/** Asks all pods at once. */
+/** Reads the status pages of all pods concurrently. */
 export async function readPages(
   pods: ReadonlyMap<number, PodKey>,
   { readPage }: Pick<PluginPorts, 'readPage'>,
@@ -56,9 +56,10 @@ export async function readPages(
       const answer = await rights.attempt(right, () => readPage(pod));
       if (answer !== undefined) read.set(ordinal, pageSchema.parse(answer));
     } catch (error) {
-      // Silence is an observation.
+      // An unreachable pod is part of the result, not a failure of the command.
       if (error instanceof ApiError) silent.set(ordinal, withoutRequest(error.message));
-      else if (error instanceof z.ZodError) silent.set(ordinal, 'its status page is unreadable');
+      else if (error instanceof z.ZodError)
+        silent.set(ordinal, 'the response has an unexpected format');
       else throw error;
     }
   };
@@ -66,7 +67,7 @@ export async function readPages(
   return { read, silent };
 }
 
-/** The request says nothing to whoever asked for a status. */
+/** Strips the request method and path, which are noise in the status output. */
 function withoutRequest(message: string): string {
   return message.replace(/^GET \S+: /, '');
 }

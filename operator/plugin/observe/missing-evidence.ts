@@ -5,34 +5,43 @@ import { podName } from '../../resources/names.ts';
 import { podTrouble } from './pod-error.ts';
 import { durationText } from '../render/text.ts';
 
-/** What the operator would have to see before it goes on. */
+/** Lists what the operator must observe before it continues. */
 export function missingEvidence(observed: Observed): readonly string[] {
   return [...facts(observed), ...members(observed), ...revisions(observed)];
 }
 
-/** Facts that must go on for a while before they are acted on. */
+/** Describes the facts that must hold for some time before the operator acts on them. */
 function facts({ facts: seen, spec, name }: Observed): readonly string[] {
   return [...seen.keys()].flatMap((fact) => {
     const [kind = '', ordinal = ''] = fact.split(':');
     const pod = `${name}-${ordinal}`;
-    const wait = (setting: string): string => `for ${setting} without a break`;
+    const wait = (setting: string): string => `continuously for ${setting}`;
     switch (kind) {
       case 'diskLost':
-        return `that the disk of ${pod} is another one, ${wait(durationText(PROOF_MS))}`;
+        return `${pod} to report a different disk, ${wait(durationText(PROOF_MS))}`;
       case 'absent':
       case 'claimLost':
-        return `that the node of the volume of ${pod} is gone, ${wait(`memberLossGracePeriod ${spec.memberLossGracePeriod}`)}`;
+        return (
+          `the node with the volume of ${pod} to be gone, ` +
+          `${wait(`memberLossGracePeriod ${spec.memberLossGracePeriod}`)}`
+        );
       case 'canary':
-        return `that a pod with the new template takes part, within canaryDeadline ${spec.updateStrategy.canaryDeadline}`;
+        return (
+          'a pod with the new template to participate within canaryDeadline ' +
+          `${spec.updateStrategy.canaryDeadline}`
+        );
       case 'noLeader':
-        return `a leader; quorumLossGracePeriod ${spec.disasterRecovery.quorumLossGracePeriod} without one counts as the loss of the quorum`;
+        return (
+          'a leader; the quorum counts as lost after quorumLossGracePeriod ' +
+          `${spec.disasterRecovery.quorumLossGracePeriod} without one`
+        );
       default:
         return [];
     }
   });
 }
 
-/** Members, present and to come, that do not take part. */
+/** Describes the current and desired members that are not participating. */
 function members(observed: Observed): readonly string[] {
   const { spec, group, status, name } = observed;
   if (spec.hibernate) return [];
@@ -41,11 +50,14 @@ function members(observed: Observed): readonly string[] {
   const wanted = Array.from({ length: spec.replicas }, (_, ordinal) => podName(name, ordinal));
   return [...new Set([...voters, ...wanted])].flatMap((pod) => {
     const why = absenceOf(observed, Number(pod.slice(name.length + 1)));
-    return why === undefined ? [] : `that ${pod} takes part: ${why}`;
+    return why === undefined ? [] : `${pod} to participate: ${why}`;
   });
 }
 
-/** Why a member does not take part; undefined when it does, or cannot without a leader. */
+/**
+ * Returns why a member is not participating. Returns undefined if it is, or if only the lack of a
+ * leader prevents it.
+ */
 function absenceOf(observed: Observed, ordinal: number): string | undefined {
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return undefined;
@@ -53,21 +65,19 @@ function absenceOf(observed: Observed, ordinal: number): string | undefined {
   const silence = silenceOf(pod);
   if (silence !== undefined) return silence;
   if (observed.group === undefined) return undefined;
-  if (voter === undefined) return 'it is no voter yet';
-  if (hasLostDisk(voter, pod)) return 'its disk is not the one that it had';
-  return 'the leader has not heard from it lately, or it is far behind';
+  if (voter === undefined) return 'it is not a voter yet';
+  if (hasLostDisk(voter, pod)) return 'its disk has been replaced';
+  return 'it has not responded to the leader recently, or it is far behind';
 }
 
 function silenceOf(pod: PodView | undefined): string | undefined {
   const isSilent = pod?.report === undefined;
-  return podTrouble(pod) ?? (isSilent ? 'its server does not answer' : undefined);
+  return podTrouble(pod) ?? (isSilent ? 'its server is not responding' : undefined);
 }
 
 function revisions({ statefulSet, pods, name }: Observed): readonly string[] {
   const revision = statefulSet?.updateRevision;
   if (revision === undefined) return [];
   const outdated = pods.filter((pod) => pod.revision !== revision);
-  return outdated.map(
-    ({ ordinal }) => `that ${podName(name, ordinal)} runs the newest template: it has an older one`,
-  );
+  return outdated.map(({ ordinal }) => `${podName(name, ordinal)} to run the latest template`);
 }

@@ -27,26 +27,26 @@ import { listRecoveries, recoveryRight, underWay } from '../recover/find-recover
 import { Rights, type Right } from '../kube/permissions.ts';
 import { seenReplicas } from './observed-group.ts';
 
-/** What the operator would see and decide, as far as the person's rights reach. */
+/** What the operator would observe and plan, as far as the user's permissions allow. */
 export type Look = {
   readonly cluster: AtomicClusterObject;
   readonly observed: Observed;
   readonly plan: Plan;
-  /** By what is seen; where that is not whole, what the operator has noted. */
+  /** Computed from the observation, or the operator's recorded status if `isComplete` is false. */
   readonly status: Omit<AtomicClusterStatus, 'conditions'>;
   readonly pages: Pages;
-  /** Whether everything in Kubernetes could be read that a plan is made from. */
+  /** Whether all namespaced Kubernetes objects that the planner needs could be read. */
   readonly isWhole: boolean;
   readonly missingRights: readonly Right[];
 };
 
-/** A cluster as it would be after somebody has changed its spec. */
+/** Hypothetical changes to the spec. */
 export type Goal = {
   readonly replicas?: number | undefined;
   readonly version?: string | undefined;
 };
 
-/** Looks at one cluster. `volumes`: also whether the nodes of its volumes exist. */
+/** Observes one cluster. With `volumes`, also checks whether the nodes of its volumes exist. */
 export async function lookAt(
   cluster: AtomicClusterObject,
   ports: PluginPorts,
@@ -88,7 +88,7 @@ function withGoal(cluster: AtomicClusterObject, { replicas, version }: Goal): At
   return { ...cluster, spec: { ...cluster.spec, ...change } };
 }
 
-/** The recovery that goes on; a cluster that needs none is not asked for one. */
+/** Returns the recovery in progress. Makes no request unless RecoveryRequired is true. */
 async function readRecovery(
   { metadata: { name, namespace = '' }, status }: AtomicClusterObject,
   { api }: PluginPorts,
@@ -128,7 +128,7 @@ async function readObjects(
   return { ...found, volumes: lookup?.volumes, nodes: lookup?.nodes, nodesByName: undefined };
 }
 
-/** Undefined where the person may not look: then nobody knows whether a node is gone. */
+/** Reads the volumes and nodes. Returns undefined without permission, so node loss is unknown. */
 async function readVolumes(
   claims: readonly ClaimObject[],
   api: PluginPorts['api'],
@@ -165,7 +165,7 @@ function growthRefusal({ status }: AtomicClusterObject): string | undefined {
   return status?.conditions?.find(({ reason }) => reason === 'ExpansionRejected')?.message;
 }
 
-/** What the operator has told of the certificates: a person may not have to read the Secret. */
+/** Takes the certificate state from the TLSReady condition, so the user needs no Secret access. */
 function toldCertificate({ status }: AtomicClusterObject): Observed['certificate'] {
   const { reason = '', message = '' } = conditionOf(status, 'TLSReady') ?? {};
   return isCertificateReason(reason) ? { reason, message } : undefined;
@@ -179,14 +179,15 @@ type WithImage = StatefulSetObject & {
   };
 };
 
-/** Where the spec names no image it is the operator's, which the StatefulSet has. */
+/** Returns the StatefulSet's image, which is the operator's default if the spec names none. */
 function liveImage(statefulSet: WithImage | undefined): ImageName {
   return imageName(statefulSet?.spec?.template?.spec?.containers?.[0]?.image ?? '');
 }
 
 /**
- * The template that the operator would want. It may build templates otherwise than this program: a
- * goal that changes nothing about the pods changes nothing about their template either.
+ * Returns the hash of the pod template that the operator would use. The operator's version may
+ * build templates differently from this plugin, so a goal that does not affect the pods keeps the
+ * operator's hash.
  */
 function wantedTemplate(
   { namespace, name, templateHash: wanted, certificate }: Observation,
@@ -202,7 +203,7 @@ function wantedTemplate(
   return toldTemplate(cluster, statefulSet) ?? wanted;
 }
 
-/** The hash that the operator goes by, if what it has told of the pods is still about this spec. */
+/** Returns the operator's template hash, if MembersUpToDate refers to the current generation. */
 function toldTemplate(
   { metadata, status = {} }: AtomicClusterObject,
   statefulSet: StatefulSetObject | undefined,

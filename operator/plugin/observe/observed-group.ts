@@ -15,7 +15,7 @@ import {
 } from '../../resources/names.ts';
 import type { Page, PageMember } from '../kube/status-page.ts';
 
-/** The disk of a voter that the operator reports as lost. */
+/** Placeholder incarnation for a voter whose disk the operator reports as lost. */
 const LOST_DISK = 'lost';
 const NEVER_HEARD = -1;
 
@@ -36,12 +36,13 @@ type Disk = Pick<
 
 const NOTHING_KNOWN = GetStatusResponse.decode(new Uint8Array());
 const EMPTY_REPORT = GetReplicaResponse.decode(new Uint8Array());
-/** Whose servers do not say what they are. */
+/** Member states in which the server does not return its status. */
 const SILENT: readonly MemberState['state'][] = ['Unreachable', 'DiskCorrupt'];
 
 /**
- * The servers of a cluster as their status pages show them, completed by what the operator has
- * noted; without any page as the operator has noted alone. They can be asked, and do nothing.
+ * Returns read-only replicas backed by the servers' status pages and completed from the
+ * AtomicCluster status. If no page was read, they use that status alone. Calls that would change a
+ * server are rejected.
  */
 export function seenReplicas(
   cluster: AtomicClusterObject,
@@ -61,7 +62,8 @@ export function seenReplicas(
 
 function onlyAsked(seen: SeenGroup, ordinal: number | undefined): Replica {
   const damaged = ordinal === undefined ? undefined : seen.damagedDisk(ordinal);
-  const refuse = (): Promise<never> => Promise.reject(new Error('only its status is known here'));
+  const refuse = (): Promise<never> =>
+    Promise.reject(new Error("the plugin's read-only replica has no result for this call"));
   return {
     status: ({ linearizable }) => {
       const status = ordinal === undefined ? undefined : seen.statusOf(ordinal, linearizable);
@@ -85,7 +87,7 @@ class SeenGroup {
   readonly #name: ClusterName;
   readonly #cluster: AtomicClusterObject;
   readonly #pages: ReadonlyMap<number, Page>;
-  /** That of the leader, else of the newest term. */
+  /** The leader's page, or else a page with the highest term. */
   readonly #best: Page | undefined;
   readonly #leader: number | undefined;
 
@@ -99,7 +101,10 @@ class SeenGroup {
     this.#best = (this.#leader === undefined ? undefined : pages.get(this.#leader)) ?? newest;
   }
 
-  /** Undefined for a server that does not answer, or not as a leader with a quorum if it must. */
+  /**
+   * Returns a server's status. Returns undefined if the server is not responding, or if
+   * `linearizable` is set and it is not a leader with a quorum.
+   */
   statusOf(ordinal: number, linearizable: boolean): ReplicaStatus | undefined {
     if (!this.#answers(ordinal)) return undefined;
     const isLeader = ordinal === this.#leader;
@@ -116,11 +121,11 @@ class SeenGroup {
     };
   }
 
-  /** What its server would say of a disk that the operator reports as damaged. */
+  /** Returns the report that a server would give if the operator lists its disk as corrupt. */
   damagedDisk(ordinal: number): GetReplicaResponse | undefined {
     if (this.#noted(ordinal)?.state !== 'DiskCorrupt') return undefined;
     const own = { peerId: peerId(this.#name, ordinal), incarnation: this.#incarnationOf(ordinal) };
-    return { ...EMPTY_REPORT, ...own, damage: 'the operator has seen that it is damaged' };
+    return { ...EMPTY_REPORT, ...own, damage: 'the operator reports this disk as corrupt' };
   }
 
   #versionOf(ordinal: number): string {
@@ -146,7 +151,7 @@ class SeenGroup {
       outgoingPeers: inRole('outgoing'),
       learners: inRole('learner'),
       configurationIndex: index,
-      // A change that is under way is not committed yet, in one part or the other.
+      // During a membership change, the latest configuration (joint or new) is not committed yet.
       committedConfigurationIndex: best?.changing === true ? Math.max(0, index - 1) : index,
     };
   }
@@ -200,7 +205,7 @@ class SeenGroup {
     return others.length + 1 >= quorumOf(voters.length);
   }
 
-  /** The leader's page knows; without one it is what the operator has noted. */
+  /** Time since the member's last contact: from the leader's page, else from the recorded state. */
   #contactMs(ordinal: number): number {
     const leader = this.#leader;
     if (leader !== undefined && this.#pages.has(leader)) {
@@ -213,7 +218,7 @@ class SeenGroup {
     return this.#best?.members.find(({ peer }) => this.#ordinalOf(peer) === ordinal);
   }
 
-  /** A server's own word, else what another one heard from it. */
+  /** Returns the member's entry on its own page, or else on another member's page. */
   #live(ordinal: number): PageMember | undefined {
     const own = this.#pages.get(ordinal)?.members.find(({ self }) => self);
     if (own !== undefined) return own;

@@ -1,7 +1,7 @@
 import type { PodView } from '../../observation/observed.ts';
 
-/** Why a pod cannot be heard, as far as Kubernetes knows; undefined: it runs. */
+/** Returns why a pod is not running according to Kubernetes, or undefined if it is running. */
 export function podTrouble(pod: PodView | undefined): string | undefined {
   if (pod === undefined) return 'it has no pod';
-  return pod.deleting ? 'its pod is being stopped' : pod.trouble;
+  return pod.deleting ? 'its pod is terminating' : pod.trouble;
 }

@@ -9,7 +9,7 @@ import type { PageMember } from '../kube/status-page.ts';
 import { podTrouble } from './pod-error.ts';
 import { unseenText } from '../kube/permissions.ts';
 
-/** One member as a person sees it; what is not known is left out. */
+/** One member in the status output. Unknown values are omitted. */
 export type MemberPicture = {
   readonly pod: string;
   readonly node?: string;
@@ -18,19 +18,19 @@ export type MemberPicture = {
   readonly votes: boolean;
   readonly version?: string;
   readonly appliedIndex?: number;
-  /** Entries that the leader has committed and it has not applied. */
+  /** Number of entries that the leader has committed and this member has not applied. */
   readonly lag?: number;
-  /** Milliseconds since it last answered the leader. */
+  /** Milliseconds since the member last responded to the leader. */
   readonly lastContactMs?: number;
-  /** Why it does not run, or does not answer. */
+  /** Why the member is not running or not responding. */
   readonly trouble?: string;
 };
 
-/** A group at one moment: the output of `status -o json`. */
+/** The state of one cluster. This is the output of `status -o json`. */
 export type Picture = {
   readonly namespace: string;
   readonly name: string;
-  /** The reason of the condition Ready. */
+  /** The reason of the Ready condition. */
   readonly status: string;
   readonly message: string;
   readonly leader?: string;
@@ -42,9 +42,9 @@ export type Picture = {
   readonly version?: string;
   readonly operation?: NonNullable<AtomicClusterStatus['operation']>;
   readonly members: readonly MemberPicture[];
-  /** What is not as it should be. */
+  /** Unhealthy conditions and other problems that need attention, one line each. */
   readonly amiss: readonly string[];
-  /** What this picture lacks, and the command that tells which right is missing. */
+  /** Information that is omitted for lack of a permission, with the command that checks it. */
   readonly unseen: readonly string[];
 };
 
@@ -58,7 +58,9 @@ export function pictureOf(look: Look): Picture {
     namespace: observed.namespace,
     name: observed.name,
     status: ready?.reason ?? 'Unknown',
-    message: ready?.message ?? 'the operator has not looked at it yet: does it run?',
+    message:
+      ready?.message ??
+      'the operator has not reconciled this cluster yet; check that it is running',
     ...known({ leader, term, voters, quorum, faultTolerance, committedIndex }),
     ...known({ version: noted.version, operation: noted.operation }),
     members: (group.members ?? []).map((member) => memberPicture(look, member, committedIndex)),
@@ -93,7 +95,7 @@ function memberPicture(
   };
 }
 
-/** What the pages tell of a member: its own word, with what the leader knows of it. */
+/** Returns a member's own status page entry, with the last contact time from the leader's page. */
 function liveMember({ pages, observed }: Look, ordinal: number): PageMember | undefined {
   const own = pages.read.get(ordinal)?.members.find(({ self }) => self);
   const leader = observed.group?.leader;
@@ -119,7 +121,7 @@ function troubleOf(
   if (!isWhole || ordinal === undefined) return undefined;
   const silence = pages.silent.get(ordinal);
   const isHeard = silence === undefined;
-  return podTrouble(pod) ?? (isHeard ? undefined : `its status page does not answer: ${silence}`);
+  return podTrouble(pod) ?? (isHeard ? undefined : `cannot read its status page: ${silence}`);
 }
 
 function amissOf({ cluster, observed }: Look): readonly string[] {
@@ -129,14 +131,18 @@ function amissOf({ cluster, observed }: Look): readonly string[] {
   const aside = observed.claims.filter(({ quarantinedAt }) => quarantinedAt !== undefined);
   const { name, spec } = observed;
   return [
-    ...(isBehind ? ['the operator has not seen the newest spec yet: does it run?'] : []),
+    ...(isBehind
+      ? ['the operator has not observed the latest spec yet; check that it is running']
+      : []),
     ...conditionsAmiss(cluster).map(
       ({ type, reason, message }) => `${type} (${reason}): ${message}`,
     ),
     ...recoveryAdvice(cluster),
     ...aside.map(
       ({ ordinal, quarantinedAt = '' }) =>
-        `volume ${claimName(name, ordinal)} is set aside since ${quarantinedAt.slice(0, 19)}Z, kept ${spec.storage.retention.quarantineTTL}`,
+        `volume ${claimName(name, ordinal)} has been quarantined since ` +
+        `${quarantinedAt.slice(0, 19)}Z and is kept for ` +
+        `${spec.storage.retention.quarantineTTL}`,
     ),
   ];
 }

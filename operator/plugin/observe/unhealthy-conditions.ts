@@ -5,7 +5,7 @@ import type { AtomicClusterObject } from '../../observation/kubernetes-objects.t
 
 type Condition = NonNullable<AtomicClusterStatus['conditions']>[number];
 
-/** The status of each condition that a person should look at. */
+/** For each condition type, the status that needs an administrator's attention. */
 const AMISS: Readonly<Partial<Record<ConditionType, string>>> = {
   Stalled: 'True',
   QuorumLost: 'True',
@@ -18,7 +18,7 @@ const AMISS: Readonly<Partial<Record<ConditionType, string>>> = {
   TLSReady: 'False',
 };
 
-/** The conditions that are not as they should be, each thing that is said once. */
+/** Returns the unhealthy conditions, leaving out those that repeat an earlier message. */
 export function conditionsAmiss({ status }: AtomicClusterObject): readonly Condition[] {
   const amiss = (status?.conditions ?? []).filter(
     ({ type, status: is, reason }) => AMISS[type as ConditionType] === is && reason !== 'Disabled',
@@ -29,33 +29,33 @@ export function conditionsAmiss({ status }: AtomicClusterObject): readonly Condi
 }
 
 type Decision = {
-  /** What is waited for. */
+  /** Replaces the condition's message; says what the recovery is waiting for. */
   readonly why: string;
-  /** What a person does first, and the command of `kubectl atomic recover` for it. */
+  /** The administrator's first step, and the `kubectl atomic recover` subcommand for it. */
   readonly advice: string;
   readonly command: 'plan' | 'status';
 };
 
-/** A recovery that goes on only when a person has decided. */
+/** The RecoveryRequired reasons that need a decision from an administrator. */
 const DECISIONS: Readonly<Partial<Record<ReasonOf<'RecoveryRequired'>, Decision>>> = {
   MajorityLost: {
-    why: 'a majority is lost, and no recovery is under way',
-    advice: 'see what can be done',
+    why: 'a majority is lost, and no recovery is in progress',
+    advice: 'review the options',
     command: 'plan',
   },
   Incomplete: {
-    why: 'a recovery waits for you: there is no plan yet, for a disk could not be read',
-    advice: 'see which one, and what can be done',
+    why: 'the recovery needs your decision: there is no plan yet because a disk could not be read',
+    advice: 'see which disk, and review the options',
     command: 'plan',
   },
   PlanReady: {
-    why: 'a recovery waits for you: it has a plan that nobody has approved',
-    advice: 'read what loses nothing, and what the plan would do',
+    why: 'the recovery needs your decision: its plan has not been approved',
+    advice: 'review the lossless alternatives and the plan',
     command: 'plan',
   },
   ReadOnly: {
-    why: 'a recovery waits for you: only reads are served until you decide',
-    advice: 'take writes again, or go back',
+    why: 'the recovery needs your decision: the cluster is read-only until then',
+    advice: 'reopen for writes, or roll back',
     command: 'status',
   },
 };
@@ -65,7 +65,7 @@ function decisionOf({ type, reason, status }: Condition): Decision | undefined {
   return isRequired ? DECISIONS[reason as keyof typeof DECISIONS] : undefined;
 }
 
-/** What a person does about a recovery that waits for them. */
+/** Returns the suggested command if a recovery needs an administrator's decision. */
 export function recoveryAdvice({ metadata, status }: AtomicClusterObject): readonly string[] {
   const condition = conditionOf(status, 'RecoveryRequired');
   const decision = condition && decisionOf(condition);

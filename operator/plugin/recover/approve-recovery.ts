@@ -17,7 +17,7 @@ export type ApproveFlags = {
   readonly timeout: number;
 };
 
-/** `kubectl atomic recover approve`: a person has read the plan and wants it carried out. */
+/** `kubectl atomic recover approve`: approves a plan and follows its execution. */
 export async function approveRecovery(
   name: string,
   flags: ApproveFlags,
@@ -39,7 +39,7 @@ export async function approveRecovery(
     acceptUnfenced: [...acceptUnfenced],
     ...(reopen !== undefined && { reopen }),
   };
-  // Judged again: the facts may have changed while the person was thinking.
+  // Validate again: the plan may have changed while the confirmation prompt was open.
   const said = await say(name, (now) => judge(now) && words, ports);
   terminal.print(`plan ${hash} of ${said.metadata.name} is approved`);
   if (!flags.wait) return;
@@ -47,12 +47,16 @@ export async function approveRecovery(
   const states = [...early, 'Completed'] as const;
   const reached = await follow(said, { states, timeoutMs }, tools);
   if (stateOf(reached) === 'ReadOnly' && !(await untilReachable(reached, tools))) {
-    terminal.print('Kubernetes does not send clients there yet: no member that serves is ready');
+    terminal.print(
+      "the Service does not route clients to the recovered cluster yet: no survivor's pod is ready",
+    );
   }
   tellEnd(reached, tools);
 }
 
-/** The name says which cluster is meant: a command that was pasted may have gone to another one. */
+/**
+ * Asks the user to type the cluster name, because a pasted command may target the wrong cluster.
+ */
 async function confirm(
   { spec }: RecoveryObject,
   plan: RecoveryPlan,
@@ -61,9 +65,11 @@ async function confirm(
   if (terminal.ask === undefined) return;
   const name = spec?.clusterName ?? '';
   const loss = lossText(plan, ports.clock.wallTime().getTime());
-  const question = `${ports.namespace}/${name} goes on with ${survivorsText(plan)}\nmay be lost: ${loss}\ntype the name of the cluster to approve this: `;
+  const question =
+    `${ports.namespace}/${name} will continue with ${survivorsText(plan)}\npossible data loss: ` +
+    `${loss}\ntype the cluster name to approve: `;
   const answer = (await terminal.ask(question))?.trim() ?? '';
   if (answer === name) return;
-  const why = answer === '' ? 'it was not confirmed' : `${answer} is not ${name}`;
-  throw new PluginError(`${why}: nothing was approved, nothing was changed`);
+  const why = answer === '' ? 'not confirmed' : `${answer} does not match ${name}`;
+  throw new PluginError(`${why}; the plan was not approved and nothing was changed`);
 }

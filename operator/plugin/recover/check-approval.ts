@@ -5,18 +5,19 @@ import { commandText, isApproved, lineOf, stateOf } from './find-recovery.ts';
 import { approveFlags } from './next-steps.ts';
 import { refusal } from './rejection.ts';
 
-/** What a person says with an approval. */
+/** The values that an administrator submits with an approval. */
 export type Approval = {
-  /** Hash of the plan that was read. */
+  /** Hash of the plan that the administrator reviewed. */
   readonly hash: string;
   readonly acceptUnfenced: readonly string[];
-  /** Id of the cluster, as it is now. */
+  /** The cluster's current ID. */
   readonly clusterID: string;
 };
 
 /**
- * The plan, if all that it needs was said; undefined when this very plan is approved already. The
- * operator would refuse the same, but an approval counts once. @throws PluginError
+ * Validates an approval and returns its plan, or undefined if that plan is already approved. The
+ * operator makes the same checks, but an approval that it rejects uses up the recovery.
+ * @throws PluginError if the approval is invalid.
  */
 export function judgeApproval(
   recovery: RecoveryObject,
@@ -27,25 +28,29 @@ export function judgeApproval(
   const { name } = recovery.metadata;
   if (approvedPlanHash === approval.hash) return undefined;
   if (isApproved(recovery)) {
-    const how = { what: 'see how far it is', command: commandText('status', clusterName, ports) };
-    throw refusal(`${name} carries out plan ${approvedPlanHash ?? ''}, and no other`, how);
+    const how = { what: 'to see its progress', command: commandText('status', clusterName, ports) };
+    throw refusal(
+      `${name} is already executing plan ${approvedPlanHash ?? ''} and cannot execute another`,
+      how,
+    );
   }
   const look = {
-    what: 'read the plan as it is now',
+    what: 'to review the current plan',
     command: commandText('plan', clusterName, ports),
   };
   const { plan } = recovery.status ?? {};
   if (plan === undefined || stateOf(recovery) !== 'Planned') {
-    throw refusal(`${name} has no plan to approve, it is ${lineOf(recovery)}`, look);
+    throw refusal(`${name} has no plan to approve; it is ${lineOf(recovery)}`, look);
   }
   const objection = objectionTo(plan, approval, { clusterName, now: ports.clock.wallTime() });
   if (objection !== undefined) throw refusal(objection, look);
   const unnamed = plan.needsAcceptUnfenced.filter((one) => !approval.acceptUnfenced.includes(one));
   if (unnamed.length === 0) return plan;
   throw refusal(
-    `${unnamed.join(', ')} may still run, and serve clients that reach them: stop them for good, or accept it by name`,
+    `${unnamed.join(', ')} may still be running and serving clients; stop them permanently, ` +
+      'or accept the risk with --accept-unfenced',
     {
-      what: 'if you accept it',
+      what: 'to accept the risk',
       command: commandText('approve', clusterName, ports, ...approveFlags(plan)),
     },
   );
@@ -57,11 +62,14 @@ function objectionTo(
   { clusterName, now }: { readonly clusterName: string; readonly now: Date },
 ): string | undefined {
   if (hash !== approval.hash) {
-    return `the plan of ${clusterName} is ${hash}, not ${approval.hash}: what it was made of has changed, or it is of another cluster`;
+    return (
+      `the plan for ${clusterName} is ${hash}, not ${approval.hash}: the observed state has ` +
+      'changed, or the hash belongs to another cluster'
+    );
   }
   if (clusterID !== approval.clusterID) {
-    return `plan ${hash} is of cluster ${clusterID}, and ${clusterName} is ${approval.clusterID} now`;
+    return `plan ${hash} is for cluster ID ${clusterID}, but ${clusterName} now has ID ${approval.clusterID}`;
   }
   if (Date.parse(expiresAt) > now.getTime()) return undefined;
-  return `plan ${hash} expired at ${expiresAt}, and it is ${now.toISOString().slice(0, 19)}Z here`;
+  return `plan ${hash} expired at ${expiresAt} (this machine's clock shows ${now.toISOString().slice(0, 19)}Z)`;
 }

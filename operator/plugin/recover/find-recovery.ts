@@ -14,12 +14,12 @@ export type RecoveryState = NonNullable<RecoveryStatus['state']>;
 
 type Ports = Pick<PluginPorts, 'api' | 'namespace' | 'where'>;
 
-/** A right on recoveries. */
+/** Returns the RBAC permission for `verb` on AtomicClusterRecoveries. */
 export function recoveryRight(verb: string, namespace: string): Right {
   return { verb, resource: `${plural}.${group}`, namespace };
 }
 
-/** All recoveries of a cluster, the oldest first. @throws ApiError */
+/** Lists all recoveries of a cluster, oldest first. @throws ApiError */
 export async function listRecoveries(
   { namespace, name }: ClusterName,
   api: PluginPorts['api'],
@@ -28,7 +28,7 @@ export async function listRecoveries(
   return items.filter(({ spec }) => spec?.clusterName === name).sort(byAge);
 }
 
-/** As `listRecoveries`, for what cannot do without. @throws PluginError */
+/** Like `listRecoveries`. @throws PluginError if permission or the CRD is missing. */
 export async function recoveriesOf(
   cluster: string,
   { api, namespace }: Pick<PluginPorts, 'api' | 'namespace'>,
@@ -40,17 +40,17 @@ export async function recoveriesOf(
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 404) throw error;
     throw new PluginError(
-      'this Kubernetes does not know AtomicClusterRecoveries: upgrade its resource definitions (deploy/crd.yaml)',
+      'the AtomicClusterRecovery CRD is not installed; upgrade the CRDs (deploy/crd.yaml)',
     );
   }
 }
 
-/** The one that goes on; the operator sees to it that there are not two. */
+/** Returns the oldest unfinished recovery. The operator runs only one at a time. */
 export function underWay(all: readonly RecoveryObject[]): RecoveryObject | undefined {
   return all.find((one) => !isFinished(one));
 }
 
-/** The one that a person must mean. @throws PluginError when none goes on. */
+/** Returns the recovery that a command applies to. @throws PluginError if none is in progress. */
 export async function recoveryToAct(cluster: string, ports: Ports): Promise<RecoveryObject> {
   const all = await recoveriesOf(cluster, ports);
   const found = underWay(all);
@@ -59,18 +59,20 @@ export async function recoveryToAct(cluster: string, ports: Ports): Promise<Reco
   const ended =
     last === undefined ? '' : ` (the last one, ${last.metadata.name}, is ${stateOf(last)})`;
   throw new PluginError(
-    `no recovery of ${cluster} is under way${ended}, nothing was changed; if ${cluster} has lost its majority: ${commandText('plan', cluster, ports)}`,
+    `no recovery of ${cluster} is in progress${ended}; nothing was changed; if ${cluster} ` +
+      `has lost its majority, run ${commandText('plan', cluster, ports)}`,
   );
 }
 
-/** A cluster whose operator may act. @throws PluginError */
+/** Gets an AtomicCluster. @throws PluginError if it is paused or hibernating. */
 export async function findActive(name: string, ports: Ports): Promise<AtomicClusterObject> {
   const cluster = await findCluster(name, ports);
   const { paused = false, hibernate = false } = cluster.spec ?? {};
   if (!paused && !hibernate) return cluster;
-  const [why, remedy] = paused ? ['is paused', 'resume'] : ['hibernates', 'wake'];
+  const [why, remedy] = paused ? ['is paused', 'resume'] : ['is hibernating', 'wake'];
   throw new PluginError(
-    `${name} ${why}, nothing would be done and nothing was changed; first: kubectl atomic ${remedy} ${name} ${ports.where}`,
+    `${name} ${why}, so the operator would not act; nothing was changed; first run kubectl ` +
+      `atomic ${remedy} ${name} ${ports.where}`,
   );
 }
 
@@ -78,27 +80,29 @@ export function stateOf({ status }: RecoveryObject): RecoveryState {
   return status?.state ?? 'Detected';
 }
 
-/** Where a recovery is, in one line. */
+/** Formats the state and message of a recovery as one line. */
 export function lineOf(recovery: RecoveryObject): string {
   return `${stateOf(recovery)}: ${messageOf(recovery)}`;
 }
 
-/** What the operator says of it, without the ways out that stand in a list of their own. */
+/** Returns the status message without the lossless alternatives, which are printed separately. */
 export function messageOf({ status }: RecoveryObject): string {
-  const { message = 'the operator has not looked at it yet' } = status ?? {};
-  return message.replace(/; without any loss: .*/s, '');
+  const { message = 'the operator has not reconciled this recovery yet' } = status ?? {};
+  return message.replace(/; lossless alternatives: .*/s, '');
 }
 
 export function isApproved({ spec }: RecoveryObject): boolean {
   return (spec?.approvedPlanHash ?? '') !== '';
 }
 
-/** It is approved, and nothing makes sure that whoever did so may: the operator holds still. */
+/**
+ * Whether the operator is holding an approved plan because approval permissions are not enforced.
+ */
 export function isUnguarded({ status }: RecoveryObject): boolean {
   return status?.conditions?.some(({ reason }) => reason === 'ApprovalUnguarded') ?? false;
 }
 
-/** A command of `kubectl atomic recover`, as it can be pasted. */
+/** Formats a `kubectl atomic recover` command that can be pasted into a shell. */
 export function commandText(
   command: string,
   cluster: string,

@@ -10,21 +10,22 @@ import { commandText, isUnguarded, lineOf, stateOf, type RecoveryState } from '.
 import { stepLines } from './recovery-text.ts';
 
 const LOOK_AGAIN_MS = 500;
-/** An operator that runs looks every few seconds. */
+/** How long to wait for the operator to observe a change. It normally takes a few seconds. */
 const HEARD_WITHIN_MS = 60_000;
 
 export type Tools = { readonly ports: PluginPorts; readonly terminal: Terminal };
 
 type Destination = {
   readonly states: readonly RecoveryState[];
-  /** From here on nothing leads there any more. */
+  /** States from which none of `states` can be reached. */
   readonly tooLate?: readonly RecoveryState[];
   readonly timeoutMs: number;
 };
 
 /**
- * Waits until a recovery is where it should be, and tells every change before that. Whoever stops
- * looking stops nothing else. @throws PluginError when it does not get there, or not in time.
+ * Polls a recovery until it reaches one of `states`, and prints each change on the way.
+ * Interrupting the command does not stop the recovery.
+ * @throws PluginError on timeout or interruption, or if the recovery cannot reach those states.
  */
 export async function follow(
   said: RecoveryObject,
@@ -36,41 +37,46 @@ export async function follow(
   const tell = changeTeller({ ports, terminal });
   while (!stop.aborted) {
     const look = await lookQuietly(said, ports);
-    if (look.type === 'heard') {
+    if (look.type === 'observed') {
       if (states.includes(stateOf(look.recovery))) return look.recovery;
       requireWay(look.recovery, tooLate, ports);
     }
-    if (look.type !== 'unheard') tell(look.line);
+    if (look.type !== 'pending') tell(look.line);
     const why = endOfPatience(look, ports.clock.now() - startMs, timeoutMs);
     if (why !== undefined) throw new PluginError(`${said.metadata.name} ${why}`);
     await delay(ports.clock, LOOK_AGAIN_MS, stop);
   }
   const again = commandText('status', said.spec?.clusterName ?? '', ports);
-  throw new PluginError(`${said.metadata.name} goes on without you; look again with ${again}`);
+  throw new PluginError(
+    `${said.metadata.name} continues in the background; check it with ${again}`,
+  );
 }
 
 function endOfPatience(look: Look, elapsedMs: number, timeoutMs: number): string | undefined {
   const elapsed = durationText(elapsedMs);
-  if (look.type === 'unheard' && elapsedMs >= Math.min(HEARD_WITHIN_MS, timeoutMs)) {
-    return `was not looked at by the operator for ${elapsed}; what was said stands, and counts once it runs: ${OPERATOR_PODS}`;
+  if (look.type === 'pending' && elapsedMs >= Math.min(HEARD_WITHIN_MS, timeoutMs)) {
+    return (
+      `has not been reconciled for ${elapsed}; your change is saved and takes effect when the ` +
+      `operator runs; check it with ${OPERATOR_PODS}`
+    );
   }
   if (elapsedMs < timeoutMs) return undefined;
-  const where = look.type === 'heard' ? `is ${look.line}` : 'cannot be seen';
-  return `${where}; it goes on, but ${elapsed} are over`;
+  const where = look.type === 'observed' ? `is ${look.line}` : 'cannot be read';
+  return `${where}; timed out after ${elapsed}, but the recovery continues`;
 }
 
-/** Where it has come to, and what a person can do there. */
+/** Prints the state that a recovery has reached and the possible next steps. */
 export function tellEnd(recovery: RecoveryObject, { ports, terminal }: Tools): void {
   const { where, clock } = ports;
   const steps = stepLines(recovery, { where, nowMs: clock.wallTime().getTime() });
   const isReadOnly = stateOf(recovery) === 'ReadOnly';
   const line = isReadOnly
-    ? 'ReadOnly: reads are served again, writes wait for you'
+    ? 'ReadOnly: the cluster serves reads again; writes are disabled until you reopen it'
     : lineOf(recovery);
   terminal.print([line, ...steps].join('\n'));
 }
 
-/** @throws PluginError when it cannot get where it should by itself. */
+/** @throws PluginError if the recovery cannot reach the target state without intervention. */
 function requireWay(
   recovery: RecoveryObject,
   tooLate: readonly RecoveryState[],
@@ -84,34 +90,37 @@ function requireWay(
 }
 
 type Look =
-  | { readonly type: 'heard'; readonly recovery: RecoveryObject; readonly line: string }
-  /** The operator has not looked at it since a person has said something. */
-  | { readonly type: 'unheard' }
-  | { readonly type: 'away'; readonly line: string };
+  | { readonly type: 'observed'; readonly recovery: RecoveryObject; readonly line: string }
+  /** The operator has not observed the latest spec change yet. */
+  | { readonly type: 'pending' }
+  | { readonly type: 'unavailable'; readonly line: string };
 
-/** An API server that is away for a moment ends nothing. */
+/** Gets the recovery. An API error is returned as a result, so that polling continues. */
 async function lookQuietly(
   { metadata: { name, generation = 1 } }: RecoveryObject,
   { api, namespace }: PluginPorts,
 ): Promise<Look> {
   try {
     const found = await api.get<RecoveryObject>(ATOMIC_CLUSTER_RECOVERY, { namespace, name });
-    if (found === undefined) throw new PluginError(`${name} is gone: somebody deleted it`);
+    if (found === undefined) throw new PluginError(`${name} has been deleted`);
     const isHeard = (found.status?.observedGeneration ?? 0) >= generation;
-    if (!isHeard) return { type: 'unheard' };
-    return { type: 'heard', recovery: found, line: lineOf(found) };
+    if (!isHeard) return { type: 'pending' };
+    return { type: 'observed', recovery: found, line: lineOf(found) };
   } catch (error) {
     const end = endOf(error);
     if (error instanceof PluginError || end === undefined) throw error;
-    return { type: 'away', line: `cannot be seen, but goes on: ${end.message}` };
+    return {
+      type: 'unavailable',
+      line: `cannot read the recovery, which continues regardless: ${end.message}`,
+    };
   }
 }
 
-/** Lines with the time, those alone that are new. */
+/** Returns a function that prints a timestamped line unless it repeats the previous one. */
 function changeTeller({ ports, terminal }: Tools): (line: string) => void {
   let last = '';
   return (line) => {
-    // How long there has been no leader is new each time.
+    // The Detected message contains the time without a leader, so it changes on every poll.
     const news = line.startsWith('Detected') ? 'Detected' : line;
     if (news === last) return;
     last = news;

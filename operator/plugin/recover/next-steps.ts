@@ -10,17 +10,17 @@ import {
   type RecoveryState,
 } from './find-recovery.ts';
 
-/** What a person can do, and the command that does it. */
+/** A suggested action and the command that performs it. */
 export type NextStep = { readonly what: string; readonly command: string };
 
-/** Where and when somebody looks. */
+/** The connection flags for suggested commands, and the wall-clock time in milliseconds. */
 export type Place = Pick<PluginPorts, 'where'> & { readonly nowMs: number };
 
 type MakeStep = (what: string, command: string, ...flags: readonly string[]) => NextStep;
 
 const UNREAD: ReadonlySet<RecoveryReplica['state']> = new Set(['Silent', 'Starting', 'Corrupt']);
 
-/** What leads on first, the way back last; empty where waiting is all. */
+/** Returns the administrator's options, forward before rollback. Empty if there is only waiting. */
 export function nextSteps(recovery: RecoveryObject, place: Place): readonly NextStep[] {
   const cluster = recovery.spec?.clusterName ?? '';
   const step: MakeStep = (what, command, ...flags) => ({
@@ -28,20 +28,29 @@ export function nextSteps(recovery: RecoveryObject, place: Place): readonly Next
     command: commandText(command, cluster, place, ...flags),
   });
   if (isUnguarded(recovery)) {
-    return [step('have approvals guarded, then give this one up and make another plan', 'abort')];
+    return [
+      step(
+        'install the approval guard policy, then abort this recovery and create a new plan',
+        'abort',
+      ),
+    ];
   }
   return STEPS[stateOf(recovery)]?.(recovery, step, place) ?? [];
 }
 
 type StepsOf = (recovery: RecoveryObject, step: MakeStep, place: Place) => readonly NextStep[];
 
-const giveUp: StepsOf = (_, step) => [step('give it up, as long as nothing was reset', 'abort')];
-const goBack: StepsOf = (_, step) => [step('go back to what was before', 'rollback')];
+const giveUp: StepsOf = (_, step) => [
+  step('to abort (possible until the reset is committed)', 'abort'),
+];
+const goBack: StepsOf = (_, step) => [
+  step('to roll back to the state before the recovery', 'rollback'),
+];
 const beginAnew: StepsOf = (_, step) => [
-  step('as long as the majority is missing, look for another plan', 'plan'),
+  step('to create a new plan if the majority is still missing', 'plan'),
 ];
 
-/** In the other states a person can only wait. */
+/** Next steps by state. In the other states the administrator can only wait. */
 const STEPS: Readonly<Partial<Record<RecoveryState, StepsOf>>> = {
   Planned: plannedSteps,
   Incomplete: incompleteSteps,
@@ -64,13 +73,14 @@ function plannedSteps(
   const { plan } = recovery.status ?? {};
   if (plan === undefined || isApproved(recovery)) return [];
   if (Date.parse(plan.expiresAt) <= nowMs) {
-    const what = 'the plan has expired, and the operator has not renewed it; see whether it runs';
+    const what =
+      'the plan has expired and the operator has not renewed it; check that the operator is running';
     return [{ what, command: OPERATOR_PODS }];
   }
-  return [step('have the plan carried out', 'approve', ...approveFlags(plan))];
+  return [step('to approve the plan', 'approve', ...approveFlags(plan))];
 }
 
-/** All that a plan needs to be told. */
+/** Returns the flags that `recover approve` needs for this plan. */
 export function approveFlags({
   hash,
   needsAcceptUnfenced,
@@ -82,13 +92,14 @@ export function approveFlags({
 function incompleteSteps({ spec, status }: RecoveryObject, step: MakeStep): readonly NextStep[] {
   const { replicas = [], conditions = [] } = status ?? {};
   if (conditions.some(({ reason }) => reason === 'Rejected')) {
-    return [step('let the operator choose the survivors', 'plan', '--survivors', 'all')];
+    return [step('to let the operator choose the survivors', 'plan', '--survivors', 'all')];
   }
   const unread = replicas.filter(({ state }) => UNREAD.has(state)).map(({ name }) => name);
-  // Without any disk there is nothing to go on with.
+  // A recovery needs at least one readable disk.
   if (unread.length === 0 || !replicas.some(({ state }) => state === 'Read')) return [];
   const missing = [...new Set([...(spec?.acceptMissing ?? []), ...unread])].join(',');
-  const what = 'if they are lost for good, go on without what only they hold';
+  const what =
+    'if the unreadable members are permanently lost, to continue without the data that only they hold';
   return [step(what, 'plan', '--accept-missing', missing)];
 }
 
@@ -96,7 +107,7 @@ function readOnlySteps({ spec }: RecoveryObject, step: MakeStep): readonly NextS
   const { resolution } = spec ?? {};
   if (resolution === 'Reopen' || resolution === 'RollBack') return [];
   return [
-    step('if your data is right, take writes again; after that there is no way back', 'reopen'),
-    step('if it is not, go back to what was before', 'rollback'),
+    step('if the data is correct, to enable writes (this cannot be undone)', 'reopen'),
+    step('otherwise, to roll back to the state before the recovery', 'rollback'),
   ];
 }

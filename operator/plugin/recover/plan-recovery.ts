@@ -23,7 +23,7 @@ import { refusal } from './rejection.ts';
 import { requireApprover, say } from './say.ts';
 
 export type PlanRecoveryFlags = {
-  /** Empty: the operator chooses. */
+  /** An empty list lets the operator choose. */
   readonly survivors?: readonly string[];
   readonly acceptMissing?: readonly string[];
   readonly timeout: number;
@@ -32,7 +32,9 @@ export type PlanRecoveryFlags = {
 
 type Wishes = { readonly survivors?: string[]; readonly acceptMissing?: string[] };
 
-/** `kubectl atomic recover plan`: what the operator would do to bring a lost group back. */
+/**
+ * `kubectl atomic recover plan`: requests and prints a plan for recovering from a lost majority.
+ */
 export async function planRecovery(
   name: string,
   { survivors, acceptMissing, timeout: timeoutMs, output }: PlanRecoveryFlags,
@@ -45,7 +47,7 @@ export async function planRecovery(
     ...(acceptMissing !== undefined && { acceptMissing: [...acceptMissing] }),
   };
   const asked = await askFor(cluster, wishes, ports);
-  // What comes before a plan is news, not the answer.
+  // Progress goes to standard error, so that standard output holds only the plan.
   const news = { ...terminal, print: terminal.warn };
   const states = ['Planned', 'Incomplete'] as const;
   const found = await follow(asked, { states, timeoutMs }, { ports, terminal: news });
@@ -57,7 +59,7 @@ export async function planRecovery(
   throw new PluginError(`there is no plan for ${name} yet`);
 }
 
-/** The recovery under way with these wishes, or a new one. */
+/** Applies the options to the recovery in progress, or creates a recovery with them. */
 async function askFor(
   cluster: AtomicClusterObject,
   wishes: Wishes,
@@ -84,12 +86,15 @@ async function askFor(
     );
   } catch (error) {
     if (!(error instanceof ApiError) || !error.isConflict) throw error;
-    // The operator was faster.
+    // The operator created the recovery first.
     return askFor(cluster, wishes, ports);
   }
 }
 
-/** What to say; undefined: nothing new. @throws PluginError when it would not be heard. */
+/**
+ * Validates the options and returns the spec patch, or undefined if there is nothing to set.
+ * @throws PluginError if the operator would ignore or reject the options.
+ */
 function judgeWishes(
   recovery: RecoveryObject,
   wishes: Wishes,
@@ -99,15 +104,15 @@ function judgeWishes(
   const cluster = spec?.clusterName ?? '';
   if (isApproved(recovery) || isBegun(stateOf(recovery))) {
     throw refusal(
-      `a plan is being carried out: ${metadata.name} is ${stateOf(recovery)}, and no other can be made beside it`,
-      { what: 'see how far it is', command: commandText('status', cluster, ports) },
+      `cannot create a plan while another is being executed: ${metadata.name} is ${stateOf(recovery)}`,
+      { what: 'to see its progress', command: commandText('status', cluster, ports) },
     );
   }
   for (const name of wishes.survivors ?? []) {
     const found = status?.replicas?.find((one) => one.name === name);
     if (found === undefined || found.state === 'Read') continue;
-    throw refusal(`${name} cannot be a survivor, its disk is ${found.state}: ${found.reason}`, {
-      what: 'let the operator choose',
+    throw refusal(`${name} cannot be a survivor: its disk is ${found.state}: ${found.reason}`, {
+      what: 'to let the operator choose the survivors',
       command: commandText('plan', cluster, ports, '--survivors', 'all'),
     });
   }
@@ -115,12 +120,12 @@ function judgeWishes(
   return Object.keys(wishes).length === 0 ? undefined : wishes;
 }
 
-/** @throws PluginError for a name that the inventory does not have. */
+/** @throws PluginError if a pod is not in the recovery's inventory. */
 function requireKnown({ spec, status }: RecoveryObject, pods: readonly string[] = []): void {
   const members = status?.replicas?.map(({ name }) => name);
   const strange = pods.filter((pod) => members?.includes(pod) === false);
   if (members === undefined || strange.length === 0) return;
-  const text = `${spec?.clusterName ?? ''} has no member ${strange.join(', ')}, nothing was changed`;
+  const text = `${spec?.clusterName ?? ''} has no member ${strange.join(', ')}; nothing was changed`;
   throw new PluginError(`${text}; its members are ${members.join(', ')}`);
 }
 
@@ -128,21 +133,25 @@ function requireMembers(cluster: string, pods: readonly string[]): void {
   const strange = pods.filter((pod) => ordinalOf(cluster, pod) === undefined);
   if (strange.length === 0) return;
   throw new PluginError(
-    `${strange.join(', ')} is no member of ${cluster}: members are called ${cluster}-0, ${cluster}-1; nothing was changed`,
+    `${strange.join(', ')} is not a member of ${cluster}: members are named ${cluster}-0, ` +
+      `${cluster}-1 and so on; nothing was changed`,
   );
 }
 
-/** A status is as old as the operator's last look, and the operator may be lost with the majority. */
+/**
+ * Throws if the cluster has a leader or was never bootstrapped. Asks the recorded leader directly,
+ * because the status is stale if the operator went down with the majority.
+ */
 async function requireLost(
   { metadata: { name }, status }: AtomicClusterObject,
   { namespace, readPage }: Pick<PluginPorts, 'namespace' | 'readPage'>,
 ): Promise<void> {
   const { leader, lineage } = status ?? {};
   const refused = (why: string): PluginError =>
-    new PluginError(`nothing is to be recovered, and nothing was changed: ${why}`);
-  if (lineage === undefined) throw refused('the group has not begun yet');
+    new PluginError(`no recovery is needed: ${why}; nothing was changed`);
+  if (lineage === undefined) throw refused('the cluster has not been bootstrapped yet');
   if (leader === undefined) return;
   const pod = new Map([[0, { namespace, name: leader }]]);
   const { read } = await readPages(pod, { readPage }, new Rights());
-  if (typeof read.get(0)?.leader === 'string') throw refused(`${leader} leads ${name}`);
+  if (typeof read.get(0)?.leader === 'string') throw refused(`${leader} is the leader of ${name}`);
 }

@@ -3,48 +3,53 @@ import { durationText } from '../render/text.ts';
 
 type Row = readonly [name: string, text: string];
 
-/** What a plan does and what it costs, for somebody who has never seen one. */
+/** Describes a plan and its risks for a reader who is new to recoveries. */
 export function planRows(plan: RecoveryPlan, nowMs: number): readonly Row[] {
   const { uncommitted, needsAcceptUnfenced } = plan;
   const unfenced = needsAcceptUnfenced.join(', ');
   return [
-    ['goes on with', `${survivorsText(plan)}; the others join anew, with empty disks`],
-    ['may be lost', lossText(plan, nowMs)],
+    ['survivors', `${survivorsText(plan)}; the other members rejoin with empty disks`],
+    ['possible data loss', lossText(plan, nowMs)],
     ...rowIf(
       unfenced !== '',
-      'beware',
-      `${unfenced} may still run: clients that reach them read old data, and what they write is lost`,
+      'warning',
+      `${unfenced} may still be running: clients that reach them read stale data, and their ` +
+        'writes are lost',
     ),
     ...rowIf(
       uncommitted > 0,
       'also kept',
-      `${String(uncommitted)} entries of the log that may never have been confirmed`,
+      `${String(uncommitted)} log entries that may never have been acknowledged`,
     ),
   ];
 }
 
-/** What matters only before a plan is approved. */
+/** Returns the rows that are shown only before the plan is approved. */
 export function offerRows({ hash, expiresAt }: RecoveryPlan): readonly Row[] {
   return [
     [
-      'way back',
-      'at first only reads are served; until you have writes taken again, all can be put back as it is now',
+      'rollback',
+      'the cluster is read-only at first; until you reopen it for writes, you can roll back ' +
+        'to the current state',
     ],
-    ['plan', `${hash}, to be approved before ${expiresAt}`],
+    ['plan', `${hash}, must be approved before ${expiresAt}`],
   ];
 }
 
 export function survivorsText({ survivors }: RecoveryPlan): string {
-  return `${survivors.join(', ')}${survivors.length === 1 ? ' alone' : ''}`;
+  return `${survivors.join(', ')}${survivors.length === 1 ? ' only' : ''}`;
 }
 
-/** What was confirmed to clients and may be gone, in one sentence. */
+/** Describes in one sentence which acknowledged writes may be lost. */
 export function lossText({ kept, loss }: RecoveryPlan, nowMs: number): string {
   const { what, seenAt } = kept;
-  if (what === 'Everything') return 'nothing that was ever confirmed to a client';
+  if (what === 'Everything') return 'none; every acknowledged write is kept';
   if (what === 'Unknown' || seenAt === undefined) return loss;
   const ago = durationText(nowMs - Date.parse(seenAt));
-  return `writes confirmed after ${seenAt} (${ago} ago) that had reached only the others; all earlier ones are kept`;
+  return (
+    `writes acknowledged after ${seenAt} (${ago} ago) that reached only the other members; all ` +
+    'earlier writes are kept'
+  );
 }
 
 function rowIf(holds: boolean, ...row: Row): readonly Row[] {

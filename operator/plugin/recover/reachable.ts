@@ -7,13 +7,13 @@ import type { PluginPorts } from '../dependencies.ts';
 import type { Tools } from './follow.ts';
 
 const LOOK_AGAIN_MS = 250;
-/** The readiness probe of a pod looks every two seconds. */
+/** Long enough for several readiness probes, which run every two seconds. */
 const PATIENCE_MS = 15_000;
 const FORBIDDEN = 403;
 
 /**
- * Waits until clients reach a member that serves again: Kubernetes sends them there only when it has
- * seen that its pod is ready. False: it has not, and it has had time enough.
+ * Waits until a survivor's pod is ready, because the Service routes clients only to ready pods.
+ * Returns false on timeout or interruption.
  */
 export async function untilReachable(
   { status }: RecoveryObject,
@@ -29,7 +29,7 @@ export async function untilReachable(
   return false;
 }
 
-/** True also for whoever may not see pods. */
+/** Also returns true if the user lacks permission to read pods. */
 async function isAnyReady(
   pods: readonly string[],
   { api, namespace }: PluginPorts,
@@ -41,7 +41,7 @@ async function isAnyReady(
     return found.some(isReady);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    // An API server that is away for a moment is asked again.
+    // Any other API error may be temporary, so the caller retries.
     return error.code === FORBIDDEN;
   }
 }

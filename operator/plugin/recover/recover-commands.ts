@@ -7,17 +7,17 @@ import { RESOLUTIONS, resolveRecovery, type ResolutionName } from './resolve-rec
 
 const TIMEOUT = '10m';
 
-/** What the commands share with the rest of the program. */
+/** Helpers that the main program shares with the `recover` subcommands. */
 export type Shared = {
   readonly tools: (command: Command) => Tools;
   readonly outputOption: () => Option;
   readonly timeoutOption: (description: string, value: string) => Option;
 };
 
-/** `kubectl atomic recover`: everything that a person says about a lost majority. */
+/** Builds `kubectl atomic recover` and its subcommands. */
 export function recoverCommand(shared: Shared): Command {
   const command = new Command('recover').description(
-    'Bring a group back that has lost its majority: plan, approve, reopen. Until then rollback goes back.',
+    'Recover a cluster that has lost its majority: plan, approve, then reopen or rollback.',
   );
   command.addCommand(planCommand(shared));
   command.addCommand(approveCommand(shared));
@@ -31,11 +31,15 @@ export function recoverCommand(shared: Shared): Command {
 function planCommand({ tools, outputOption, timeoutOption }: Shared): Command {
   const command = new Command('plan')
     .argument('<NAME>')
-    .option('--survivors <pods>', 'go on with these alone; all: with all that can', survivorsOf)
-    .option('--accept-missing <pods>', 'go on without what only these hold', podsOf)
+    .option(
+      '--survivors <pods>',
+      'keep only these members; "all" keeps every usable member',
+      survivorsOf,
+    )
+    .option('--accept-missing <pods>', 'give up the data that only these members hold', podsOf)
     .addOption(timeoutOption('how long to wait for the plan', TIMEOUT))
     .addOption(outputOption())
-    .description('Tell what loses nothing, what else would be done, and what that may lose.');
+    .description('Show the lossless alternatives, the recovery plan and its possible data loss.');
   return command.action((name: string) =>
     planRecovery(name, command.opts<PlanRecoveryFlags>(), tools(command)),
   );
@@ -44,18 +48,22 @@ function planCommand({ tools, outputOption, timeoutOption }: Shared): Command {
 function approveCommand({ tools, timeoutOption }: Shared): Command {
   const command = new Command('approve')
     .argument('<NAME>')
-    .requiredOption('--plan <hash>', 'the plan that you have read')
-    .option('--accept-unfenced <pods>', 'these may still run, and serve old data', podsOf)
+    .requiredOption('--plan <hash>', 'hash of the plan that you reviewed')
+    .option(
+      '--accept-unfenced <pods>',
+      'accept that these members may still serve stale data',
+      podsOf,
+    )
     .addOption(
-      new Option('--reopen <how>', 'Manual: reads only until you say so').choices([
+      new Option('--reopen <mode>', 'Manual: stay read-only until recover reopen').choices([
         'Manual',
         'Automatic',
       ]),
     )
-    .option('-y, --yes', 'do not ask for the name of the cluster')
-    .option('--no-wait', 'end once it is said')
-    .addOption(timeoutOption('how long to follow it', TIMEOUT))
-    .description('Have the plan that you have read carried out.');
+    .option('-y, --yes', 'do not ask for confirmation')
+    .option('--no-wait', 'exit as soon as the approval is saved')
+    .addOption(timeoutOption('how long to wait for the recovery', TIMEOUT))
+    .description('Approve a plan, so that the operator executes it.');
   return command.action((name: string) =>
     approveRecovery(name, command.opts<ApproveFlags>(), tools(command)),
   );
@@ -64,8 +72,8 @@ function approveCommand({ tools, timeoutOption }: Shared): Command {
 function resolveCommand(which: ResolutionName, { tools, timeoutOption }: Shared): Command {
   const command = new Command(which)
     .argument('<NAME>')
-    .option('--no-wait', 'end once it is said')
-    .addOption(timeoutOption('how long to follow it', TIMEOUT))
+    .option('--no-wait', 'exit as soon as the request is saved')
+    .addOption(timeoutOption('how long to wait for the recovery', TIMEOUT))
     .description(RESOLUTIONS[which].description);
   return command.action((name: string) => {
     const flags = command.opts<{ readonly wait: boolean; readonly timeout: number }>();
@@ -76,9 +84,9 @@ function resolveCommand(which: ResolutionName, { tools, timeoutOption }: Shared)
 function statusCommand({ tools, outputOption }: Shared): Command {
   const command = new Command('status')
     .argument('<NAME>')
-    .option('-w, --watch', 'go on: drawn anew, or without a terminal what changes')
+    .option('-w, --watch', 'keep watching; without a terminal, print only changes')
     .addOption(outputOption())
-    .description('Show where a recovery is, its plan, and what you can do.');
+    .description('Show the state of the recovery, its plan and the next steps.');
   return command.action((name: string) => {
     const flags = command.opts<{ readonly output: 'text' | 'json'; readonly watch?: boolean }>();
     return showRecovery(name, flags, tools(command));
@@ -92,5 +100,5 @@ function survivorsOf(text: string): readonly string[] {
 function podsOf(text: string): readonly string[] {
   const names = text.split(',').map((name) => name.trim());
   if (names.every((name) => /^[a-z0-9][a-z0-9-]*$/.test(name))) return names;
-  throw new InvalidArgumentError('expected names of pods, such as counters-0,counters-1.');
+  throw new InvalidArgumentError('expected pod names, such as counters-0,counters-1.');
 }

@@ -6,7 +6,7 @@ import { lineOf, recoveriesOf, stateOf, underWay } from './find-recovery.ts';
 import type { Tools } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
 
-/** `kubectl atomic recover status`: the recovery that goes on, or ended last. */
+/** `kubectl atomic recover status`: prints the recovery in progress, or else the latest one. */
 export async function showRecovery(
   name: string,
   flags: { readonly output: 'text' | 'json'; readonly watch?: boolean },
@@ -18,9 +18,7 @@ export async function showRecovery(
     const all = await recoveriesOf(name, ports);
     const found = underWay(all) ?? lastOf(all);
     if (found === undefined) {
-      throw new PluginError(
-        `there has been no recovery of ${name} in namespace ${ports.namespace}`,
-      );
+      throw new PluginError(`no recovery of ${name} found in namespace ${ports.namespace}`);
     }
     const nowMs = ports.clock.wallTime().getTime();
     const text = recoveryText(found, cluster, { where: ports.where, nowMs, disks: true });
@@ -29,7 +27,7 @@ export async function showRecovery(
   await showView(look, flags, tools);
 }
 
-/** One that was refused beside another tells nothing of what became of the group. */
+/** Returns the latest recovery, skipping any that failed without a plan, such as a duplicate. */
 function lastOf(all: readonly RecoveryObject[]): RecoveryObject | undefined {
   const isRefused = (one: RecoveryObject): boolean =>
     stateOf(one) === 'Failed' && one.status?.plan === undefined;

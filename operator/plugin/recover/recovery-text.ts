@@ -13,14 +13,14 @@ const COLUMNS: readonly Column<RecoveryReplica>[] = [
   { name: 'MEMBER', cell: ({ name }) => name },
   { name: 'DISK', cell: ({ state }) => state },
   { name: 'TERM', cell: ({ lastLog }) => lastLog?.term, right: true },
-  { name: 'LOG END', cell: ({ lastLog }) => lastLog?.index, right: true },
+  { name: 'LAST INDEX', cell: ({ lastLog }) => lastLog?.index, right: true },
   { name: 'COMMITTED', cell: ({ commitIndex }) => commitIndex, right: true },
-  { name: 'WHY', cell: ({ reason }) => (reason === '' ? undefined : reason) },
+  { name: 'REASON', cell: ({ reason }) => (reason === '' ? undefined : reason) },
 ];
 
 /**
- * A recovery for somebody who has never seen one: what loses nothing comes first, then what would be
- * done and what that costs, and last what to do next. With `disks`, also what it was made of.
+ * Formats a recovery for a reader who is new to recoveries: lossless alternatives first, then the
+ * plan and its risks, then the next steps. With `disks`, the disk inventory is included.
  */
 export function recoveryText(
   recovery: RecoveryObject,
@@ -29,10 +29,10 @@ export function recoveryText(
 ): string {
   const { replicas = [] } = recovery.status ?? {};
   const sections: readonly (readonly [string, readonly string[]])[] = [
-    ['what the disks held', disks && replicas.length > 0 ? tableText(COLUMNS, replicas) : []],
-    ['try this first: it loses nothing', isOpen(recovery) ? waysOf(recovery, cluster) : []],
+    ['Disks:', disks && replicas.length > 0 ? tableText(COLUMNS, replicas) : []],
+    ['Try these first (no data loss):', isOpen(recovery) ? waysOf(recovery, cluster) : []],
     planSection(recovery, place),
-    ['what you do next', haltLines(cluster, place) ?? endLines(recovery, cluster, place)],
+    ['Next steps:', haltLines(cluster, place) ?? endLines(recovery, cluster, place)],
   ];
   return [
     ...headLines(recovery, place),
@@ -42,7 +42,7 @@ export function recoveryText(
   ].join('\n');
 }
 
-/** An operator that may do nothing carries nothing out, whatever a person says. */
+/** Returns how to resume a paused or hibernating cluster, or undefined if it is active. */
 function haltLines(
   { metadata: { name }, spec }: AtomicClusterObject,
   { where }: Place,
@@ -51,11 +51,14 @@ function haltLines(
   if (!paused && !hibernate) return undefined;
   const [why, remedy] = paused
     ? ['the operator is paused', 'resume']
-    : ['the group sleeps', 'wake'];
-  return [`${why}, and nothing goes on; first:`, `  kubectl atomic ${remedy} ${name} ${where}`];
+    : ['the cluster is hibernating', 'wake'];
+  return [
+    `${why}, so the recovery cannot continue; first run:`,
+    `  kubectl atomic ${remedy} ${name} ${where}`,
+  ];
 }
 
-/** After the end of a recovery only a group without a leader needs anybody. */
+/** Returns the next steps. A finished recovery has some only if the cluster is not available. */
 function endLines(
   recovery: RecoveryObject,
   { metadata: { name }, status }: AtomicClusterObject,
@@ -67,12 +70,12 @@ function endLines(
   const steps = stepLines(recovery, place);
   if (available === undefined || steps.length > 0) return steps;
   return [
-    'nobody leads the group now; see why:',
+    'the cluster has no leader; to find out why:',
     `  kubectl atomic explain ${name} ${place.where}`,
   ];
 }
 
-/** Nothing was decided, so that everything is still to be had. */
+/** Whether the recovery is neither approved nor finished, so all options are still available. */
 function isOpen(recovery: RecoveryObject): boolean {
   const state = stateOf(recovery);
   return !isApproved(recovery) && !isBegun(state) && !isFinal(state);
@@ -84,7 +87,7 @@ function headLines(recovery: RecoveryObject, { nowMs }: Place): readonly string[
   const lacks = isOpen(recovery) ? lackOf(recovery) : undefined;
   if (lacks !== undefined) {
     return [
-      `${cluster} has lost its majority and waits for you; nothing was changed so far`,
+      `${cluster} has lost its majority and needs your decision; nothing has been changed yet`,
       ...lacks,
     ];
   }
@@ -96,13 +99,13 @@ function headLines(recovery: RecoveryObject, { nowMs }: Place): readonly string[
   ];
 }
 
-/** What a plan lacks that only a person can give; undefined when it is something else. */
+/** If the recovery needs a decision, returns extra heading lines; otherwise undefined. */
 function lackOf(recovery: RecoveryObject): readonly string[] | undefined {
   const { message, replicas = [] } = recovery.status ?? {};
   if (stateOf(recovery) === 'Planned') return [];
   const isUnread = stateOf(recovery) === 'Incomplete' && messageOf(recovery) !== message;
   if (!isUnread || !replicas.some(({ state }) => state === 'Read')) return undefined;
-  return ['there is no plan yet: a member that may hold more could not be read'];
+  return ['there is no plan yet: a member that may hold newer data could not be read'];
 }
 
 function waysOf({ status }: RecoveryObject, cluster: AtomicClusterObject): readonly string[] {
@@ -111,7 +114,7 @@ function waysOf({ status }: RecoveryObject, cluster: AtomicClusterObject): reado
   const ways =
     plan?.losslessAlternatives ?? cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
   if (ways.length === 0) return [];
-  const end = 'as soon as a majority is there, the group goes on by itself';
+  const end = 'the cluster recovers automatically as soon as a majority is back';
   return [...ways, end].flatMap((way) =>
     wrapped(way).map((line, at) => `${at === 0 ? '-' : ' '} ${line}`),
   );
@@ -125,12 +128,12 @@ function planSection(
   if (plan === undefined) return ['', []];
   const rows = planRows(plan, nowMs);
   if (isOpen(recovery)) {
-    return ['if that does not help, a plan', pairsText([...rows, ...offerRows(plan)])];
+    return ['Otherwise, the recovery plan:', pairsText([...rows, ...offerRows(plan)])];
   }
-  return [`plan ${plan.hash}`, pairsText(rows)];
+  return [`Plan ${plan.hash}:`, pairsText(rows)];
 }
 
-/** Commands have a line of their own, so that they can be copied. */
+/** Formats the next steps, with each command on its own line so that it can be copied. */
 export function stepLines(recovery: RecoveryObject, place: Place): readonly string[] {
   return nextSteps(recovery, place).flatMap(({ what, command }) => [`${what}:`, `  ${command}`]);
 }

@@ -1,7 +1,7 @@
 import { PluginError } from '../io/failure.ts';
 import type { NextStep } from './next-steps.ts';
 
-/** What is refused before anything is written: why, and the command that leads on. */
+/** Builds the error for a request that is rejected before any write, with a suggested command. */
 export function refusal(why: string, { what, command }: NextStep): PluginError {
   return new PluginError(`${why}; nothing was changed\n${what}:\n  ${command}`);
 }

@@ -15,12 +15,12 @@ import { requireApprover, say } from './say.ts';
 type Resolution = {
   readonly resolution: RecoverySpec['resolution'];
   readonly description: string;
-  /** States in which it means something. */
+  /** States in which the resolution is allowed. */
   readonly from: readonly RecoveryState[];
   readonly until: readonly RecoveryState[];
-  /** States from which it cannot come about any more. */
+  /** States in which the resolution can no longer take effect. */
   readonly tooLate: readonly RecoveryState[];
-  /** Why not in other states. */
+  /** Explanation printed when the recovery is not in one of the `from` states. */
   readonly otherwise: string;
 };
 
@@ -29,39 +29,41 @@ const BEFORE_RESET: readonly RecoveryState[] = [
   ...(['Approved', 'Fencing', 'SafetyCopy'] as const),
 ];
 
-/** The ways in which a person ends a recovery. */
+/** The resolutions with which an administrator ends a recovery, by subcommand. */
 export const RESOLUTIONS = {
   reopen: {
     resolution: 'Reopen',
-    description: 'Take writes again; there is no way back from here.',
+    description: 'Enable writes again; the recovery cannot be rolled back afterwards.',
     from: ['Verifying', 'ReadOnly'],
     until: ['Completed'],
     tooLate: [],
-    otherwise: 'writes can be taken again when it is ReadOnly',
+    otherwise: 'reopen is possible only once the recovery is ReadOnly',
   },
   rollback: {
     resolution: 'RollBack',
-    description: 'Go back to how it was, as long as only reads are served.',
+    description: 'Undo the reset; possible while the cluster is still read-only.',
     from: ['Resetting', 'Verifying', 'ReadOnly'],
     until: ['RolledBack'],
     tooLate: ['Reopened', 'Rejoining'],
-    otherwise: 'before the reset it is given up by abort, after the reopening there is no way back',
+    otherwise:
+      'rollback is possible only between the reset and reopen; before the reset, use abort',
   },
   abort: {
     resolution: 'Abort',
-    description: 'Give a recovery up before anything was reset.',
+    description: 'Cancel a recovery before any member has been reset.',
     from: BEFORE_RESET,
-    // A plan that has become stale fails by itself.
+    // A recovery with a stale plan ends as Failed instead.
     until: ['Aborted', 'Failed'],
     tooLate: ['Verifying', 'ReadOnly', 'Reopened', 'Rejoining'],
     otherwise:
-      'survivors were reset; rollback undoes that as long as only reads are served, and nothing does afterwards',
+      'survivors have already been reset; use rollback, which is possible while the cluster ' +
+      'is still read-only',
   },
 } as const satisfies Readonly<Record<string, Resolution>>;
 
 export type ResolutionName = keyof typeof RESOLUTIONS;
 
-/** `kubectl atomic recover reopen`, `rollback`, `abort`: says it, and waits until it is so. */
+/** `kubectl atomic recover reopen|rollback|abort`: sets the resolution and waits for its effect. */
 export async function resolveRecovery(
   which: ResolutionName,
   name: string,
@@ -73,15 +75,18 @@ export async function resolveRecovery(
   await findActive(name, ports);
   const judge = (recovery: RecoveryObject) => judgeResolution(which, recovery, ports);
   const recovery = await recoveryToAct(name, ports);
-  // Whoever may write the object may give up what has not begun: it loses nothing.
+  // Aborting before the reset loses no data, so it needs only the patch permission.
   const isPlain = which === 'abort' && (recovery.spec?.resolution ?? 'None') === 'None';
   if (judge(recovery) !== undefined && !isPlain) await requireApprover(ports);
   const said = await say(name, judge, ports);
-  terminal.print(`resolution of ${said.metadata.name} is ${resolution}`);
+  terminal.print(`resolution of ${said.metadata.name} set to ${resolution}`);
   if (wait) tellEnd(await follow(said, { states, tooLate, timeoutMs }, tools), tools);
 }
 
-/** What to say; undefined: it was said before. @throws PluginError when it would mean nothing. */
+/**
+ * Returns the spec patch, or undefined if the resolution is already set.
+ * @throws PluginError if the current state does not allow the resolution.
+ */
 function judgeResolution(
   which: ResolutionName,
   recovery: RecoveryObject,
@@ -93,7 +98,7 @@ function judgeResolution(
   const state = stateOf(recovery);
   if (from.includes(state)) return { resolution };
   throw refusal(`${recovery.metadata.name} is ${state}: ${otherwise}`, {
-    what: 'see what can be done now',
+    what: 'to see the current options',
     command: commandText('status', clusterName, ports),
   });
 }

@@ -9,14 +9,16 @@ import type { PluginPorts } from '../dependencies.ts';
 import { canI, withRight } from '../kube/permissions.ts';
 import { recoveryRight, recoveryToAct } from './find-recovery.ts';
 
-/** The operator may write its status between a look and a word. */
+/** The operator may update the status between our read and our patch, which causes a conflict. */
 const TRIES_MAX = 5;
 
 type Spec = Partial<NonNullable<RecoveryObject['spec']>>;
 
 /**
- * Says to the recovery under way what `judge` makes of it; undefined: that was said before. What was
- * judged is what is changed: whoever writes it meanwhile has it judged anew. @throws PluginError
+ * Patches the recovery in progress with the spec fields that `validate` returns; undefined means
+ * that no change is needed. The patch is conditional on the validated resource version, and a
+ * conflict repeats the validation.
+ * @throws PluginError
  */
 export async function say(
   cluster: string,
@@ -54,9 +56,12 @@ function patch(
 
 function explain({ code, message, isConflict }: ApiError, { metadata }: RecoveryObject): string {
   const { name } = metadata;
-  if (isConflict) return `${name} changes all the time, nothing was said: try again`;
+  if (isConflict) return `cannot update ${name}: it keeps changing; nothing was changed; try again`;
   if (code !== 0) return `${message}; nothing was changed`;
-  return `the API server has not answered (${message}), so ${name} may or may not have been told: give the same command again, it says nothing twice`;
+  return (
+    `the API server did not respond (${message}), so ${name} may or may not have been updated; ` +
+    'it is safe to run the same command again'
+  );
 }
 
 type Review = KubernetesObject & {
@@ -65,8 +70,9 @@ type Review = KubernetesObject & {
 };
 
 /**
- * The API server lets only those decide who have the verb; where nothing guards it, the operator
- * would carry nothing out. @throws PluginError before anything is written.
+ * Checks that the user has the approve verb. The guard policy would deny the write otherwise, and
+ * without that policy the operator executes no plan.
+ * @throws PluginError if the permission is missing.
  */
 export async function requireApprover({ api, namespace }: PluginPorts): Promise<void> {
   const right = recoveryRight(APPROVE_VERB, namespace);
@@ -78,6 +84,9 @@ export async function requireApprover({ api, namespace }: PluginPorts): Promise<
   const { status } = await api.create(SUBJECT_ACCESS_REVIEWS, review);
   if (status?.allowed === true) return;
   throw new PluginError(
-    `you may not decide about recoveries in namespace ${namespace}, nothing was changed: an administrator lets you with kubectl create rolebinding recovery-approver -n ${namespace} --clusterrole=${APPROVER_ROLE} --user=YOU; ${canI(right)} tells when you may`,
+    `cannot approve recoveries in namespace ${namespace}: permission denied; nothing was ` +
+      'changed; an administrator can grant it with kubectl create rolebinding ' +
+      `recovery-approver -n ${namespace} --clusterrole=${APPROVER_ROLE} --user=YOU; check with ` +
+      `${canI(right)}`,
   );
 }

@@ -11,7 +11,7 @@ const COLUMNS: readonly Column<MemberPicture>[] = [
   { name: 'VERSION', cell: ({ version }) => version },
 ];
 
-/** A group as text: who leads, every member, what goes on, what is amiss. */
+/** Formats a cluster's leader, members, current operation and unhealthy conditions. */
 export function pictureText(picture: Picture, now: Date): string {
   const { members, operation, amiss, unseen } = picture;
   const [head = '', ...rows] = tableText(COLUMNS, members);
@@ -35,7 +35,7 @@ function troubles({ members }: Picture): readonly string[] {
   return members.flatMap(({ pod, trouble }) => (trouble === undefined ? [] : `${pod}: ${trouble}`));
 }
 
-/** Who leads is marked, and who needs a look. */
+/** Returns `*` for the leader and `!` for a member that is not participating. */
 function markOf(member: MemberPicture | undefined): string {
   if (member?.role === 'Leader') return '*';
   return member?.state === 'Participating' ? ' ' : '!';
@@ -44,10 +44,10 @@ function markOf(member: MemberPicture | undefined): string {
 function groupText(picture: Picture, { fast }: { readonly fast: boolean }): string {
   const { leader, term, voters, quorum, faultTolerance, committedIndex, version } = picture;
   const parts = [
-    leader === undefined ? 'nobody leads' : `${leader} leads`,
+    leader === undefined ? 'no leader' : `leader ${leader}`,
     term === undefined ? undefined : `term ${String(term)}`,
     quorum === undefined ? undefined : `quorum ${String(quorum)} of ${String(voters ?? '?')}`,
-    faultTolerance === undefined ? undefined : `${String(faultTolerance)} more may fail`,
+    faultTolerance === undefined ? undefined : `fault tolerance ${String(faultTolerance)}`,
     !fast || committedIndex === undefined ? undefined : `committed ${String(committedIndex)}`,
     version === undefined ? undefined : `version ${version}`,
   ];
@@ -61,7 +61,7 @@ export function operationText(
   return `${type} for ${durationText(now.getTime() - Date.parse(startedAt))}: ${message}`;
 }
 
-/** What of a picture changes on events: a line for the group and one for each member. */
+/** Formats one line for the cluster and one per member, without values that change constantly. */
 export function eventLines(picture: Picture): readonly string[] {
   const { namespace, name, members, operation } = picture;
   const group = `${namespace}/${name}`;
@@ -77,12 +77,12 @@ export function eventLines(picture: Picture): readonly string[] {
   ];
 }
 
-/** Many groups, a line each. */
+/** Formats several clusters as a table with one row each. */
 export function listText(pictures: readonly SummaryRow[]): string {
   return tableText(LIST_COLUMNS, pictures).join('\n');
 }
 
-/** What the operator has noted of a group. */
+/** One row of the cluster list, taken from the AtomicCluster status. */
 export type SummaryRow = Omit<Picture, 'members' | 'amiss' | 'unseen' | 'message'> & {
   readonly participating: number;
 };

@@ -3,7 +3,7 @@ const MINUTE_MS = 60 * SECOND_MS;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
-/** How long something has lasted, in the two largest units that matter: `2m10s`. */
+/** Formats a duration with its two largest units, such as `2m10s`. */
 export function durationText(ms: number): string {
   const whole = Math.max(0, ms);
   if (whole >= DAY_MS) return twoUnits(whole, [DAY_MS, 'd'], [HOUR_MS, 'h']);
@@ -23,11 +23,11 @@ function twoUnits(ms: number, [large, largeName]: Unit, [small, smallName]: Unit
 export type Column<T> = {
   readonly name: string;
   readonly cell: (row: T) => string | number | undefined;
-  /** Numbers stand at the right. */
+  /** Right-aligns the column, as for numbers. */
   readonly right?: boolean;
 };
 
-/** Rows under the names of their columns; what is not known is a dash. */
+/** Formats rows as a table with a header line. Undefined cells are shown as a dash. */
 export function tableText<T>(columns: readonly Column<T>[], rows: readonly T[]): readonly string[] {
   const cells = [
     columns.map(({ name }) => name),
@@ -45,10 +45,10 @@ export function tableText<T>(columns: readonly Column<T>[], rows: readonly T[]):
   );
 }
 
-/** Lines are easier to read when they end before this. */
+/** Maximum length of wrapped lines, in characters. */
 const LINE_LENGTH = 100;
 
-/** Names in a column, what there is to say of each beside it. */
+/** Formats name and text pairs as two columns, wrapping the text. */
 export function pairsText(pairs: readonly (readonly [string, string])[]): readonly string[] {
   const width = Math.max(0, ...pairs.map(([name]) => name.length)) + 2;
   return pairs.flatMap(([name, text]) =>
@@ -58,7 +58,7 @@ export function pairsText(pairs: readonly (readonly [string, string])[]): readon
   );
 }
 
-/** One paragraph as lines, broken between words. */
+/** Wraps a paragraph at spaces into lines of at most `length` characters. */
 export function wrapped(text: string, length: number = LINE_LENGTH): readonly string[] {
   const lines: string[] = [];
   for (const word of text.split(' ')) {

@@ -4,21 +4,21 @@ import type { PluginPorts } from '../dependencies.ts';
 import type { Terminal } from '../io/terminal.ts';
 
 const LOOK_AGAIN_MS = 1_000;
-const CANNOT_LOOK = '\n\nas it was last; cannot look: ';
+const CANNOT_LOOK = '\n\nshowing the last known state; cannot refresh: ';
 
 type ViewFlags = { readonly watch?: boolean; readonly output: 'text' | 'json' };
 
-/** What is shown at one moment: one group, or a list of many. */
+/** The output of a command at one moment, in each output format. */
 export type View = {
   readonly json: unknown;
   readonly text: string;
-  /** What changes on events, for an output that cannot be drawn anew. */
+  /** Lines to compare between refreshes when the output is not a terminal. */
   readonly lines: readonly string[];
-  /** Why it could not be looked at; `text` then has what was seen last, too. */
+  /** Why the refresh failed. In that case `text` also contains the last successful view. */
   readonly failure?: string;
 };
 
-/** Shows what `look` finds: once, or with `watch` as long as it is wanted. */
+/** Prints the view from `fetchView` once or, with `watch`, repeatedly until interrupted. */
 export async function showView(
   look: () => Promise<View>,
   flags: ViewFlags,
@@ -37,7 +37,7 @@ async function watch(
   { output }: ViewFlags,
   { ports, terminal }: { readonly ports: PluginPorts; readonly terminal: Terminal },
 ): Promise<void> {
-  // The first look fails like any other command: before the screen is taken.
+  // Fetch before opening the screen, so that a first failure is reported like any other error.
   let seen = await look();
   let view = seen;
   const stop = terminal.stopSignal();
@@ -62,7 +62,7 @@ async function watch(
   if (screen !== undefined) terminal.print(view.text);
 }
 
-/** Whoever watches wants to see it come back; till then what was `seen` last stays. */
+/** Fetches the view again. After an expected error, keeps the last view so the watch continues. */
 async function lookAgain(look: () => Promise<View>, seen: View): Promise<View> {
   try {
     return await look();
@@ -70,7 +70,7 @@ async function lookAgain(look: () => Promise<View>, seen: View): Promise<View> {
     const end = endOf(error);
     if (end === undefined) throw error;
     const { message: failure } = end;
-    const lines = [`cannot look: ${failure}`];
+    const lines = [`cannot refresh: ${failure}`];
     return {
       json: { error: failure },
       text: `${seen.text}${CANNOT_LOOK}${failure}`,
@@ -80,7 +80,7 @@ async function lookAgain(look: () => Promise<View>, seen: View): Promise<View> {
   }
 }
 
-/** A document a line, whenever something has changed. */
+/** Returns a function that prints one JSON document per line whenever the view changes. */
 function jsonPrinter({ print }: Terminal): (view: View) => void {
   let last = '';
   return ({ json }) => {
@@ -90,7 +90,7 @@ function jsonPrinter({ print }: Terminal): (view: View) => void {
   };
 }
 
-/** Lines with the time, those alone that are new. */
+/** Returns a function that prints, with a timestamp, the lines that the previous view lacked. */
 function linePrinter({ print }: Terminal, { clock }: PluginPorts): (view: View) => void {
   let last: readonly string[] = [];
   return ({ lines }) => {

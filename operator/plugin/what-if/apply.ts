@@ -9,14 +9,14 @@ import type {
   VoterView,
 } from '../../observation/observed.ts';
 
-/** Stands for what nobody can know before it is made: a revision, a node, a disk. */
+/** Placeholder for a revision, node or disk that does not exist yet. */
 const PLANNED = 'planned';
 
 type ObjectAction = Extract<Action, { readonly ordinal: number; readonly uid: string }>;
 
 /**
- * The world after an action and all that follows from it, if nothing fails: pods that were asked for
- * run, members that restarted take part, newcomers have caught up. Pure.
+ * Returns the observed state after an action and its consequences, assuming that nothing fails:
+ * requested pods run, restarted members participate and new members have caught up. Pure.
  */
 export function apply(action: Action, observed: Observed): Observed {
   if ('ordinal' in action && 'uid' in action) return applyToObject(action, observed);
@@ -76,7 +76,7 @@ function applyToObject(action: ObjectAction, observed: Observed): Observed {
   }
 }
 
-/** The controller gives equal templates the same revision: pods that were left behind fit. */
+/** Equal templates get the same revision, so orphaned pods match the new StatefulSet. */
 function withStatefulSet(observed: Observed): Observed {
   const { templateHash, spec, pods } = observed;
   const updateRevision = pods[0]?.revision ?? PLANNED;
@@ -92,7 +92,7 @@ function withTemplate(observed: Observed, updateRevision: string, templateHash: 
   };
 }
 
-/** Pods start from the lowest ordinal that has none, and end from the highest. */
+/** Creates the missing pods below `replicas` and removes the pods at or above it. */
 function withReplicas(observed: Observed, replicas: number): Observed {
   const { statefulSet, pods, claims, group } = observed;
   const ordinals = Array.from({ length: replicas }, (_, ordinal) => ordinal);
@@ -140,7 +140,7 @@ function newClaim({ spec }: Observed, ordinal: number): ClaimView {
   };
 }
 
-/** What the server of a pod finds on its volume: a member's data, a former member's, or nothing. */
+/** Returns what a pod's server finds on its volume: a member's data, a former member's, or none. */
 function reportOf({ group, claims }: Observed, ordinal: number): MemberReport {
   const voter = group?.voters.find((one) => one.ordinal === ordinal);
   if (group !== undefined && voter !== undefined) return joinedReport(group, voter);
@@ -206,7 +206,7 @@ function withFirstMember(observed: Observed, clusterId: string): Observed {
   return withClaim(withPod(begun, 0, { report: joinedReport(group, voter) }), 0, { clusterId });
 }
 
-/** Newcomers have caught up and vote; those that are not named have left and know it. */
+/** Makes exactly `ordinals` the voters, with new members fully caught up. */
 function withVoters(observed: Observed, ordinals: readonly number[]): Observed {
   const { group } = observed;
   if (group === undefined) return observed;
@@ -232,7 +232,7 @@ function withVoters(observed: Observed, ordinals: readonly number[]): Observed {
   );
 }
 
-/** It comes back with the template of the StatefulSet, on the same volume, and takes part if it can. */
+/** Restarts a pod with the current template and the same volume; it participates unless corrupt. */
 function withRestarted(observed: Observed, ordinal: number): Observed {
   const { group } = observed;
   const pod = restartedPod(observed, ordinal);
@@ -257,7 +257,7 @@ function restartedPod(observed: Observed, ordinal: number): Partial<PodView> {
   return { ...pod, ready: true, trouble: undefined, report };
 }
 
-/** Its pod, which waited for it, gets a new one. */
+/** Deletes a volume claim. If its pod exists, the pod gets a new, empty volume. */
 function withoutClaim(observed: Observed, ordinal: number): Observed {
   const claims = observed.claims.filter((claim) => claim.ordinal !== ordinal);
   if (!observed.pods.some((pod) => pod.ordinal === ordinal)) return { ...observed, claims };

@@ -6,44 +6,44 @@ import { faultTolerance, voterOf } from '../../observation/membership.ts';
 import { plan } from '../../cluster/plan/plan.ts';
 import { apply } from './apply.ts';
 
-/** Far more than any change of a group of nine takes. */
+/** Far more steps than any change to a nine-member cluster takes. */
 const STEPS_MAX = 200;
 const JUST_SEEN: Fact = { heldMs: 0, passes: 1 };
 const HELD_LONG: Fact = { heldMs: Number.MAX_SAFE_INTEGER, passes: 1_000 };
 
-/** One thing that the operator would do, or wait for. */
+/** One action that the operator would take, or one wait. */
 export type Step = {
-  /** A wait ends by itself when what is seen goes on for long enough. */
+  /** A wait ends by itself once the observed facts have held for long enough. */
   readonly type: 'act' | 'wait';
   readonly operation: OperationType | undefined;
   readonly action: Action['type'] | undefined;
   readonly message: string;
-  /** The group after it; undefined without a leader. */
+  /** The leader after the step; undefined if there is none. */
   readonly leader: string | undefined;
   readonly voters: number | undefined;
-  /** How many more members may fail after it, and in its course. */
+  /** How many more members may fail after the step, and during it. */
   readonly tolerance: number | undefined;
   readonly toleranceMeanwhile: number | undefined;
 };
 
-/** All steps to the goal, or those up to where it stops. */
+/** The steps to the desired state, or up to the point where the operator is blocked. */
 export type WhatIf = {
   readonly steps: readonly Step[];
-  /** What it would wait for without end; undefined when nothing is left to do. */
+  /** What the operator would wait for indefinitely; undefined if it reaches the desired state. */
   readonly blockedBy: string | undefined;
-  /** The world in the end. */
+  /** The simulated state after the last step. */
   readonly end: Observed;
 };
 
 /**
- * What the operator would do from `start` on, by its own plan, if every step succeeds and nothing
- * else happens. Facts are taken to be seen for the first time now, and to go on.
+ * Runs the operator's planner from `start`, assuming that every step succeeds and nothing else
+ * changes. Facts count as first observed now, and as continuing to hold.
  */
 export function whatIf(start: Observed): WhatIf {
   const steps: Step[] = [];
   let world = start;
   if (world.group?.stable === false) {
-    const message = 'a change of members is under way';
+    const message = 'a membership change is in progress';
     steps.push({ ...stepOf(world, { requeueAfterMs: 0 }), type: 'wait', message });
     world = { ...world, group: { ...world.group, stable: true } };
   }
@@ -58,15 +58,19 @@ export function whatIf(start: Observed): WhatIf {
     world = apply(later.action, world);
     steps.push(stepOf(world, later, before));
   }
-  return { steps, blockedBy: `no end after ${String(STEPS_MAX)} steps`, end: world };
+  return {
+    steps,
+    blockedBy: `the simulation did not finish within ${String(STEPS_MAX)} steps`,
+    end: world,
+  };
 }
 
-/** What the operator does when what it sees has held for as long as it wants. */
+/** Returns the plan once all observed facts have held for longer than any grace period. */
 function planWhenProven(world: Observed): Plan {
   return plan({ ...world, facts: factsOf(world, HELD_LONG) });
 }
 
-/** Members that take part are taken to do so for long already. */
+/** Gives every fact the duration `fact`, except that participation always counts as long-held. */
 function factsOf(world: Observed, fact: Fact): Observed['facts'] {
   const lasting = (name: string): Fact => (name.startsWith('participates:') ? HELD_LONG : fact);
   return new Map([...factsSeen(world)].map((name) => [name, lasting(name)]));
@@ -96,7 +100,10 @@ function stepOf(world: Observed, { action, operation }: Plan, before = world): S
   };
 }
 
-/** A member that restarts is missing for a while; of two configurations the weaker counts. */
+/**
+ * Returns the lowest fault tolerance during an action. A restarting member is briefly absent, and
+ * in a membership change the weaker configuration counts.
+ */
 function toleranceDuring(
   action: Action | undefined,
   before: Observed,

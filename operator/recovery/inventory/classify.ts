@@ -2,13 +2,13 @@ import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 import type { DiskReport, Inventory, SeenMember, SeenPod } from './inventory.ts';
 
 const REASON_LENGTH_MAX = 512;
-const GOES_WITH_POD = 'its volume claim is being deleted, and ends with its pod';
+const GOES_WITH_POD = 'its volume claim is being deleted and will be removed with its pod';
 
 type Finding = Pick<RecoveryReplica, 'state' | 'fenced'> & { readonly reason: string };
 
 /**
- * What one member is to a recovery: whether its disk was read whole and belongs to the history that
- * was lost, and whether it certainly serves nobody any more (`fenced`).
+ * Classifies a member for a recovery: whether its disk is intact and belongs to the lost lineage
+ * (`state`), and whether it is certain not to serve clients (`fenced`).
  */
 export function classify(inventory: Inventory, member: SeenMember): RecoveryReplica {
   const { name, report, volume, claim } = member;
@@ -35,24 +35,24 @@ export function classify(inventory: Inventory, member: SeenMember): RecoveryRepl
 
 function ofReport({ clusterID, lineage }: Inventory, report: DiskReport): Finding {
   const { damage, serving } = report;
-  // A server that only shows its disk serves nobody.
+  // A server that only reports its corrupt disk serves no clients.
   if (damage !== '') return { state: 'Corrupt', fenced: !serving, reason: damage };
   if (!report.joined && report.lastLog.index === 0) {
-    const reason = 'an empty disk: what the member held before is gone';
+    const reason = "its disk is empty: the member's previous data is gone";
     return { state: 'Empty', fenced: true, reason };
   }
   if (report.clusterId !== '' && report.clusterId !== clusterID) {
     return other(`its disk belongs to cluster ${report.clusterId}`);
   }
   if (report.supersededBy !== '') return other(`it is superseded by ${report.supersededBy}`);
-  if (report.lineage !== lineage) return other(`its disk holds the history ${report.lineage}`);
-  // Within the group it may serve: whoever goes on closes it first.
+  if (report.lineage !== lineage) return other(`its disk has lineage ${report.lineage}`);
+  // Not fenced: the member may serve in the old group until the recovery closes it.
   return { state: 'Read', fenced: false, reason: '' };
 }
 
 /**
- * A disk that holds the history that was lost, read whole without its server: it tells how far its
- * log goes, and nobody can go on from it before its pod runs.
+ * Returns the report of an intact disk of the lost lineage that a reader Job has read. It shows
+ * where the log ends, but the member cannot be a survivor until its pod runs.
  */
 export function readOffline(
   inventory: Inventory,
@@ -62,21 +62,21 @@ export function readOffline(
   return ofReport(inventory, volume.report).state === 'Read' ? volume.report : undefined;
 }
 
-/** What a volume adds to what is known of a member whose server does not answer. */
+/** Classifies a member whose server is not responding, using its volume reading if there is one. */
 function ofVolume(inventory: Inventory, member: SeenMember): Finding {
   const { volume } = member;
   const own = unread(member);
   const and = (more: string): Finding => ({ ...own, reason: `${own.reason}; its volume ${more}` });
   if (volume === undefined) return own;
-  if (volume.type === 'underWay') return and('is being read');
+  if (volume.type === 'inProgress') return and('is being read');
   if (volume.type === 'failed') return and(`could not be read: ${volume.message}`);
   const found = ofReport(inventory, volume.report);
-  if (found.state === 'Read') return and('was read, and is whole');
-  // A server that was cut off with its volume may still run: Kubernetes would not know.
+  if (found.state === 'Read') return and('was read and is intact');
+  // A partitioned server may still be running on this volume without Kubernetes knowing.
   return { ...found, fenced: found.fenced && found.state !== 'Corrupt' };
 }
 
-/** Members of another history refuse those of this one, and are refused. */
+/** Counts as fenced, because members of different lineages reject each other. */
 function other(reason: string): Finding {
   return { state: 'Superseded', fenced: true, reason };
 }
@@ -85,23 +85,28 @@ function unread({ pod, claim }: SeenMember): Finding {
   const isOff = pod?.node === undefined || pod.nodeGone;
   if (isOff && claim?.lost === true) return lost('its volume is gone');
   if (isOff && claim?.bound !== true) return lost('its volume does not exist');
-  return pod === undefined ? starting('its pod does not exist at present') : ofPod(pod);
+  return pod === undefined ? starting('its pod does not currently exist') : ofPod(pod);
 }
 
 function ofPod(pod: SeenPod): Finding {
-  if (pod.nodeGone) return starting(`node ${pod.node ?? ''} is gone: its pod starts elsewhere`);
+  if (pod.nodeGone)
+    return starting(`node ${pod.node ?? ''} is gone; the pod will start on another node`);
   if (pod.node === undefined || (pod.nodeReady && !pod.running)) {
     return starting(pod.trouble ?? 'its pod has not started yet');
   }
-  const where = `node ${pod.node}${pod.nodeReady ? '' : ', which is not heard'}`;
-  return { state: 'Silent', fenced: false, reason: `it does not answer; it may run on ${where}` };
+  const where = `node ${pod.node}${pod.nodeReady ? '' : ', which is not ready'}`;
+  return {
+    state: 'Silent',
+    fenced: false,
+    reason: `it is not responding, but may still be running on ${where}`,
+  };
 }
 
 function lost(reason: string): Finding {
   return { state: 'Lost', fenced: true, reason };
 }
 
-/** It can come back with all that it held, at any moment. */
+/** Not fenced, because the member can return with all its data at any time. */
 function starting(reason: string): Finding {
   return { state: 'Starting', fenced: false, reason };
 }

@@ -10,10 +10,10 @@ import type { DiskReport, Inventory, SeenClaim, SeenMember, SeenPod } from './in
 
 const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';
 
-/** What a pass has seen before anything is made of it. */
+/** The observed state before facts and the recovery are derived from it. */
 type Looked = Omit<Observed, 'facts' | 'recovery'>;
 
-/** Puts together what Kubernetes shows of the members and what their disks hold. */
+/** Combines the members' Kubernetes objects and disk reports into an inventory. */
 export function collectInventory(
   observed: Looked,
   objects: Pick<ClusterObjects, 'pods' | 'nodesByName'>,
@@ -50,19 +50,19 @@ export function collectInventory(
     lineage,
     configurationIndex: status.configurationIndex ?? 0,
     replicas: observed.spec.replicas,
-    // What was committed in an older history is not all in this one.
+    // Ignore a watermark of an older lineage: this lineage may lack entries committed there.
     watermark: status.watermark?.lineage === lineage ? status.watermark : undefined,
     members: [...ordinals].sort((a, b) => a - b).map(member),
   };
 }
 
-/** Those that voted when the cluster was last well. */
+/** Returns the ordinals of the voters recorded when the cluster was last healthy. */
 function notedVoters({ name, status }: Looked): ReadonlySet<number> {
   const voters = (status.members ?? []).filter(({ votes }) => votes);
   return new Set(voters.map((member) => Number(member.name.slice(name.length + 1))));
 }
 
-/** Those that a disk of the history that was lost knows as voters. */
+/** Returns the ordinals of the voters listed on any disk of the lost lineage. */
 function reportedVoters(
   { status }: Looked,
   reports: ReadonlyMap<number, DiskReport>,

@@ -4,15 +4,15 @@ import type { ClusterName } from '../../resources/names.ts';
 import type { DiskReport } from './inventory.ts';
 
 const REPORT_TIMEOUT_MS = 2_000;
-/** Log and snapshot are read through, once for each state of the disk. */
+/** Verification reads the whole log and snapshot, once per disk state. */
 const VERIFY_TIMEOUT_MS = 30_000;
 
 /**
- * Reads the disks of one cluster through their servers. Log and snapshot are read through once; as
- * long as the disk does not change after that, a short report is enough.
+ * Reads the disks of one cluster through their servers. The log and snapshot are verified once;
+ * after that a quick report is enough until the disk changes.
  */
 export class DiskReader {
-  /** State of the disk when it was last found sound, by ordinal. */
+  /** The disk state at the last successful verification, by ordinal. */
   readonly #verified = new Map<number, string>();
   readonly #cluster: ClusterName;
 
@@ -20,25 +20,30 @@ export class DiskReader {
     this.#cluster = cluster;
   }
 
-  /** What the server of a member says of its disk; undefined when it does not answer as that member. */
+  /**
+   * Returns a member's disk report, verified if possible, or undefined if its server does not
+   * respond.
+   */
   async read(ordinal: number, replica: Pick<Replica, 'replica'>): Promise<DiskReport | undefined> {
-    // Short first: whether anybody answers at all must not take as long as reading a disk.
+    // Request the quick report first, so that an unresponsive server costs only the short timeout.
     const report = await this.glance(replica);
     if (report === undefined || report.damage !== '') return report;
     if (this.#verified.get(ordinal) === stateOf(report)) return { ...report, verified: true };
     const verified = await this.#ask(replica, { verify: true, timeoutMs: VERIFY_TIMEOUT_MS });
     if (verified?.verified !== true) return report;
-    // Damage is looked at anew each time: somebody may mend it, and the disk look as before.
+    // Do not cache corruption: a repaired disk can have the same quick report as before.
     if (verified.damage === '') this.#verified.set(ordinal, stateOf(verified));
     return verified;
   }
 
-  /** The same, without reading log and snapshot through. */
+  /** Returns a disk report without verifying the log and snapshot. */
   glance(replica: Pick<Replica, 'replica'>): Promise<DiskReport | undefined> {
     return this.#ask(replica, { verify: false, timeoutMs: REPORT_TIMEOUT_MS });
   }
 
-  /** A disk can rot without any change that a short report would show. */
+  /**
+   * Clears the verification cache. A disk can become corrupt without a change in its quick report.
+   */
   forget(): void {
     this.#verified.clear();
   }
@@ -50,13 +55,13 @@ export class DiskReader {
     try {
       return diskReport(this.#cluster, await replica.replica(options));
     } catch {
-      // Silence is an observation: the plan decides what follows from it.
+      // An unresponsive server is a valid observation, which the planner handles.
       return undefined;
     }
   }
 }
 
-/** What changes when something is written that was not read through yet. */
+/** Returns a key that changes whenever the disk holds data that has not been verified. */
 function stateOf({ incarnation, lineage, lastLog, snapshot }: DiskReport): string {
   return JSON.stringify([incarnation, lineage, lastLog, snapshot]);
 }

@@ -5,7 +5,7 @@ import type { DiskReport, SeenReset } from './inventory.ts';
 const SERVING = new Set(['LEADER', 'FOLLOWER', 'CANDIDATE', 'TRANSFERRING']);
 const PHASES: readonly SeenReset['phase'][] = ['PREPARED', 'COMMITTED', 'CLOSED'];
 
-/** What a server said of its disk, in the terms of the plan: peers as ordinals of this cluster. */
+/** Converts a GetReplica response to a disk report, with peers as ordinals of this cluster. */
 export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): DiskReport {
   const { lastLog, snapshot, stateHash, state } = replica;
   const none = { term: 0, index: 0 };
@@ -27,7 +27,7 @@ export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): D
     reset: seenReset(replica),
     damage: replica.damage,
     verified: replica.verified,
-    // A disk that is prepared serves nobody, whatever its node would be.
+    // A prepared member serves no clients, whatever its Raft state.
     serving: SERVING.has(state) && replica.reset?.phase !== 'PREPARED',
     leader: state === 'LEADER',
     version: replica.version,

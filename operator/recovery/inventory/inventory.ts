@@ -1,78 +1,78 @@
 import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
 
-/** What one look found of a cluster whose majority is gone: plain data, read just before. */
+/** One observation of the members of a cluster that has lost its majority. Plain data. */
 export type Inventory = {
   readonly namespace: string;
   readonly name: string;
   readonly clusterID: string;
-  /** The history that was in force when the cluster was last well. */
+  /** The lineage that was active when the cluster was last healthy. */
   readonly lineage: string;
-  /** Index of the configuration that it had then; 0: not known. */
+  /** Log index of the configuration at that time; 0 if unknown. */
   readonly configurationIndex: number;
-  /** Members that the cluster is to have: others may have been scaled away. */
+  /** Desired number of members. Higher ordinals may have been removed by a scale-down. */
   readonly replicas: number;
-  /** How far the group was known to be committed, and when. */
+  /** The last commit index that the operator observed, and when it did. */
   readonly watermark: AtomicClusterStatus['watermark'];
-  /** Every member of the last configuration that is known, and every pod and volume beside. */
+  /** All members of the last known configuration, plus any other ordinal with a pod or volume. */
   readonly members: readonly SeenMember[];
   /** Wall clock, ISO 8601. */
   readonly now: string;
 };
 
-/** One member as Kubernetes and its own disk show it. */
+/** One member, as reported by Kubernetes and by its disk. */
 export type SeenMember = {
   readonly ordinal: number;
   readonly name: string;
-  /** Votes, as the cluster's status last had it. */
+  /** Whether the cluster status last listed the member as a voter. */
   readonly votes: boolean;
   readonly pod: SeenPod | undefined;
   readonly claim: SeenClaim | undefined;
-  /** What its own server says of its disk; undefined: it does not answer. */
+  /** The disk report from the member's server; undefined if the server is not responding. */
   readonly report: DiskReport | undefined;
-  /** What a reader finds on its volume while its pod cannot run; undefined: there is none. */
+  /** The result of a reader Job while the pod cannot run; undefined if there is no reader. */
   readonly volume: VolumeReading | undefined;
 };
 
-/** How far a volume is read without its server. */
+/** The progress or result of reading a volume without its server. */
 export type VolumeReading =
-  | { readonly type: 'underWay' }
+  | { readonly type: 'inProgress' }
   | { readonly type: 'read'; readonly report: DiskReport }
   | { readonly type: 'failed'; readonly message: string };
 
 export type SeenPod = {
   readonly uid: string;
   readonly node: string | undefined;
-  /** Its node is gone from Kubernetes, or cordoned off for good (taint out-of-service). */
+  /** The pod's node has been deleted or has the out-of-service taint. */
   readonly nodeGone: boolean;
-  /** Its node reports, so that what Kubernetes says of the pod is true. */
+  /** The pod's node is ready, so the pod status is up to date. */
   readonly nodeReady: boolean;
   readonly deleting: boolean;
-  /** Its container runs. */
+  /** The container is running. */
   readonly running: boolean;
-  /** Its container runs, or has run. */
+  /** The container is running or has run before. */
   readonly hasRun: boolean;
-  /** Why it does not run, in words. */
+  /** Human-readable reason why the pod is not running. */
   readonly trouble: string | undefined;
 };
 
 export type SeenClaim = {
   readonly uid: string;
   readonly bound: boolean;
-  /** Its volume is gone, or can only be used on a node that is. */
+  /** The claim's volume is gone, or is tied to a node that is gone. */
   readonly lost: boolean;
   readonly quarantined: boolean;
   readonly deleting: boolean;
 };
 
-/** What a disk holds (GetReplica, or `inspect`): the truth, with or without a leader. */
+/** The contents of a disk, from GetReplica or `inspect`. Available without a leader. */
 export type DiskReport = {
   readonly incarnation: string;
-  /** Empty on a disk that belongs to no cluster yet. */
+  /** Empty if the disk does not belong to a cluster yet. */
   readonly clusterId: string;
-  /** Path of histories; empty before the disk belongs to a group. */
+  /** Lineage path; empty if the disk does not belong to a group yet. */
   readonly lineage: string;
   readonly joined: boolean;
-  /** The later lineage that it has met; empty: none. */
+  /** A newer lineage that this member has encountered; empty if none. */
   readonly supersededBy: string;
   readonly term: number;
   readonly votedFor: string;
@@ -85,21 +85,24 @@ export type DiskReport = {
   readonly configurationIndex: number;
   readonly fence: number;
   readonly reset: SeenReset | undefined;
-  /** What is wrong with the disk, in words; empty: nothing that was looked at. */
+  /** Description of the corruption; empty if none was found. */
   readonly damage: string;
-  /** Log and snapshot were read through for this report. */
+  /** The whole log and snapshot were checked for this report. */
   readonly verified: boolean;
-  /** The server takes part, leads or follows; false while it only serves this report. */
+  /** The server is running its Raft node; false while it only serves this report. */
   readonly serving: boolean;
   readonly leader: boolean;
   readonly version: string;
-  /** Hash of the counters and the index it was taken at; undefined while it is not known. */
+  /** Hash of the counters and the applied index it was computed at; undefined if not known yet. */
   readonly stateHash: { readonly hash: string; readonly index: number } | undefined;
 };
 
 export type LogPosition = { readonly term: number; readonly index: number };
 
-/** A planned reset on a disk. PREPARED: closed, as it was. COMMITTED: reads only. CLOSED: to be undone. */
+/**
+ * A planned reset recorded on a disk. PREPARED: not serving, data unchanged. COMMITTED: in the new
+ * lineage, read-only. CLOSED: not serving, waiting to be rolled back.
+ */
 export type SeenReset = {
   readonly planHash: string;
   readonly phase: 'PREPARED' | 'COMMITTED' | 'CLOSED';

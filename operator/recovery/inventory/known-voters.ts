@@ -3,14 +3,15 @@ import type { Voters } from '../plan/quorums.ts';
 import type { Readable } from './readable.ts';
 
 export type KnownVoters = Voters & {
-  /** It certainly was in force: whatever was committed since has a quorum of it. */
+  /** The configuration is known to be committed, so every later commit reached a quorum of it. */
   readonly isCommitted: boolean;
 };
 
 /**
- * Who votes: the newest configuration on a disk, unless a newer one was noted when the cluster was last
- * well. An old leader that was cut off may have written one that the others never heard of; those that
- * were noted then have a say as well, as the old half of a joint configuration has.
+ * Returns the newest configuration on any disk, unless the cluster status recorded a newer one. A
+ * partitioned old leader may have written a configuration that the others never received. If it is
+ * not known to be committed, the recorded voters also count, like the old half of a joint
+ * configuration.
  */
 export function knownVoters(inventory: Inventory, read: readonly Readable[]): KnownVoters {
   const noted = inventory.members.filter(({ votes }) => votes).map(({ ordinal }) => ordinal);

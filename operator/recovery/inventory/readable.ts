@@ -1,16 +1,16 @@
 import type { DiskReport, LogPosition, SeenMember } from './inventory.ts';
 
-/** A member whose disk was read whole, of the history that was lost. */
+/** A member with an intact disk of the lost lineage. */
 export type Readable = SeenMember & { readonly report: DiskReport };
 
-/** Later in the order in which a log is more up to date (Raft §5.4.1). */
+/** Whether a log that ends at `a` is more up to date than one that ends at `b` (Raft §5.4.1). */
 export function isBeyond(a: LogPosition, b: LogPosition): boolean {
   return a.term > b.term || (a.term === b.term && a.index > b.index);
 }
 
 /**
- * The one whose log is the longest; among equals the first. How much each knows to be committed is no
- * reason: it is forgotten at a restart, and the plan that a person approved would be another one.
+ * Returns the member with the most up-to-date log; the lowest ordinal wins a tie. The commit index
+ * is ignored, because a restart resets it and would then change an approved plan.
  */
 export function longest(members: readonly Readable[]): Readable | undefined {
   return [...members].sort(byLog)[0];

@@ -11,55 +11,55 @@ import { JOBS } from '../../resources/resource-types.ts';
 import type { Inventory, SeenMember, VolumeReading } from './inventory.ts';
 import { readingOf } from './volume-reading.ts';
 
-/** A pod that has not started may only be on its way. */
+/** How long a pod must be idle before its volume is read, because it may just be slow to start. */
 const IDLE_MS = 15_000;
-/** Longer than a reader may take. */
+/** When to retry a reader that has not succeeded. Longer than a reader Job may run. */
 const RETRY_MS = 300_000;
 const NAME_HASH_LENGTH = 8;
-/** What keeps a pod waiting whose image is not to be had. */
+/** Matches the waiting reasons of a pod whose image cannot be pulled. */
 const IMAGE_TROUBLE = /^\w*Image/;
 
-/** What one pass reads volumes with. */
+/** The inputs for reading volumes in one reconciliation. */
 export type ReadersPass = {
   readonly observation: Pick<Observation, 'namespace' | 'name' | 'spec'>;
   readonly pods: readonly PodObject[];
   readonly api: KubernetesApi;
   readonly owner: OwnerReference;
   readonly images: ReaderImages;
-  /** Whether readers may begin; those that have go on as long as no pod wants to start. */
+  /** Whether new readers may start. Running readers continue until the member's pod can start. */
   readonly mayBegin: boolean;
-  /** Monotonic. */
+  /** Monotonic time in milliseconds. */
   readonly nowMs: number;
 };
 
 export type ReaderImages = {
   readonly server: string;
-  /** That of this operator, which is known to run. */
+  /** The operator's own image, which is known to work. */
   readonly operator: string;
 };
 
 /**
- * Reads the volumes of members whose pods cannot run, each by a Job of its own. The name of a Job
- * stands for the volume and for the pod that cannot run: as soon as that pod may start, or another one
- * is in its place, the Job is ended and what it found counts no more.
+ * Reads the volumes of members whose pods cannot run, with one Job per volume. A Job's name
+ * identifies both the volume claim and the stuck pod. As soon as that pod can start or is replaced,
+ * the Job is deleted and its result is discarded.
  */
 export class VolumeReaders {
   readonly #instance: string;
   readonly #idle = new FactMemory();
-  /** By Job: since when it is known, and what came of it. */
+  /** By Job name: when the Job was first seen, and its latest result. */
   readonly #known = new Map<string, { readonly atMs: number; readonly reading: VolumeReading }>();
 
-  /** `instance`: unlike that of any other process that ever was. */
+  /** `instance` must be unique to this operator process, also across restarts. */
   constructor(instance: string) {
     this.#instance = instance;
   }
 
-  /** No volume needs to be read. */
+  /** Deletes all reader Jobs. */
   async endAll(pass: ReadersPass): Promise<void> {
     await this.#endOthers(new Map(), pass);
   }
 
-  /** The inventory with what is known of volumes that no server tells of. */
+  /** Returns the inventory with volume readings added for members whose servers are not running. */
   async read(inventory: Inventory, pass: ReadersPass): Promise<Inventory> {
     const idle = new Map(
       inventory.members.filter(isIdle).map((member) => [this.#jobOf(inventory, member), member]),
@@ -78,7 +78,10 @@ export class VolumeReaders {
     return { ...inventory, members };
   }
 
-  /** A pod may come and go unseen while no operator runs: then only a pod that is there is proof. */
+  /**
+   * Returns the Job name for a member. Without a pod, the name is tied to this process, because a
+   * pod may have run and changed the volume while no operator was watching.
+   */
   #jobOf({ name }: Inventory, { pod, claim }: SeenMember): string {
     const about = `${claim?.uid ?? ''} ${pod?.uid ?? this.#instance}`;
     const hash = createHash('sha256').update(about).digest('hex').slice(0, NAME_HASH_LENGTH);
@@ -107,7 +110,7 @@ export class VolumeReaders {
     const known = this.#known.get(job);
     const reading = reader === undefined ? known?.reading : readingOf(observation, ordinal, reader);
     const { atMs = nowMs } = known ?? {};
-    // Also what was read stays known when Kubernetes has removed the Job in time.
+    // Keep the result, so that it survives when Kubernetes removes the finished Job.
     if (reading !== undefined) this.#known.set(job, { atMs, reading });
     if (reading?.type === 'read' || !mayBegin) return reading;
     if (reading === undefined) {
@@ -129,7 +132,7 @@ export class VolumeReaders {
   }
 }
 
-/** Its server certainly does not run, and nothing is known to be on its way. */
+/** Whether the member has a usable volume, and its server is neither running nor about to start. */
 function isIdle({ report, pod, claim }: SeenMember): boolean {
   const isThere = claim?.bound === true && !claim.lost && !claim.deleting && !claim.quarantined;
   if (report !== undefined || !isThere) return false;
@@ -153,8 +156,8 @@ async function begin(
     await api.create(JOBS, readerJob(observation, { job, ordinal, image, owner }));
   } catch (error) {
     if (!(error instanceof ApiError) || error.code === 0) throw error;
-    // Made before, by an operator that ended then.
+    // A conflict means that a previous operator process already created the Job.
     if (!error.isConflict) return { type: 'failed', message: error.message };
   }
-  return { type: 'underWay' };
+  return { type: 'inProgress' };
 }

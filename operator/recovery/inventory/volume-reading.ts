@@ -9,7 +9,7 @@ const text = z.string();
 const position = z.object({ term: z.int(), index: z.int() }).optional();
 const peers = z.array(text);
 
-/** What `atomic admin inspect --json` prints of the one group of a member. */
+/** The output of `atomic admin inspect --json` for a member, which has exactly one group. */
 const inspectedSchema = z.tuple([
   z.object({
     peerId: text,
@@ -38,7 +38,7 @@ const inspectedSchema = z.tuple([
   }),
 ]);
 
-/** What the pod of a reader has left behind of the volume of the member `ordinal`. */
+/** Parses the termination message of the pod that read the volume of member `ordinal`. */
 export function readingOf(
   cluster: ClusterName,
   ordinal: number,
@@ -46,8 +46,8 @@ export function readingOf(
 ): VolumeReading {
   const ended = status?.containerStatuses?.[0]?.state?.terminated;
   if (ended !== undefined) return ofEnd(cluster, ordinal, ended);
-  if (status?.phase !== 'Failed') return { type: 'underWay' };
-  return failed(status.message ?? status.reason ?? 'its reader did not start');
+  if (status?.phase !== 'Failed') return { type: 'inProgress' };
+  return failed(status.message ?? status.reason ?? 'the reader pod did not start');
 }
 
 function ofEnd(
@@ -56,17 +56,17 @@ function ofEnd(
   { exitCode, message = '' }: { readonly exitCode: number; readonly message?: string },
 ): VolumeReading {
   if (exitCode !== 0) {
-    // The end of its log, of which the last line says why.
+    // The message is the tail of the log, and its last line gives the cause.
     const why = message.trim().split('\n').at(-1) ?? '';
-    return failed(why === '' ? `its reader ended with exit code ${String(exitCode)}` : why);
+    return failed(why === '' ? `the reader exited with code ${String(exitCode)}` : why);
   }
   const replica = inspected(message);
-  if (replica === undefined) return failed('its reader left no report behind');
+  if (replica === undefined) return failed('the reader produced no valid report');
   const { peerId } = replica;
   if (peerId === '' || ordinalOfPeer(cluster, peerId) === ordinal) {
     return { type: 'read', report: diskReport(cluster, replica) };
   }
-  return failed(`it holds the disk of ${peerId}, not of ${podName(cluster.name, ordinal)}`);
+  return failed(`the volume holds the data of ${peerId}, not of ${podName(cluster.name, ordinal)}`);
 }
 
 function inspected(message: string): GetReplicaResponse | undefined {

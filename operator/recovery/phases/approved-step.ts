@@ -8,28 +8,31 @@ import { rolledBackStep } from './roll-back-step.ts';
 import { isBegun, stepOf, wasReopened } from './step-of.ts';
 import { inPhase, namesOf, type Survivor } from '../plan/survivors.ts';
 
-const CHANGED = 'the facts have changed';
+const CHANGED = 'the observed state has changed';
 
-/** A person approved this plan, and no disk that is seen shows anything of it: not yet, or not any more. */
+/** Returns the next step for an approved plan that is not, or no longer, on any observed disk. */
 export function approvedStep(
   look: RecoveryLook,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
   const { status, spec, cluster } = look;
-  const silent = inPhase(survivors, 'silent');
+  const silent = inPhase(survivors, 'unresponsive');
   if (silent.length > 0 && cluster?.deleting !== true) return silentStep(look, plan, silent);
   const end = backStep(look, plan, survivors) ?? notNeededStep(look, plan);
   if (end !== undefined) return end;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
-    const message = 'given up by a person; nothing was changed';
+    const message = 'aborted by an administrator; nothing was changed';
     return stepOf(look, { state: 'Aborted', message, plan });
   }
   if (status.state === 'Stale') return failedStep(look, plan, status.message ?? CHANGED);
   return heldStep(look, plan, survivors);
 }
 
-/** Nothing ends while a disk may still be closed, and nothing is closed on the word of some. */
+/**
+ * Waits for unresponsive survivors. The recovery cannot finish while one of them may be closed, and
+ * must not close any survivor until all have responded.
+ */
 function silentStep(
   { status, ...look }: RecoveryLook,
   plan: RecoveryPlan,
@@ -37,12 +40,12 @@ function silentStep(
 ): RecoveryStep {
   const { state = 'Planned' } = status;
   const wait = `waiting for ${namesOf(silent)}, which may be closed by plan ${plan.hash}: ${howToBringBack(look.inventory, silent)}`;
-  // What a plan is given up for is kept word for word.
+  // Keep the reason why the plan became stale unchanged.
   const message = state === 'Stale' ? (status.message ?? CHANGED) : wait;
   return stepOf({ status, ...look }, { state, message, plan });
 }
 
-/** Survivors that were prepared, or more, and are all what they were before. */
+/** Finishes a recovery whose survivors had begun the reset and are all back in their old state. */
 function backStep(
   look: RecoveryLook,
   plan: RecoveryPlan,
@@ -55,10 +58,14 @@ function backStep(
     return rolledBackStep(look, plan, survivors);
   }
   if (state !== 'Resetting' || spec.resolution === 'Abort') return undefined;
-  return failedStep(look, plan, 'the survivors were opened again before any had gone over');
+  return failedStep(
+    look,
+    plan,
+    'the survivors were reverted before any of them committed the reset',
+  );
 }
 
-/** The facts must be those of the approval in this very look. */
+/** Continues only if the current observation still yields the approved plan. */
 function heldStep(
   look: RecoveryLook,
   plan: RecoveryPlan,
@@ -69,13 +76,13 @@ function heldStep(
   if (refusal !== undefined) return failedStep(look, plan, refusal);
   const { outcome } = assessment;
   if (outcome.type === 'notNeeded') {
-    const message = `not needed any more: ${outcome.message}; nothing was changed`;
+    const message = `no longer needed: ${outcome.message}; nothing was changed`;
     return stepOf(look, { state: 'Aborted', message, plan });
   }
   if (outcome.type !== 'planned' || outcome.plan.hash !== plan.hash) {
     const now =
-      outcome.type === 'planned' ? `now they make plan ${outcome.plan.hash}` : outcome.message;
-    const why = `the facts are no longer those of plan ${plan.hash}: ${now}; nothing was changed`;
+      outcome.type === 'planned' ? `it now yields plan ${outcome.plan.hash}` : outcome.message;
+    const why = `the observed state no longer matches plan ${plan.hash}: ${now}; nothing was changed`;
     return failedStep(look, plan, why);
   }
   if (!isBegun(status.state) && approvalRefusal !== undefined) {
@@ -84,7 +91,9 @@ function heldStep(
   return onStep(look, plan, survivors);
 }
 
-/** A guard can be put up; the approval came in time and waits for it. Anything else is final. */
+/**
+ * A missing guard can be installed, so a timely approval waits for it. Other rejections are final.
+ */
 function refusedStep(
   look: RecoveryLook,
   plan: RecoveryPlan,
@@ -108,7 +117,7 @@ function onStep(
     return stepOf(look, { state: 'Approved', message, plan, soon: true });
   }
   if (state === 'Approved') {
-    const message = 'clients of the members that are left behind are turned away';
+    const message = 'fencing clients off from the members that are left behind';
     return stepOf(look, { state: 'Fencing', message, plan, soon: true });
   }
   const message = `closing and copying ${plan.survivors.join(', ')}`;
@@ -120,8 +129,8 @@ function onStep(
   });
 }
 
-/** An approval is for one plan, once. */
+/** Fails the recovery. An approval is valid for one attempt at one plan. */
 export function failedStep(look: RecoveryLook, plan: RecoveryPlan, why: string): RecoveryStep {
-  const message = `${why}; an approval counts once: make another recovery`;
+  const message = `${why}; an approval can be used only once, so create a new recovery`;
   return stepOf(look, { state: 'Failed', message, plan, refused: 'FactsChanged' });
 }

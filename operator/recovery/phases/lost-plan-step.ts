@@ -6,9 +6,9 @@ import { stepOf } from './step-of.ts';
 import { isLost, namesOf } from '../plan/survivors.ts';
 
 /**
- * Disks are in the middle of a plan although nobody has approved one here: another recovery left them
- * so and is gone. Prepared ones are opened again, for nothing was changed on them. What has gone over
- * is left to a person, who alone can say which way it goes.
+ * Handles disks that an earlier recovery left in the middle of a plan, while this recovery has no
+ * approved plan. Prepared disks are reverted, because their data is unchanged. If a disk has
+ * committed the reset, an administrator must decide whether to continue or roll back.
  */
 export function leftoverStep(look: RecoveryLook): RecoveryStep | undefined {
   const marked = look.inventory.members.filter(isMarked);
@@ -20,17 +20,20 @@ export function leftoverStep(look: RecoveryLook): RecoveryStep | undefined {
   if (over !== undefined) {
     const hash = hashOn(over);
     return wait(
-      `${over.name} has gone over by plan ${hash} of another recovery: go on with that one, or make one with approvedPlanHash ${hash}, and resolution RollBack to go back`,
+      `${over.name} has committed the reset of plan ${hash} from another recovery; continue ` +
+        `that recovery, or create one with approvedPlanHash ${hash} (and resolution RollBack ` +
+        'to roll back)',
     );
   }
   const hash = hashOn(first);
   const hidden = hiddenMembers(look);
   if (hidden.length > 0) {
     return wait(
-      `${namesOf(marked)} is prepared for plan ${hash} of another recovery; ${hiddenMessage(look, hash, hidden)}, or name it in acceptMissing`,
+      `${namesOf(marked)} is prepared for plan ${hash} of another recovery; ` +
+        `${hiddenMessage(look, hash, hidden)}, or list it in acceptMissing`,
     );
   }
-  const message = `opening ${namesOf(marked)} again: plan ${hash} of another recovery was given up`;
+  const message = `reverting ${namesOf(marked)}: plan ${hash} of another recovery was abandoned`;
   const call = callTo(
     'undo',
     { hash },
@@ -40,9 +43,9 @@ export function leftoverStep(look: RecoveryLook): RecoveryStep | undefined {
 }
 
 /**
- * A plan is approved, the status does not hold it, and no disk that is seen has gone over to it: it
- * was lost with the status, or never was one of this recovery. What is prepared for it is opened
- * again, and the approval is used up: whether the plan had expired is not known any more.
+ * Handles an approved plan that is not in the status and that no observed disk has committed.
+ * Either the status was lost, or the plan never belonged to this recovery. Disks prepared for the
+ * plan are reverted. The approval cannot be used, because the plan's expiry time is unknown.
  */
 export function lostPlanStep(look: RecoveryLook): RecoveryStep {
   const { spec, inventory, status } = look;
@@ -59,7 +62,7 @@ export function lostPlanStep(look: RecoveryLook): RecoveryStep {
   }
   const call = callTo('undo', { hash }, [...mine, ...turnedAway]);
   if (call === undefined) return lostPlanEnd(look);
-  const message = `plan ${hash} is not known here any more: opening ${namesOf([...mine, ...turnedAway])} again`;
+  const message = `plan ${hash} is no longer in the status; reverting ${namesOf([...mine, ...turnedAway])}`;
   return stepOf(look, { state, message, plan: undefined, call });
 }
 
@@ -67,25 +70,27 @@ function lostPlanEnd(look: RecoveryLook): RecoveryStep {
   const { spec, status, approvalRefusal, group } = look;
   const hash = spec.approvedPlanHash;
   if (spec.resolution === 'RollBack' || spec.resolution === 'Abort') {
-    const message = `given up by a person; nothing of plan ${hash} is on any disk`;
+    const message = `aborted by an administrator; no disk holds any part of plan ${hash}`;
     return stepOf(look, { state: 'Aborted', message, plan: undefined });
   }
   if (group !== undefined) {
-    const message = `not needed any more: a member leads with a quorum; nothing of plan ${hash} is on any disk`;
+    const message = `no longer needed: the cluster has a leader with a quorum; no disk holds any part of plan ${hash}`;
     return stepOf(look, { state: 'Aborted', message, plan: undefined });
   }
   const why =
     status.plan === undefined
-      ? `plan ${hash} was approved, but this recovery holds no such plan: its facts had changed, or the status was lost; nothing of it is on any disk: make another recovery`
+      ? `plan ${hash} was approved, but this recovery has no such plan: the observed state ` +
+        'changed, or the status was lost; no disk holds any part of it; create a new recovery'
       : (approvalRefusal?.message ??
-        `plan ${hash} was approved, but the plan is ${status.plan.hash}: nothing is done; make another recovery`);
+        `plan ${hash} was approved, but the current plan is ${status.plan.hash}; no action ` +
+          'is taken; create a new recovery');
   return stepOf(look, { state: 'Failed', message: why, plan: status.plan, refused: 'WrongHash' });
 }
 
 /**
- * Members that may be survivors which have gone over: nobody has read their disk, it is not known to
- * be gone, and no person gave it up. Every member that could not be read when a plan was made had
- * to be given up by name for it.
+ * Returns the members that could be survivors that committed the reset: their disks are unread, not
+ * known to be lost, and not in acceptMissing. A member that was unreadable at planning time had to
+ * be listed in acceptMissing, so it cannot be a survivor.
  */
 function hiddenMembers({ inventory, spec, ...look }: RecoveryLook): readonly SeenMember[] {
   const voters = new Set(inventory.members.flatMap(({ report }) => report?.voters ?? []));
@@ -104,10 +109,13 @@ function hiddenMessage(
   hash: string,
   hidden: readonly SeenMember[],
 ): string {
-  return `waiting for ${namesOf(hidden)}, which may have gone over by plan ${hash}: ${howToBringBack(inventory, hidden)}`;
+  return (
+    `waiting for ${namesOf(hidden)}, which may have committed the reset of plan ${hash}: ` +
+    `${howToBringBack(inventory, hidden)}`
+  );
 }
 
-/** A disk that cannot be used is nobody's concern any more. */
+/** Whether the disk records a planned reset. Corrupt disks are ignored, as they cannot be used. */
 function isMarked({ report }: SeenMember): boolean {
   return report?.reset !== undefined && report.damage === '';
 }

@@ -6,19 +6,19 @@ import { stepOf } from './step-of.ts';
 
 const EXPIRES_AFTER_MS = 1_800_000;
 
-/** Nobody has approved anything: what is seen is judged, and a plan is kept for a person to read. */
+/** Returns the next step before approval: assesses the disks and publishes a plan for review. */
 export function planningStep(look: RecoveryLook): RecoveryStep {
   const { spec, status } = look;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
-    const message = 'given up by a person; nothing was changed';
+    const message = 'aborted by an administrator; nothing was changed';
     return stepOf(look, { state: 'Aborted', message, plan: status.plan });
   }
-  // What another recovery has left halfway needs a person also where a member leads.
+  // A reset that another recovery left unfinished needs attention even if there is a leader.
   const leftover = look.cluster?.deleting === true ? undefined : leftoverStep(look);
   return leftover ?? notNeededStep(look, status.plan) ?? assessedStep(look);
 }
 
-/** The group has come back, or goes away altogether. */
+/** Aborts the recovery if the cluster has a leader again or is being deleted. */
 export function notNeededStep(
   look: RecoveryLook,
   plan: RecoveryPlan | undefined,
@@ -28,21 +28,21 @@ export function notNeededStep(
   return stepOf(look, { state: 'Aborted', message: `${why}; nothing was changed`, plan });
 }
 
-/** Why there is nothing to recover; undefined: there is, or may be. */
+/** Returns why no recovery is needed, or undefined if one may be. */
 export function notNeeded({ cluster, group, inventory }: RecoveryLook): string | undefined {
   if (cluster?.deleting === true) return 'the cluster is being deleted';
   if (group === undefined) return undefined;
   const leader = group.leader === undefined ? 'a member' : podName(inventory.name, group.leader);
-  return `not needed any more: ${leader} leads with a quorum`;
+  return `no longer needed: ${leader} is the leader and has a quorum`;
 }
 
 function assessedStep(look: RecoveryLook): RecoveryStep {
   const { status, cluster, assessment } = look;
   const { state = 'Detected' } = status;
   const { graceMs = 0, noLeaderForMs = 0 } = cluster ?? {};
-  // An operator that starts anew counts from nothing: what it knew before stands.
+  // A restarted operator counts from zero, so the grace period applies only in state Detected.
   if (state === 'Detected' && noLeaderForMs < graceMs) {
-    const message = `no leader for ${seconds(noLeaderForMs)}; after ${seconds(graceMs)} the disks are read`;
+    const message = `no leader for ${seconds(noLeaderForMs)}; the disks will be read after ${seconds(graceMs)}`;
     return stepOf(look, { state, message, plan: undefined });
   }
   const { outcome } = assessment;
@@ -50,13 +50,13 @@ function assessedStep(look: RecoveryLook): RecoveryStep {
   const { message } = outcome;
   const plan = undefined;
   if (outcome.type === 'notNeeded') return stepOf(look, { state: 'Inventory', message, plan });
-  if (outcome.type === 'refused') {
+  if (outcome.type === 'rejected') {
     return stepOf(look, { state: 'Incomplete', message, plan, refused: 'Rejected' });
   }
   const ways =
     outcome.losslessAlternatives.length === 0
       ? ''
-      : `; without any loss: ${outcome.losslessAlternatives.join('; ')}`;
+      : `; lossless alternatives: ${outcome.losslessAlternatives.join('; ')}`;
   return stepOf(look, { state: 'Incomplete', message: `${message}${ways}`, plan });
 }
 
@@ -64,23 +64,27 @@ function plannedStep(look: RecoveryLook, proposed: ProposedPlan): RecoveryStep {
   const { status, now, inventory } = look;
   const noted = status.plan;
   if (noted !== undefined && noted.hash !== proposed.hash) {
-    const message = `the facts are no longer those of plan ${noted.hash}: a new plan is made of them`;
+    const message = `the observed state no longer matches plan ${noted.hash}; creating a new plan`;
     return stepOf(look, { state: 'Stale', message, plan: undefined, soon: true });
   }
   const plan = { ...proposed, expiresAt: expiryOf(noted, now) };
   const { hash, expiresAt } = plan;
   const command = `kubectl atomic recover plan ${inventory.name} -n ${inventory.namespace}`;
-  const message = `plan ${hash} waits for approval until ${expiresAt}; ${command} tells what it does and how to approve it${needs(look, plan)}`;
+  const message =
+    `plan ${hash} is waiting for approval until ${expiresAt}; run ${command} to review it and ` +
+    `see how to approve it${needs(look, plan)}`;
   return stepOf(look, { state: 'Planned', message, plan });
 }
 
-/** A plan that expired is made anew of the facts of now, and has the same hash as long as they are. */
+/**
+ * Keeps the expiry time of a valid plan and renews that of an expired one. The hash is unaffected.
+ */
 function expiryOf(noted: RecoveryPlan | undefined, now: string): string {
   const holds = noted !== undefined && Date.parse(noted.expiresAt) > Date.parse(now);
   return holds ? noted.expiresAt : laterThan(now);
 }
 
-/** Until when a plan holds that is made, or confirmed, now; ISO 8601. */
+/** Returns the expiry time (ISO 8601) of a plan that is created or renewed at `now`. */
 export function laterThan(now: string): string {
   return `${new Date(Date.parse(now) + EXPIRES_AFTER_MS).toISOString().slice(0, 19)}Z`;
 }
@@ -89,8 +93,8 @@ function needs({ spec }: RecoveryLook, plan: ProposedPlan): string {
   const missing = plan.needsAcceptMissing.filter((name) => !spec.acceptMissing.includes(name));
   const unfenced = plan.needsAcceptUnfenced.filter((name) => !spec.acceptUnfenced.includes(name));
   return [
-    ...(missing.length > 0 ? [`; it needs acceptMissing: ${missing.join(', ')}`] : []),
-    ...(unfenced.length > 0 ? [`; it needs acceptUnfenced: ${unfenced.join(', ')}`] : []),
+    ...(missing.length > 0 ? [`; it requires acceptMissing: ${missing.join(', ')}`] : []),
+    ...(unfenced.length > 0 ? [`; it requires acceptUnfenced: ${unfenced.join(', ')}`] : []),
   ].join('');
 }
 

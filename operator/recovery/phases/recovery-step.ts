@@ -9,9 +9,9 @@ import { isBegun, isFinal, stepOf, wasReopened } from './step-of.ts';
 import { hasGoneOver, inPhase, survivorsOf } from '../plan/survivors.ts';
 
 /**
- * Where a recovery stands and the one call that comes next. Pure. What the disks show decides, whatever
- * the status says: a crash at any moment, a status that is old or gone, and the next look leads to
- * the same step again or to a safe one. No call is ever repeated that could do harm twice.
+ * Returns the state of a recovery and the next call to make. Pure. The disks take precedence over
+ * the status, so after a crash, or with a stale or missing status, the next observation leads to
+ * the same step or to another safe one. Only idempotent calls are repeated.
  */
 export function recoveryStep(look: RecoveryLook): RecoveryStep {
   const { state, message = '', plan } = look.status;
@@ -26,18 +26,20 @@ function endedByOthers(look: RecoveryLook): RecoveryStep | undefined {
   const { cluster, inventory, spec, status, olderUnfinished } = look;
   const failed = (message: string): RecoveryStep =>
     stepOf(look, { state: 'Failed', message, plan: status.plan });
-  if (cluster === undefined) return failed(`there is no AtomicCluster ${spec.clusterName}`);
+  if (cluster === undefined) return failed(`AtomicCluster ${spec.clusterName} does not exist`);
   const { plan, state } = status;
   const { clusterID } = inventory;
   if (plan !== undefined && clusterID !== '' && plan.clusterID !== clusterID) {
     return failed(
-      `plan ${plan.hash} is of cluster ${plan.clusterID}, and ${spec.clusterName} is ${clusterID} now: nothing more is done`,
+      `plan ${plan.hash} is for cluster ID ${plan.clusterID}, but ${spec.clusterName} now ` +
+        `has ID ${clusterID}; no further action is taken`,
     );
   }
-  // One that has begun is brought to its end, whatever comes up beside it.
+  // A recovery that has started runs to completion, even if an older one is unfinished.
   if (olderUnfinished === undefined || isBegun(state) || isOnDisks(look)) return undefined;
   return failed(
-    `${olderUnfinished} of the same cluster is not at its end: wait for it, or abort it, and make another recovery`,
+    `${olderUnfinished} is still in progress for the same cluster; wait for it or abort it, ` +
+      'then create a new recovery',
   );
 }
 
@@ -54,7 +56,7 @@ function nextStep(look: RecoveryLook): RecoveryStep {
   return isPlanning ? planningStep(look) : lostPlanStep(look);
 }
 
-/** The plan that was approved: only what has this hash is ever carried out. */
+/** Returns the plan with the approved hash. No other plan is ever executed. */
 function approvedPlan(look: RecoveryLook): RecoveryPlan | undefined {
   const { spec, status } = look;
   const noted = status.plan;
@@ -71,13 +73,14 @@ function stepWithPlan(look: RecoveryLook, plan: RecoveryPlan): RecoveryStep {
     : approvedStep(look, plan, survivors);
 }
 
-/** A person has told the operator to keep its hands off: it looks, and says what it would do. */
+/** While the cluster is paused or hibernating, reports the next step without taking it. */
 function pausedStep(look: RecoveryLook, step: RecoveryStep): RecoveryStep {
   const { cluster, status } = look;
   if (step.finished || (step.call === undefined && !isBegun(step.state))) return step;
-  const why = cluster?.paused === true ? 'spec.paused is set' : 'the cluster hibernates';
+  const why = cluster?.paused === true ? 'spec.paused is set' : 'the cluster is hibernating';
   const { state = 'Detected', message = '' } = status;
-  // What a stale plan is given up for is kept word for word.
-  const said = state === 'Stale' ? message : `${why}: nothing is done; next: ${step.state}`;
+  // Keep the reason why the plan became stale unchanged.
+  const said =
+    state === 'Stale' ? message : `${why}, so no action is taken; next state: ${step.state}`;
   return stepOf(look, { state, message: said, plan: step.plan });
 }

@@ -4,8 +4,9 @@ import type { PrepareRequest, RecoveryLook, ResetCall } from '../recovery-observ
 import { inPhase, survivorsOf, type Survivor } from '../plan/survivors.ts';
 
 /**
- * Asks survivors to hold still as the plan found them: those that do already, too, for they answer
- * only when their safety copy is whole. Facts that were noted with the plan win over what is seen now.
+ * Builds the call that prepares survivors, provided that their disks still match the plan. Prepared
+ * survivors are called again, because they respond only once their safety copy is complete. The
+ * values recorded with the plan take precedence over the current observation.
  */
 export function prepareCall(
   look: RecoveryLook,
@@ -46,7 +47,7 @@ function expectedOf({ status }: RecoveryLook, { name, report }: Survivor): Expec
   };
 }
 
-/** One call to some members; undefined when there are none. */
+/** Builds a call to `members`, or returns undefined if there are none. */
 export function callTo(
   type: Exclude<ResetCall['type'], 'prepare'>,
   { hash }: Pick<RecoveryPlan, 'hash'>,

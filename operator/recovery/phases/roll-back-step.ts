@@ -6,9 +6,9 @@ import { stepOf, wasReopened } from './step-of.ts';
 import { inPhase, namesOf, type Survivor } from '../plan/survivors.ts';
 
 /**
- * Closed everywhere first, and only then undone anywhere: nobody of the new history may go on, or
- * turn others away, while some are back in the old one. Nothing is done on what was not seen of every
- * survivor: one that does not answer could have been reopened.
+ * Closes all survivors before it restores any, so that no member of the new lineage keeps running
+ * or supersedes a member that is back in the old one. Waits for every survivor to respond, because
+ * an unresponsive one may have been reopened.
  */
 export function rollBackStep(
   look: RecoveryLook,
@@ -16,10 +16,10 @@ export function rollBackStep(
   survivors: readonly Survivor[],
 ): RecoveryStep {
   const state = 'ReadOnly';
-  const silent = inPhase(survivors, 'silent');
+  const silent = inPhase(survivors, 'unresponsive');
   if (silent.length > 0) {
     const message = `rolling back: waiting for ${namesOf(silent)}, which must be closed too: ${howToBringBack(look.inventory, silent)}`;
-    // What was noted is forgotten only for what is seen.
+    // Keep a recorded Reopened or Rejoining state until the disks contradict it.
     const noted = look.status.state;
     const stays = noted !== undefined && wasReopened(noted);
     return stepOf(look, { state: stays ? noted : state, message, plan });
@@ -31,11 +31,11 @@ export function rollBackStep(
   }
   const { what, call } = undoCall(look, plan, survivors);
   if (call === undefined) return rolledBackStep(look, plan, survivors);
-  const message = `rolling back: ${what} get back what they held`;
+  const message = `rolling back: restoring the previous data on ${what}`;
   return stepOf(look, { state, message, plan, call });
 }
 
-/** Nothing of the plan is on any disk any more. */
+/** Finishes a rollback once no disk holds any part of the plan. */
 export function rolledBackStep(
   look: RecoveryLook,
   plan: RecoveryPlan,
@@ -43,13 +43,18 @@ export function rolledBackStep(
 ): RecoveryStep {
   const back = inPhase(survivors, 'untouched');
   const lost = inPhase(survivors, 'gone', 'unusable');
-  const but = lost.length === 0 ? '' : `; ${namesOf(lost)} cannot be used any more`;
+  const but = lost.length === 0 ? '' : `; ${namesOf(lost)} can no longer be used`;
   const where = back.length === 0 ? '' : ` on ${namesOf(back)}`;
-  const message = `history ${plan.lineage} is in force again${where}, as plan ${plan.hash} found it${but}; if a majority is still missing, a new recovery makes a new plan`;
+  const message =
+    `lineage ${plan.lineage} is active again${where}, as it was before plan ` +
+    `${plan.hash}${but}; if the majority is still missing, create a new recovery`;
   return stepOf(look, { state: 'RolledBack', message, plan });
 }
 
-/** As long as one is prepared, a closed one must show that it is to be undone, not to go over. */
+/**
+ * Reverts prepared survivors first. Until then a closed disk must remain, as the evidence that the
+ * plan is being rolled back and must not be committed.
+ */
 function undoCall(
   { inventory }: RecoveryLook,
   plan: RecoveryPlan,

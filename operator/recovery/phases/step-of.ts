@@ -6,14 +6,14 @@ import type {
   ResetCall,
 } from '../recovery-observation.ts';
 
-/** It goes on as soon as what was just asked for is seen. */
+/** Requeue delay when the next step only needs to observe the result of this one. */
 const SOON_MS = 500;
-/** A person, or the world, decides when it goes on. */
+/** Requeue delay while waiting for an administrator or an external change. */
 const WAIT_MS = 2_000;
-/** It is at its end. */
+/** Requeue delay for a finished recovery. */
 const IDLE_MS = 60_000;
 
-/** States in which nothing more is done. */
+/** States in which the operator takes no further action. */
 const FINAL_STATES: ReadonlySet<RecoveryState> = new Set([
   'Completed',
   'Aborted',
@@ -21,7 +21,7 @@ const FINAL_STATES: ReadonlySet<RecoveryState> = new Set([
   'Failed',
 ]);
 
-/** The approval of the plan was looked at and counts. */
+/** States in which the approval has been validated and the plan is being executed. */
 const APPROVED_STATES: ReadonlySet<RecoveryState> = new Set([
   ...(['Approved', 'Fencing', 'SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'] as const),
   ...(['Reopened', 'Rejoining'] as const),
@@ -35,7 +35,7 @@ export function isBegun(state: RecoveryState | undefined): boolean {
   return state !== undefined && APPROVED_STATES.has(state);
 }
 
-/** Writes may have been taken: it is noted before they are. */
+/** Whether writes may have been accepted. The state is recorded before writes are enabled. */
 export function wasReopened(state: RecoveryState | undefined): boolean {
   return state === 'Reopened' || state === 'Rejoining';
 }
@@ -46,7 +46,7 @@ export type StepParts = {
   readonly plan: RecoveryPlan | undefined;
   readonly call?: ResetCall | undefined;
   readonly refused?: RefusalReason | undefined;
-  /** Nothing outside is waited for. */
+  /** Requeue soon, because the step waits for nothing external. */
   readonly soon?: boolean;
 };
 
@@ -66,7 +66,9 @@ export function stepOf(look: RecoveryLook, parts: StepParts): RecoveryStep {
   };
 }
 
-/** The facts stay as they were approved: what comes after is the doing of the plan itself. */
+/**
+ * Keeps the replica list as it was approved, because later disk changes come from the plan itself.
+ */
 function replicasOf({ status, assessment }: RecoveryLook, plan: RecoveryPlan | undefined) {
   const noted = status.replicas;
   const isSamePlan = plan !== undefined && status.plan?.hash === plan.hash;
@@ -74,7 +76,7 @@ function replicasOf({ status, assessment }: RecoveryLook, plan: RecoveryPlan | u
   return stand && noted !== undefined ? noted : assessment.replicas;
 }
 
-/** A call that is repeated says why. What a stale plan is given up for is kept as it is. */
+/** Appends the last failure to the message of a retried call. A Stale message is kept unchanged. */
 function withFailure(look: RecoveryLook, { state, message, call }: StepParts): string {
   const { type, failure } = look.lastCall ?? {};
   if (failure === undefined || call?.type !== type || state === 'Stale') return message;

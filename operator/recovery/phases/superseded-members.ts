@@ -9,19 +9,19 @@ import type { ResetCall } from '../recovery-observation.ts';
 import { callTo } from './reset-call.ts';
 import { isWithin } from '../plan/survivors.ts';
 
-/** What the member held is gone for certain. */
+/** States in which the member's data is certainly gone. */
 const LOST: readonly RecoveryReplica['state'][] = ['Lost', 'Empty'];
 
 /**
- * Members that a plan has turned away which is not in force any more: it was taken back while they
- * could not be reached. They belong to the group that goes on, and nobody but the operator can know.
+ * Returns the call that readmits members superseded by a plan that was rolled back while they were
+ * unreachable. They belong to the active lineage, but only the operator can know that.
  */
 export function turnedAwayCall(
   recoveries: readonly { readonly status?: RecoveryStatus }[],
   inventory: Inventory,
 ): ResetCall | undefined {
   for (const { status: { plan, state } = {} } of recoveries) {
-    // A later history turns them away for good, whatever became of this plan.
+    // If the cluster has moved to a later lineage, the members stay superseded.
     if (plan === undefined || plan.lineage !== inventory.lineage) continue;
     const away = inventory.members.filter(({ report }) => report?.supersededBy === plan.newLineage);
     if (away.length > 0 && isTakenBack(plan, state, inventory)) return callTo('undo', plan, away);
@@ -30,9 +30,9 @@ export function turnedAwayCall(
 }
 
 /**
- * Who has begun the new history is seen in the old one, and nobody in the new one: an old copy of a
- * survivor's volume may have been put back while others went on. After a roll-back those of them that
- * have lost their disks are not waited for.
+ * Whether all survivors are back in the old lineage and no member is in the new one. Both checks
+ * are needed, because an old copy of one survivor's volume may have been restored while the others
+ * continued. In state RolledBack, survivors that have lost their disks are not waited for.
  */
 function isTakenBack(
   { survivors, lineage, newLineage }: RecoveryPlan,

@@ -5,7 +5,9 @@ import { callTo } from './reset-call.ts';
 import { stepOf } from './step-of.ts';
 import { inPhase, isWithin, namesOf, type Survivor } from '../plan/survivors.ts';
 
-/** All survivors have gone over: the new group is looked at, and serves reads until it is reopened. */
+/**
+ * Verifies the new group after all survivors have committed, and keeps it read-only until reopened.
+ */
 export function verifyStep(
   look: RecoveryLook,
   plan: RecoveryPlan,
@@ -21,15 +23,18 @@ export function verifyStep(
   const isAutomatic = spec.reopen === 'Automatic' && spec.resolution === 'None';
   const mayReopen = spec.resolution === 'Reopen' || isAutomatic;
   if (status.state !== state || !mayReopen) {
-    const message = `reads are served by ${namesOf(survivors)} in history ${plan.newLineage}: resolution Reopen takes writes again, RollBack goes back${returnedText(look, plan)}${tooLate(look)}`;
+    const message =
+      `${namesOf(survivors)} can serve reads in lineage ${plan.newLineage}; set resolution ` +
+      'Reopen to enable writes, or RollBack to undo the ' +
+      `reset${returnedText(look, plan)}${tooLate(look)}`;
     return stepOf(look, { state, message, plan, soon: mayReopen });
   }
-  // Noted before the call: from here on there is no way back.
+  // Reopened is recorded before the call, because no rollback is possible from here on.
   const call = callTo('reopen', plan, survivors);
-  return stepOf(look, { state: 'Reopened', message: 'writes are taken again', plan, call });
+  return stepOf(look, { state: 'Reopened', message: 'enabling writes', plan, call });
 }
 
-/** Whoever decides now must know that what the plan gave up is there again. */
+/** Tells the administrator about members that the plan gave up and that have since returned. */
 function returnedText({ inventory }: RecoveryLook, plan: RecoveryPlan): string {
   const returned = inventory.members.filter(
     ({ name, report }) =>
@@ -39,16 +44,16 @@ function returnedText({ inventory }: RecoveryLook, plan: RecoveryPlan): string {
       report.damage === '',
   );
   if (returned.length === 0) return '';
-  return `; ${namesOf(returned)} came back with all they held, which RollBack keeps and Reopen gives up`;
+  return `; ${namesOf(returned)} came back with all their data, which RollBack keeps and Reopen discards`;
 }
 
 export function tooLate({ spec }: RecoveryLook): string {
   return spec.resolution === 'Abort'
-    ? '; too late for Abort, survivors have gone over: RollBack goes back'
+    ? '; too late for Abort because survivors have committed the reset; use RollBack'
     : '';
 }
 
-/** What is still to be seen before the new group may be called well. */
+/** Returns why the new group is not verified yet, or undefined if it is healthy. */
 function doubtOf(
   { group, inventory }: RecoveryLook,
   plan: RecoveryPlan,
@@ -56,14 +61,14 @@ function doubtOf(
 ): string | undefined {
   const leads = survivors.some(({ ordinal }) => ordinal === group?.leader);
   if (group?.lineage !== plan.newLineage || !leads) {
-    return `waiting for a leader of history ${plan.newLineage}`;
+    return `waiting for a leader in lineage ${plan.newLineage}`;
   }
   const silent = survivors.filter(({ ordinal }) => !takesPart(group, ordinal));
-  if (silent.length > 0) return `waiting for ${namesOf(silent)} to take part`;
+  if (silent.length > 0) return `waiting for ${namesOf(silent)} to participate`;
   const { commitIndex } = group;
   const { index } = plan.lastLog;
   if (commitIndex < index) {
-    return `waiting for index ${String(index)} to be committed, ${String(commitIndex)} is`;
+    return `waiting for index ${String(index)} to be committed; the commit index is ${String(commitIndex)}`;
   }
   return difference(group, inventory.members, survivors);
 }
@@ -72,7 +77,7 @@ function takesPart({ voters }: GroupSeen, ordinal: number): boolean {
   return voters.some((voter) => voter.ordinal === ordinal && voter.participating);
 }
 
-/** Members that have applied the same must hold the same. A hash that nobody gives is not waited for. */
+/** Compares the survivors' state hashes and describes any mismatch. Missing hashes are skipped. */
 function difference(
   group: GroupSeen,
   members: RecoveryLook['inventory']['members'],
@@ -86,17 +91,26 @@ function difference(
   });
   const [first] = known;
   for (const other of known) {
-    // Who began with a snapshot counts entries that changed nothing: the same content is enough.
+    // Equal hashes suffice: after a snapshot, the index may include entries that changed nothing.
     if (first === undefined || other.hash === first.hash) continue;
     if (other.index !== first.index) {
-      return `waiting for ${first.name} and ${other.name} to have applied the same: they are at index ${String(first.index)} and ${String(other.index)}`;
+      return (
+        `waiting for ${first.name} and ${other.name} to apply the same entries: they are at ` +
+        `index ${String(first.index)} and ${String(other.index)}`
+      );
     }
-    return `${first.name} and ${other.name} hold different counters at index ${String(first.index)}: set resolution RollBack, and name one of them in survivors of a new recovery`;
+    return (
+      `${first.name} and ${other.name} hold different counters at index ` +
+      `${String(first.index)}; set resolution RollBack, then create a new recovery with only ` +
+      'one of them in survivors'
+    );
   }
   return undefined;
 }
 
-/** Writes may have been taken: the only way is on. */
+/**
+ * Returns the next step once writes may have been accepted, when rollback is no longer possible.
+ */
 export function reopenedStep(
   look: RecoveryLook,
   plan: RecoveryPlan,
@@ -105,19 +119,22 @@ export function reopenedStep(
   const { group, status } = look;
   const closed = inPhase(survivors, 'closed');
   if (closed.length > 0) {
-    const message = `${namesOf(closed)} was closed while others may have taken writes, and cannot go on; a new recovery with approvedPlanHash ${plan.hash} and resolution RollBack brings history ${plan.lineage} back on it, without these writes`;
+    const message =
+      `${namesOf(closed)} was closed while other survivors may have accepted writes, and ` +
+      `cannot continue; a new recovery with approvedPlanHash ${plan.hash} and resolution ` +
+      `RollBack restores lineage ${plan.lineage} on it, without those writes`;
     return stepOf(look, { state: 'Failed', message, plan });
   }
   const isNew = group !== undefined && isWithin(group.lineage, plan.newLineage);
-  // One that the new group has let go since does not count any more.
-  const silent = inPhase(survivors, 'silent').filter(
+  // Ignore survivors that the new group has since removed.
+  const silent = inPhase(survivors, 'unresponsive').filter(
     ({ ordinal }) => !isNew || group.voters.some((voter) => voter.ordinal === ordinal),
   );
   const isKnown = silent.length === 0 || inPhase(survivors, 'reopened').length > 0;
   const unopened = look.inventory.members.filter(({ report }) => isUnopened(plan, report));
-  // Only noted, not seen: one that does not answer could be closed, and the others be going back.
+  // If no disk confirms the recorded reopen, an unresponsive survivor may be closed for a rollback.
   if (unopened.length > 0 && isKnown) {
-    const message = `${namesOf(unopened)} must still take writes${noWayBack(look)}`;
+    const message = `${namesOf(unopened)} must still be reopened for writes${noWayBack(look)}`;
     const call = callTo('reopen', plan, unopened);
     return stepOf(look, { state: 'Reopened', message, plan, call });
   }
@@ -129,7 +146,10 @@ export function reopenedStep(
   return rejoiningStep(look, plan);
 }
 
-/** Whoever has gone over must take writes, also if a status that was lost does not name it any more. */
+/**
+ * Whether a disk has committed the reset and is still read-only. Such a member must be reopened
+ * even if a plan rebuilt after a lost status does not list it.
+ */
 function isUnopened({ hash }: RecoveryPlan, report: DiskReport | undefined): boolean {
   return report?.reset?.planHash === hash && report.reset.phase === 'COMMITTED';
 }
@@ -141,24 +161,30 @@ function rejoiningStep(look: RecoveryLook, plan: RecoveryPlan): RecoveryStep {
   const present = voters.filter(({ participating }) => participating);
   const isWhole = voters.length === replicas && present.length === replicas;
   if (group !== undefined && isWhole && areReopened(look, plan)) {
-    const message = `${String(replicas)} members take part in history ${plan.newLineage}${noWayBack(look)}`;
+    const message = `${String(replicas)} members are participating in lineage ${plan.newLineage}${noWayBack(look)}`;
     return stepOf(look, { state: 'Completed', message, plan });
   }
   if (isLostAgain(look)) {
-    const message = `writes were taken again in history ${plan.newLineage}, and then a majority was lost before the others had joined: a new recovery makes a new plan`;
+    const message =
+      `writes were enabled in lineage ${plan.newLineage}, but the majority was lost again ` +
+      'before the other members rejoined; create a new recovery';
     return stepOf(look, { state: 'Failed', message, plan });
   }
-  const message = `${String(present.length)} of ${String(replicas)} members take part; the others join anew, one by one${noWayBack(look)}`;
+  const message =
+    `${String(present.length)} of ${String(replicas)} members are participating; the others ` +
+    `rejoin one at a time${noWayBack(look)}`;
   return stepOf(look, { state: 'Rejoining', message, plan });
 }
 
-/** Unfinished, it would stand in the way of a new one. */
+/**
+ * Whether the majority was lost again. The recovery must then fail, or it would block a new one.
+ */
 function isLostAgain({ status, group, cluster }: RecoveryLook): boolean {
   if (status.state !== 'Rejoining' || group !== undefined || cluster === undefined) return false;
   return cluster.noLeaderForMs >= cluster.graceMs;
 }
 
-/** Every voter is seen on the new history, with nothing of the plan left on its disk. */
+/** Whether every voter reports the new lineage and has no reset left on its disk. */
 function areReopened({ group, inventory }: RecoveryLook, { newLineage }: RecoveryPlan): boolean {
   return (group?.voters ?? []).every(({ ordinal }) => {
     const report = inventory.members.find((one) => one.ordinal === ordinal)?.report;
@@ -170,6 +196,6 @@ function areReopened({ group, inventory }: RecoveryLook, { newLineage }: Recover
 
 function noWayBack({ spec }: RecoveryLook): string {
   return spec.resolution === 'RollBack' || spec.resolution === 'Abort'
-    ? `; too late for ${spec.resolution}: writes may have been taken`
+    ? `; too late for ${spec.resolution}: writes may have been accepted`
     : '';
 }

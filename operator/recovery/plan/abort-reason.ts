@@ -3,23 +3,27 @@ import { notNeeded } from '../phases/planning-step.ts';
 import type { RecoveryLook } from '../recovery-observation.ts';
 import { inPhase, namesOf, type Survivor } from './survivors.ts';
 
-/** Why a plan that is prepared must not be carried out. */
+/** Why a prepared plan must not be committed. */
 export type Objection = {
-  /** Stale: it is said what has changed, and kept. SafetyCopy: the reason is seen in every look. */
+  /**
+   * Stale records the reason in the status. SafetyCopy is for reasons that every observation shows.
+   */
   readonly state: Extract<RecoveryState, 'Stale' | 'SafetyCopy'>;
   readonly message: string;
 };
 
-/** Until the first survivor has gone over, everything that speaks against a plan ends it. */
+/**
+ * Returns a reason to abandon the plan, if any. Applies until the first survivor commits the reset.
+ */
 export function objectionTo(
   look: RecoveryLook,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): Objection | undefined {
   const { spec, status } = look;
-  if (status.state === 'Stale') return stale(status.message ?? 'the facts have changed');
+  if (status.state === 'Stale') return stale(status.message ?? 'the observed state has changed');
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
-    return { state: 'SafetyCopy', message: 'given up by a person' };
+    return { state: 'SafetyCopy', message: 'aborted by an administrator' };
   }
   const why = notNeeded(look);
   if (why !== undefined) return { state: 'SafetyCopy', message: why };
@@ -28,42 +32,41 @@ export function objectionTo(
   return loss(survivors) ?? changedFacts(look, plan, survivors);
 }
 
-/** What a server said that has looked at its disk and does not hold still for the plan. */
+/** Returns the error of a server that checked its disk and rejected the last prepare call. */
 export function refusalOf({ lastCall }: RecoveryLook, { hash }: RecoveryPlan): string | undefined {
   if (lastCall?.type !== 'prepare' || lastCall.planHash !== hash) return undefined;
   const { failure } = lastCall;
   if (failure?.refused !== true) return undefined;
-  return `${failure.member} refuses plan ${hash}: ${failure.message}`;
+  return `${failure.member} rejected plan ${hash}: ${failure.message}`;
 }
 
 function loss(survivors: readonly Survivor[]): Objection | undefined {
   const lost = inPhase(survivors, 'gone', 'unusable', 'superseded');
   const damaged = survivors.filter(({ report }) => (report?.damage ?? '') !== '');
   if (lost.length === 0 && damaged.length === 0) return undefined;
-  return stale(
-    `the disk of ${namesOf([...new Set([...lost, ...damaged])])} cannot be used any more`,
-  );
+  return stale(`the disk of ${namesOf([...new Set([...lost, ...damaged])])} can no longer be used`);
 }
 
-/** Judged only of all survivors together: one that is silent makes no facts. */
+/** Checks whether the plan still matches the observation, but only if all survivors respond. */
 function changedFacts(
   look: RecoveryLook,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): Objection | undefined {
-  if (inPhase(survivors, 'silent').length > 0) return undefined;
+  if (inPhase(survivors, 'unresponsive').length > 0) return undefined;
   const { outcome } = look.assessment;
   if (outcome.type === 'notNeeded') {
-    return { state: 'SafetyCopy', message: `not needed any more: ${outcome.message}` };
+    return { state: 'SafetyCopy', message: `no longer needed: ${outcome.message}` };
   }
   const change = changeSince(look, plan, survivors);
   if (change === undefined) return undefined;
-  return stale(`the facts are no longer those of plan ${plan.hash}: ${change}`);
+  return stale(`the observed state no longer matches plan ${plan.hash}: ${change}`);
 }
 
 /**
- * A disk is prepared only under the very facts that were approved. Once all are, these cannot change;
- * then others may come and go, as long as they hold nothing more and need no new acceptance.
+ * Describes a change that invalidates the plan. Until all survivors are prepared, the hash must
+ * match exactly. After that their disks cannot change, and other members may come and go as long as
+ * they hold no newer data and need no new acceptance.
  */
 function changeSince(
   { assessment, status }: RecoveryLook,
@@ -75,7 +78,7 @@ function changeSince(
   const { plan: seen } = outcome;
   if (seen.hash === plan.hash) return undefined;
   const areAllPrepared = inPhase(survivors, 'prepared').length === survivors.length;
-  const other = `now they make plan ${seen.hash}`;
+  const other = `it now yields plan ${seen.hash}`;
   if (!areAllPrepared || !isAsGood(seen, plan)) return other;
   return survivors.every((one) => isAsNoted(one, status.replicas)) ? undefined : other;
 }

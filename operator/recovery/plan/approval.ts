@@ -1,6 +1,6 @@
 import type { RecoveryPlan, RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
 
-/** Why an approval is not acted on, and what to do; undefined when it is in order. */
+/** Returns why an approval is rejected, with the remedy, or undefined if it is valid. */
 export function approvalRefusal({
   spec,
   plan,
@@ -10,7 +10,7 @@ export function approvalRefusal({
   readonly spec: RecoverySpec;
   readonly plan: RecoveryPlan;
   readonly now: string;
-  /** Why nothing makes sure that only those approve who may. */
+  /** Why approval permissions are not enforced; undefined if they are. */
   readonly unguarded: string | undefined;
 }):
   | {
@@ -20,11 +20,13 @@ export function approvalRefusal({
   | undefined {
   const { approvedPlanHash, acceptMissing, acceptUnfenced } = spec;
   if (approvedPlanHash !== plan.hash) {
-    const message = `plan ${approvedPlanHash} was approved, but the plan is ${plan.hash}: nothing is done; read that one, and approve it in a new recovery`;
+    const message =
+      `plan ${approvedPlanHash} was approved, but the current plan is ${plan.hash}; no action ` +
+      'is taken; review the current plan and approve it in a new recovery';
     return { reason: 'WrongHash', message };
   }
   if (Date.parse(plan.expiresAt) <= Date.parse(now)) {
-    const message = `plan ${plan.hash} expired at ${plan.expiresAt}: nothing is done; make a new recovery`;
+    const message = `plan ${plan.hash} expired at ${plan.expiresAt}; no action is taken; create a new recovery`;
     return { reason: 'Expired', message };
   }
   const missing = plan.needsAcceptMissing.filter((name) => !acceptMissing.includes(name));
@@ -34,7 +36,9 @@ export function approvalRefusal({
       ...(missing.length > 0 ? [`acceptMissing: ${missing.join(', ')}`] : []),
       ...(unfenced.length > 0 ? [`acceptUnfenced: ${unfenced.join(', ')}`] : []),
     ].join('; ');
-    const message = `plan ${plan.hash} is approved without what it needs (${wants}): nothing is done; approve it in a new recovery, with these names`;
+    const message =
+      `plan ${plan.hash} was approved without the required fields (${wants}); no action is ` +
+      'taken; approve it in a new recovery with these fields';
     return { reason: 'NotAccepted', message };
   }
   return unguarded === undefined ? undefined : { reason: 'ApprovalUnguarded', message: unguarded };

@@ -11,7 +11,9 @@ import { canDecide, holdCommitted, mayDecide, mayDecideShrunk, type Voters } fro
 import { isBeyond, longest, type Readable } from '../inventory/readable.ts';
 import type { Assessment, ProposedPlan } from '../recovery-observation.ts';
 
-/** Judges an inventory. Pure: the same facts and wishes lead to the same plan under the same hash. */
+/**
+ * Derives a plan from an inventory. Pure: the same inventory and spec yield the same plan and hash.
+ */
 export function assess(inventory: Inventory, spec: RecoverySpec): Assessment {
   const replicas = inventory.members.map((member) => classify(inventory, member));
   return { replicas, outcome: outcomeOf(inventory, replicas, spec) };
@@ -27,7 +29,7 @@ function outcomeOf(
     (member): member is Readable =>
       member.report !== undefined && stateOf.get(member.name) === 'Read',
   );
-  // Volumes without a server tell what there is; nobody can go on from them.
+  // Volumes read without a server count as evidence, but cannot be survivors.
   const known = [...read, ...inventory.members.flatMap((member) => offline(inventory, member))];
   const configuration = knownVoters(inventory, known);
   const isVoter = ({ ordinal }: { readonly ordinal: number }): boolean =>
@@ -38,11 +40,11 @@ function outcomeOf(
   if (canDecide(configuration, ordinalsOf(readable))) {
     return {
       type: 'notNeeded',
-      message: 'a majority of the members is there and can elect a leader',
+      message: 'a majority of the members is available and can elect a leader',
     };
   }
   const refusal = refusalOf(spec, { voters, readable, replicas });
-  if (refusal !== undefined) return { type: 'refused', message: refusal };
+  if (refusal !== undefined) return { type: 'rejected', message: refusal };
   const survivors =
     spec.survivors.length === 0
       ? readable
@@ -50,7 +52,7 @@ function outcomeOf(
   const leader = longest(survivors);
   if (leader === undefined) {
     const names = voters.map(({ name }) => name);
-    const message = `no disk of a member could be read whole: ${statesText(names, replicas)}`;
+    const message = `no member has a readable, intact disk: ${statesText(names, replicas)}`;
     return { type: 'incomplete', message, losslessAlternatives };
   }
   const others = replicas.filter(({ name }) => !survivors.some((one) => one.name === name));
@@ -85,13 +87,16 @@ function outcomeOf(
   return { type: 'planned', plan: planOf(facts, bound, { losslessAlternatives, read }) };
 }
 
-/** As if it had been read by its server, for what it tells. */
+/** Returns the member with its offline volume reading as its report, or nothing. */
 function offline(inventory: Inventory, member: SeenMember): readonly Readable[] {
   const report = readOffline(inventory, member);
   return report === undefined ? [] : [{ ...member, report }];
 }
 
-/** By a history that is not in force. Nobody can go on from it, and it holds what it held. */
+/**
+ * Returns the member if an inactive lineage superseded it. It cannot be a survivor, but its data
+ * still counts.
+ */
 function turnedAway({ lineage }: Inventory, member: SeenMember): readonly Readable[] {
   const { volume } = member;
   const report = member.report ?? (volume?.type === 'read' ? volume.report : undefined);
@@ -132,7 +137,7 @@ function planOf(
   };
 }
 
-/** Whether all that was ever committed is on the disk of `leader`: it has the longest of enough logs. */
+/** Whether `leader` has every committed entry: its log is as up to date as those of a quorum. */
 function holdsAll(
   configuration: KnownVoters,
   readable: readonly Readable[],
@@ -142,7 +147,7 @@ function holdsAll(
   return configuration.isCommitted && holdCommitted(configuration, ordinalsOf(covered));
 }
 
-/** Survivors that a person named must be voters whose disk was read whole. */
+/** Returns an error unless every survivor named in the spec is a voter with an intact disk. */
 function refusalOf(
   { survivors }: RecoverySpec,
   seen: {
@@ -158,14 +163,16 @@ function refusalOf(
       replica === undefined
         ? 'there is no such member'
         : replica.state === 'Read'
-          ? 'it is no voter of the group'
+          ? 'it is not a voter'
           : `it is ${replica.state}: ${replica.reason}`;
-    return `${name} cannot be a survivor: ${why}; name others, or none`;
+    return `${name} cannot be a survivor: ${why}; list other survivors, or none`;
   }
   return undefined;
 }
 
-/** Left-out members that together could still elect a leader of the old group. */
+/**
+ * Returns the unfenced members left behind, if together they could elect a leader in the old group.
+ */
 function unfencedOf(
   configuration: Voters,
   replicas: number,
@@ -189,9 +196,10 @@ function unreadMessage(
   replicas: readonly RecoveryReplica[],
   ofLogs: readonly string[],
 ): string {
-  const advice = 'bring it back, or name it in acceptMissing to give up what only it holds';
+  const advice =
+    'restore each member, or list it in acceptMissing to give up the data that only it holds';
   const why = [statesText(unaccepted, replicas), ...ofLogs].join('; ');
-  return `not all that may come back is there: ${why}: ${advice}`;
+  return `the plan would leave out members that may hold more data: ${why}; ${advice}`;
 }
 
 function statesText(names: readonly string[], replicas: readonly RecoveryReplica[]): string {

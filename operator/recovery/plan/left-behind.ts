@@ -2,22 +2,24 @@ import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 import type { SeenMember } from '../inventory/inventory.ts';
 import { isBeyond, type Readable } from '../inventory/readable.ts';
 
-/** What goes with the members that are left behind. */
+/** The data that may be lost with the members that a plan leaves behind. */
 export type LeftBehind = {
-  /** Names of those that hold more than is kept, or may, or may still come back: a person gives them up. */
+  /**
+   * Members that an administrator must give up by name: they hold newer data or may still return.
+   */
   readonly needsAccept: readonly string[];
-  /** How far their logs go, where that is known; one sentence each. */
+  /** One sentence per member in `needsAccept` whose log end is known. */
   readonly facts: readonly string[];
-  /** Those of the facts that mean a loss. */
+  /** The sentences about members whose logs are ahead of the kept log. */
   readonly excess: readonly string[];
 };
 
-/** States in which a member may come back with its disk. */
+/** States in which a member may return with its disk. */
 const MISSING: readonly RecoveryReplica['state'][] = ['Silent', 'Starting', 'Corrupt'];
 
 /**
- * Compares what is left behind with the log that is kept. `known`: all disks that were read. Others than
- * voters count when they were read and hold more: a newcomer that was catching up.
+ * Compares the logs left behind with the kept log. `known` holds all disks that were read. A
+ * non-voter, such as a new member that was catching up, counts only if its log is ahead.
  */
 export function leftBehind(
   {
@@ -54,7 +56,9 @@ function logText({ name, report }: Readable, leader: Readable): string {
   const end = `the log of ${name} ends at ${String(term)}/${String(index)}`;
   const kept = leader.report.lastLog;
   const that = `that of ${leader.name}`;
-  if (!isBeyond(report.lastLog, kept)) return `${end}, not beyond ${that}`;
+  if (!isBeyond(report.lastLog, kept)) return `${end}, not ahead of ${that}`;
   const more = index - kept.index;
-  return more > 0 ? `${end}, ${String(more)} entries beyond ${that}` : `${end}, later than ${that}`;
+  return more > 0
+    ? `${end}, ${String(more)} entries ahead of ${that}`
+    : `${end}, in a later term than ${that}`;
 }

@@ -1,16 +1,16 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { Inventory, LogPosition } from '../inventory/inventory.ts';
 
-/** What a plan can promise of the entries that clients were told of. */
+/** What a plan guarantees about the writes that were acknowledged to clients. */
 export type LossBound = { readonly kept: RecoveryPlan['kept']; readonly sentence: string };
 
-/** As the status of a recovery has room for. */
+/** Maximum length of the loss description in a recovery's status. */
 const SENTENCE_LENGTH_MAX = 1_024;
 
 /**
- * What may be lost when the group goes on with a log that ends at `last`. The survivors of a lost
- * majority of an odd group never prove it by themselves; what was noted outside of the group while it
- * was well (the watermark) bounds it.
+ * Bounds the data loss if the group continues with a log that ends at `last`. A minority of an
+ * odd-sized group cannot prove by itself that nothing is lost. The watermark, which the operator
+ * recorded while the group was healthy, provides the bound.
  */
 export function lossOf(
   last: LogPosition,
@@ -19,9 +19,11 @@ export function lossOf(
     watermark,
     excess,
   }: Pick<Inventory, 'watermark'> & {
-    /** Whatever was committed is on a disk that was read, and none of these has a longer log. */
+    /**
+     * Every committed entry is on a disk that was read, and the kept log is at least as up to date.
+     */
     readonly holdsAll: boolean;
-    /** What is known to be on disks that are left behind. */
+    /** Descriptions of newer data known to be on disks that are left behind. */
     readonly excess: readonly string[];
   },
 ): LossBound {
@@ -34,29 +36,33 @@ function boundOf(
   last: LogPosition,
   { holdsAll, watermark }: Pick<Inventory, 'watermark'> & { readonly holdsAll: boolean },
 ): LossBound {
-  // In a log of that term or a later one, what was committed by then is there (Raft §5.4.3).
+  // A log of the watermark's term or later contains what was committed by then (Raft §5.4.3).
   const hasSeen =
     watermark === undefined || (last.term >= watermark.term && last.index >= watermark.commitIndex);
   if (holdsAll && hasSeen) {
     const sentence =
-      'nothing: a majority of the disks was read, so whatever was acknowledged is on the longest of them';
+      'none: a majority of the disks was read, so the most up-to-date one holds every ' +
+      'acknowledged write';
     return { kept: { what: 'Everything', index: last.index }, sentence };
   }
-  const end = `the log that is kept ends at ${String(last.term)}/${String(last.index)}`;
+  const end = `the kept log ends at ${String(last.term)}/${String(last.index)}`;
   if (watermark === undefined) {
-    const sentence = `${end}; what else only the missing members hold is lost, and nobody knows how much that is`;
+    const sentence = `${end}; data that only the missing members hold is lost, and its amount is unknown`;
     return { kept: { what: 'Unknown' }, sentence };
   }
   const { term, commitIndex, observedAt } = watermark;
-  const seen = `index ${String(commitIndex)}, seen at ${observedAt}`;
+  const seen = `index ${String(commitIndex)} (observed at ${observedAt})`;
   if (hasSeen) {
-    const sentence = `${end}; everything acknowledged up to ${seen}, is in it; what was acknowledged after that and reached only the missing members is lost`;
+    const sentence =
+      `${end}; it contains every write acknowledged up to ${seen}; later writes that reached ` +
+      'only the missing members are lost';
     return { kept: { what: 'UpTo', index: commitIndex, seenAt: observedAt }, sentence };
   }
   const missing =
     last.index < commitIndex
-      ? `at least the ${String(commitIndex - last.index)} entries up to ${seen}, are lost`
-      : `it is of a term before ${String(term)}: entries up to ${seen}, may be others`;
-  const sentence = `${end}; ${missing}: look for another disk before you approve this`;
+      ? `at least ${String(commitIndex - last.index)} entries up to ${seen} are lost`
+      : `its last term is before ${String(term)}, so entries up to ${seen} may differ from the ` +
+        'committed ones';
+  const sentence = `${end}; ${missing}; look for another disk before you approve this plan`;
   return { kept: { what: 'Unknown' }, sentence };
 }

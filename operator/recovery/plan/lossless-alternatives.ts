@@ -3,8 +3,9 @@ import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 const HINTS_MAX = 16;
 
 /**
- * What a person can try first, which loses nothing; one sentence for each member that is missing. An older
- * copy of a volume has forgotten what its member acknowledged, and a majority with it may lack that.
+ * Returns the lossless alternatives to a recovery, one sentence per missing voter. A volume copy
+ * qualifies only if it was taken after the last write: an older copy lacks entries that its member
+ * acknowledged, so a majority that includes it may lack them too.
  */
 export function cheaperWays(
   replicas: readonly RecoveryReplica[],
@@ -23,13 +24,13 @@ function hintOf({ name, state, reason }: RecoveryReplica): string | undefined {
     case 'Superseded':
       return undefined;
     case 'Starting':
-      return `wait for ${name}, or mend what keeps its pod from running: ${reason}`;
+      return `wait for ${name}, or fix what keeps its pod from running: ${reason}`;
     case 'Silent':
       return `bring ${name} back: ${reason}`;
     case 'Corrupt':
-      return `put a copy of the volume of ${name} in its place, if one was made after its last write: ${reason}`;
+      return `replace the volume of ${name} with a copy taken after its last write, if there is one: ${reason}`;
     case 'Empty':
     case 'Lost':
-      return `bring the volume of ${name} back, or a copy made after its last write: ${reason}`;
+      return `restore the volume of ${name}, or a copy taken after its last write: ${reason}`;
   }
 }

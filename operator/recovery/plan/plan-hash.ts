@@ -4,7 +4,7 @@ import type { Readable } from '../inventory/readable.ts';
 
 const HASH_LENGTH = 16;
 
-/** What an approval stands for: another value of any of it is another plan. */
+/** The inputs that an approval covers. A change to any of them yields a different plan. */
 export type PlanFacts = {
   readonly clusterID: string;
   readonly lineage: string;
@@ -17,7 +17,7 @@ export type PlanFacts = {
   readonly kept: RecoveryPlan['kept'];
 };
 
-/** Pods come and go while a person reads: what counts is what can be known of the disk. */
+/** Merges states that differ only in the pod, so that pod restarts do not change the hash. */
 const CLASSES: Readonly<Record<RecoveryReplica['state'], string>> = {
   Read: 'Read',
   Corrupt: 'Corrupt',
@@ -29,8 +29,8 @@ const CLASSES: Readonly<Record<RecoveryReplica['state'], string>> = {
 };
 
 /**
- * Names a plan. What moves without a meaning is left out: pods and nodes, commit indexes, the time,
- * the terms of members that are left behind.
+ * Returns the hash that identifies a plan. Values that change without affecting the outcome are
+ * left out: pods, nodes, commit indexes, the time, and the terms of members left behind.
  */
 export function planHash(facts: PlanFacts): string {
   const { survivors, others, needsAcceptMissing, needsAcceptUnfenced, kept, ...rest } = facts;

@@ -8,10 +8,9 @@ const REBUILT = 'not known: the text of the plan was lost after its approval';
 type Reported = SeenMember & { readonly report: DiskReport };
 
 /**
- * The approved plan as the disks know it that went over to it, for when the status has lost it. Its
- * hash was approved by a person and every survivor was prepared for it, or none would have gone over:
- * going on from there takes nothing that was not agreed to. A plan that no disk has gone over to is
- * not made up again: its time limit is unknown.
+ * Rebuilds the approved plan from the disks that committed it, for when the status has lost the
+ * plan. This is safe: a disk commits only after the hash was approved and all survivors were
+ * prepared. A plan that no disk has committed is not rebuilt, because its expiry time is unknown.
  */
 export function planOnDisks({ inventory, spec, now }: RecoveryLook): RecoveryPlan | undefined {
   const hash = spec.approvedPlanHash;
@@ -47,14 +46,16 @@ export function planOnDisks({ inventory, spec, now }: RecoveryLook): RecoveryPla
   };
 }
 
-/** Whether a plan was put together by planOnDisks: how far it had come is then not known for sure. */
+/** Whether `planOnDisks` rebuilt this plan, in which case its earlier progress is uncertain. */
 export function isRebuilt({ loss }: Pick<RecoveryPlan, 'loss'>): boolean {
   return loss === REBUILT;
 }
 
 type Found = { readonly member: Reported; readonly newLineage: string };
 
-/** Who votes in the new history: the survivors, and after a reopening whoever has joined them since. */
+/**
+ * Returns the voters of the new lineage: the survivors, and any members that joined after a reopen.
+ */
 function survivorNames(cluster: string, gone: readonly Found[]): string[] {
   const unopened = gone.find(({ member }) => member.report.reset !== undefined);
   const { voters = [] } = (unopened ?? gone[0])?.member.report ?? {};
@@ -62,7 +63,9 @@ function survivorNames(cluster: string, gone: readonly Found[]): string[] {
   return gone.map(({ member }) => member.name);
 }
 
-/** The part of a path that ends with the segment of a planned reset. */
+/**
+ * Returns the prefix of a lineage path that ends with the segment of plan `hash`, if there is one.
+ */
 function lineageBegunBy(hash: string, path: string): string | undefined {
   const segment = `.${hash}`;
   const at = path.indexOf(segment);

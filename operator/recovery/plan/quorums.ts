@@ -1,27 +1,27 @@
 import { quorumOf } from '../../observation/membership.ts';
 import type { DiskReport } from '../inventory/inventory.ts';
 
-/** Who votes, by ordinal; `outgoing` is empty outside of a joint configuration. */
+/** Voter ordinals; `outgoing` is empty outside of a joint configuration. */
 export type Voters = Pick<DiskReport, 'voters' | 'outgoing'>;
 
-/** Whether `members` can certainly decide by themselves: elect a leader, commit an entry. */
+/** Whether `members` are certain to form a quorum that can elect a leader and commit entries. */
 export function canDecide({ voters, outgoing }: Voters, members: ReadonlySet<number>): boolean {
   return isQuorum(voters, members) && (outgoing.length === 0 || isQuorum(outgoing, members));
 }
 
 /**
- * Whether `members` may be able to decide by themselves. Those that were not read may have left a
- * joint configuration for the new one, or never have heard of it: a quorum of either half is enough.
- * So is half of the voters: one more change, of which the others need not have heard, makes them a
- * quorum, for a change of one voter is committed by the new configuration alone (dissertation §4.1).
+ * Whether `members` might form a quorum. Unread members may have left a joint configuration or
+ * never received it, so either half counts. Exactly half of the voters is enough too: one more
+ * change, unknown to the others, could make them a quorum, because a single-voter change is
+ * committed by the new configuration alone (dissertation §4.1).
  */
 export function mayDecide({ voters, outgoing }: Voters, members: ReadonlySet<number>): boolean {
   return isHalf(voters, members) || isHalf(outgoing, members);
 }
 
 /**
- * Whether `members` may be able to decide since others were scaled away who never heard of it: those with
- * the highest ordinals, down to `replicas`.
+ * Whether `members` might form a quorum after a scale-down that the removed members never learned
+ * of. A scale-down removes the highest ordinals, down to `replicas`.
  */
 export function mayDecideShrunk(
   votes: ReadonlySet<number>,
@@ -33,10 +33,10 @@ export function mayDecideShrunk(
 }
 
 /**
- * Whether whatever was committed is certainly on one of `members`: a majority of the voters, since the
- * others might go on by themselves otherwise. Of a joint configuration the new half counts: it takes part
- * in every decision from the joint entry on, also once the old half has been left, and what was committed
- * before is in front of that entry.
+ * Whether every committed entry is certain to be on one of `members`. This requires a majority of
+ * the voters, or the others might have continued alone. In a joint configuration the new half
+ * counts: it is part of every quorum from the joint entry on, and earlier commits precede that
+ * entry.
  */
 export function holdCommitted({ voters }: Voters, members: ReadonlySet<number>): boolean {
   return isQuorum(voters, members);

@@ -2,8 +2,9 @@ import type { Inventory } from '../inventory/inventory.ts';
 import { namesOf } from './survivors.ts';
 
 /**
- * How members get to answer that do not. A process that starts again does so by itself, and the disk of
- * a member that is away may be the only one left: it must never sound as if deleting it led on.
+ * Returns advice for unresponsive members. A restarting process needs no action. The disk of an
+ * unreachable member may be the only copy left, so the advice must never suggest deleting it as a
+ * way forward.
  */
 export function howToBringBack(
   { members }: Inventory,
@@ -13,6 +14,6 @@ export function howToBringBack(
     const pod = members.find((one) => one.name === name)?.pod;
     return pod !== undefined && !pod.nodeReady;
   });
-  if (away.length === 0) return 'it starts again by itself';
-  return `bring ${namesOf(away)} back; only if a disk is destroyed, delete its volume claim`;
+  if (away.length === 0) return 'it will restart automatically';
+  return `bring ${namesOf(away)} back; delete a volume claim only if its disk is destroyed`;
 }

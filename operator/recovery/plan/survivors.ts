@@ -3,23 +3,23 @@ import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { DiskReport, SeenMember } from '../inventory/inventory.ts';
 import type { RecoveryLook } from '../recovery-observation.ts';
 
-/** What the disk of one survivor shows of its plan. */
+/** A survivor's progress through a plan, according to its disk. */
 export type SurvivorPhase =
-  /** On the old history and open. */
+  /** In the old lineage and not prepared. */
   | 'untouched'
   | 'prepared'
   | 'committed'
   | 'closed'
-  /** On the new history for good. */
+  /** Permanently in the new lineage. */
   | 'reopened'
-  /** On the old history, and turned away by a member that is on the new one. */
+  /** In the old lineage, and superseded by a member of the new one. */
   | 'superseded'
-  /** What it held is lost: the disk is gone, or an empty one is in its place. */
+  /** The data is lost: the disk is gone or was replaced by an empty one. */
   | 'gone'
-  /** It answers, and its disk cannot be used or is in another history. */
+  /** The server responds, but its disk is corrupt or belongs to another lineage or plan. */
   | 'unusable'
-  /** Nobody knows: it does not answer. */
-  | 'silent';
+  /** Unknown, because the server is not responding. */
+  | 'unresponsive';
 
 export type Survivor = {
   readonly name: string;
@@ -30,7 +30,7 @@ export type Survivor = {
 
 const PHASES = { PREPARED: 'prepared', COMMITTED: 'committed', CLOSED: 'closed' } as const;
 
-/** The survivors of a plan, each with what its disk shows in this look. */
+/** Returns the survivors of a plan, each with the phase that its disk shows in this observation. */
 export function survivorsOf(look: RecoveryLook, plan: RecoveryPlan): readonly Survivor[] {
   return plan.survivors.map((name) => {
     const member = look.inventory.members.find((one) => one.name === name);
@@ -41,14 +41,14 @@ export function survivorsOf(look: RecoveryLook, plan: RecoveryPlan): readonly Su
 
 function phaseOf(look: RecoveryLook, plan: RecoveryPlan, member: SeenMember): SurvivorPhase {
   const { report } = member;
-  if (report === undefined) return isLost(look, member.name) ? 'gone' : 'silent';
+  if (report === undefined) return isLost(look, member.name) ? 'gone' : 'unresponsive';
   const { reset, lineage } = report;
   if (reset?.planHash !== plan.hash) return otherPhaseOf(plan, report);
   const home = reset.phase === 'PREPARED' ? plan.lineage : plan.newLineage;
   return lineage === home ? PHASES[reset.phase] : 'unusable';
 }
 
-/** Of a disk that is not in the middle of this plan. One that is in a later one was through with it. */
+/** Returns the phase of a disk without a reset of this plan. A later lineage implies `reopened`. */
 function otherPhaseOf(
   plan: RecoveryPlan,
   { lineage, supersededBy, reset, damage, joined }: DiskReport,
@@ -61,17 +61,19 @@ function otherPhaseOf(
   return isWithin(supersededBy, plan.newLineage) ? 'superseded' : 'unusable';
 }
 
-/** Its disk is certainly gone. */
+/** Whether the member's disk is certainly gone. */
 export function isLost({ assessment }: RecoveryLook, name: string): boolean {
   return assessment.replicas.some((one) => one.name === name && one.state === 'Lost');
 }
 
-/** Whether a history is `top`, or came out of it. */
+/** Whether `lineage` is `ancestor` or descends from it. */
 export function isWithin(lineage: string, top: string): boolean {
   return lineage === top || descendsFrom(lineage, top);
 }
 
-/** Whether any survivor has certainly gone over: its own disk says so, or somebody who met it. */
+/**
+ * Whether a survivor has certainly committed the reset, according to its disk or another member.
+ */
 export function hasGoneOver(
   { inventory, group }: RecoveryLook,
   { newLineage }: RecoveryPlan,

@@ -1,19 +1,19 @@
-/** What the members of a group have in common, in one of its histories. */
+/** The state that the members of a group share within one lineage. */
 export type FakeHistory = {
   readonly clusterId: string;
   readonly lineage: string;
-  /** A peer, as are the keys of `voters`. */
+  /** A peer ID, like the keys of `voters`. */
   leader: string;
   term: number;
   fence: number;
-  /** Each with the identity of the disk that it joined with. */
+  /** Maps each voter to the incarnation of the disk that it joined with. */
   voters: ReadonlyMap<string, string>;
-  /** End of the log; all of it is committed. */
+  /** Last log index; every entry is committed. */
   index: number;
   configurationIndex: number;
 };
 
-/** What one server holds. */
+/** The persistent state of one server. */
 export type FakeDisk = {
   readonly pod: string;
   readonly peer: string;
@@ -21,19 +21,19 @@ export type FakeDisk = {
   /** Undefined on an empty disk. */
   history: FakeHistory | undefined;
   reset: FakeReset | undefined;
-  /** What is wrong with it, in words. */
+  /** Description of the corruption; empty if the disk is intact. */
   damage: string;
 };
 
 export type FakeReset = {
   readonly planHash: string;
   readonly phase: 'PREPARED' | 'COMMITTED' | 'CLOSED';
-  /** What it goes back to. */
+  /** The state that a rollback restores. */
   readonly before: FakeHistory;
   readonly next: FakeHistory;
 };
 
-/** A new group of one. */
+/** Returns the state of a newly bootstrapped group with this disk as its only voter. */
 export function diskHistory({ peer, incarnation }: FakeDisk, clusterId: string): FakeHistory {
   return {
     clusterId,
@@ -47,7 +47,7 @@ export function diskHistory({ peer, incarnation }: FakeDisk, clusterId: string):
   };
 }
 
-/** Whether this very disk is a member. */
+/** Whether this disk, with its current incarnation, is a voter. */
 export function hasVoter({ voters }: FakeHistory, { peer, incarnation }: FakeDisk): boolean {
   return voters.get(peer) === incarnation;
 }

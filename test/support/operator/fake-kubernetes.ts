@@ -35,16 +35,16 @@ const KINDS: readonly FakeKind[] = [
   ...Object.values(types),
 ].map((type) => ({ ...type, hasStatus: WITH_STATUS.includes(type.plural) }));
 
-/** An API server in memory whose pods run at once, and the servers in them. */
+/** An in-memory API server whose pods start immediately, with a fake server in each pod. */
 export class FakeKubernetes {
   readonly api: FakeApiServer;
   readonly members = new FakeMembers();
   readonly #workloads = new FakeWorkloads(this.members);
-  /** Whether the storage class lets volumes grow. */
+  /** Whether the storage class allows volume expansion. */
   volumesMayGrow = true;
   /** Whether the Prometheus operator is installed. */
   servesServiceMonitors = true;
-  /** Whether our own kind is installed. */
+  /** Whether the AtomicCluster CRD is installed. */
   servesAtomicClusters = true;
 
   constructor(clock: Clock) {
@@ -69,7 +69,7 @@ export class FakeKubernetes {
     }
   }
 
-  /** The nodes of these members of `c0` are gone with their disks; empty ones are in their place. */
+  /** Replaces the pods and disks of these members of `c0` with empty ones, as after a node loss. */
   loseNodes(...ordinals: readonly number[]): void {
     for (const ordinal of ordinals) {
       this.#workloads.loseNode(this.api, { namespace: NAMESPACE, name: 'c0' }, ordinal);
@@ -80,7 +80,7 @@ export class FakeKubernetes {
     return this.api.peek(ATOMIC_CLUSTER, { namespace: NAMESPACE, name: `c${String(number)}` });
   }
 
-  /** What the API server refuses of its own. */
+  /** Returns the error with which a real API server would reject the request, if any. */
   #refusal(request: FakeRequest): ApiError | undefined {
     const { plural } = request.type;
     if (plural === types.SERVICE_MONITORS.plural && !this.servesServiceMonitors)
@@ -98,7 +98,7 @@ export class FakeKubernetes {
   #fixedTemplates({ verb, type, key, body }: FakeRequest): ApiError | undefined {
     const live = key === undefined ? undefined : specOf(this.api.peek(type, key));
     const asked = specOf(body);
-    // An apply without them would remove them; a patch without them leaves them.
+    // An apply without the templates would remove them; a patch without them keeps them.
     const isAsked = verb === 'apply' || (verb === 'patch' && asked?.volumeClaimTemplates);
     if (live === undefined || !isAsked) return undefined;
     if (isDeepStrictEqual(live.volumeClaimTemplates, asked?.volumeClaimTemplates)) return undefined;
@@ -106,17 +106,17 @@ export class FakeKubernetes {
     return new ApiError(message, { code: 422, reason: 'Invalid' });
   }
 
-  /** A condition of `c0`. */
+  /** Returns a condition of `c0`. */
   condition(type: ConditionType): ReturnType<typeof conditionOf> {
     return conditionOf(this.cluster(0)?.status, type);
   }
 
-  /** Events with this reason, about whatever. */
+  /** Returns the events with this reason, for any object. */
   events(reason: string): readonly EventObject[] {
     return this.api.peekAll<EventObject>(EVENTS).filter((event) => event.reason === reason);
   }
 
-  /** How many clusters are ready and have nothing left to do. */
+  /** Returns the number of clusters that are Ready and not Reconciling. */
   settled(): number {
     return this.api.peekAll<AtomicClusterObject>(ATOMIC_CLUSTER).filter(({ metadata, status }) => {
       const holds = (type: ConditionType, value: string): boolean => {
@@ -129,7 +129,7 @@ export class FakeKubernetes {
 }
 
 function unknownKind({ verb }: FakeRequest): ApiError | undefined {
-  // For clients one that is not found and one of an unknown kind are the same.
+  // For a get, the client does not distinguish an unknown kind from a missing object.
   if (verb === 'get') return undefined;
   return new ApiError('page not found', { code: 404, reason: 'NotFound' });
 }

@@ -5,35 +5,35 @@ import { PORTS, peerId, podName, type ClusterName } from '../../../operator/reso
 import { diskHistory, hasVoter, type FakeDisk, type FakeHistory } from './fake-history.ts';
 import { FakeResets } from './fake-resets.ts';
 
-/** What a server on an empty disk says. */
+/** The status of a server with an empty disk. */
 const EMPTY = GetStatusResponse.decode(new Uint8Array());
 const CONTACT_MS = 100;
 const SILENT_MS = 60_000;
 
 /**
- * Servers of many clusters, in memory: whatever an operator asks of a leader happens at once, and
- * every member that is heard is up to date. Nobody is elected: who leads stays until a test says
- * otherwise, and has a word only with a quorum behind it. Counts the calls.
+ * In-memory servers for any number of clusters. A leader executes each request immediately, and
+ * every reachable member is up to date. There are no elections: the leader stays until a test
+ * changes it, and confirms a linearizable status only with a quorum. Counts the calls.
  */
 export class FakeMembers {
-  /** By peer: one that is started again finds what it had. */
+  /** Disks by peer ID, so that a restarted server keeps its data. */
   readonly #disks = new Map<string, FakeDisk>();
   readonly #peers = new Map<string, string>();
   readonly #resets = new FakeResets((peer) => this.#disks.get(peer));
-  /** Pods whose servers do not answer anybody. */
+  /** Pods whose servers are unreachable, both for the operator and for their peers. */
   readonly silent = new Set<string>();
   calls = 0;
 
-  /** A server answers at `ip`; on an empty disk if it never had another. */
+  /** Starts a server at `ip`, with an empty disk if the member has none yet. */
   start(ip: string, cluster: ClusterName, ordinal: number): void {
     const peer = peerId(cluster, ordinal);
     if (!this.#disks.has(peer)) this.#format(cluster, ordinal, '');
     this.#peers.set(ip, peer);
   }
 
-  /** What a member held is gone; its server goes on with an empty disk. */
+  /** Replaces a member's disk with an empty one. */
   loseDisk(cluster: ClusterName, ordinal: number): void {
-    this.#format(cluster, ordinal, '-anew');
+    this.#format(cluster, ordinal, '-replaced');
   }
 
   #format({ namespace, name }: ClusterName, ordinal: number, suffix: string): void {
@@ -43,7 +43,7 @@ export class FakeMembers {
     this.#disks.set(peer, { pod, peer, incarnation: `disk-of-${pod}${suffix}`, ...empty });
   }
 
-  /** Another member comes to lead. */
+  /** Makes a member the leader in a new term. */
   lead(cluster: ClusterName, ordinal: number): void {
     const { history } = this.disk(cluster, ordinal);
     if (history === undefined) return;
@@ -64,18 +64,19 @@ export class FakeMembers {
   };
 
   #replica(peer: string): Replica {
-    /** Every call of a server begins with this. */
+    /** Counts the call and returns the server's disk. Throws if the server is unreachable. */
     const disk = (): FakeDisk => {
       this.calls++;
       const found = this.#disks.get(peer);
-      if (found === undefined || this.silent.has(found.pod)) throw new Error('it does not answer');
+      if (found === undefined || this.silent.has(found.pod))
+        throw new Error('the server is not responding');
       return found;
     };
     const answer = <T>(make: (own: FakeDisk) => T): Promise<T> =>
       Promise.resolve().then(() => make(disk()));
     const lead = (change: (history: FakeHistory) => void): Promise<void> =>
       answer(({ history }) => {
-        if (history?.leader !== peer) throw new Error(`${peer} does not lead`);
+        if (history?.leader !== peer) throw new Error(`${peer} is not the leader`);
         change(history);
       });
     return {
@@ -84,7 +85,7 @@ export class FakeMembers {
         answer((own) => {
           own.history = diskHistory(own, clusterId);
         }),
-      joinFresh: () => Promise.reject(new Error('no disk here was a member before')),
+      joinFresh: () => Promise.reject(new Error('joinFresh is not supported by this fake')),
       claimOperator: ({ fence }) =>
         lead((history) => {
           history.fence = fence ?? 0;
@@ -137,7 +138,7 @@ export class FakeMembers {
     const heard = followers.filter(({ lastContactMs }) => lastContactMs === CONTACT_MS);
     const leads = history.leader === peer && reset?.phase !== 'PREPARED';
     if (linearizable && !(leads && (heard.length + 1) * 2 > history.voters.size)) {
-      throw new Error(`${peer} has no quorum behind it`);
+      throw new Error(`${peer} is not a leader with a quorum`);
     }
     const { leader, term, fence, lineage, clusterId, configurationIndex, index } = history;
     return {

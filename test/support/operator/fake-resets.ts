@@ -7,17 +7,17 @@ type ResetPlan = Parameters<Replica['prepareReset']>[0];
 
 const EMPTY = GetReplicaResponse.decode(new Uint8Array());
 
-/** Planned resets of disks in memory: what is asked for is done at once, or refused. */
+/** Planned resets on in-memory disks. Each call completes immediately or is rejected. */
 export class FakeResets {
   readonly #diskOf: (peer: string) => FakeDisk | undefined;
-  /** Histories that plans begin, by hash: survivors share them. */
+  /** The new group of each plan, by hash, shared between its survivors. */
   readonly #begun = new Map<string, FakeHistory>();
 
   constructor(diskOf: (peer: string) => FakeDisk | undefined) {
     this.#diskOf = diskOf;
   }
 
-  /** What a disk holds, with or without a leader. */
+  /** Returns the GetReplica response for a disk. */
   report(disk: FakeDisk): GetReplicaResponse {
     const { peer, incarnation, history, reset, damage } = disk;
     const own = { peerId: peer, incarnation, damage, verified: true, version: '1.0.0' };
@@ -49,7 +49,7 @@ export class FakeResets {
     const isAsExpected =
       incarnation === plan.expectedIncarnation && history?.lineage === plan.expectedLineage;
     if (history === undefined || !isAsExpected || history.index !== plan.expectedLastLog?.index) {
-      throw refusal('the disk is not what the plan was made of');
+      throw refusal('the disk does not match the plan');
     }
     const next = this.#begun.get(planHash) ?? this.#begin(history, plan);
     this.#begun.set(planHash, next);

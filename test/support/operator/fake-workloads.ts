@@ -27,8 +27,8 @@ type Set = StatefulSetObject & {
 const REVISION_LABEL = 'controller-revision-hash';
 
 /**
- * What controllers and nodes do with StatefulSets, at once: pods run and volumes are bound as soon
- * as a set asks for them. Pods keep the template they were made from.
+ * Simulates the StatefulSet controller and kubelet without delay: pods run and volumes are bound as
+ * soon as a StatefulSet requests them. Pods keep the template that they were created from.
  */
 export class FakeWorkloads {
   readonly #members: FakeMembers;
@@ -38,7 +38,7 @@ export class FakeWorkloads {
     this.#members = members;
   }
 
-  /** To be called after every request that the API server has carried out. */
+  /** Must be called after every request that the API server has executed. */
   react(api: FakeApiServer, { verb, type, key, subresource }: FakeRequest): void {
     const isWrite = ['create', 'apply', 'patch'].includes(verb) && subresource === undefined;
     if (!isWrite || key === undefined) return;
@@ -54,7 +54,7 @@ export class FakeWorkloads {
     this.#end(api, set);
   }
 
-  /** The node of a member is gone for good, and what its disk held; the pod starts anew elsewhere. */
+  /** Simulates the loss of a member's node and disk; its pod restarts with an empty volume. */
   loseNode(api: FakeApiServer, { namespace = '', name }: ObjectKey, ordinal: number): void {
     api.remove(PODS, { namespace, name: podName(name, ordinal) });
     api.remove(CLAIMS, { namespace, name: claimName(name, ordinal) });
@@ -100,7 +100,7 @@ export class FakeWorkloads {
   }
 }
 
-/** A volume has what is asked for. */
+/** Sets the capacity of a claim to its requested size. */
 function grow(api: FakeApiServer, key: ObjectKey): void {
   const claim = api.peek<ClaimObject>(CLAIMS, key);
   if (claim === undefined) return;
@@ -109,7 +109,7 @@ function grow(api: FakeApiServer, key: ObjectKey): void {
   api.put(CLAIMS, grown, 'controller');
 }
 
-/** The API server keeps what was written as text in base64. */
+/** Converts `stringData` to base64 `data`, as the API server does. */
 function encodeSecret(api: FakeApiServer, key: ObjectKey): void {
   type Secret = KubernetesObject & { readonly stringData?: Readonly<Record<string, string>> };
   const { stringData = {}, ...secret } = api.peek<Secret>(SECRETS, key) ?? { metadata: key };

@@ -12,7 +12,7 @@ import type { PluginRun } from './plugin-run.ts';
 const SECOND_MS = 1_000;
 const GRACE = { disasterRecovery: { quorumLossGracePeriod: '15s' } } as const;
 
-/** Makes `c0`, whose approvals are guarded, and lets it be well until a watermark is noted. */
+/** Installs the approval guard, creates `c0`, and runs until a watermark has been recorded. */
 export async function settleGuarded(run: PluginRun): Promise<void> {
   const { policy, binding } = approvalsGuard();
   run.kubernetes.api.put(ADMISSION_POLICIES, policy);
@@ -21,13 +21,13 @@ export async function settleGuarded(run: PluginRun): Promise<void> {
   await run.clock.advance(40 * SECOND_MS);
 }
 
-/** The nodes of `c0-1` and `c0-2` are gone with their disks, for longer than the grace period. */
+/** Destroys the nodes and disks of `c0-1` and `c0-2`, and waits out the grace period. */
 export async function loseDisks(run: PluginRun): Promise<void> {
   run.kubernetes.loseNodes(1, 2);
   await run.clock.advance(20 * SECOND_MS);
 }
 
-/** Nobody hears of `c0-1` and `c0-2`, nor of their nodes, for longer than the grace period. */
+/** Makes `c0-1`, `c0-2` and their nodes unreachable, and waits out the grace period. */
 export async function loseContact(run: PluginRun): Promise<void> {
   for (const ordinal of [1, 2]) {
     const node: NodeObject = {
@@ -40,12 +40,12 @@ export async function loseContact(run: PluginRun): Promise<void> {
   await run.clock.advance(20 * SECOND_MS);
 }
 
-/** The recoveries of `c0`, by name. */
+/** Returns all stored recoveries. */
 export function recoveries(run: PluginRun): readonly RecoveryObject[] {
   return run.kubernetes.api.peekAll<RecoveryObject>(ATOMIC_CLUSTER_RECOVERY);
 }
 
-/** The commands that a text tells to give, as they are when they are pasted. */
+/** Returns the arguments of each `kubectl atomic` command that a text suggests. */
 export function commandsIn(text: string): readonly (readonly string[])[] {
   return [...text.matchAll(/^ +kubectl atomic (.*)$/gm)].map(([, argv = '']) => argv.split(' '));
 }

@@ -1,9 +1,9 @@
 import type { Replica } from '../../../operator/observation/replicas.ts';
 
 const refuse = (): Promise<never> =>
-  Promise.reject(new Error('no disk is looked at or reset here'));
+  Promise.reject(new Error('this fake does not support disk reports or resets'));
 
-/** What fakes that know nothing of recoveries answer to their calls. */
+/** Stubs that reject the recovery calls, for fakes that do not support recoveries. */
 export const noResets: Pick<Replica, 'replica' | 'prepareReset' | 'resetStep'> = {
   replica: refuse,
   prepareReset: refuse,

@@ -10,7 +10,7 @@ import type {
   VoterView,
 } from '../../../operator/observation/observed.ts';
 
-/** The revision and the hash of the template that everything below has unless told otherwise. */
+/** The default revision and template hash of the objects built in this file. */
 export const REVISION = 'rev-1';
 export const TEMPLATE = 'hash-1';
 
@@ -18,7 +18,7 @@ export function spec(input: object = {}): Observed['spec'] {
   return atomicClusterSpecSchema.parse(input);
 }
 
-/** The disk of an ordinal. */
+/** Returns the incarnation of a member's disk. */
 export const diskOf = (ordinal: number): string => `disk-${String(ordinal)}`;
 
 export function report(ordinal: number, more: Partial<MemberReport> = {}): MemberReport {
@@ -36,7 +36,7 @@ export function report(ordinal: number, more: Partial<MemberReport> = {}): Membe
   };
 }
 
-/** A server on an empty disk. */
+/** Returns the report of a server with an empty disk. */
 export function emptyReport(ordinal: number): MemberReport {
   const nothing = { clusterId: '', lineage: '', joined: false, lastIndex: 0, committedIndex: 0 };
   return report(ordinal, { ...nothing, configurationIndex: 0, voters: [] });
@@ -82,7 +82,7 @@ export function voter(ordinal: number, more: Partial<VoterView> = {}): VoterView
   return { ordinal, incarnation: diskOf(ordinal), matchIndex: 100, participating: true, ...more };
 }
 
-/** A settled group led by 0. */
+/** Returns a stable group with member 0 as leader. */
 export function group(
   voters: readonly (number | VoterView)[],
   more: Partial<GroupView> = {},
@@ -117,7 +117,7 @@ export function statefulSet(
   };
 }
 
-/** Facts that have held for long, or as long as told. */
+/** Returns facts that have held for an hour, or for the given duration. */
 export function facts(...names: readonly (string | readonly [string, Fact])[]): Observed['facts'] {
   return new Map(
     names.map((one) =>
@@ -126,7 +126,7 @@ export function facts(...names: readonly (string | readonly [string, Fact])[]): 
   );
 }
 
-/** A whole cluster of `members` that needs nothing; `more` changes what a test is about. */
+/** Returns a healthy, settled cluster of `members`, with the overrides in `more`. */
 export function observed(members = 3, more: Partial<Observed> = {}): Observed {
   const ordinals = Array.from({ length: members }, (_, ordinal) => ordinal);
   return {
@@ -153,7 +153,7 @@ export function observed(members = 3, more: Partial<Observed> = {}): Observed {
   };
 }
 
-/** Nothing exists but the AtomicCluster. */
+/** Returns a new cluster, of which only the AtomicCluster object exists. */
 export function nothingYet(more: Partial<Observed> = {}): Observed {
   const none = { status: {}, statefulSet: undefined, pods: [], claims: [], group: undefined };
   return observed(0, { ...none, fence: undefined, ...more });

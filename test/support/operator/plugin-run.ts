@@ -20,44 +20,44 @@ import { stepUntilSettled } from './settling.ts';
 
 const NAMESPACE = 'demo';
 const STEP_MS = 500;
-/** A hang, not a deadline. */
+/** Only guards against a hang. */
 const STEPS_MAX = 2_000;
 
-/** What a command printed, and how it ended. */
+/** The output and exit code of a command. */
 export type PluginResult = {
   readonly out: string;
   readonly err: string;
   readonly code: number;
-  /** What a screen showed, one text for each time it was drawn. */
+  /** The text of each screen redraw. */
   readonly screens: readonly string[];
 };
 
-/** Who sits before the terminal; without answers nobody is there to be asked. */
-type Person = { readonly screen?: boolean; readonly answers?: string[] };
+/** The simulated terminal. Without `inputs`, it is not interactive. */
+type Person = { readonly screen?: boolean; readonly inputs?: string[] };
 
 type Attributes = { readonly verb?: string; readonly resource?: string };
 
-/** The plugin beside an operator, on an API server and servers in memory. */
+/** Runs the plugin and an operator against an in-memory API server and fake servers. */
 export class PluginRun {
   readonly clock = new FakeClock();
   readonly kubernetes = new FakeKubernetes(this.clock);
-  /** Pods whose servers do not answer anybody. */
+  /** Pods whose servers are unreachable. */
   readonly down = this.kubernetes.members.silent;
-  /** What the person may not do: `list pods`, `get pods/proxy`. */
+  /** Permissions that the user lacks, such as `list pods` or `get pods/proxy`. */
   readonly denied = new Set<string>();
-  /** What the API server answers in place of anything else. */
+  /** If set, the plugin's API requests fail with this error. */
   outage: ApiError | undefined;
-  /** What somebody else does between a look and a patch. */
+  /** Runs just before each patch, to simulate a concurrent write. */
   beforePatch: (() => void) | undefined;
-  /** Patches are carried out, and nobody hears of it. */
+  /** If true, patches are applied but their responses are lost. */
   losesAnswers = false;
   /** The secrets that servers were called with. */
   readonly secrets: string[] = [];
-  /** How often a command has changed something in Kubernetes. */
+  /** Number of create and patch requests that commands have made. */
   writes = 0;
   #operator: RunningOperator | undefined;
 
-  /** Starts the operator and lets it make clusters `c0`, `c1` and so on. */
+  /** Starts the operator and runs until clusters `c0`, `c1` and so on have settled. */
   async settle(count = 1, spec: AtomicClusterObject['spec'] = {}): Promise<void> {
     if (this.#operator === undefined) this.startOperator();
     this.kubernetes.applyClusters(count, spec);
@@ -65,7 +65,7 @@ export class PluginRun {
     if (settled < count) throw new Error('the clusters did not settle');
   }
 
-  /** A new one, which remembers nothing. */
+  /** Starts a new operator with no in-memory state. */
   startOperator(): void {
     const { api, members } = this.kubernetes;
     this.#operator = new RunningOperator({ api, clock: this.clock, connect: members.connect });
@@ -76,7 +76,7 @@ export class PluginRun {
     await this.#operator?.stop();
   }
 
-  /** Changes what is stored of a pod, and stops its server from answering. */
+  /** Replaces a pod's status and makes its server unreachable. */
   breakPod(name: string, status: PodObject['status']): void {
     this.down.add(name);
     const pod = this.#pod(name);
@@ -88,7 +88,7 @@ export class PluginRun {
     return this.start(argv).ended;
   }
 
-  /** As `run`, while time goes on until the command has ended. */
+  /** Like `run`, but advances the fake clock until the command exits. */
   async follow(argv: readonly string[], person: Person = {}): Promise<PluginResult> {
     const { ended } = this.start(argv, person);
     let result: PluginResult | undefined;
@@ -98,14 +98,14 @@ export class PluginRun {
     for (let step = 0; step < STEPS_MAX && result === undefined; step++) {
       await this.clock.advance(STEP_MS);
     }
-    if (result === undefined) throw new Error(`${argv.join(' ')} does not end`);
+    if (result === undefined) throw new Error(`${argv.join(' ')} did not exit`);
     return result;
   }
 
-  /** As `run`, while it goes on; on a screen if there is one. */
+  /** Starts a command without waiting for it to exit. */
   start(
     argv: readonly string[],
-    { screen = false, answers }: Person = {},
+    { screen = false, inputs }: Person = {},
   ): { readonly ended: Promise<PluginResult>; readonly out: readonly string[]; stop(): void } {
     const stopping = new AbortController();
     const [out, err, screens]: [string[], string[], string[]] = [[], [], []];
@@ -118,11 +118,11 @@ export class PluginRun {
         ? () => ({ draw: (text: string) => void screens.push(text), close: () => undefined })
         : undefined,
       ask:
-        answers === undefined
+        inputs === undefined
           ? undefined
           : (question: string) => {
               out.push(question);
-              return Promise.resolve(answers.shift());
+              return Promise.resolve(inputs.shift());
             },
       setExitCode: (value: number) => {
         code = value;
@@ -186,14 +186,14 @@ export class PluginRun {
     return result;
   }
 
-  /** Whoever is not denied a right has it. */
+  /** Responds to an access review: everything that is not in `denied` is allowed. */
   #reviewed<T extends KubernetesObject>(review: T): T {
     const { spec } = review as { readonly spec?: { readonly resourceAttributes?: Attributes } };
     const { verb = '', resource = '' } = spec?.resourceAttributes ?? {};
     return { ...review, status: { allowed: !this.denied.has(`${verb} ${resource}`) } };
   }
 
-  /** The status page of a server: its own word and what the others told it. */
+  /** Builds a server's status page from its own status and that of its peers. */
   async #page({ name }: PodKey): Promise<unknown> {
     const own = await this.#statusOf(name);
     if (own === undefined) {
@@ -232,7 +232,7 @@ export class PluginRun {
     return pod;
   }
 
-  /** Changes what is stored of `c0`. */
+  /** Changes the stored AtomicCluster `c0`. */
   changeCluster(change: Partial<AtomicClusterObject>): void {
     const cluster = this.kubernetes.cluster(0) ?? { metadata: { name: 'c0' } };
     this.kubernetes.api.put(ATOMIC_CLUSTER, { ...cluster, ...change }, 'user');

@@ -1,27 +1,29 @@
-/** A run of Raft as far as it decides what a lost majority can have known: logs, votes, commits. */
+/**
+ * The result of a Raft execution, reduced to what matters for data loss: terms, logs and commits.
+ */
 export type RaftHistory = {
   readonly members: readonly {
     readonly term: number;
-    /** Terms of the entries; the index of the first is 1. */
+    /** The term of each entry, starting at index 1. */
     readonly log: readonly number[];
     readonly commitIndex: number;
   }[];
-  /** What was committed, and so may have been acknowledged: the term of each entry. */
+  /** The term of each committed, and therefore possibly acknowledged, entry. */
   readonly committed: readonly number[];
-  /** What somebody outside of the group noted, once. */
+  /** The term and commit index that an outside observer last recorded. */
   readonly watermark: { readonly term: number; readonly commitIndex: number } | undefined;
 };
 
-/** One step of a run; numbers are reduced to what there is. */
+/** One step of an execution. Out-of-range numbers wrap around. */
 export type RaftStep =
   | { readonly type: 'elect'; readonly candidate: number; readonly voters: number }
   | { readonly type: 'append'; readonly entries: number }
   | { readonly type: 'replicate'; readonly to: number; readonly upTo: number | 'all' }
-  | { readonly type: 'note' };
+  | { readonly type: 'recordWatermark' };
 
 type Member = { term: number; log: number[]; commitIndex: number };
 
-/** Plays steps of Raft (figure 2 of the paper), in the simplest form that keeps its rules. */
+/** Executes steps on a minimal model of Raft (figure 2 of the paper). */
 export function playRaft(size: number, steps: readonly RaftStep[]): RaftHistory {
   const group = new Group(size);
   for (const step of steps) group.play(step);
@@ -45,7 +47,7 @@ class Group implements RaftHistory {
     }
     const leader = this.#leader;
     if (leader === undefined) return;
-    if (step.type === 'note') this.#note(leader);
+    if (step.type === 'recordWatermark') this.#note(leader);
     if (step.type === 'append') {
       for (let entry = 0; entry < step.entries; entry++) leader.log.push(leader.term);
     }
@@ -78,7 +80,9 @@ class Group implements RaftHistory {
   }
 }
 
-/** The voters are the candidate and those after it; undefined when it does not win. */
+/**
+ * Asks the members after the candidate for their votes. Returns undefined if the candidate loses.
+ */
 function elect(
   members: readonly Member[],
   { candidate, voters }: Extract<RaftStep, { type: 'elect' }>,
@@ -99,14 +103,14 @@ function elect(
 }
 
 function replicate(leader: Member, follower: Member, upTo: number): void {
-  // A leader that was deposed is not heard.
+  // A follower ignores a deposed leader.
   if (follower.term > leader.term) return;
   follower.term = leader.term;
   if (!agrees(follower, leader.log, upTo)) follower.log = leader.log.slice(0, upTo);
   follower.commitIndex = Math.max(follower.commitIndex, Math.min(leader.commitIndex, upTo));
 }
 
-/** Whether a log holds the first entries of another: terms tell entries apart (log matching). */
+/** Whether a log has the first `upTo` entries of another. Terms identify entries (log matching). */
 function agrees(
   { log }: { readonly log: readonly number[] },
   other: readonly number[],

@@ -20,26 +20,29 @@ import {
   type World,
 } from './recovery-world.ts';
 
-/** What may happen beside crashes, calls that fail, an operator that is killed, and a person's words. */
+/**
+ * Optional faults. Server crashes, failed calls, operator kills and spec changes are always
+ * explored.
+ */
 export type Misfortune =
   /** The status is lost. */
   | 'wiped'
-  /** The operator acts on a status of long ago, and overwrites the one of now. */
+  /** The operator acts on an old status and overwrites the current one. */
   | 'stale'
-  /** A call arrives, once more or at last, when nobody waits for it any more. */
+  /** A call arrives late or twice, after the operator has stopped waiting for it. */
   | 'late'
-  /** Facts change, a server refuses, the old majority comes back. */
+  /** The observed state changes, a server rejects the plan, or the old majority returns. */
   | 'facts'
   /** A survivor's disk is lost. */
   | 'lost'
-  /** A member that the new history has turned away comes back. */
+  /** A member that the new lineage superseded returns. */
   | 'leftBehind';
 
 export type Exploration = {
   readonly worlds: number;
-  /** Every state that was noted. */
+  /** Every recovery state that was recorded. */
   readonly states: ReadonlySet<RecoveryState>;
-  /** The first thing that must not be, and how it came to it. */
+  /** The first safety or liveness violation, with its trace. */
   readonly violation: string | undefined;
 };
 
@@ -47,7 +50,7 @@ type Step = typeof recoveryStep;
 type Next = { readonly label: string; readonly world: World };
 type Origin = { readonly label: string; readonly before: World | undefined };
 
-/** Goes through every world that can come out of a new one, and lets each come to its end in peace. */
+/** Explores every reachable model state, and checks that each terminates once the faults stop. */
 export function explore(
   survivors: number,
   misfortunes: readonly Misfortune[],
@@ -58,7 +61,7 @@ export function explore(
 
 class Violation extends Error {}
 
-/** So many passes without an end are no end. */
+/** A recovery that needs more reconciliations than this counts as not terminating. */
 const PASSES_MAX = 60;
 
 class Explorer {
@@ -123,24 +126,27 @@ class Explorer {
     ];
   }
 
-  /** What the step is, and whether it may be. */
+  /** Computes the next step and checks it against the safety rules. */
   #decide(world: World, seen: Noted): Decision {
     const key = situationOf(world, seen);
     const decision = this.#decisions.get(key) ?? decisionOf(this.#step(lookAt(world, seen)));
     this.#decisions.set(key, decision);
     const { step } = decision;
     this.#states.add(step.state);
-    // What is at its end is judged when it comes there.
+    // A final state is checked only when it is entered.
     const wrong = step.finished && seen.state === step.state ? undefined : broken(world, step);
     if (wrong === undefined) return decision;
     throw new Violation(`${wrong} (${step.message}), seeing ${seen.state ?? 'no status'}`);
   }
 
-  /** One pass: the operator may be killed before the call, and every member may answer or not. */
+  /**
+   * Successors of one reconciliation: the operator may be killed, and each call may or may not
+   * arrive.
+   */
   #passes(world: World, seen: Noted): readonly Next[] {
     const decision = this.#decide(world, seen);
     const after = note(world, decision);
-    const label = `pass sees ${seen.state ?? 'nothing'}`;
+    const label = `reconcile sees ${seen.state ?? 'nothing'}`;
     const { call } = decision.step;
     if (call === undefined) return [{ label, world: after }];
     const called = this.#deliveries(after, call);
@@ -160,7 +166,8 @@ class Explorer {
       { label, world: { ...world, answered: isPrepare ? answered : undefined } },
       { label: `${label}, killed`, world },
     ]);
-    // A late prepare is left out: it would close a disk after the end, for a later recovery to open.
+    // Late prepares are not explored: one would close a disk after the end, for a later recovery to
+    // revert.
     if (!this.#misfortunes.has('late') || isPrepare || world.late !== undefined) return nexts;
     const lates = call.members.flatMap((ordinal) =>
       nexts.map(({ label, world }) => ({
@@ -171,7 +178,7 @@ class Explorer {
     return [...nexts, ...lates];
   }
 
-  /** What the world does. */
+  /** Returns the successors caused by the environment. */
   #strokes(world: World): readonly Next[] {
     const has = (one: Misfortune): boolean => this.#misfortunes.has(one);
     const { late } = world;
@@ -185,7 +192,7 @@ class Explorer {
     ];
   }
 
-  /** Everybody is there and every call is answered: it must come to an end. */
+  /** Checks that the recovery terminates when all members are up and every call gets a response. */
   #calm(start: World): void {
     const passed = new Set<number>();
     let world = start;
@@ -204,15 +211,16 @@ class Explorer {
       world = note(world, decision);
       if (step.call !== undefined) world = answerAll(world, step.call);
     }
-    if (passed.size >= PASSES_MAX) throw new Violation(`comes to no end: ${world.noted.message}`);
+    if (passed.size >= PASSES_MAX)
+      throw new Violation(`does not terminate: ${world.noted.message}`);
     for (const key of passed) this.#ends.add(key);
   }
 
-  /** A person does what the message says; the last way out is back. */
+  /** Simulates an administrator who acts on a stuck recovery, with RollBack as the last resort. */
   #patienceLost(world: World): World {
     const { approved, resolution, noted } = world;
     const next = !approved ? 'Abort' : resolution === 'None' ? 'Reopen' : 'RollBack';
-    if (next === resolution) throw new Violation(`comes to no end: ${noted.message}`);
+    if (next === resolution) throw new Violation(`does not terminate: ${noted.message}`);
     return { ...world, resolution: next };
   }
 }
@@ -229,7 +237,7 @@ function note(world: World, { noted }: Decision): World {
   return { ...world, noted, furthest, answered: undefined };
 }
 
-/** Every status that may have been noted before. */
+/** Returns every status that may have been recorded earlier. */
 function formerOf({ furthest, disks }: World): readonly Noted[] {
   return ORDER.slice(0, furthest + 1).map((state) =>
     noted(state, state === 'Detected' ? undefined : planOf(disks.length)),
@@ -238,7 +246,7 @@ function formerOf({ furthest, disks }: World): readonly Noted[] {
 
 type Delivery = Next & { readonly answered: World['answered'] };
 
-/** A call to one member arrives or does not, and its answer too. */
+/** Returns the outcomes of a call to one member: the request or the response may be lost. */
 function deliver(
   { label, world, answered }: Delivery,
   to: { readonly type: ResetCall['type']; readonly ordinal: number },
@@ -252,7 +260,7 @@ function deliver(
   const isHalf = to.type === 'prepare' && disk?.phase === 'untouched' && !served.refused;
   return [
     none,
-    { ...arrived, answered: served.refused ? 'refused' : answered },
+    { ...arrived, answered: served.refused ? 'rejected' : answered },
     { ...arrived, label: `${arrived.label}?`, answered: undefined },
     ...(isHalf ? [{ label: `${label} half`, world: half, answered: undefined }] : []),
   ];
@@ -271,7 +279,7 @@ function crashes(world: World): readonly Next[] {
   }));
 }
 
-/** One at a time: of a survivor that is lost while another is, nothing new is learned. */
+/** At most one disk is lost, because a second loss adds no new behaviour. */
 function losses(world: World): readonly Next[] {
   if (world.disks.some(({ phase }) => phase === 'gone')) return [];
   return world.disks.map((_, ordinal) => ({
@@ -299,18 +307,18 @@ function changesOfFacts(world: World): readonly Next[] {
     { label: 'facts change', world: { ...world, changed: !world.changed } },
     { label: 'old leader', world: { ...world, oldLeader: !world.oldLeader } },
     ...(last?.phase === 'untouched'
-      ? [{ label: 'stubborn', world: { ...world, stubborn: true } }]
+      ? [{ label: 'rejectsPlan', world: { ...world, rejectsPlan: true } }]
       : []),
   ];
 }
 
-/** Members of the new history turn those of the old one away as soon as they meet. */
+/** Members of the new lineage supersede those of the old one on first contact. */
 function turnAway(world: World, leftBehind: boolean): readonly Next[] {
   const { disks } = world;
   if (!disks.some(hasGoneOver)) return [];
   const away = disks.flatMap(({ phase, up }, ordinal) =>
     up && phase === 'untouched'
-      ? [{ label: 'turned away', world: withDisk(world, ordinal, { phase: 'superseded' }) }]
+      ? [{ label: 'superseded', world: withDisk(world, ordinal, { phase: 'superseded' }) }]
       : [],
   );
   const other = { label: 'left behind', world: { ...world, leftBehind: 'superseded' as const } };
@@ -321,7 +329,7 @@ function rejoin(world: World): readonly Next[] {
   const { noted, disks } = world;
   const leads = disks.filter(hasGoneOver).length * 2 > disks.length;
   if (noted.state !== 'Rejoining' || !leads) return [];
-  // Whoever was lost is replaced by a new member, which never was in the old history.
+  // A lost member is replaced by a new one that never had the old lineage.
   const joined = disks.map((disk) => ({
     ...disk,
     phase: disk.phase === 'gone' ? ('reopened' as const) : disk.phase,
@@ -351,6 +359,6 @@ function answerAll(world: World, { type, members }: ResetCall): World {
     const next = serve(served.world, { type, ordinal });
     served = { world: next.world, refused: served.refused || next.refused };
   }
-  const answered = served.refused ? 'refused' : 'all';
+  const answered = served.refused ? 'rejected' : 'all';
   return { ...served.world, answered: type === 'prepare' ? answered : undefined };
 }

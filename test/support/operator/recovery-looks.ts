@@ -15,7 +15,7 @@ import type {
   RecoveryLook,
 } from '../../../operator/recovery/recovery-observation.ts';
 
-/** A cluster `c` of one history, whose survivors are its first members. */
+/** Fixtures for a cluster `c` with one lineage, whose survivors have the lowest ordinals. */
 export const HASH = '0123456789abcdef';
 export const OTHER_HASH = 'fedcba9876543210';
 export const LINEAGE = 'root';
@@ -76,7 +76,7 @@ export function diskReport(ordinal: number, more: Partial<DiskReport> = {}): Dis
 
 type Phase = 'PREPARED' | 'COMMITTED' | 'CLOSED';
 
-/** The disk of a survivor in the middle of a plan. */
+/** Returns the disk report of a survivor in the middle of a reset. */
 export function inReset(
   ordinal: number,
   phase: Phase,
@@ -91,7 +91,7 @@ export function inReset(
     : diskReport(ordinal, { reset, lineage: `${LINEAGE}.${hash}`, voters });
 }
 
-/** The disk of a survivor that takes writes again. */
+/** Returns the disk report of a survivor that accepts writes again. */
 export function reopened(ordinal: number, voters: readonly number[] = [0, 1]): DiskReport {
   return diskReport(ordinal, { lineage: NEW_LINEAGE, voters });
 }
@@ -101,7 +101,7 @@ export function seenMember(ordinal: number, report: DiskReport | undefined): See
   return { ordinal, name: nameOf(ordinal), votes: true, report, ...nothing };
 }
 
-/** What was read of each disk, by ordinal. */
+/** Returns an inventory with the given disk reports, by ordinal. */
 export function inventoryOf(reports: readonly (DiskReport | undefined)[]): Inventory {
   return {
     namespace: 'ns',
@@ -158,7 +158,7 @@ export function spec(input: object = {}): RecoveryLook['spec'] {
   return recoverySpecSchema.parse({ clusterName: 'c', ...input });
 }
 
-/** Two of four members are left, whose plan waits; the others are lost. */
+/** Returns an observation with two of four members lost and a plan waiting for approval. */
 export function lookOf(more: Partial<RecoveryLook> = {}): RecoveryLook {
   const reports = [diskReport(0), diskReport(1), undefined, undefined];
   const replicas = [replica(0, 'Read'), replica(1, 'Read'), replica(2, 'Lost'), replica(3, 'Lost')];

@@ -3,7 +3,7 @@ import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recover
 import { HASH } from './recovery-looks.ts';
 import { ORDER, type Disk, type DiskPhase, type World } from './recovery-world.ts';
 
-/** What a step does that it must not, given what the disks are in truth; undefined: nothing. */
+/** Returns the safety rule that a step violates given the true disk states, or undefined. */
 export function broken(world: World, { call, state, plan }: RecoveryStep): string | undefined {
   if (plan !== undefined && plan.hash !== HASH && call !== undefined) return 'acts on another plan';
   return (call && brokenCall(world, call)) ?? brokenEnd(world, state);
@@ -13,7 +13,7 @@ type Rule = (disks: readonly Disk[], members: readonly Disk[]) => string | undef
 
 function brokenCall({ disks, approved, ...world }: World, call: ResetCall): string | undefined {
   if ((call.type === 'close' || call.type === 'undo') && world.everReopened) {
-    return `calls ${call.type} after one has taken writes`;
+    return `calls ${call.type} after a survivor has accepted writes`;
   }
   if (!approved && call.type !== 'undo') return `calls ${call.type} without an approval`;
   if (call.planHash !== HASH) return `calls ${call.type} for another plan`;
@@ -26,18 +26,20 @@ const CALLS: Readonly<Record<ResetCall['type'], Rule>> = {
   prepare: (disks, members) => {
     const isRepeat = every(members, 'prepared', 'copied');
     const isOver = some(disks, 'committed', 'closed', 'reopened');
-    return isOver && !isRepeat ? 'after one has gone over' : undefined;
+    return isOver && !isRepeat ? 'after a survivor has committed the reset' : undefined;
   },
   commit: (disks) => {
     if (some(disks, 'closed')) return 'while it is being rolled back';
     const first = !some(disks, 'committed', 'reopened');
     if (first && !every(disks, 'copied')) return 'before all are prepared and copied';
-    return every(disks, 'copied', 'committed', 'reopened') ? undefined : 'while one cannot follow';
+    return every(disks, 'copied', 'committed', 'reopened')
+      ? undefined
+      : 'while a survivor cannot commit';
   },
   reopen: (disks) => {
     const isFirst = !some(disks, 'reopened');
     const areOver = every(disks, 'committed', 'gone');
-    return isFirst && !areOver ? 'before all have gone over' : undefined;
+    return isFirst && !areOver ? 'before all have committed the reset' : undefined;
   },
   close: () => undefined,
   undo: (disks) => (some(disks, 'committed') ? 'before all are closed' : undefined),
@@ -48,16 +50,16 @@ function brokenEnd(
   state: RecoveryState,
 ): string | undefined {
   const isBack = every(disks, 'untouched', 'gone') && leftBehind === 'away';
-  // What was lost after it was told to take writes may have taken some.
+  // A disk that was lost after the reopen call may have accepted writes.
   const isUnknown = some(disks, 'gone') && furthest >= ORDER.indexOf('Reopened');
   switch (state) {
     case 'Completed':
       return every(disks, 'reopened') ? undefined : 'is Completed with a survivor not reopened';
     case 'Aborted':
     case 'RolledBack':
-      return isBack ? undefined : `is ${state} with a disk that is not back`;
+      return isBack ? undefined : `is ${state} with a disk that is not restored`;
     case 'Failed':
-      // What was reopened beside a closed one, or lost again, is left to a new recovery.
+      // A reopen beside a closed survivor, or a second loss, is left to a new recovery.
       return isBack || everReopened || isUnknown
         ? undefined
         : 'is Failed with a disk in the middle';
@@ -66,10 +68,10 @@ function brokenEnd(
   }
 }
 
-/** What must never be, whoever did it; undefined: all is well. */
+/** Returns the invariant that a model state violates, or undefined. */
 export function impossible({ disks }: World): string | undefined {
   const mixed = some(disks, 'reopened') && some(disks, 'untouched', 'superseded', 'copied');
-  return mixed ? 'one takes writes while another is back in the old history' : undefined;
+  return mixed ? 'a survivor accepts writes while another is back in the old lineage' : undefined;
 }
 
 function some(disks: readonly Disk[], ...phases: readonly DiskPhase[]): boolean {

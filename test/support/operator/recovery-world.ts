@@ -33,7 +33,7 @@ import {
   spec,
 } from './recovery-looks.ts';
 
-/** What a survivor's disk is; `prepared` has no whole safety copy yet, `copied` has. */
+/** The state of a survivor's disk. `copied` has a complete safety copy; `prepared` does not yet. */
 export type DiskPhase =
   | 'untouched'
   | 'prepared'
@@ -42,10 +42,10 @@ export type DiskPhase =
   | 'closed'
   | 'reopened'
   | 'superseded'
-  /** Lost, with its volume. */
+  /** The volume is lost. */
   | 'gone';
 
-/** In the key of a world. */
+/** The digit of each phase in a state key. */
 const PHASE_DIGITS: Readonly<Record<DiskPhase, number>> = {
   untouched: 0,
   prepared: 1,
@@ -60,47 +60,49 @@ const CALL_DIGITS = { prepare: 0, commit: 1, reopen: 2, close: 3, undo: 4 } as c
 
 export type Disk = { readonly phase: DiskPhase; readonly up: boolean };
 
-/** What the operator has noted. */
+/** The status that the operator has recorded. */
 export type Noted = {
   readonly state: RecoveryState | undefined;
   readonly plan: RecoveryPlan | undefined;
   readonly message: string;
-  /** Tells apart what may come to something else: messages do only where one is kept. */
+  /**
+   * Distinguishes statuses that can behave differently. The message matters only in state Stale.
+   */
   readonly key: string;
 };
 
 /**
- * Everything that one recovery hangs on: the survivors' disks, one member that was left behind, the
- * status, what the operator remembers, a call that is still on its way, and the people.
+ * The model state of one recovery: the survivors' disks, one member that was left behind, the
+ * status, the operator's memory, a call in flight, and the spec.
  */
 export type World = {
   readonly disks: readonly Disk[];
   readonly leftBehind: 'away' | 'superseded';
   readonly noted: Noted;
-  /** Of ORDER, the latest state that was ever noted. */
+  /** Index in ORDER of the latest state ever recorded. */
   readonly furthest: number;
   readonly resolution: RecoverySpec['resolution'];
   readonly approved: boolean;
-  /** Other facts than those of the plan: somebody who was away may run. */
+  /** The observed state differs from the plan's: a missing member may be running. */
   readonly changed: boolean;
-  /** The members that were lost have come back, and lead without the survivors. */
+  /** The lost members have returned and elected a leader without the survivors. */
   readonly oldLeader: boolean;
-  /** The last survivor's server will hear of no plan. */
-  readonly stubborn: boolean;
-  readonly answered: 'all' | 'refused' | undefined;
+  /** The last survivor's server rejects every plan. */
+  readonly rejectsPlan: boolean;
+  readonly answered: 'all' | 'rejected' | undefined;
   readonly late: ResetCall | undefined;
   readonly rejoined: boolean;
-  /** Some survivor has taken writes: a fact that outlives its disk. */
+  /** A survivor has accepted writes. Stays true even if its disk is lost. */
   readonly everReopened: boolean;
 };
 
 const FLAGS = [
-  ...(['approved', 'changed', 'oldLeader', 'stubborn', 'rejoined', 'everReopened'] as const),
+  ...(['approved', 'changed', 'oldLeader', 'rejectsPlan', 'rejoined', 'everReopened'] as const),
 ];
 
 export const RESOLUTIONS = recoverySpecSchema.shape.resolution.unwrap().options;
 
-/** The states of a recovery that goes well. */
+/** The states of a successful recovery, in order. */
 export const ORDER: readonly RecoveryState[] = [
   ...(['Detected', 'Planned', 'Approved', 'Fencing', 'SafetyCopy', 'Resetting'] as const),
   ...(['Verifying', 'ReadOnly', 'Reopened', 'Rejoining'] as const),
@@ -120,10 +122,10 @@ export function noted(
 const NOTED_MAX = 1_024;
 const numbers = new Map<string, number>();
 
-/** The same for the same key, and below NOTED_MAX. */
+/** Returns a number below RECORDED_MAX that is unique to the status key. */
 function numberOf({ key }: Noted): number {
   const number = numbers.get(key) ?? numbers.size;
-  assert(number < NOTED_MAX, 'more was noted than a key of a world has room for');
+  assert(number < NOTED_MAX, 'too many distinct statuses for the state key');
   numbers.set(key, number);
   return number;
 }
@@ -140,7 +142,7 @@ export function newWorld(survivors: number): World {
     approved: false,
     changed: false,
     oldLeader: false,
-    stubborn: false,
+    rejectsPlan: false,
     answered: undefined,
     late: undefined,
     rejoined: false,
@@ -149,8 +151,8 @@ export function newWorld(survivors: number): World {
 }
 
 /**
- * Tells worlds apart that may come to something else. A number, since there are hundreds of thousands:
- * each thing that a world hangs on is a digit, with a base of its own.
+ * Returns a key that distinguishes model states that can behave differently. It is a mixed-radix
+ * number with one digit per component, because there are hundreds of thousands of states.
  */
 export function keyOf(world: World): number {
   const { late, noted, furthest } = world;
@@ -158,7 +160,7 @@ export function keyOf(world: World): number {
   return (situationOf(world, noted) * 32 + call) * ORDER.length + furthest;
 }
 
-/** What a pass depends on that sees `noted`. */
+/** Returns a key for the inputs of a reconciliation that reads the status `recorded`. */
 export function situationOf(world: World, noted: Noted): number {
   const { answered } = world;
   let key = 1;
@@ -170,7 +172,7 @@ export function situationOf(world: World, noted: Noted): number {
   return key * 2 + Number(world.leftBehind === 'away');
 }
 
-/** A world in words, for those who look for what led to it. */
+/** Formats a model state for a violation trace. */
 export function describe(world: World): string {
   const { disks, leftBehind, noted, furthest, resolution, answered, late } = world;
   const survivors = disks.map(({ phase, up }) => `${phase}${up ? '+' : '-'}`);
@@ -181,7 +183,7 @@ export function describe(world: World): string {
     .join(' ');
 }
 
-/** What one pass sees, with the status as it is or as it once was. */
+/** Returns the observation of a model state, with the current or an earlier status. */
 export function lookAt(world: World, { state, plan, message }: Noted): RecoveryLook {
   const { disks, resolution, approved, answered } = world;
   const count = disks.length;
@@ -204,7 +206,7 @@ export function lookAt(world: World, { state, plan, message }: Noted): RecoveryL
   };
 }
 
-function lastCall(answered: 'all' | 'refused', count: number): LastCall {
+function lastCall(answered: 'all' | 'rejected', count: number): LastCall {
   const member = nameOf(count - 1);
   const failure = { member, code: 'ESTALE', message: 'it is stale', refused: true };
   const call = { type: 'prepare', planHash: HASH, members: ordinals(count) } as const;
@@ -237,7 +239,7 @@ function reportOf(
   }
 }
 
-/** The one beside the survivors: lost, turned away by the new history, or a new member of it. */
+/** Returns the report of the one non-survivor: lost, superseded, or rejoined in the new lineage. */
 function others({ leftBehind, rejoined, disks }: World): DiskReport | undefined {
   if (rejoined) return reopened(disks.length);
   if (leftBehind === 'away') return undefined;
@@ -268,7 +270,9 @@ function stateOf({ phase, up }: Disk): 'Read' | 'Lost' | 'Starting' {
 
 const OLD: readonly DiskPhase[] = ['untouched', 'prepared', 'copied'];
 
-/** A majority of the survivors leads the new history. */
+/**
+ * Returns the group if the old lineage has a leader or a majority of survivors serves the new one.
+ */
 function leaderOf({ disks, oldLeader, rejoined }: World): GroupSeen | undefined {
   const count = disks.length;
   if (oldLeader) return groupOf(LINEAGE, [count]);
@@ -280,12 +284,12 @@ function leaderOf({ disks, oldLeader, rejoined }: World): GroupSeen | undefined 
   return groupOf(NEW_LINEAGE, over, { voters });
 }
 
-/** It serves in the new history. */
+/** Whether the disk's server is up and serves the new lineage. */
 export function hasGoneOver(disk: Disk | undefined): boolean {
   return disk?.up === true && (disk.phase === 'committed' || disk.phase === 'reopened');
 }
 
-/** What the server of a survivor does when a call reaches it. */
+/** Applies a call to a survivor's disk, as its server would. */
 export function serve(
   world: World,
   { type, ordinal }: { readonly type: ResetCall['type']; readonly ordinal: number },
@@ -298,10 +302,10 @@ export function serve(
     };
   }
   const phase = disks[ordinal]?.phase ?? 'untouched';
-  const isStubborn = world.stubborn && ordinal === disks.length - 1 && type === 'prepare';
+  const isStubborn = world.rejectsPlan && ordinal === disks.length - 1 && type === 'prepare';
   const next = isStubborn && phase === 'untouched' ? undefined : AFTER[type][phase];
   if (next === undefined) return { world, refused: true };
-  // The safety copy is brought back by the next start of the server.
+  // The server restores the safety copy when it next starts.
   const restarts = type === 'undo' && (phase === 'closed' || phase === 'superseded');
   return { world: withDisk(world, ordinal, { phase: next, up: !restarts }), refused: false };
 }
@@ -311,7 +315,7 @@ export function withDisk(world: World, ordinal: number, more: Partial<Disk>): Wo
   return { ...world, disks, everReopened: world.everReopened || more.phase === 'reopened' };
 }
 
-/** What each call makes of a disk; what is missing is refused. */
+/** The disk phase after each call. A call is rejected in the phases that are not listed. */
 const AFTER: Readonly<Record<ResetCall['type'], Readonly<Partial<Record<DiskPhase, DiskPhase>>>>> =
   {
     prepare: {

@@ -2,7 +2,7 @@ import { assembleOperator, type OperatorPorts } from '../../../operator/atomic-o
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { recordingLogger } from '../kubernetes/recording-logger.ts';
 
-/** The operator as it is, of all namespaces and without a Lease. */
+/** The real operator, watching all namespaces and without leader election. */
 export class RunningOperator {
   readonly #stop = new AbortController();
   readonly #end: Promise<void>;

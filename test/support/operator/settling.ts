@@ -2,10 +2,10 @@ import type { FakeClock } from '../kubernetes/fake-clock.ts';
 import type { FakeKubernetes } from './fake-kubernetes.ts';
 
 const STEP_MS = 1_000;
-/** A hang, not a deadline. */
+/** Only guards against a hang. */
 const STEPS_MAX = 600;
 
-/** Lets time pass until so many clusters need nothing more; resolves with how many do not. */
+/** Advances the clock until `count` clusters have settled. Returns the number that did. */
 export async function stepUntilSettled(
   kubernetes: FakeKubernetes,
   clock: FakeClock,

@@ -10,7 +10,7 @@ const PROJECT = resolve(import.meta.dirname, '../../../..');
 const BUILD_MS = 120_000;
 
 it(
-  'kubectl-atomic is one file that runs wherever Node is',
+  'builds kubectl-atomic as a single file that needs only Node',
   () => {
     const path = [join(PROJECT, 'node_modules/.bin'), env['PATH']].join(delimiter);
     const build = spawnSync(execPath, ['scripts/build-plugin.ts'], {

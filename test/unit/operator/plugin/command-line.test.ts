@@ -11,45 +11,45 @@ afterEach(() => run.stop());
 describe('transfer-leader', () => {
   beforeEach(() => run.settle());
 
-  it('hands over and waits until it has arrived', async () => {
+  it('transfers leadership and waits until the target is leader', async () => {
     const { out, code } = await run.run('transfer-leader', 'c0', '--to', 'c0-2');
-    expect(out).toBe('c0-2 leads in term 2; before it was c0-0');
+    expect(out).toBe('c0-2 is the leader in term 2; the previous leader was c0-0');
     expect(code).toBe(0);
     expect(run.secrets).toHaveLength(1);
     expect(run.secrets[0]).toMatch(/^[\w-]{43}$/);
   });
 
-  it('does nothing for one that leads already', async () => {
+  it('does nothing if the target is already the leader', async () => {
     const { out, code } = await run.run('transfer-leader', 'c0', '--to', 'c0-0');
-    expect({ out, code }).toEqual({ out: 'c0-0 leads already', code: 0 });
+    expect({ out, code }).toEqual({ out: 'c0-0 is already the leader', code: 0 });
     expect(run.secrets).toEqual([]);
   });
 
-  it.each(['c0-7', 'other-0', 'c0'])('refuses %s, which is no member', async (pod) => {
+  it.each(['c0-7', 'other-0', 'c0'])('rejects %s, which is not a member', async (pod) => {
     const { err, code } = await run.run('transfer-leader', 'c0', '--to', pod);
-    expect(err).toBe(`kubectl atomic: ${pod} is no voter of c0: choose one of c0-0, c0-1, c0-2`);
+    expect(err).toBe(`kubectl atomic: ${pod} is not a voter of c0; choose one of c0-0, c0-1, c0-2`);
     expect(code).toBe(1);
   });
 
-  it('refuses a member that does not take part', async () => {
+  it('rejects a member that is not participating', async () => {
     run.down.add('c0-1');
     const { err, code } = await run.run('transfer-leader', 'c0', '--to', 'c0-1');
-    expect(err).toContain('c0-1 is Unreachable and cannot lead now');
+    expect(err).toContain('c0-1 is Unreachable and cannot become leader now');
     expect(code).toBe(1);
   });
 
-  it('says so when nobody leads', async () => {
+  it('fails when there is no leader', async () => {
     run.down.add('c0-0').add('c0-1');
     await run.clock.advance(10_000);
     const { err, code } = await run.run('transfer-leader', 'c0', '--to', 'c0-2');
-    expect(err).toMatch(/nobody leads c0|cannot lead now/);
+    expect(err).toMatch(/c0 has no leader|cannot become leader now/);
     expect(code).toBe(1);
   });
 
   it.each([
     ['get secrets', 'kubectl auth can-i get secrets -n demo'],
     ['get pods/portforward', 'kubectl auth can-i get pods --subresource=portforward -n demo'],
-  ])('tells that it needs %s', async (right, command) => {
+  ])('reports the missing permission %s', async (right, command) => {
     run.denied.add(right);
     const { err, code } = await run.run('transfer-leader', 'c0', '--to', 'c0-2');
     expect(code).toBe(1);
@@ -57,40 +57,46 @@ describe('transfer-leader', () => {
   });
 });
 
-describe('the switches', () => {
+describe('pause, resume, hibernate and wake', () => {
   beforeEach(() => run.settle());
 
   it.each([
-    ['pause', 'paused', 'paused: the operator only watches; whatever was under way stays as it is'],
+    [
+      'pause',
+      'paused',
+      'paused: the operator only observes; any operation in progress is suspended',
+    ],
     [
       'hibernate',
       'hibernate',
-      'hibernating: all pods end, and nothing is served until kubectl atomic wake',
+      'hibernating: all pods terminate, and no requests are served until you run kubectl atomic wake',
     ],
   ] as const)('%s sets its field once', async (command, field, text) => {
     const object = 'atomiccluster.atomicraft.dev/c0';
     expect((await run.run(command, 'c0')).out).toBe(`${object} ${text}`);
     expect(run.kubernetes.cluster(0)?.spec?.[field]).toBe(true);
     expect(run.writes).toBe(1);
-    expect((await run.run(command, 'c0')).out).toMatch(/ unchanged \(it is /);
+    expect((await run.run(command, 'c0')).out).toMatch(/ unchanged \(already /);
     expect(run.writes).toBe(1);
   });
 
   it.each([
     ['pause', 'resume', 'paused'],
     ['hibernate', 'wake', 'hibernate'],
-  ] as const)('%s is taken back by %s', async (set, unset, field) => {
+  ] as const)('%s is undone by %s', async (set, unset, field) => {
     await run.run(set, 'c0');
     expect((await run.run(unset, 'c0')).code).toBe(0);
     expect(run.kubernetes.cluster(0)?.spec?.[field]).toBe(false);
   });
 
-  it('hibernate of a paused cluster says that nothing happens', async () => {
+  it('hibernate warns that it has no effect on a paused cluster', async () => {
     await run.run('pause', 'c0');
-    expect((await run.run('hibernate', 'c0')).out).toContain('but it is paused');
+    expect((await run.run('hibernate', 'c0')).out).toContain(
+      'takes effect only after kubectl atomic resume',
+    );
   });
 
-  it('tell which right is missing', async () => {
+  it('report the missing permission', async () => {
     run.denied.add('patch atomicclusters');
     const { err, code } = await run.run('pause', 'c0');
     expect(code).toBe(1);
@@ -98,13 +104,13 @@ describe('the switches', () => {
   });
 });
 
-describe('what cannot be done', () => {
+describe('errors and usage', () => {
   it.each([
-    [['status', 'nope'], 'there is no AtomicCluster nope in namespace demo: there are c0'],
-    [['explain', 'nope'], 'there is no AtomicCluster nope in namespace demo'],
-    [['plan', 'c0', '-n', 'empty'], 'there are none at all; give its namespace with -n'],
-    [['status', '-n', 'empty'], 'there is no AtomicCluster in namespace empty'],
-  ])('%p ends with 1 and says what to do', async (argv, text) => {
+    [['status', 'nope'], 'AtomicCluster nope not found in namespace demo; the namespace has c0'],
+    [['explain', 'nope'], 'AtomicCluster nope not found in namespace demo'],
+    [['plan', 'c0', '-n', 'empty'], 'the namespace has none; use -n for another namespace'],
+    [['status', '-n', 'empty'], 'no AtomicCluster found in namespace empty'],
+  ])('%p exits with 1 and suggests a remedy', async (argv, text) => {
     await run.settle();
     const { out, err, code } = await run.run(...argv);
     expect({ out, code }).toEqual({ out: '', code: 1 });
@@ -112,38 +118,40 @@ describe('what cannot be done', () => {
   });
 
   it.each([['status'], ['status', 'c0'], ['pause', 'c0']])(
-    '%s says so where the kind is not installed',
+    '%s reports that the CRD is not installed',
     async (...argv) => {
       run.kubernetes.servesAtomicClusters = false;
       const { err, code } = await run.run(...argv);
       expect(code).toBe(1);
-      expect(err).toContain('this Kubernetes does not know AtomicClusters: install the chart');
+      expect(err).toContain(
+        'the AtomicCluster CRD is not installed; install the atomic-operator chart',
+      );
     },
   );
 
   it.each([
-    [0, 'the API server cannot be reached (it went wrong): try kubectl cluster-info'],
-    [401, 'the API server does not accept these credentials: log in again'],
-    [500, 'it went wrong'],
-  ])('an API server that answers %d is told', async (status, text) => {
-    run.outage = new ApiError('it went wrong', { code: status });
+    [0, 'cannot reach the API server: injected failure; try kubectl cluster-info'],
+    [401, 'the API server rejected the credentials; log in again'],
+    [500, 'injected failure'],
+  ])('reports API error code %d', async (status, text) => {
+    run.outage = new ApiError('injected failure', { code: status });
     const { err, code } = await run.run('status', 'c0');
     expect(code).toBe(1);
     expect(err).toContain(text);
   });
 
   it.each([
-    [[], 'which command?'],
+    [[], 'missing command'],
     [['bogus'], "unknown command 'bogus'"],
     [['explain'], "missing required argument 'NAME'"],
     [['plan', 'c0', '--replicas', '0'], 'expected 1 to 9'],
     [['plan', 'c0', '--replicas', '11'], 'expected 1 to 9'],
-    [['plan', 'c0', '--version', 'a b'], 'expected the tag of an image'],
+    [['plan', 'c0', '--version', 'a b'], 'expected an image tag'],
     [['transfer-leader', 'c0'], "required option '--to <pod>' not specified"],
     [['transfer-leader', 'c0', '--to', 'c0-1', '--timeout', 'soon'], 'expected a duration'],
-    [['status', '-A', 'c0'], 'give one of NAME and -A'],
+    [['status', '-A', 'c0'], 'cannot use NAME together with -A'],
     [['status', '-o', 'yaml'], 'Allowed choices are text, json'],
-  ])('%p is bad usage: 2', async (argv, text) => {
+  ])('%p exits with 2 for invalid arguments', async (argv, text) => {
     const { out, err, code } = await run.run(...argv);
     expect({ out, code }).toEqual({ out: '', code: 2 });
     expect(err).toContain(text);

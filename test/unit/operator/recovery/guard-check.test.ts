@@ -12,7 +12,7 @@ import { FakeClock } from '../../../support/kubernetes/fake-clock.ts';
 
 const KINDS = [ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS];
 const NAME = 'atomicraft-recovery-approvals';
-const FILE = 'deploy/guard-policies.yaml of this version';
+const FILE = 'deploy/guard-policies.yaml from this version';
 const { policy: POLICY, binding: BINDING } = approvalsGuard();
 const POLICY_SPEC = POLICY.spec as { readonly matchConstraints: object };
 const START = '2026-01-01T00:00:00Z';
@@ -24,11 +24,11 @@ type World = {
   readonly check: GuardCheck;
   readonly clock: FakeClock;
   readonly api: FakeApiServer;
-  /** Requests so far. */
+  /** Returns the number of get requests so far. */
   readonly asked: () => number;
 };
 
-/** An API server that holds `policy` and `binding`, with what a test changes in them. */
+/** Creates a fake API server with the guard's policy and binding, as changed by the test. */
 async function world(
   changes: {
     readonly policy?: Guarding;
@@ -68,13 +68,13 @@ const bindingWith = (spec: object): GuardObject => ({
   spec: { ...BINDING.spec, ...spec },
 });
 
-describe('the guard of approvals', () => {
-  it('is there with the policy and the binding of this version', async () => {
+describe('the approval guard', () => {
+  it('is accepted with the policy and binding of this version', async () => {
     const { check } = await world();
     await expect(check.unguarded(YOUNGER)).resolves.toBeUndefined();
   });
 
-  it('is there too where the API server leaves out what is empty, and tells besides denying', async () => {
+  it('is accepted with empty fields omitted and additional validation actions', async () => {
     const { matchPolicy, resourceRules } = POLICY_SPEC.matchConstraints as Record<string, unknown>;
     const { check } = await world({
       policy: policyWith({ matchConstraints: { matchPolicy, resourceRules } }),
@@ -88,20 +88,28 @@ describe('the guard of approvals', () => {
   });
 
   it.each<[string, string, { readonly policy?: Guarding; readonly binding?: Guarding }]>([
-    ['there is no policy', 'there is no ValidatingAdmissionPolicy', { policy: 'missing' }],
-    ['there is no binding', 'there is no ValidatingAdmissionPolicyBinding', { binding: 'missing' }],
     [
-      'denials only warn',
+      'the policy is missing',
+      `ValidatingAdmissionPolicy ${NAME} does not exist`,
+      { policy: 'missing' },
+    ],
+    [
+      'the binding is missing',
+      `ValidatingAdmissionPolicyBinding ${NAME} does not exist`,
+      { binding: 'missing' },
+    ],
+    [
+      'the binding only warns',
       'validationActions',
       { binding: bindingWith({ validationActions: ['Warn'] }) },
     ],
     [
-      'the binding is of another policy',
+      'the binding refers to another policy',
       'policyName',
       { binding: bindingWith({ policyName: 'x' }) },
     ],
     [
-      'the binding is for some namespaces',
+      'the binding covers only some namespaces',
       'matchResources',
       {
         binding: bindingWith({
@@ -110,23 +118,27 @@ describe('the guard of approvals', () => {
       },
     ],
     [
-      'errors let requests pass',
+      'the policy ignores errors',
       'failurePolicy',
       { policy: policyWith({ failurePolicy: 'Ignore' }) },
     ],
     [
-      'some requests are left out',
+      'the policy excludes some requests',
       'matchConditions',
       { policy: policyWith({ matchConditions: [{ name: 'x', expression: 'false' }] }) },
     ],
     [
-      'some objects are left out',
+      'the policy excludes some objects',
       'matchConstraints',
       { policy: policyWith(constraints({ excludeResourceRules: [{ resources: ['*'] }] })) },
     ],
-    ['it asks for less', 'validations', { policy: policyWith({ validations: [] }) }],
-    ['it is of another version', 'variables', { policy: policyWith({ variables: [] }) }],
-  ])('is missing when %s', async (_, said, objects) => {
+    [
+      'the policy has fewer validations',
+      'validations',
+      { policy: policyWith({ validations: [] }) },
+    ],
+    ['the policy is from another version', 'variables', { policy: policyWith({ variables: [] }) }],
+  ])('is rejected when %s', async (_, said, objects) => {
     const { check } = await world(objects);
     const why = await check.unguarded(YOUNGER);
     expect(why).toContain(said);
@@ -134,7 +146,7 @@ describe('the guard of approvals', () => {
     expect(why).toContain(FILE);
   });
 
-  it('says what to do when the operator may not look', async () => {
+  it('reports the remedy when the operator lacks permission to read it', async () => {
     const { check } = await world({ before: () => new ApiError('forbidden', { code: 403 }) });
     const why = await check.unguarded(YOUNGER);
     expect(why).toContain(FILE);
@@ -142,7 +154,7 @@ describe('the guard of approvals', () => {
     expect(why).toContain('--approvals-guarded-elsewhere');
   });
 
-  it('is not asked for when somebody vouches for it', async () => {
+  it('is not read when approvals are guarded elsewhere', async () => {
     const { check, asked } = await world({
       policy: 'missing',
       guardedElsewhere: true,
@@ -158,16 +170,16 @@ describe('a recovery', () => {
   });
 
   it.each([START, '2025-12-31T23:59:59Z'])(
-    'of %s, when nothing guarded approvals, may have been approved by anybody',
+    'created at %s, not after the guard, counts as unguarded',
     async (creationTimestamp) => {
       const { check } = await world();
       const why = await check.unguarded(aged(creationTimestamp));
-      expect(why).toContain('c-recovery-1 is not younger than what guards its approval');
-      expect(why).toContain('make another recovery');
+      expect(why).toContain('c-recovery-1 is not newer than the approval guard policy');
+      expect(why).toContain('create a new recovery');
     },
   );
 
-  it('must be younger than the last change of what the policy does, whoever made it', async () => {
+  it('must be newer than the last change to the spec of the policy', async () => {
     const change = { time: '2026-01-01T01:00:00Z', fieldsV1: { 'f:spec': {} } };
     const mark = { time: '2026-01-01T09:00:00Z', fieldsV1: { 'f:metadata': {} } };
     const metadata = { ...POLICY.metadata, managedFields: [change, mark] };
@@ -177,8 +189,8 @@ describe('a recovery', () => {
   });
 });
 
-describe('what was seen of the guard', () => {
-  it('is remembered for ten seconds', async () => {
+describe('the result of a guard check', () => {
+  it('is cached for ten seconds', async () => {
     const { check, clock, api, asked } = await world();
     await check.unguarded(YOUNGER);
     await api.delete(ADMISSION_POLICIES, { name: NAME });
@@ -186,28 +198,28 @@ describe('what was seen of the guard', () => {
     await expect(check.unguarded(YOUNGER)).resolves.toBeUndefined();
     expect(asked()).toBe(2);
     await clock.advance(1);
-    await expect(check.unguarded(YOUNGER)).resolves.toContain('there is no');
+    await expect(check.unguarded(YOUNGER)).resolves.toContain('does not exist');
     expect(asked()).toBe(4);
   });
 
-  it('serves metrics for longer, which an approval does not rely on', async () => {
+  it('is cached longer for metrics than for approvals', async () => {
     const { check, clock, api, asked } = await world();
     await expect(check.problem(60_000)).resolves.toBeUndefined();
     await api.delete(ADMISSION_POLICIES, { name: NAME });
     await clock.advance(59_999);
     await expect(check.problem(60_000)).resolves.toBeUndefined();
     expect(asked()).toBe(2);
-    await expect(check.unguarded(YOUNGER)).resolves.toContain('there is no');
-    await expect(check.problem(60_000)).resolves.toContain('there is no');
+    await expect(check.unguarded(YOUNGER)).resolves.toContain('does not exist');
+    await expect(check.problem(60_000)).resolves.toContain('does not exist');
     expect(asked()).toBe(4);
   });
 
-  it('is not made up while the API server is silent: the question fails and is asked again', async () => {
+  it('is not cached when the API server does not respond', async () => {
     let silent = true;
     const { check } = await world({
-      before: () => (silent ? new ApiError('no answer', { code: 0 }) : 'proceed'),
+      before: () => (silent ? new ApiError('no response', { code: 0 }) : 'proceed'),
     });
-    await expect(check.unguarded(YOUNGER)).rejects.toThrow('no answer');
+    await expect(check.unguarded(YOUNGER)).rejects.toThrow('no response');
     silent = false;
     await expect(check.unguarded(YOUNGER)).resolves.toBeUndefined();
   });

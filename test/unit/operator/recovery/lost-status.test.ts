@@ -19,10 +19,10 @@ import {
 
 const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more });
 
-describe('a status that was lost', () => {
+describe('a recovery whose status was lost', () => {
   const lost = (more: Partial<RecoveryLook>) => lookOf({ spec: approved(), status: {}, ...more });
 
-  it('leads back when nobody has gone over', () => {
+  it('reverts prepared survivors when none has committed the reset', () => {
     const inventory = inventoryOf([inReset(0, 'PREPARED'), diskReport(1)]);
     const step = recoveryStep(lost({ inventory }));
     expect(step.call).toEqual({ type: 'undo', planHash: HASH, members: [0] });
@@ -30,11 +30,11 @@ describe('a status that was lost', () => {
     expect(recoveryStep(lost({ inventory: hidden }))).toMatchObject({
       call: undefined,
       finished: false,
-      message: `waiting for c-1, which may have gone over by plan ${HASH}: it starts again by itself`,
+      message: `waiting for c-1, which may have committed the reset of plan ${HASH}: it will restart automatically`,
     });
   });
 
-  it('leads on when one has gone over: its disk knows the plan', () => {
+  it('rebuilds the plan from a disk that committed the reset, and continues', () => {
     const inventory = inventoryOf([inReset(0, 'PREPARED'), inReset(1, 'COMMITTED')]);
     const step = recoveryStep(lost({ inventory }));
     expect(step).toMatchObject({ state: 'Resetting', call: { type: 'prepare', members: [0] } });
@@ -47,14 +47,14 @@ describe('a status that was lost', () => {
     });
   });
 
-  it('does not hide that a survivor which is gone may have taken writes', () => {
+  it('warns that a lost survivor may have accepted writes', () => {
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), diskReport(1, { joined: false })]);
     expect(recoveryStep(lost({ inventory })).message).toContain(
-      'it is not known whether writes were taken since, which would be lost with them',
+      'writes may have been accepted since the reset, and those would be lost',
     );
   });
 
-  it('leads to the end of what was done', () => {
+  it('completes when the disks show that the plan was executed', () => {
     const inventory = inventoryOf([0, 1, 2].map((ordinal) => reopened(ordinal, [0, 1, 2])));
     const group = groupOf(NEW_LINEAGE, [0, 1, 2]);
     expect(recoveryStep(lost({ inventory, group })).state).toBe('Completed');
@@ -73,13 +73,13 @@ describe('a status that was lost', () => {
     expect(step).toMatchObject({ state: 'Rejoining', call: undefined });
   });
 
-  it('is not made up from a history whose name only begins alike', () => {
+  it('does not rebuild a plan from a lineage that only shares a prefix', () => {
     const inventory = inventoryOf([diskReport(0, { lineage: `${NEW_LINEAGE}0` }), diskReport(1)]);
     expect(recoveryStep(lost({ inventory })).state).toBe('Failed');
   });
 });
 
-describe('a recovery that others end', () => {
+describe('a finished or obsolete recovery', () => {
   it.each(['Completed', 'Aborted', 'RolledBack', 'Failed'] as const)('stays %s', (state) => {
     const status = { ...lookOf().status, state, message: 'as it was' };
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), inReset(1, 'PREPARED')]);
@@ -88,38 +88,38 @@ describe('a recovery that others end', () => {
     expect(step.replicas).toEqual(status.replicas);
   });
 
-  it('stands back for an older one', () => {
+  it('fails while an older one is in progress', () => {
     const step = recoveryStep(lookOf({ olderUnfinished: 'c-recovery-0' }));
     expect(step).toMatchObject({ state: 'Failed', call: undefined });
-    expect(step.message).toMatch(/^c-recovery-0 of the same cluster is not at its end/);
+    expect(step.message).toMatch(/^c-recovery-0 is still in progress for the same cluster/);
   });
 
   it.each<{ what: string; more: Partial<RecoveryLook> }>([
     { what: 'its state', more: { status: { ...lookOf().status, state: 'SafetyCopy' } } },
     { what: 'a disk', more: { inventory: inventoryOf([inReset(0, 'PREPARED'), diskReport(1)]) } },
-  ])('goes on beside an older one once it has begun, by $what', ({ more }) => {
+  ])('continues beside an older one when $what shows that it has started', ({ more }) => {
     const look = lookOf({ spec: approved(), olderUnfinished: 'c-recovery-0', ...more });
     expect(recoveryStep(look).call?.type).toBe('prepare');
   });
 
-  it('has nothing to do without its cluster, or in another of the same name', () => {
+  it('fails when its cluster is gone or was replaced by one of the same name', () => {
     const gone = recoveryStep(lookOf({ cluster: undefined }));
-    expect(gone).toMatchObject({ state: 'Failed', message: 'there is no AtomicCluster c' });
+    expect(gone).toMatchObject({ state: 'Failed', message: 'AtomicCluster c does not exist' });
     const status = { state: 'SafetyCopy', plan: planOf(2, { clusterID: 'other' }) } as const;
     const other = recoveryStep(lookOf({ spec: approved(), status }));
     expect(other).toMatchObject({ state: 'Failed', call: undefined });
-    expect(other.message).toContain('is of cluster other, and c is id now');
+    expect(other.message).toContain('is for cluster ID other, but c now has ID id');
   });
 });
 
-describe('a cluster that is to be left alone', () => {
-  it.each([{ paused: true }, { hibernate: true }])('is only looked at: %j', (more) => {
+describe('the recovery of a paused or hibernating cluster', () => {
+  it.each([{ paused: true }, { hibernate: true }])('only reports the next state: %j', (more) => {
     const cluster = clusterSeen(more);
     const look = lookOf({ spec: approved(), cluster });
-    const why = 'paused' in more ? 'spec.paused is set' : 'the cluster hibernates';
+    const why = 'paused' in more ? 'spec.paused is set' : 'the cluster is hibernating';
     expect(recoveryStep(look)).toMatchObject({
       state: 'Planned',
-      message: `${why}: nothing is done; next: Approved`,
+      message: `${why}, so no action is taken; next state: Approved`,
       call: undefined,
     });
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), inReset(1, 'COMMITTED')]);
@@ -129,7 +129,7 @@ describe('a cluster that is to be left alone', () => {
     expect(step).toMatchObject({ state: 'ReadOnly', call: undefined });
   });
 
-  it('may still be planned for, and given up', () => {
+  it('can still be planned and aborted', () => {
     const cluster = clusterSeen({ paused: true });
     expect(recoveryStep(lookOf({ cluster }))).toMatchObject({ state: 'Planned' });
     const look = lookOf({ cluster, spec: spec({ resolution: 'Abort' }) });
@@ -137,8 +137,8 @@ describe('a cluster that is to be left alone', () => {
   });
 });
 
-describe('a plan that does not have the hash that was approved', () => {
-  it.each(['PREPARED', 'COMMITTED'] as const)('is never carried out: %s', (phase) => {
+describe('a plan whose hash is not the approved one', () => {
+  it.each(['PREPARED', 'COMMITTED'] as const)('is never executed: %s', (phase) => {
     const options = { hash: OTHER_HASH };
     const inventory = inventoryOf([inReset(0, phase, options), inReset(1, phase, options)]);
     const status = { state: 'Resetting', plan: planOf(2, { hash: OTHER_HASH }) } as const;

@@ -7,28 +7,28 @@ import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step
 import { explore, type Misfortune } from '../../../support/operator/recovery-explorer.ts';
 import { diskReport, HASH, inReset } from '../../../support/operator/recovery-looks.ts';
 
-describe('recoveryStep in every world', () => {
-  // A status of long ago is worse than the real one, which is written against the version that was
-  // read; together with calls of long ago it undoes what nothing on the disks could tell.
-  it.each<{ survivors: number; misfortunes: Misfortune[] }>([
-    { survivors: 1, misfortunes: ['wiped', 'stale', 'late', 'facts', 'leftBehind'] },
-    { survivors: 2, misfortunes: ['wiped', 'stale', 'facts', 'leftBehind'] },
-    { survivors: 2, misfortunes: ['wiped', 'late', 'facts', 'leftBehind'] },
-    { survivors: 2, misfortunes: ['lost', 'late', 'facts', 'leftBehind'] },
-    { survivors: 3, misfortunes: ['wiped', 'leftBehind'] },
-    { survivors: 3, misfortunes: ['lost', 'leftBehind'] },
-    { survivors: 3, misfortunes: ['late'] },
-    { survivors: 3, misfortunes: ['facts'] },
-  ])('does no harm and comes to an end: $survivors survivors, $misfortunes', (situation) => {
-    const { survivors, misfortunes } = situation;
-    const { worlds, states, violation } = explore(survivors, misfortunes);
+describe('recoveryStep in every reachable model state', () => {
+  // 'stale' is worse than reality, where status writes are conditional on the resource version. It
+  // is not combined with 'late': together they undo steps in a way that no disk could reveal.
+  it.each<{ survivors: number; faults: Misfortune[] }>([
+    { survivors: 1, faults: ['wiped', 'stale', 'late', 'facts', 'leftBehind'] },
+    { survivors: 2, faults: ['wiped', 'stale', 'facts', 'leftBehind'] },
+    { survivors: 2, faults: ['wiped', 'late', 'facts', 'leftBehind'] },
+    { survivors: 2, faults: ['lost', 'late', 'facts', 'leftBehind'] },
+    { survivors: 3, faults: ['wiped', 'leftBehind'] },
+    { survivors: 3, faults: ['lost', 'leftBehind'] },
+    { survivors: 3, faults: ['late'] },
+    { survivors: 3, faults: ['facts'] },
+  ])('is safe and terminates: $survivors survivors, $faults', (situation) => {
+    const { survivors, faults } = situation;
+    const { worlds, states, violation } = explore(survivors, faults);
     expect(violation).toBeUndefined();
     expect(worlds).toBeGreaterThan(5_000);
     expect([...states]).toEqual(expect.arrayContaining(['Completed', 'RolledBack', 'Aborted']));
   });
 });
 
-/** What is seen, with other reports. */
+/** Returns the observation with its disk reports replaced. */
 function seeing(
   look: RecoveryLook,
   report: (
@@ -39,7 +39,7 @@ function seeing(
   return { ...look, inventory: { ...look.inventory, members } };
 }
 
-/** Every survivor is taken to have answered a prepare. */
+/** Pretends that every survivor has confirmed the prepare call. */
 function believingInCopies(look: RecoveryLook): RecoveryLook {
   const members = look.inventory.members.map(({ ordinal }) => ordinal);
   const lastCall = { type: 'prepare', planHash: HASH, members, failure: undefined } as const;
@@ -52,10 +52,10 @@ function withCall(step: RecoveryStep, type: 'commit' | 'undo', look: RecoveryLoo
   return { ...step, call: { type, planHash: HASH, members } };
 }
 
-describe('the worlds', () => {
+describe('the model checker', () => {
   it.each<{ fault: string; step: typeof recoveryStep; finds: string }>([
     {
-      fault: 'one that goes over when the first is prepared',
+      fault: 'a step that commits once the first survivor is prepared',
       step: (look) => {
         const step = recoveryStep(look);
         const isOne = look.inventory.members.some(({ report }) => report?.reset !== undefined);
@@ -64,12 +64,12 @@ describe('the worlds', () => {
       finds: 'calls commit before all are prepared and copied',
     },
     {
-      fault: 'one that does not wait for the safety copies',
+      fault: 'a step that does not wait for the safety copies',
       step: (look) => recoveryStep(believingInCopies(look)),
       finds: 'calls commit before all are prepared and copied',
     },
     {
-      fault: 'one that takes a silent member for one that nothing was done to',
+      fault: 'a step that treats an unresponsive member as untouched',
       step: (look) =>
         recoveryStep(
           seeing(
@@ -80,7 +80,7 @@ describe('the worlds', () => {
       finds: 'with a disk in the middle',
     },
     {
-      fault: 'one that forgets that writes were taken',
+      fault: 'a step that forgets that writes were accepted',
       step: (look) => {
         const state = look.status.state === 'Reopened' ? 'ReadOnly' : look.status.state;
         const status = { ...look.status, ...(state && { state }) };
@@ -90,10 +90,10 @@ describe('the worlds', () => {
           ),
         );
       },
-      finds: 'after one has taken writes',
+      finds: 'after a survivor has accepted writes',
     },
     {
-      fault: 'one that undoes before all are closed',
+      fault: 'a step that restores before all survivors are closed',
       step: (look) => {
         const step = recoveryStep(look);
         return step.call?.type === 'close' ? withCall(step, 'undo', look) : step;
@@ -101,7 +101,7 @@ describe('the worlds', () => {
       finds: 'calls undo before all are closed',
     },
     {
-      fault: 'one that carries out what nobody approved',
+      fault: 'a step that executes an unapproved plan',
       step: (look) => {
         const approvedPlanHash = look.status.plan === undefined ? '' : HASH;
         return recoveryStep({ ...look, spec: { ...look.spec, approvedPlanHash } });
@@ -109,16 +109,16 @@ describe('the worlds', () => {
       finds: 'without an approval',
     },
     {
-      fault: 'one that does nothing more once reads are served',
+      fault: 'a step that never leaves ReadOnly',
       step: (look) => {
         const step = recoveryStep(look);
         return look.status.state === 'ReadOnly'
           ? { ...step, state: 'ReadOnly', call: undefined, finished: false }
           : step;
       },
-      finds: 'comes to no end',
+      finds: 'does not terminate',
     },
-  ])('find $fault', ({ step, finds }) => {
+  ])('finds $fault', ({ step, finds }) => {
     expect(explore(2, ['leftBehind', 'facts'], step).violation).toContain(finds);
   });
 });

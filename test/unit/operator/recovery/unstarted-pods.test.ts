@@ -7,7 +7,7 @@ import { recoveries, settleGuarded } from '../../../support/operator/lost-majori
 import { PluginRun } from '../../../support/operator/plugin-run.ts';
 
 const SECONDS = 1_000;
-const NO_ROOM = { type: 'PodScheduled', status: 'False', message: '0/3 nodes have room' };
+const NO_ROOM = { type: 'PodScheduled', status: 'False', message: '0/3 nodes are available' };
 
 type JobObject = KubernetesObject & {
   readonly spec?: {
@@ -40,14 +40,14 @@ const podOf = (ordinal: number): PodObject => {
   return pod;
 };
 
-/** Its pod was made anew and waits for a node. */
+/** Replaces a member's pod with one that cannot be scheduled. */
 function unschedule(ordinal: number): void {
   const { metadata } = podOf(ordinal);
   run.down.add(metadata.name);
   run.kubernetes.api.put(PODS, { metadata, ...{ status: { conditions: [NO_ROOM] } } });
 }
 
-/** Every Job reads its volume, on which the member has left `reports`. */
+/** Completes every reader Job with its member's entry of `reports`. */
 function finishJobs(reports: readonly string[]): void {
   for (const { metadata, spec } of jobs()) {
     const { claimName = '' } = spec?.template.spec.volumes[0]?.persistentVolumeClaim ?? {};
@@ -60,7 +60,7 @@ function finishJobs(reports: readonly string[]): void {
   }
 }
 
-it('the volumes of a majority whose pods cannot run are read: a person gives them up on facts', async () => {
+it('reads the volumes of a majority whose pods cannot run, and uses them in the plan', async () => {
   const { members } = run.kubernetes;
   const reports = await Promise.all(
     [0, 1, 2].map(async (ordinal) => {
@@ -80,8 +80,8 @@ it('the volumes of a majority whose pods cannot run are read: a person gives the
   await run.clock.advance(10 * SECONDS);
   const { state, message, replicas } = recoveries(run)[0]?.status ?? {};
   expect(state).toBe('Incomplete');
-  expect(message).toMatch(/wait for c0-1, or mend .* have room; its volume was read/);
-  expect(message).toMatch(/the log of c0-1 ends at .*, not beyond that of c0-0/);
+  expect(message).toMatch(/wait for c0-1, or fix .* are available; its volume was read/);
+  expect(message).toMatch(/the log of c0-1 ends at .*, not ahead of that of c0-0/);
   expect(replicas?.[1]).toMatchObject({ state: 'Starting', lastLog: replicas?.[0]?.lastLog });
 
   const accepting = ['recover', 'plan', 'c0', '--accept-missing=c0-1,c0-2', '-n', 'demo'];
@@ -90,7 +90,7 @@ it('the volumes of a majority whose pods cannot run are read: a person gives the
     ...{ survivors: ['c0-0'], kept: { what: 'Everything' } },
   });
 
-  // A node has room by now: nothing may keep the volume from the pod.
+  // The pod has now been scheduled, so the reader must release its volume.
   const waiting = { ...podOf(1), spec: { nodeName: 'node-1' }, status: { phase: 'Pending' } };
   run.kubernetes.api.put(PODS, waiting);
   await run.clock.advance(5 * SECONDS);

@@ -17,7 +17,7 @@ async function explained(): Promise<readonly string[]> {
   return out.split('\n');
 }
 
-/** The lines under a title. */
+/** Returns the lines of the section with this title. */
 function under(title: string, lines: readonly string[]): readonly string[] {
   const from = lines.indexOf(title) + 1;
   const end = lines.indexOf('', from);
@@ -30,15 +30,13 @@ const UNSCHEDULABLE = {
 };
 
 describe('explain', () => {
-  it('says that nothing is waited for', async () => {
+  it('reports that a settled cluster matches its spec', async () => {
     const lines = await explained();
-    expect(lines[0]).toBe(
-      'demo/c0: Running, nothing is waited for, everything is as the spec asks',
-    );
-    expect(under('what happened', lines).join('\n')).toContain('starting 1 pods');
+    expect(lines[0]).toBe('demo/c0: Running, the cluster matches its spec');
+    expect(under('Events:', lines).join('\n')).toContain('starting 1 pods');
   });
 
-  it('names the gate, since when, what is missing and what to do', async () => {
+  it('prints the blocker, its age, what is awaited and the suggested actions', async () => {
     run.breakPod('c0-2', UNSCHEDULABLE);
     run.kubernetes.applyClusters(1, { replicas: 5 });
     await run.clock.advance(90 * SECOND_MS);
@@ -46,62 +44,60 @@ describe('explain', () => {
     expect(lines.slice(0, 14)).toEqual([
       'demo/c0: Scaling',
       '',
-      'what holds it up',
-      '  ScaleUp waits, for 1m30s: only 2 of 3 voters take part: waiting for a quorum of 5',
+      'Blocked by:',
+      '  ScaleUp waiting, for 1m30s: only 2 of 3 voters take part: waiting for a quorum of 5',
       '  Degraded (MembersMissing), for 1m30s: 0 more members may fail',
       '',
-      'what is missing',
-      '  that c0-2 takes part: it cannot be scheduled: no room',
-      '  that c0-3 takes part: it has no pod',
-      '  that c0-4 takes part: it has no pod',
+      'Waiting for:',
+      '  c0-2 to participate: it cannot be scheduled: no room',
+      '  c0-3 to participate: it has no pod',
+      '  c0-4 to participate: it has no pod',
       '',
-      'what you can do',
-      '  see why c0-2 does not run: kubectl describe pod c0-2 -n demo',
+      'Suggested actions:',
+      '  see why c0-2 is not running: kubectl describe pod c0-2 -n demo',
       '',
     ]);
   });
 
-  it('tells what the loss of the quorum waits for', async () => {
+  it('explains the grace period before the quorum counts as lost', async () => {
     run.down.add('c0-0');
     await run.clock.advance(10 * SECOND_MS);
-    expect(under('what is missing', await explained())).toEqual([
-      '  a leader; quorumLossGracePeriod 5m without one counts as the loss of the quorum',
-      '  that c0-0 takes part: its server does not answer',
+    expect(under('Waiting for:', await explained())).toEqual([
+      '  a leader; the quorum counts as lost after quorumLossGracePeriod 5m without one',
+      '  c0-0 to participate: its server is not responding',
     ]);
     await run.clock.advance(300 * SECOND_MS);
     const lines = await explained();
     expect(lines.join('\n')).toContain('Stalled (QuorumLost)');
-    expect(under('what you can do', lines)).toEqual([
-      '  bring the nodes and volumes of a majority back; as long as one may come back, delete nothing',
-      '  see what its server says: kubectl logs c0-0 -n demo',
+    expect(under('Suggested actions:', lines)).toEqual([
+      '  restore the nodes and volumes of a majority; delete nothing while a member may still come back',
+      "  check the server's log: kubectl logs c0-0 -n demo",
     ]);
   });
 
-  it('says what a person has stopped, and how to go on', async () => {
+  it('reports hibernation and how to wake the cluster', async () => {
     run.changeCluster({ spec: { hibernate: true } });
     await run.clock.advance(10 * SECOND_MS);
     const lines = await explained();
-    expect(under('what holds it up', lines)).toEqual([
+    expect(under('Blocked by:', lines)).toEqual([
       '  Hibernated (Hibernated), for 10s: the pods are off',
     ]);
-    expect(under('what you can do', lines)).toEqual([
+    expect(under('Suggested actions:', lines)).toEqual([
       '  start the pods: kubectl atomic wake c0 -n demo',
     ]);
   });
 
-  it('by its own plan tells what an operator that does not run would do', async () => {
+  it('predicts the next step when the operator is not running', async () => {
     await run.stop();
     run.kubernetes.applyClusters(1, { replicas: 5 });
     const lines = await explained();
-    expect(under('what the operator would do next, by what is seen from here', lines)).toEqual([
-      '  adding c0-3, c0-4',
-    ]);
-    expect(under('what you can do', lines)).toEqual([
-      '  the operator has not seen the newest spec; see whether it runs: kubectl get pods -A -l app.kubernetes.io/name=atomic-operator',
+    expect(under('Expected next step of the operator:', lines)).toEqual(['  adding c0-3, c0-4']);
+    expect(under('Suggested actions:', lines)).toEqual([
+      '  the operator has not observed the latest spec; check that it is running: kubectl get pods -A -l app.kubernetes.io/name=atomic-operator',
     ]);
   });
 
-  it('shows warnings about pods and volumes, and events of older components', async () => {
+  it('shows warnings about pods and volumes, including events with deprecated fields', async () => {
     const at = (name: string) => ({ metadata: { namespace: 'demo', name } });
     const warning = { type: 'Warning', eventTime: null };
     const tell = (name: string, event: object): void => {
@@ -122,21 +118,21 @@ describe('explain', () => {
       regarding: { kind: 'PersistentVolumeClaim', name: 'data-c0-1' },
       reason: 'NoSpace',
     });
-    const events = under('what happened', await explained()).join('\n');
+    const events = under('Events:', await explained()).join('\n');
     expect(events).toContain('BackOff');
     expect(events).toContain('again (4 times)');
     expect(events).toContain('NoSpace');
     expect(events).not.toMatch(/Foreign|Pulled/);
   });
 
-  it('without rights says what it could not see, and guesses nothing', async () => {
+  it('lists missing permissions and does not guess', async () => {
     run.denied.add('list pods').add('list events').add('list nodes').add('get pods/proxy');
     const lines = await explained();
-    expect(under('what is missing', lines)).toEqual([]);
-    expect(under('what could not be seen', lines)).toEqual([
-      '  the pods: you may not look, as kubectl auth can-i list pods -n demo tells',
-      '  whether the nodes of volumes exist: you may not look, as kubectl auth can-i list nodes tells',
-      '  the events: you may not look, as kubectl auth can-i list events.events.k8s.io -n demo tells',
+    expect(under('Waiting for:', lines)).toEqual([]);
+    expect(under('Missing permissions:', lines)).toEqual([
+      '  cannot show the pods: permission denied; check with kubectl auth can-i list pods -n demo',
+      '  cannot show whether the nodes of volumes exist: permission denied; check with kubectl auth can-i list nodes',
+      '  cannot show the events: permission denied; check with kubectl auth can-i list events.events.k8s.io -n demo',
     ]);
   });
 
@@ -147,8 +143,8 @@ describe('explain', () => {
     expect(JSON.parse(out)).toMatchObject({
       status: 'MembersMissing',
       gates: [{ what: 'Degraded (MembersMissing)' }],
-      missing: ['that c0-2 takes part: its server does not answer'],
-      advice: ['see what its server says: kubectl logs c0-2 -n demo'],
+      missing: ['c0-2 to participate: its server is not responding'],
+      advice: ["check the server's log: kubectl logs c0-2 -n demo"],
       unseen: [],
     });
   });

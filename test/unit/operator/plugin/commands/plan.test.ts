@@ -17,49 +17,49 @@ async function planned(...argv: readonly string[]): Promise<readonly string[]> {
 }
 
 describe('plan', () => {
-  it('shows every step of a growth', async () => {
+  it('shows every step of a scale-up', async () => {
     expect(await planned('--replicas', '5')).toEqual([
       'demo/c0: to 5 members of version 1.0.0',
       '',
-      'STEP  OPERATION  ACTION       WHAT               LEADER  VOTERS  TOLERANCE',
+      'STEP  OPERATION  ACTION       DESCRIPTION        LEADER  VOTERS  TOLERANCE',
       '   1  ScaleUp    SetReplicas  adding c0-3, c0-4  c0-0         3          1',
       '   2  ScaleUp    ChangePeers  adding c0-3, c0-4  c0-0         5  1, then 2',
       '',
-      '2 steps, if nothing else happens; nothing was written',
+      '2 steps, assuming nothing else changes; nothing was changed',
     ]);
   });
 
-  it('shows how a roll goes, and that it moves leadership', async () => {
+  it('shows a rolling update, including the leadership transfer', async () => {
     expect((await planned('--version', '2.0.0')).slice(2)).toEqual([
-      'STEP  OPERATION  ACTION          WHAT                                           LEADER  VOTERS  TOLERANCE',
+      'STEP  OPERATION  ACTION          DESCRIPTION                                    LEADER  VOTERS  TOLERANCE',
       '   1  Roll       ApplyTemplate   handing the new template to the StatefulSet    c0-0         3          1',
       '   2  Roll       EvictPod        restarting c0-2 with the new template          c0-0         3  0, then 1',
       '   3  Roll       EvictPod        restarting c0-1 with the new template          c0-0         3  0, then 1',
       '   4  Roll       TransferLeader  leadership moves to c0-1, which is up to date  c0-1         3          1',
       '   5  Roll       EvictPod        restarting c0-0 with the new template          c0-1         3  0, then 1',
       '',
-      '5 steps, if nothing else happens; nothing was written',
+      '5 steps, assuming nothing else changes; nothing was changed',
     ]);
   });
 
-  it('of a single member tells the outage', async () => {
+  it('shows the outage when a single member restarts', async () => {
     await run.settle(1, { replicas: 1 });
     expect((await planned('--version', '2.0.0')).join('\n')).toContain('outage, then 0');
   });
 
   it.each([[[]], [['--replicas', '3']], [['--version', '1.0.0']]])(
-    'has nothing to say about %p, which changes nothing',
+    'shows no steps for %p, which changes nothing',
     async (argv) => {
       expect(await planned(...argv)).toEqual([
         'demo/c0: to 3 members of version 1.0.0',
         '',
-        'nothing is left to do; nothing was written',
+        'no steps needed; nothing was changed',
       ]);
     },
   );
 
-  it('does not take another way of building templates for a change', async () => {
-    // As if the operator were of another release: what it wants is what its status says.
+  it('plans no update when the operator only builds templates differently', async () => {
+    // Simulate an operator of another release, whose status says that the pods are up to date.
     const cluster = run.kubernetes.cluster(0);
     await run.stop();
     run.changeCluster({
@@ -72,48 +72,48 @@ describe('plan', () => {
       ...(generation !== undefined && { observedGeneration: generation }),
     }));
     run.changeCluster({ status: { ...status, conditions } });
-    expect(await planned()).toContain('nothing is left to do; nothing was written');
+    expect(await planned()).toContain('no steps needed; nothing was changed');
     expect(await planned('--version', '2.0.0')).toContain(
-      '5 steps, if nothing else happens; nothing was written',
+      '5 steps, assuming nothing else changes; nothing was changed',
     );
   });
 
-  it('names the gate where it would wait', async () => {
+  it('shows where the operator would be blocked', async () => {
     run.down.add('c0-2');
     expect((await planned('--replicas', '5')).slice(2)).toEqual([
-      'STEP  OPERATION  ACTION  WHAT                                                     LEADER  VOTERS  TOLERANCE',
+      'STEP  OPERATION  ACTION  DESCRIPTION                                              LEADER  VOTERS  TOLERANCE',
       'wait  ScaleUp    -       only 2 of 3 voters take part: waiting for a quorum of 5  c0-0         3          0',
       '',
-      'after 0 steps it would wait for as long as that lasts',
+      'after 0 steps the operator would be blocked until this is resolved',
     ]);
   });
 
-  it('of a paused cluster says that nothing happens yet', async () => {
+  it('notes that no step runs while the cluster is paused', async () => {
     await run.run('pause', 'c0');
     const lines = await planned('--replicas', '1');
     expect(lines.at(-1)).toBe(
-      'note: spec.paused is set: nothing of it happens before it is resumed',
+      'note: spec.paused is set: no step runs until the cluster is resumed',
     );
-    expect(lines).toContain('4 steps, if nothing else happens; nothing was written');
+    expect(lines).toContain('4 steps, assuming nothing else changes; nothing was changed');
   });
 
-  it('goes by what the operator has noted where pages may not be read', async () => {
+  it('uses the recorded status without permission to read status pages', async () => {
     run.denied.add('get pods/proxy');
     expect((await planned('--replicas', '5')).slice(-3)).toEqual([
-      '2 steps, if nothing else happens; nothing was written',
-      'note: no status page could be read: members are as the operator has noted them',
-      'note: indexes and lag: you may not look, as kubectl auth can-i get pods --subresource=proxy -n demo tells',
+      '2 steps, assuming nothing else changes; nothing was changed',
+      'note: no status page could be read: member states come from the AtomicCluster status',
+      'note: cannot show log indexes and lag: permission denied; check with kubectl auth can-i get pods --subresource=proxy -n demo',
     ]);
   });
 
-  it('does not guess without seeing the pods', async () => {
+  it('fails without permission to list pods', async () => {
     run.denied.add('list pods');
     const { out, err, code } = await run.run('plan', 'c0', '--replicas', '5');
     expect({ out, code }).toEqual({ out: '', code: 1 });
     expect(err).toContain('kubectl auth can-i list pods -n demo');
   });
 
-  it('does not guess about a cluster that hibernates', async () => {
+  it('fails for a hibernating cluster', async () => {
     await run.run('hibernate', 'c0');
     const { err, code } = await run.run('plan', 'c0', '--replicas', '5');
     expect(code).toBe(1);

@@ -17,13 +17,13 @@ async function linesOf(...argv: readonly string[]): Promise<readonly string[]> {
   return out.split('\n');
 }
 
-describe('status of one group', () => {
+describe('status of one cluster', () => {
   beforeEach(() => run.settle());
 
-  it('shows who leads and every member', async () => {
+  it('shows the leader and every member', async () => {
     expect(await linesOf('status', 'c0')).toEqual([
       'demo/c0: Running, 3 members take part',
-      'c0-0 leads, term 1, quorum 2 of 3, 1 more may fail, committed 3, version 1.0.0',
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, committed 3, version 1.0.0',
       '',
       '  POD   NODE    ROLE      STATE          APPLIED  LAG  VERSION',
       '* c0-0  node-0  Leader    Participating        3    0  1.0.0',
@@ -32,43 +32,43 @@ describe('status of one group', () => {
     ]);
   });
 
-  it('needs no name where there is one', async () => {
+  it('needs no name if the namespace has only one cluster', async () => {
     expect(await linesOf('status')).toEqual(await linesOf('status', 'c0'));
   });
 
-  it('shows a silent member, and what the operator makes of it', async () => {
+  it('shows an unreachable member and the resulting condition', async () => {
     run.down.add('c0-2');
     await run.clock.advance(20 * SECOND_MS);
     expect(await linesOf('status', 'c0')).toEqual([
       'demo/c0: MembersMissing, 2 of 3 members take part',
-      'c0-0 leads, term 1, quorum 2 of 3, 0 more may fail, committed 3, version 1.0.0',
+      'leader c0-0, term 1, quorum 2 of 3, fault tolerance 0, committed 3, version 1.0.0',
       '',
       '  POD   NODE    ROLE      STATE          APPLIED  LAG  VERSION',
       '* c0-0  node-0  Leader    Participating        3    0  1.0.0',
       '  c0-1  node-1  Follower  Participating        3    0  1.0.0',
       '! c0-2  node-2  Follower  Unreachable          -    -  -',
       '',
-      'c0-2: its status page does not answer: error trying to reach service: connection refused',
+      'c0-2: cannot read its status page: error trying to reach service: connection refused',
       '',
       'Degraded (MembersMissing): 0 more members may fail',
     ]);
   });
 
-  it('sees a new leader before the operator has noted it', async () => {
+  it('shows a new leader before the operator has recorded it', async () => {
     run.kubernetes.members.lead(C0, 2);
     const [, group, , , , , last] = await linesOf('status', 'c0');
-    expect(group).toContain('c0-2 leads, term 2');
+    expect(group).toContain('leader c0-2, term 2');
     expect(last).toMatch(/^\* c0-2 /);
     expect(run.kubernetes.cluster(0)?.status?.leader).toBe('c0-0');
   });
 
-  it('without a leader does not take members for removed', async () => {
+  it('does not show members as removed when there is no leader', async () => {
     run.down.add('c0-0');
     await run.clock.advance(20 * SECOND_MS);
     const lines = await linesOf('status', 'c0');
     expect(lines.slice(0, 6)).toEqual([
       'demo/c0: NoLeader, no member leads with a quorum behind it',
-      'nobody leads, quorum 2 of 3, version 1.0.0',
+      'no leader, quorum 2 of 3, version 1.0.0',
       '',
       '  POD   NODE    ROLE      STATE        APPLIED  LAG  VERSION',
       '! c0-0  node-0  Follower  Unreachable        -    -  -',
@@ -77,7 +77,7 @@ describe('status of one group', () => {
     expect(lines[8]).toMatch(/^Repair for 1\ds: no member leads with a quorum behind it$/);
   });
 
-  it('says why a pod does not run', async () => {
+  it('shows why a pod is not running', async () => {
     const message = '0/3 nodes are available';
     const conditions = [{ type: 'PodScheduled', status: 'False', message }];
     run.breakPod('c0-2', { phase: 'Pending', conditions });
@@ -86,18 +86,20 @@ describe('status of one group', () => {
     );
   });
 
-  it('tells which volumes are set aside', async () => {
+  it('lists quarantined volumes', async () => {
     await run.settle(1, { replicas: 1 });
     expect(await linesOf('status', 'c0')).toContainEqual(
-      expect.stringMatching(/^volume data-c0-2 is set aside since 2026-01-01T.*Z, kept 168h$/),
+      expect.stringMatching(
+        /^volume data-c0-2 has been quarantined since 2026-01-01T.*Z and is kept for 168h$/,
+      ),
     );
   });
 
-  it('tells when the operator has not seen the newest spec', async () => {
+  it('warns when the operator has not observed the latest spec', async () => {
     await run.stop();
     run.kubernetes.applyClusters(1, { replicas: 5 });
     expect(await linesOf('status', 'c0')).toContain(
-      'the operator has not seen the newest spec yet: does it run?',
+      'the operator has not observed the latest spec yet; check that it is running',
     );
   });
 
@@ -123,32 +125,32 @@ describe('status of one group', () => {
   });
 });
 
-describe('status without a right', () => {
+describe('status with missing permissions', () => {
   beforeEach(() => run.settle());
 
-  it('shows what the operator has noted where pages may not be read', async () => {
+  it('shows the recorded status without permission to read status pages', async () => {
     run.denied.add('get pods/proxy');
     const lines = await linesOf('status', 'c0');
     expect(lines[4]).toBe('* c0-0  node-0  Leader    Participating        -    -  1.0.0');
     expect(lines.slice(-2)).toEqual([
       '',
-      'indexes and lag: you may not look, as kubectl auth can-i get pods --subresource=proxy -n demo tells',
+      'cannot show log indexes and lag: permission denied; check with kubectl auth can-i get pods --subresource=proxy -n demo',
     ]);
   });
 
-  it('shows members even where pods may not be listed', async () => {
+  it('shows members without permission to list pods', async () => {
     run.denied.add('list pods').add('get statefulsets').add('list persistentvolumeclaims');
     const lines = await linesOf('status', 'c0');
-    expect(lines[1]).toBe('c0-0 leads, term 1, quorum 2 of 3, 1 more may fail, version 1.0.0');
+    expect(lines[1]).toBe('leader c0-0, term 1, quorum 2 of 3, fault tolerance 1, version 1.0.0');
     expect(lines[6]).toBe('  c0-2  node-2  Follower  Participating        -    -  1.0.0');
     expect(lines.slice(-3)).toEqual([
-      'the StatefulSet: you may not look, as kubectl auth can-i get statefulsets.apps -n demo tells',
-      'the pods: you may not look, as kubectl auth can-i list pods -n demo tells',
-      'the volumes: you may not look, as kubectl auth can-i list persistentvolumeclaims -n demo tells',
+      'cannot show the StatefulSet: permission denied; check with kubectl auth can-i get statefulsets.apps -n demo',
+      'cannot show the pods: permission denied; check with kubectl auth can-i list pods -n demo',
+      'cannot show the volumes: permission denied; check with kubectl auth can-i list persistentvolumeclaims -n demo',
     ]);
   });
 
-  it('cannot do without the AtomicCluster itself', async () => {
+  it('fails without permission to get the AtomicCluster', async () => {
     run.denied.add('get atomicclusters');
     const { err, code } = await run.run('status', 'c0');
     expect(code).toBe(1);
@@ -156,10 +158,10 @@ describe('status without a right', () => {
   });
 });
 
-describe('status of many groups', () => {
+describe('status of several clusters', () => {
   beforeEach(() => run.settle(2));
 
-  it('is a list', async () => {
+  it('prints a table', async () => {
     const expected = [
       'NAMESPACE  NAME  MEMBERS  LEADER  TERM  TOLERANCE  STATUS   VERSION  OPERATION',
       'demo       c0    3/3      c0-0       1          1  Running  1.0.0    -',
@@ -169,7 +171,7 @@ describe('status of many groups', () => {
     expect(await linesOf('status', '-A', '-n', 'other')).toEqual(expected);
   });
 
-  it('is a list as JSON too', async () => {
+  it('prints a JSON list', async () => {
     const { out } = await run.run('status', '-A', '-o', 'json');
     expect(JSON.parse(out)).toMatchObject({
       items: [
@@ -180,10 +182,10 @@ describe('status of many groups', () => {
   });
 });
 
-describe('status that is watched', () => {
+describe('status --watch', () => {
   beforeEach(() => run.settle());
 
-  it('is drawn anew on a screen, and stays when it ends', async () => {
+  it('redraws the screen and prints the last view on exit', async () => {
     const watching = run.start(['status', 'c0', '-w'], { screen: true });
     await run.clock.advance(SECOND_MS);
     run.kubernetes.members.lead(C0, 1);
@@ -191,16 +193,16 @@ describe('status that is watched', () => {
     watching.stop();
     const { out, screens, code } = await watching.ended;
     expect(code).toBe(0);
-    expect(screens[0]).toContain('c0-0 leads, term 1');
-    expect(screens.at(-1)).toContain('c0-1 leads, term 2');
+    expect(screens[0]).toContain('leader c0-0, term 1');
+    expect(screens.at(-1)).toContain('leader c0-1, term 2');
     expect(out).toBe(screens.at(-1));
   });
 
-  it('prints what changes, a line each, where there is no screen', async () => {
+  it('prints one line per change without a terminal', async () => {
     const watching = run.start(['status', 'c0', '-w']);
     await run.clock.advance(3 * SECOND_MS);
     expect(watching.out).toEqual([
-      expect.stringMatching(/^2026-01-01T00:00:\d\dZ demo\/c0: Running, c0-0 leads, term 1, /),
+      expect.stringMatching(/^2026-01-01T00:00:\d\dZ demo\/c0: Running, leader c0-0, term 1, /),
       expect.stringMatching(/^\S+ demo\/c0: c0-0, Leader, Participating, on node-0, 1\.0\.0$/),
       expect.stringMatching(/^\S+ demo\/c0: c0-1, Follower, /),
       expect.stringMatching(/^\S+ demo\/c0: c0-2, Follower, /),
@@ -210,13 +212,13 @@ describe('status that is watched', () => {
     watching.stop();
     const { out } = await watching.ended;
     expect(out.split('\n').slice(4)).toEqual([
-      expect.stringContaining('demo/c0: Running, c0-1 leads, term 2'),
+      expect.stringContaining('demo/c0: Running, leader c0-1, term 2'),
       expect.stringContaining('demo/c0: c0-0, Follower, '),
       expect.stringContaining('demo/c0: c0-1, Leader, '),
     ]);
   });
 
-  it('goes on after an outage of the API server', async () => {
+  it('continues after an API server outage', async () => {
     const watching = run.start(['status', 'c0', '-w'], { screen: true });
     await run.clock.advance(SECOND_MS);
     run.outage = new ApiError('connect ECONNREFUSED', { code: 0 });
@@ -226,11 +228,13 @@ describe('status that is watched', () => {
     watching.stop();
     const { screens, code } = await watching.ended;
     expect(code).toBe(0);
-    expect(screens.filter((text) => text.includes('as it was last; cannot look'))).toHaveLength(2);
+    expect(
+      screens.filter((text) => text.includes('showing the last known state; cannot refresh')),
+    ).toHaveLength(2);
     expect(screens.at(-1)).toBe(screens[0]);
   });
 
-  it('as JSON is a document a line, one for each change', async () => {
+  it('prints one JSON document per line for each change', async () => {
     const watching = run.start(['status', 'c0', '-w', '-o', 'json'], { screen: true });
     await run.clock.advance(3 * SECOND_MS);
     run.kubernetes.members.lead(C0, 1);

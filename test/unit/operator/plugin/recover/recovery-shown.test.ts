@@ -18,34 +18,34 @@ afterEach(() => run.stop());
 
 const plan = () => run.follow(['recover', 'plan', 'c0']);
 
-describe('a recovery that waits for a person', () => {
+describe('a recovery that needs a decision', () => {
   const linesOf = async (...argv: readonly string[]) => (await run.run(...argv)).out.split('\n');
 
-  it('is shown by status and explain, with where to read on', async () => {
+  it('is shown by status and explain, with the command to run next', async () => {
     const read =
-      'read what loses nothing, and what the plan would do: kubectl atomic recover plan c0 -n demo';
-    const waits = 'a recovery waits for you: it has a plan that nobody has approved';
+      'review the lossless alternatives and the plan: kubectl atomic recover plan c0 -n demo';
+    const waits = 'the recovery needs your decision: its plan has not been approved';
     expect((await linesOf('status', 'c0')).slice(-2)).toEqual([
       `RecoveryRequired (PlanReady): ${waits}`,
       read,
     ]);
     const explained = await linesOf('explain', 'c0');
     expect(explained.find((line) => line.includes('RecoveryRequired'))).toContain(waits);
-    expect(explained[explained.indexOf('what you can do') + 1]).toBe(`  ${read}`);
+    expect(explained[explained.indexOf('Suggested actions:') + 1]).toBe(`  ${read}`);
     expect(explained.join('\n')).toMatch(/RecoveryPlanned +c0-recovery-1 /);
   });
 
-  it('is shown while only reads are served, when the operator does nothing else', async () => {
+  it('is shown while the cluster is read-only, with no other step predicted', async () => {
     await run.follow(commandsIn((await plan()).out)[0] ?? []);
     await run.clock.advance(5 * SECOND_MS);
-    const decide = 'take writes again, or go back: kubectl atomic recover status c0 -n demo';
+    const decide = 'reopen for writes, or roll back: kubectl atomic recover status c0 -n demo';
     expect(await linesOf('status', 'c0')).toContain(decide);
     const explained = await linesOf('explain', 'c0');
     expect(explained).toContain(`  ${decide}`);
-    expect(explained).not.toContain('what the operator would do next, by what is seen from here');
+    expect(explained).not.toContain('Expected next step of the operator:');
   });
 
-  it('is printed as JSON, and followed as lines or on a screen', async () => {
+  it('is printed as JSON, and watched as lines or on a screen', async () => {
     const { out } = await run.follow(['recover', 'plan', 'c0', '-o', 'json']);
     const found = JSON.parse(out) as { status: { plan: { hash: string } } };
     expect(found).toMatchObject({ status: { state: 'Planned', plan: { survivors: ['c0-0'] } } });
@@ -62,7 +62,7 @@ describe('a recovery that waits for a person', () => {
     expect(lines[0]).toMatch(/^2026-\S+Z c0-recovery-1 is Planned: /);
     expect(lines.at(-1)).toMatch(/^2026-\S+Z c0-recovery-1 is ReadOnly: /);
     const { screens } = await drawing.ended;
-    expect(screens[0]).toContain('demo/c0 has lost its majority and waits for you');
+    expect(screens[0]).toContain('demo/c0 has lost its majority and needs your decision');
     expect(commandsIn(screens.at(-1) ?? '').map(([, name]) => name)).toEqual([
       'reopen',
       'rollback',

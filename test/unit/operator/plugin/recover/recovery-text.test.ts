@@ -28,7 +28,7 @@ function textOf(
   return recoveryText({ metadata, spec, status }, cluster, place);
 }
 
-describe('what you do next', () => {
+describe('the next steps', () => {
   const available = (status: 'True' | 'False') => ({
     ...CLUSTER,
     status: {
@@ -38,17 +38,17 @@ describe('what you do next', () => {
     },
   });
 
-  it('is to let the operator work, whatever the recovery waits for', () => {
+  it('suggest only waking a hibernating cluster, whatever the recovery state', () => {
     const asleep = { ...CLUSTER, spec: { hibernate: true } };
     const text = textOf({ state: 'ReadOnly' }, undefined, asleep);
     expect(text).toContain('kubectl atomic wake c -n ns');
     expect(text).not.toContain('reopen');
   });
 
-  it('is nothing after the end, unless nobody leads', () => {
+  it('are omitted for a finished recovery, unless the cluster is unavailable', () => {
     for (const state of ['Completed', 'Aborted'] as const) {
-      expect(textOf({ state }, undefined, available('True'))).not.toContain('what you do next');
-      expect(textOf({ state }, undefined, available('False'))).toContain('what you do next');
+      expect(textOf({ state }, undefined, available('True'))).not.toContain('Next steps:');
+      expect(textOf({ state }, undefined, available('False'))).toContain('Next steps:');
     }
   });
 });
@@ -56,7 +56,7 @@ describe('what you do next', () => {
 const planned = (plan: Partial<RecoveryPlan>): string =>
   textOf({ state: 'Planned', plan: planOf(2, plan) });
 
-/** What stands beside a name, as one line. */
+/** Returns the text of the named row, unwrapped into one line. */
 function row(text: string, name: string): string | undefined {
   const lines = text.replaceAll(/\n {4,}(?! *kubectl)/g, ' ').split('\n');
   return lines
@@ -65,28 +65,28 @@ function row(text: string, name: string): string | undefined {
     .trim();
 }
 
-describe('what a plan may lose', () => {
-  it('is nothing where the disks prove it', () => {
-    expect(row(planned({ kept: { what: 'Everything' } }), 'may be lost')).toBe(
-      'nothing that was ever confirmed to a client',
+describe('the data loss of a plan', () => {
+  it('is none when the disks prove it', () => {
+    expect(row(planned({ kept: { what: 'Everything' } }), 'possible data loss')).toBe(
+      'none; every acknowledged write is kept',
     );
   });
 
-  it('is told by the time up to which all is kept', () => {
+  it('is bounded by the time up to which all writes are kept', () => {
     const kept = { what: 'UpTo', index: 90, seenAt: '2026-05-01T09:48:30Z' } as const;
-    expect(row(planned({ kept }), 'may be lost')).toBe(
-      'writes confirmed after 2026-05-01T09:48:30Z (11m30s ago) that had reached only the others; all earlier ones are kept',
+    expect(row(planned({ kept }), 'possible data loss')).toBe(
+      'writes acknowledged after 2026-05-01T09:48:30Z (11m30s ago) that reached only the other members; all earlier writes are kept',
     );
   });
 
-  it('is what the operator says where nobody can tell', () => {
-    const loss = 'at least the 12 entries up to index 112, seen at noon, are lost';
-    expect(row(planned({ kept: { what: 'Unknown' }, loss }), 'may be lost')).toBe(loss);
+  it("is the operator's description when it has no bound", () => {
+    const loss = 'at least 12 entries up to index 112 (observed at noon) are lost';
+    expect(row(planned({ kept: { what: 'Unknown' }, loss }), 'possible data loss')).toBe(loss);
   });
 
-  it('is not all: entries that nobody was told of may take effect', () => {
+  it('is followed by the number of unacknowledged entries that take effect', () => {
     expect(row(planned({ uncommitted: 3 }), 'also kept')).toBe(
-      '3 entries of the log that may never have been confirmed',
+      '3 log entries that may never have been acknowledged',
     );
     expect(row(planned({}), 'also kept')).toBeUndefined();
   });
@@ -100,25 +100,25 @@ describe('a recovery', () => {
     { state: 'Resetting', command: 'rollback' },
     { state: 'Verifying', command: 'rollback' },
     { state: 'Failed', command: 'plan' },
-  ] as const)('that is $state can be left by $command', ({ state, command }) => {
-    const text = textOf({ state, plan: planOf(2), message: 'it goes on' }, accepted);
+  ] as const)('in state $state suggests $command', ({ state, command }) => {
+    const text = textOf({ state, plan: planOf(2), message: 'in progress' }, accepted);
     expect(text).toContain('c-recovery-1 is ');
-    expect(text).toContain('\nit goes on\n');
+    expect(text).toContain('\nin progress\n');
     expect(text.split('\n').at(-1)).toBe(`    kubectl atomic recover ${command} c -n ns`);
-    expect(text).not.toContain('try this first');
-    expect(text).not.toContain('to be approved before');
+    expect(text).not.toContain('Try these first');
+    expect(text).not.toContain('must be approved before');
   });
 
   it.each(['Reopened', 'Rejoining', 'Completed'] as const)(
-    'that is %s asks for nothing',
+    'in state %s suggests no command',
     (state) => {
       expect(textOf({ state, plan: planOf(2) }, accepted)).not.toContain('kubectl');
     },
   );
 
-  it('without a single disk says so, and offers no way to give all of them up', () => {
+  it('without any readable disk does not suggest giving up all members', () => {
     const message =
-      'no disk of a member could be read; without any loss: bring c-0 back: it is off';
+      'no disk of a member could be read; lossless alternatives: bring c-0 back: it is off';
     const replicas = [0, 1, 2].map((ordinal) => replica(ordinal, 'Silent'));
     const text = textOf({ state: 'Incomplete', message, replicas });
     expect(text).toContain('\nno disk of a member could be read\n');
@@ -126,8 +126,8 @@ describe('a recovery', () => {
     expect(text).not.toContain('kubectl');
   });
 
-  it('keeps those that were given up when others are, too', () => {
-    const message = 'c-2 was not read; without any loss: bring c-2 back';
+  it('keeps the earlier acceptMissing members in the suggested command', () => {
+    const message = 'c-2 was not read; lossless alternatives: bring c-2 back';
     const replicas = [replica(0, 'Read'), replica(1, 'Lost'), replica(2, 'Starting')];
     const spec = { clusterName: 'c', acceptMissing: ['c-1'] };
     expect(textOf({ state: 'Incomplete', message, replicas }, spec)).toContain(
@@ -135,7 +135,7 @@ describe('a recovery', () => {
     );
   });
 
-  it('that was asked for survivors which cannot be leaves the choice to the operator', () => {
+  it('with rejected survivors suggests letting the operator choose', () => {
     const message = 'c-1 cannot be a survivor: its disk is gone';
     const refused = { type: 'Planned', status: 'False', reason: 'Rejected', message } as const;
     const conditions = [{ ...refused, observedGeneration: 1, lastTransitionTime: NOW }];
@@ -145,7 +145,7 @@ describe('a recovery', () => {
   });
 });
 
-it('a printed command leads to the same place, whatever that is called', () => {
+it('quotes the connection flags in suggested commands', () => {
   expect(whereText({ namespace: 'ns' })).toBe('-n ns');
   expect(
     whereText({ namespace: 'ns', context: 'admin@prod', kubeconfig: "/home/ada/it's mine" }),

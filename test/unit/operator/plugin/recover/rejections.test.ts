@@ -20,7 +20,7 @@ let run: PluginRun;
 const planHash = () => recoveries(run)[0]?.status?.plan?.hash ?? '';
 const approve = (hash = planHash()) => ['recover', 'approve', 'c0', '--plan', hash];
 
-/** Gives a command that must fail without having written anything; returns what it says. */
+/** Runs a command that must fail without writing anything, and returns its error output. */
 async function refused(argv: readonly string[]): Promise<string> {
   const { writes } = run;
   const before = recoveries(run).map(({ spec }) => spec);
@@ -31,7 +31,7 @@ async function refused(argv: readonly string[]): Promise<string> {
   return err;
 }
 
-/** Changes what is stored of the recovery, as if the operator had. */
+/** Changes the stored status of the recovery, as the operator would. */
 function changeStatus(change: (status: NonNullable<RecoveryObject['status']>) => object): void {
   const [recovery] = recoveries(run);
   if (recovery?.status === undefined) throw new Error('there is no recovery');
@@ -39,8 +39,8 @@ function changeStatus(change: (status: NonNullable<RecoveryObject['status']>) =>
   run.kubernetes.api.put(ATOMIC_CLUSTER_RECOVERY, { ...recovery, ...{ status } });
 }
 
-describe('a plan that waits for a person', () => {
-  // Whatever is refused leaves everything as it was: one lost cluster is enough.
+describe('a plan that is waiting for approval', () => {
+  // Rejected commands change nothing, so the tests share one cluster.
   beforeAll(async () => {
     run = new PluginRun();
     await settleGuarded(run);
@@ -52,63 +52,66 @@ describe('a plan that waits for a person', () => {
     expect(recoveries(run).map(({ status }) => status?.state)).toEqual(['Planned']);
   });
 
-  it('is not approved under another hash', async () => {
+  it('is not approved with a different hash', async () => {
     const err = await refused(approve(OTHER_HASH));
     expect(err).toContain(
-      `the plan of c0 is ${planHash()}, not ${OTHER_HASH}: what it was made of has changed, or it is of another cluster; nothing was changed`,
+      `the plan for c0 is ${planHash()}, not ${OTHER_HASH}: the observed state has changed, or the hash belongs to another cluster; nothing was changed`,
     );
     expect(commandsIn(err)).toEqual([['recover', 'plan', 'c0', '-n', 'demo']]);
   });
 
-  it('is not approved without the verb, which the message tells how to get', async () => {
+  it('is not approved without the approve verb, and the error says how to grant it', async () => {
     run.denied.add('approve atomicclusterrecoveries');
     const err = await refused(approve());
-    expect(err).toContain('you may not decide about recoveries in namespace demo');
+    expect(err).toContain('cannot approve recoveries in namespace demo');
     expect(err).toContain('--clusterrole=atomicraft-recovery-approver');
     expect(err).toContain(
       'kubectl auth can-i approve atomicclusterrecoveries.atomicraft.dev -n demo',
     );
   });
 
-  it('gives up no member for whoever has not the verb', async () => {
+  it('rejects --accept-missing without the approve verb', async () => {
     run.denied.add('approve atomicclusterrecoveries');
     const err = await refused(['recover', 'plan', 'c0', '--accept-missing', 'c0-1']);
-    expect(err).toContain('you may not decide about recoveries');
+    expect(err).toContain('cannot approve recoveries');
   });
 
-  it('is not approved by whoever may not write it', async () => {
+  it('is not approved without the patch verb', async () => {
     run.denied.add('patch atomicclusterrecoveries');
-    expect(await refused(approve())).toContain('you may not patch atomicclusterrecoveries');
+    expect(await refused(approve())).toContain('cannot patch atomicclusterrecoveries');
   });
 
   it.each([
-    ['reopen', 'c0-recovery-1 is Planned: writes can be taken again when it is ReadOnly'],
-    ['rollback', 'c0-recovery-1 is Planned: before the reset it is given up by abort'],
-  ])('cannot be told to %s', async (command, why) => {
+    ['reopen', 'c0-recovery-1 is Planned: reopen is possible only once the recovery is ReadOnly'],
+    [
+      'rollback',
+      'c0-recovery-1 is Planned: rollback is possible only between the reset and reopen',
+    ],
+  ])('rejects %s', async (command, why) => {
     const err = await refused(['recover', command, 'c0']);
     expect(err).toContain(why);
     expect(commandsIn(err)).toEqual([['recover', 'status', 'c0', '-n', 'demo']]);
   });
 
   it.each([
-    ['c0-1', 'c0-1 cannot be a survivor, its disk is Empty: an empty disk'],
-    ['c1-0', 'c1-0 is no member of c0: members are called c0-0, c0-1'],
-  ])('is not made of %s alone', async (pod, why) => {
+    ['c0-1', 'c0-1 cannot be a survivor: its disk is Empty: its disk is empty'],
+    ['c1-0', 'c1-0 is not a member of c0: members are named c0-0, c0-1'],
+  ])('rejects %s as the only survivor', async (pod, why) => {
     expect(await refused(['recover', 'plan', 'c0', '--survivors', pod])).toContain(why);
   });
 
-  it('is not looked for in a cluster that does not exist', async () => {
+  it('is not affected by commands for a cluster that does not exist', async () => {
     for (const command of ['plan', 'reopen', 'rollback', 'abort', 'status']) {
       const err = await refused(['recover', command, 'nope']);
-      expect(err).toContain('there is no AtomicCluster nope in namespace demo: there are c0');
+      expect(err).toContain('AtomicCluster nope not found in namespace demo; the namespace has c0');
     }
   });
 
-  it('is not approved while the API server is away', async () => {
+  it('is not approved while the API server is unreachable', async () => {
     run.outage = new ApiError('connect ECONNREFUSED', { code: 0 });
     const err = await refused(approve());
     run.outage = undefined;
-    expect(err).toContain('the API server cannot be reached');
+    expect(err).toContain('cannot reach the API server');
   });
 });
 
@@ -119,53 +122,55 @@ describe('an approval', () => {
   });
   afterEach(() => run.stop());
 
-  it('of a plan whose facts have changed is refused', async () => {
+  it('is rejected when the observed state has changed', async () => {
     await loseDisks(run);
     const stale = planHash();
-    // The survivor has stood for election.
+    // The survivor starts an election, which raises its term.
     run.kubernetes.members.lead(C0, 0);
     await run.clock.advance(5 * SECOND_MS);
     expect(planHash()).not.toBe(stale);
-    expect(await refused(approve(stale))).toContain(
-      `not ${stale}: what it was made of has changed`,
-    );
+    expect(await refused(approve(stale))).toContain(`not ${stale}: the observed state has changed`);
   });
 
-  it('of a plan whose survivor is damaged since is refused, and it cannot be chosen either', async () => {
+  it('is rejected when the survivor has become corrupt, as is choosing that survivor', async () => {
     await loseDisks(run);
     const stale = planHash();
     run.kubernetes.members.disk(C0, 0).damage = 'the log is torn';
     await run.clock.advance(5 * SECOND_MS);
     expect(await refused(approve(stale))).toContain(
-      'c0-recovery-1 has no plan to approve, it is Incomplete: no disk of a member could be read',
+      'c0-recovery-1 has no plan to approve; it is Incomplete: no member has a readable, intact disk',
     );
     expect(await refused(['recover', 'plan', 'c0', '--survivors', 'c0-0'])).toContain(
-      'c0-0 cannot be a survivor, its disk is Corrupt: the log is torn',
+      'c0-0 cannot be a survivor: its disk is Corrupt: the log is torn',
     );
   });
 
-  it('of a plan that nobody has renewed in time is refused', async () => {
+  it('is rejected when the plan has expired', async () => {
     await loseDisks(run);
     await run.stop();
     await run.clock.advance(31 * 60 * SECOND_MS);
-    expect(await refused(approve())).toMatch(/plan \w+ expired at \S+Z, and it is \S+Z here/);
+    expect(await refused(approve())).toMatch(
+      /plan \w+ expired at \S+Z \(this machine's clock shows \S+Z\)/,
+    );
     const { out } = await run.run('recover', 'plan', 'c0');
-    expect(out).toContain('the plan has expired, and the operator has not renewed it');
+    expect(out).toContain('the plan has expired and the operator has not renewed it');
     expect(out).toContain('kubectl get pods -A -l app.kubernetes.io/name=atomic-operator');
   });
 
-  it('of the plan of a former cluster of that name is refused', async () => {
+  it('is rejected when the plan is for an earlier cluster of the same name', async () => {
     await loseDisks(run);
     await run.stop();
     changeStatus(({ plan }) => ({ plan: { ...plan, clusterID: 'former' } }));
-    expect(await refused(approve())).toMatch(/plan \w+ is of cluster former, and c0 is \S+ now/);
+    expect(await refused(approve())).toMatch(
+      /plan \w+ is for cluster ID former, but c0 now has ID \S+/,
+    );
   });
 
-  it('that leaves out a member that may still run is refused, with the whole command', async () => {
+  it('is rejected when it omits an unfenced member, and the full command is suggested', async () => {
     await loseContact(run);
     await run.follow(['recover', 'plan', 'c0', '--accept-missing', 'c0-1,c0-2']);
     const err = await refused([...approve(), '--accept-unfenced', 'c0-1']);
-    expect(err).toContain('c0-2 may still run, and serve clients that reach them');
+    expect(err).toContain('c0-2 may still be running and serving clients');
     expect(commandsIn(err)).toEqual([
       [
         ...approve().slice(0, 3),
@@ -179,7 +184,7 @@ describe('an approval', () => {
     ]);
   });
 
-  it('beside a recovery that is carried out is refused, and so is another plan', async () => {
+  it('is rejected while another plan is being executed, as are plan and abort', async () => {
     await loseDisks(run);
     expect((await run.follow(approve())).code).toBe(0);
     const status = ['recover', 'status', 'c0', '-n', 'demo'];
@@ -192,31 +197,33 @@ describe('an approval', () => {
     }
   });
 
-  it('that nothing guards is not carried out, which is told at once', async () => {
+  it('fails immediately when the guard policy is missing', async () => {
     await run.stop();
     run = new PluginRun();
     await run.settle(1, { disasterRecovery: { quorumLossGracePeriod: '15s' } });
     await loseDisks(run);
     const { err, code } = await run.follow(approve());
     expect(code).toBe(1);
-    expect(err).toContain('there is no ValidatingAdmissionPolicy atomicraft-recovery-approvals');
+    expect(err).toContain('ValidatingAdmissionPolicy atomicraft-recovery-approvals does not exist');
     expect(commandsIn(err)).toEqual([['recover', 'abort', 'c0', '-n', 'demo']]);
     expect(recoveries(run)[0]?.status?.state).toBe('Planned');
   });
 
-  it('whose answer is lost may have been heard, and is given again without harm', async () => {
+  it('can safely be repeated after its response is lost', async () => {
     await loseDisks(run);
     run.losesAnswers = true;
     const { err, code } = await run.follow(approve());
     run.losesAnswers = false;
     expect(code).toBe(1);
-    expect(err).toContain('may or may not have been told: give the same command again');
+    expect(err).toContain(
+      'may or may not have been updated; it is safe to run the same command again',
+    );
     expect(await run.follow(approve())).toMatchObject({ err: '', code: 0 });
     expect(run.writes).toBe(1);
   });
 });
 
-describe('an approval, while the operator writes too,', () => {
+describe('an approval that conflicts with a status update', () => {
   beforeEach(async () => {
     run = new PluginRun();
     await settleGuarded(run);
@@ -231,23 +238,23 @@ describe('an approval, while the operator writes too,', () => {
     };
   };
 
-  it('is given again as long as it is the same plan', async () => {
+  it('is retried if the plan is the same', async () => {
     const hash = planHash();
-    once(() => ({ message: 'the same in other words' }));
+    once(() => ({ message: 'a new message' }));
     expect(await run.follow([...approve(), '--no-wait'])).toMatchObject({ err: '', code: 0 });
     expect(recoveries(run)[0]?.spec?.approvedPlanHash).toBe(hash);
   });
 
-  it('is not given to a plan that has changed under it', async () => {
+  it('is rejected if the plan has changed', async () => {
     once(({ plan }) => ({ plan: { ...plan, hash: OTHER_HASH } }));
     const { err, code } = await run.follow(approve());
     expect(code).toBe(1);
-    expect(err).toContain(`the plan of c0 is ${OTHER_HASH}, not `);
+    expect(err).toContain(`the plan for c0 is ${OTHER_HASH}, not `);
     expect(recoveries(run)[0]?.spec?.approvedPlanHash).toBeUndefined();
   });
 });
 
-describe('a cluster that is well', () => {
+describe('a healthy cluster', () => {
   beforeAll(async () => {
     run = new PluginRun();
     await settleGuarded(run);
@@ -256,26 +263,26 @@ describe('a cluster that is well', () => {
 
   it('is not recovered', async () => {
     expect(await refused(['recover', 'plan', 'c0'])).toContain(
-      'nothing is to be recovered, and nothing was changed: c0-0 leads c0',
+      'no recovery is needed: c0-0 is the leader of c0; nothing was changed',
     );
     for (const argv of [
       approve(OTHER_HASH),
       ...['reopen', 'rollback', 'abort'].map((one) => ['recover', one, 'c0']),
     ]) {
-      expect(await refused(argv)).toContain('no recovery of c0 is under way, nothing was changed');
+      expect(await refused(argv)).toContain(
+        'no recovery of c0 is in progress; nothing was changed',
+      );
     }
-    expect(await refused(['recover', 'status', 'c0'])).toContain(
-      'there has been no recovery of c0',
-    );
+    expect(await refused(['recover', 'status', 'c0'])).toContain('no recovery of c0 found');
   });
 
   it.each([
     ['paused', 'resume'],
     ['hibernate', 'wake'],
-  ])('is not recovered while it is %s, for nothing would be done', async (field, remedy) => {
+  ])('rejects recovery commands while spec.%s is set', async (field, remedy) => {
     run.changeCluster({ spec: { [field]: true } });
     for (const argv of [['recover', 'plan', 'c0'], approve(OTHER_HASH)]) {
-      expect(await refused(argv)).toContain(`first: kubectl atomic ${remedy} c0 -n demo`);
+      expect(await refused(argv)).toContain(`first run kubectl atomic ${remedy} c0 -n demo`);
     }
   });
 });

@@ -32,14 +32,14 @@ function voters({ end }: ReturnType<typeof whatIf>): readonly number[] | undefin
   return end.group?.voters.map(({ ordinal }) => ordinal);
 }
 
-describe('a what-if', () => {
-  it('has no step where nothing is left to do', () => {
+describe('whatIf', () => {
+  it('returns no steps for a settled cluster', () => {
     const result = whatIf(observed(3));
     expect(result.steps).toEqual([]);
     expect(result.blockedBy).toBeUndefined();
   });
 
-  it('grows from three to five by one joint change', () => {
+  it('scales from three to five in one joint change', () => {
     const start = scaled(3, 5);
     expect(steps(start)).toEqual([
       'adding c-3, c-4 (3 voters, 1/1)',
@@ -51,13 +51,13 @@ describe('a what-if', () => {
     expect(result.end.pods).toHaveLength(5);
   });
 
-  it('grows from one to three', () => {
+  it('scales from one to three', () => {
     const result = whatIf(scaled(1, 3));
     expect(result.blockedBy).toBeUndefined();
     expect(voters(result)).toEqual([0, 1, 2]);
   });
 
-  it('shrinks from five to three, leadership first, and sets the volumes aside', () => {
+  it('scales from five to three, moving leadership first and quarantining the volumes', () => {
     const start = scaled(5, 3, { group: group([0, 1, 2, 3, 4], { leader: 4 }) });
     expect(steps(start)).toEqual([
       'leadership moves to c-0 (5 voters, 2/2)',
@@ -73,7 +73,7 @@ describe('a what-if', () => {
     expect(result.end.claims).toHaveLength(5);
   });
 
-  it('lets a volume that was set aside be used again by a new member', () => {
+  it('reuses a quarantined volume for a new member', () => {
     const kept = claim(3, { quarantinedAt: '2029-12-31T00:00:00.000Z' });
     const claims = [claim(0), claim(1), claim(2), kept];
     expect(steps(scaled(3, 4, { claims }))).toEqual([
@@ -98,7 +98,7 @@ describe('a what-if', () => {
     expect(new Set(end.pods.map(({ revision }) => revision))).toEqual(new Set(['planned']));
   });
 
-  it('rolls and then grows when both are asked for', () => {
+  it('rolls and then scales up when both are requested', () => {
     const result = whatIf(rolled(3, { spec: spec({ replicas: 5 }) }));
     expect(result.blockedBy).toBeUndefined();
     expect(voters(result)).toEqual([0, 1, 2, 3, 4]);
@@ -113,7 +113,7 @@ describe('a what-if', () => {
     ]);
   });
 
-  it('begins from nothing', () => {
+  it('creates a new cluster', () => {
     const result = whatIf(nothingYet());
     expect(result.blockedBy).toBeUndefined();
     expect(voters(result)).toEqual([0, 1, 2]);
@@ -127,7 +127,7 @@ describe('a what-if', () => {
     ]);
   });
 
-  it('grows volumes and makes the StatefulSet anew', () => {
+  it('expands volumes and recreates the StatefulSet', () => {
     const result = whatIf(observed(3, { spec: spec({ storage: { size: '2Gi' } }) }));
     expect(result.blockedBy).toBeUndefined();
     expect(result.steps.map(({ action }) => action)).toEqual([
@@ -139,7 +139,7 @@ describe('a what-if', () => {
     ]);
   });
 
-  it('replaces a lost disk once it has been seen for long enough', () => {
+  it('replaces a lost disk once the loss has been observed for long enough', () => {
     const pods = [pod(0), pod(1), pod(2, { report: emptyReport(2) })];
     const lost = pods.map((one) =>
       one.ordinal === 2 && one.report !== undefined
@@ -156,23 +156,23 @@ describe('a what-if', () => {
   });
 });
 
-describe('a what-if with a member missing', () => {
+describe('whatIf with a missing member', () => {
   const missing = group([0, 1, voter(2, { participating: false })]);
   const pods = [pod(0), pod(1), brokenPod(2)];
 
-  it('stops a growth at the quorum of the larger group', () => {
+  it('blocks a scale-up without a quorum of the larger group', () => {
     const { steps: found, blockedBy } = whatIf(scaled(3, 5, { pods, group: missing }));
     expect(found.map(({ type }) => type)).toEqual(['wait']);
     expect(blockedBy).toBe('only 2 of 3 voters take part: waiting for a quorum of 5');
   });
 
-  it('stops a roll before its template', () => {
+  it('blocks a rolling update before it applies the template', () => {
     const silent = [pod(0), pod(1), pod(2, { report: undefined })];
     const { blockedBy } = whatIf(rolled(3, { pods: silent, group: missing }));
     expect(blockedBy).toBe('waiting for c-2 to take part before a new template is rolled out');
   });
 
-  it('stops a shrinkage that would leave no quorum', () => {
+  it('blocks a scale-down that would leave no quorum', () => {
     const down = (ordinal: number) => voter(ordinal, { participating: false });
     const weak = group([0, down(1), down(2), 3, 4]);
     const { blockedBy } = whatIf(scaled(5, 3, { group: weak }));
@@ -181,7 +181,7 @@ describe('a what-if with a member missing', () => {
     );
   });
 
-  it('stops without a leader', () => {
+  it('is blocked without a leader', () => {
     const { blockedBy, steps: found } = whatIf(scaled(3, 5, { group: undefined }));
     expect(found.map(({ message }) => message)).toEqual([
       'no member leads with a quorum behind it',
@@ -189,7 +189,7 @@ describe('a what-if with a member missing', () => {
     expect(blockedBy).toContain('a majority of the members has not taken part');
   });
 
-  it('stops at a newcomer that cannot be scheduled', () => {
+  it('is blocked by a new member that cannot be scheduled', () => {
     const newcomer = brokenPod(3, { node: undefined, trouble: 'it cannot be scheduled: no room' });
     const start = scaled(3, 4, {
       pods: [pod(0), pod(1), pod(2), newcomer],
@@ -199,7 +199,7 @@ describe('a what-if with a member missing', () => {
     expect(whatIf(start).blockedBy).toBe('waiting for pod c-3: it cannot be scheduled: no room');
   });
 
-  it('takes a template back whose first pod does not run', () => {
+  it('rolls back a template whose first pod does not run', () => {
     const start = observed(3, {
       status: { ...observed(3).status, lastGoodRevision: 'rev-0' },
       pods: [
@@ -220,7 +220,7 @@ describe('a what-if with a member missing', () => {
   });
 });
 
-it('a change of members that is under way is waited for first', () => {
+it('whatIf first waits for a membership change in progress', () => {
   const start = scaled(3, 5, { group: group([0, 1, 2], { stable: false }) });
-  expect(steps(start)[0]).toBe('waits: a change of members is under way (3 voters, 1/1)');
+  expect(steps(start)[0]).toBe('waits: a membership change is in progress (3 voters, 1/1)');
 });

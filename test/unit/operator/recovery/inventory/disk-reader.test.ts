@@ -4,7 +4,7 @@ import { DiskReader } from '../../../../../operator/recovery/inventory/disk-read
 
 const CLUSTER = { namespace: 'demo', name: 'c' };
 
-/** A server whose disk can be read through, and how often it was. */
+/** A fake server that counts how often its disk is verified. */
 class ShownDisk {
   damage = '';
   index = 7;
@@ -18,7 +18,7 @@ class ShownDisk {
   }
 }
 
-it('reads a sound disk through once, until it changes or is to be looked at again', async () => {
+it('verifies an intact disk once, until it changes or the cache is cleared', async () => {
   const reader = new DiskReader(CLUSTER);
   const disk = new ShownDisk();
   for (let look = 0; look < 3; look++) await reader.read(0, disk);
@@ -32,7 +32,7 @@ it('reads a sound disk through once, until it changes or is to be looked at agai
   expect(await reader.read(0, disk)).toMatchObject({ damage: 'a bit has flipped' });
 });
 
-it('believes a damaged disk that was mended', async () => {
+it('reports a corrupt disk as intact after it is repaired', async () => {
   const reader = new DiskReader(CLUSTER);
   const disk = new ShownDisk();
   disk.damage = 'a bit has flipped';

@@ -48,7 +48,7 @@ beforeEach(() => {
 
 const jobs = (): readonly JobObject[] => kubernetes.api.peekAll<JobObject>(JOBS);
 
-/** One look at a cluster whose member 1 is as said; what is known of its volume then. */
+/** Reconciles once with member 1 as given, and returns the reading of its volume. */
 async function look(member: Partial<SeenMember>, { afterMs = 5 * SECONDS, mayBegin = true } = {}) {
   nowMs += afterMs;
   const found = inventoryOf([diskReport(0), undefined]);
@@ -68,7 +68,7 @@ async function lookLong(member: Partial<SeenMember>, options?: { readonly mayBeg
   return look(member, options);
 }
 
-/** The controller of Jobs starts the pod of the only one, which ends with these words. */
+/** Creates the pod of the only Job, failed with this termination message. */
 function finish(message: string): void {
   const [job] = jobs();
   const { labels } = job?.spec?.template.metadata ?? { labels: {} };
@@ -78,10 +78,10 @@ function finish(message: string): void {
 }
 
 describe('the volume of a member whose pod cannot run', () => {
-  it('is read by one Job, once that has been so for a while', async () => {
+  it('is read by one Job after the pod has been idle for a while', async () => {
     expect(await look({ claim: CLAIM, pod: PENDING })).toBeUndefined();
     expect(jobs()).toEqual([]);
-    expect(await lookLong({ claim: CLAIM, pod: PENDING })).toEqual({ type: 'underWay' });
+    expect(await lookLong({ claim: CLAIM, pod: PENDING })).toEqual({ type: 'inProgress' });
     await lookLong({ claim: CLAIM, pod: PENDING });
     expect(jobs()).toHaveLength(1);
     const { template } = jobs()[0]?.spec ?? {};
@@ -93,12 +93,12 @@ describe('the volume of a member whose pod cannot run', () => {
     });
   });
 
-  it('is read with the image of the operator when that of the server is the trouble', async () => {
+  it("is read with the operator's image when the server image cannot be pulled", async () => {
     await lookLong({ claim: CLAIM, pod: NO_IMAGE });
     expect(jobs()[0]?.spec?.template.spec.containers[0]?.image).toBe('operator:1');
   });
 
-  it('is known from what the Job leaves behind, also to the next operator', async () => {
+  it('keeps the result of its Job across an operator restart', async () => {
     await lookLong({ claim: CLAIM, pod: PENDING });
     finish('it is empty');
     const reading = { type: 'failed', message: 'it is empty' };
@@ -108,7 +108,7 @@ describe('the volume of a member whose pod cannot run', () => {
     expect(jobs()).toHaveLength(1);
   });
 
-  it('is read again later when that has failed', async () => {
+  it('is read again five minutes after an unsuccessful attempt', async () => {
     await lookLong({ claim: CLAIM, pod: PENDING });
     const before = jobs()[0]?.metadata.uid;
     nowMs += 4 * MINUTES;
@@ -123,17 +123,17 @@ describe('the volume of a member whose pod cannot run', () => {
 
   it.each([
     ['its pod has a node and may start', { claim: CLAIM, pod: { ...ON_NODE, trouble: undefined } }],
-    ['another pod is in its place', { claim: CLAIM, pod: { ...PENDING, uid: 'another' } }],
-    ['its server answers', { claim: CLAIM, pod: ON_NODE, report: diskReport(1) }],
+    ['its pod is replaced', { claim: CLAIM, pod: { ...PENDING, uid: 'another' } }],
+    ['its server responds', { claim: CLAIM, pod: ON_NODE, report: diskReport(1) }],
     ['its claim is being deleted', { claim: { ...CLAIM, deleting: true }, pod: PENDING }],
-  ])('is let go at once when %s', async (_, member) => {
+  ])('is released immediately when %s', async (_, member) => {
     await lookLong({ claim: CLAIM, pod: PENDING });
     finish('it is empty');
     expect(await look(member)).toBeUndefined();
     expect(jobs()).toEqual([]);
   });
 
-  it('is let go when there is nothing to recover any more', async () => {
+  it('is released when the recovery is over', async () => {
     await lookLong({ claim: CLAIM, pod: PENDING });
     await readers.endAll({
       observation: { namespace: 'ns', name: 'c', spec: spec() },
@@ -144,17 +144,17 @@ describe('the volume of a member whose pod cannot run', () => {
   });
 
   it.each([
-    ['its server may run', { claim: CLAIM, pod: { ...ON_NODE, hasRun: true } }],
-    ['its node is not heard', { claim: CLAIM, pod: { ...NO_IMAGE, nodeReady: false } }],
-    ['its pod is ending', { claim: CLAIM, pod: { ...PENDING, deleting: true } }],
-    ['it is gone', { claim: { ...CLAIM, lost: true }, pod: PENDING }],
-    ['there never was one', { claim: { ...CLAIM, bound: false }, pod: PENDING }],
-  ])('is left alone when %s', async (_, member) => {
+    ['its server may be running', { claim: CLAIM, pod: { ...ON_NODE, hasRun: true } }],
+    ['its node is not ready', { claim: CLAIM, pod: { ...NO_IMAGE, nodeReady: false } }],
+    ['its pod is terminating', { claim: CLAIM, pod: { ...PENDING, deleting: true } }],
+    ['the volume is lost', { claim: { ...CLAIM, lost: true }, pod: PENDING }],
+    ['its claim is not bound', { claim: { ...CLAIM, bound: false }, pod: PENDING }],
+  ])('is not read when %s', async (_, member) => {
     expect(await lookLong(member)).toBeUndefined();
     expect(jobs()).toEqual([]);
   });
 
-  it('is left alone before disks are read, and once a plan is approved', async () => {
+  it('is not read during the grace period or after approval', async () => {
     await lookLong({ claim: CLAIM, pod: PENDING }, { mayBegin: false });
     expect(jobs()).toEqual([]);
   });

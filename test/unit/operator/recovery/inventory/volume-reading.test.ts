@@ -12,7 +12,7 @@ function podThatLeft(message: string, exitCode = 0): PodObject {
 }
 
 describe('the report of a reader', () => {
-  it('is what `atomic admin inspect` finds, in the terms of the plan', async () => {
+  it('is parsed from the output of atomic admin inspect', async () => {
     const [found] = await inspectDataPath('test/fixtures/braft-data/snapshot-and-log');
     const replica = { ...found, peers: [peerId(CLUSTER, 0), peerId(CLUSTER, 1)] };
     const reading = readingOf(CLUSTER, 1, podThatLeft(JSON.stringify([replica])));
@@ -31,29 +31,33 @@ describe('the report of a reader', () => {
     });
   });
 
-  it('is refused when it is of another member', async () => {
+  it('is rejected when it belongs to another member', async () => {
     const [found] = await inspectDataPath('test/fixtures/braft-data/log-only');
     const text = JSON.stringify([{ ...found, peerId: peerId(CLUSTER, 2) }]);
     expect(readingOf(CLUSTER, 2, podThatLeft(text)).type).toBe('read');
-    const message = `it holds the disk of ${peerId(CLUSTER, 2)}, not of c-1`;
+    const message = `the volume holds the data of ${peerId(CLUSTER, 2)}, not of c-1`;
     expect(readingOf(CLUSTER, 1, podThatLeft(text))).toEqual({ type: 'failed', message });
   });
 
   it.each([
-    ['says why it failed', podThatLeft('a\natomic: it is empty\n', 255), 'atomic: it is empty'],
-    ['failed without a word', podThatLeft('', 137), 'its reader ended with exit code 137'],
-    ['left something else', podThatLeft('[{"peerId":1}]'), 'its reader left no report behind'],
+    ['logs an error', podThatLeft('a\natomic: it is empty\n', 255), 'atomic: it is empty'],
+    ['fails without output', podThatLeft('', 137), 'the reader exited with code 137'],
     [
-      'never started',
+      'prints an invalid report',
+      podThatLeft('[{"peerId":1}]'),
+      'the reader produced no valid report',
+    ],
+    [
+      'never starts',
       { metadata: { name: 'r' }, status: { phase: 'Failed', reason: 'Evicted' } },
       'Evicted',
     ],
-  ])('is a failure when it %s', (_, pod, message) => {
+  ])('is a failure when the reader %s', (_, pod, message) => {
     expect(readingOf(CLUSTER, 1, pod)).toEqual({ type: 'failed', message });
   });
 
-  it('is waited for while it runs', () => {
+  it('is in progress while the reader runs', () => {
     const running = { metadata: { name: 'r' }, status: { phase: 'Running' } };
-    expect(readingOf(CLUSTER, 1, running)).toEqual({ type: 'underWay' });
+    expect(readingOf(CLUSTER, 1, running)).toEqual({ type: 'inProgress' });
   });
 });

@@ -22,38 +22,41 @@ import {
 
 const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more });
 
-describe('a recovery that nobody has approved', () => {
+describe('a recovery without an approval', () => {
   it('waits for the grace period', () => {
     const cluster = clusterSeen({ noLeaderForMs: 4_000 });
     const { state, message, plan } = recoveryStep(lookOf({ status: {}, cluster }));
     expect({ state, plan }).toEqual({ state: 'Detected', plan: undefined });
-    expect(message).toBe('no leader for 4 s; after 15 s the disks are read');
+    expect(message).toBe('no leader for 4 s; the disks will be read after 15 s');
   });
 
-  it('keeps what it knew when an operator starts anew, which counts from nothing', () => {
+  it('keeps its plan when a restarted operator counts the grace period from zero', () => {
     const cluster = clusterSeen({ noLeaderForMs: 0 });
     expect(recoveryStep(lookOf({ cluster })).state).toBe('Planned');
   });
 
-  it('makes a plan that holds for half an hour, and says how to approve it', () => {
+  it('creates a plan that is valid for half an hour, and says how to approve it', () => {
     const plan = planOf(2, { needsAcceptMissing: ['c-2'], needsAcceptUnfenced: ['c-2', 'c-3'] });
     const accepts = spec({ acceptUnfenced: ['c-3'] });
     const step = recoveryStep(lookOf({ status: {}, assessment: planned(plan), spec: accepts }));
     expect(step).toMatchObject({ state: 'Planned', plan: { hash: HASH, expiresAt: EXPIRES } });
     expect(step.message).toBe(
-      `plan ${HASH} waits for approval until ${EXPIRES}; kubectl atomic recover plan c -n ns tells what it does and how to approve it; it needs acceptMissing: c-2; it needs acceptUnfenced: c-2`,
+      `plan ${HASH} is waiting for approval until ${EXPIRES}; run kubectl atomic recover plan c -n ns to review it and see how to approve it; it requires acceptMissing: c-2; it requires acceptUnfenced: c-2`,
     );
   });
 
   it.each([
-    { expiresAt: '2026-05-01T10:00:01Z', then: '2026-05-01T10:00:01Z', what: 'holds' },
-    { expiresAt: NOW, then: EXPIRES, what: 'has expired' },
-  ])('keeps the time of a plan that $what: $expiresAt', ({ expiresAt, then }) => {
-    const status = { state: 'Planned', plan: planOf(2, { expiresAt }) } as const;
-    expect(recoveryStep(lookOf({ status })).plan?.expiresAt).toBe(then);
-  });
+    { expiresAt: '2026-05-01T10:00:01Z', then: '2026-05-01T10:00:01Z', what: 'expires' },
+    { expiresAt: NOW, then: EXPIRES, what: 'expired' },
+  ])(
+    'renews the expiry time only after it has passed: a plan that $what at $expiresAt',
+    ({ expiresAt, then }) => {
+      const status = { state: 'Planned', plan: planOf(2, { expiresAt }) } as const;
+      expect(recoveryStep(lookOf({ status })).plan?.expiresAt).toBe(then);
+    },
+  );
 
-  it('drops a plan whose facts have changed, and makes another', () => {
+  it('replaces the plan when the observed state changes', () => {
     const assessment = planned(planOf(2, { hash: OTHER_HASH }));
     const stale = recoveryStep(lookOf({ assessment }));
     expect(stale).toMatchObject({ state: 'Stale', plan: undefined });
@@ -69,29 +72,29 @@ describe('a recovery that nobody has approved', () => {
         losslessAlternatives: ['wait for c-2'],
       },
       state: 'Incomplete',
-      message: 'c-2 is Starting; without any loss: wait for c-2',
+      message: 'c-2 is Starting; lossless alternatives: wait for c-2',
     },
-    { outcome: { type: 'refused', message: 'no' }, state: 'Incomplete', message: 'no' },
+    { outcome: { type: 'rejected', message: 'no' }, state: 'Incomplete', message: 'no' },
     { outcome: { type: 'notNeeded', message: 'there' }, state: 'Inventory', message: 'there' },
-  ])('says what stands in the way of a plan: $outcome.type', ({ outcome, ...expected }) => {
+  ])('reports why there is no plan: $outcome.type', ({ outcome, ...expected }) => {
     const step = recoveryStep(lookOf({ assessment: { replicas: [], outcome } }));
     expect(step).toMatchObject({ ...expected, plan: undefined, call: undefined, finished: false });
-    expect(step.refused).toBe(outcome.type === 'refused' ? 'Rejected' : undefined);
+    expect(step.refused).toBe(outcome.type === 'rejected' ? 'Rejected' : undefined);
   });
 
   it.each<{ what: string; more: Partial<RecoveryLook>; message: string }>([
     {
-      what: 'the group is back',
+      what: 'the group has a leader again',
       more: { group: groupOf(LINEAGE, [2, 3]) },
-      message: 'not needed any more: c-2 leads with a quorum; nothing was changed',
+      message: 'no longer needed: c-2 is the leader and has a quorum; nothing was changed',
     },
     {
-      what: 'a person gives it up',
+      what: 'an administrator aborts it',
       more: { spec: spec({ resolution: 'Abort' }) },
-      message: 'given up by a person; nothing was changed',
+      message: 'aborted by an administrator; nothing was changed',
     },
     {
-      what: 'the cluster goes away',
+      what: 'the cluster is deleted',
       more: { cluster: clusterSeen({ deleting: true }) },
       message: 'the cluster is being deleted; nothing was changed',
     },
@@ -100,39 +103,39 @@ describe('a recovery that nobody has approved', () => {
   });
 });
 
-describe('what another recovery has left behind', () => {
+describe('a reset left unfinished by another recovery', () => {
   const replicas = [replica(0, 'Read'), replica(1, 'Starting'), replica(2, 'Lost')];
   const assessment = planned(planOf(2), replicas);
   const left = inventoryOf([inReset(0, 'PREPARED', { hash: OTHER_HASH }), undefined, undefined]);
 
-  it('is opened again when it was only prepared', () => {
+  it('is reverted if it was only prepared', () => {
     const inventory = inventoryOf([inReset(0, 'PREPARED', { hash: OTHER_HASH }), diskReport(1)]);
     const step = recoveryStep(lookOf({ status: {}, inventory }));
     expect(step.state).toBe('Inventory');
     expect(step.call).toEqual({ type: 'undo', planHash: OTHER_HASH, members: [0] });
   });
 
-  it('is left alone while a member that does not answer may have gone over', () => {
+  it('is not reverted while an unresponsive member may have committed it', () => {
     const step = recoveryStep(lookOf({ status: {}, inventory: left, assessment }));
     expect(step).toMatchObject({ state: 'Incomplete', call: undefined });
     expect(step.message).toBe(
-      `c-0 is prepared for plan ${OTHER_HASH} of another recovery; waiting for c-1, which may have gone over by plan ${OTHER_HASH}: it starts again by itself, or name it in acceptMissing`,
+      `c-0 is prepared for plan ${OTHER_HASH} of another recovery; waiting for c-1, which may have committed the reset of plan ${OTHER_HASH}: it will restart automatically, or list it in acceptMissing`,
     );
     const accepted = spec({ acceptMissing: ['c-1'] });
     const after = recoveryStep(lookOf({ status: {}, inventory: left, assessment, spec: accepted }));
     expect(after.call?.type).toBe('undo');
   });
 
-  it('is left to a person when it has gone over', () => {
+  it('is left to an administrator once it is committed', () => {
     const inventory = inventoryOf([inReset(0, 'COMMITTED', { hash: OTHER_HASH }), diskReport(1)]);
     const step = recoveryStep(lookOf({ status: {}, inventory }));
     expect(step).toMatchObject({ state: 'Incomplete', call: undefined });
     expect(step.message).toBe(
-      `c-0 has gone over by plan ${OTHER_HASH} of another recovery: go on with that one, or make one with approvedPlanHash ${OTHER_HASH}, and resolution RollBack to go back`,
+      `c-0 has committed the reset of plan ${OTHER_HASH} from another recovery; continue that recovery, or create one with approvedPlanHash ${OTHER_HASH} (and resolution RollBack to roll back)`,
     );
   });
 
-  it('is no concern when its disk is damaged', () => {
+  it('is ignored on a corrupt disk', () => {
     const damaged = { ...inReset(0, 'PREPARED', { hash: OTHER_HASH }), damage: 'a bit flipped' };
     const inventory = inventoryOf([damaged, diskReport(1)]);
     expect(recoveryStep(lookOf({ inventory })).state).toBe('Planned');
@@ -140,7 +143,7 @@ describe('what another recovery has left behind', () => {
 });
 
 describe('an approval', () => {
-  it('leads over Approved and Fencing to the first call, if the facts hold in every look', () => {
+  it('leads through Approved and Fencing to the prepare call while the plan still matches', () => {
     const first = recoveryStep(lookOf({ spec: approved() }));
     expect(first).toMatchObject({ state: 'Approved', call: undefined, requeueAfterMs: 500 });
     const status = { ...lookOf().status, state: first.state };
@@ -166,18 +169,21 @@ describe('an approval', () => {
     });
   });
 
-  it.each(['WrongHash', 'Expired', 'NotAccepted'] as const)('is used up: %s', (reason) => {
-    const approvalRefusal = { reason, message: 'why' };
-    const step = recoveryStep(lookOf({ spec: approved(), approvalRefusal }));
-    expect(step).toMatchObject({
-      state: 'Failed',
-      message: 'why',
-      refused: reason,
-      call: undefined,
-    });
-  });
+  it.each(['WrongHash', 'Expired', 'NotAccepted'] as const)(
+    'fails the recovery when it is rejected as %s',
+    (reason) => {
+      const approvalRefusal = { reason, message: 'why' };
+      const step = recoveryStep(lookOf({ spec: approved(), approvalRefusal }));
+      expect(step).toMatchObject({
+        state: 'Failed',
+        message: 'why',
+        refused: reason,
+        call: undefined,
+      });
+    },
+  );
 
-  it('waits for a guard, and does not run out meanwhile', () => {
+  it('waits for the guard policy without expiring', () => {
     const approvalRefusal = { reason: 'ApprovalUnguarded', message: 'no policy' } as const;
     const plan = planOf(2, { expiresAt: NOW });
     const status = { state: 'Planned', plan } as const;
@@ -191,7 +197,7 @@ describe('an approval', () => {
     });
   });
 
-  it('is not looked at again once it counted', () => {
+  it('is not validated again once it was accepted', () => {
     const status = { ...lookOf().status, state: 'Approved' } as const;
     const approvalRefusal = { reason: 'Expired', message: 'late' } as const;
     const step = recoveryStep(lookOf({ spec: approved(), status, approvalRefusal }));
@@ -199,19 +205,19 @@ describe('an approval', () => {
   });
 
   it.each(['Planned', 'Approved', 'Fencing', 'SafetyCopy'] as const)(
-    'does not count for other facts, up to the first call: %s',
+    'is invalid if the observed state changes before the first call: %s',
     (state) => {
       const status = { ...lookOf().status, state };
       const assessment = planned(planOf(2, { hash: OTHER_HASH }));
       const step = recoveryStep(lookOf({ spec: approved(), status, assessment }));
       expect(step).toMatchObject({ state: 'Failed', refused: 'FactsChanged', call: undefined });
       expect(step.message).toBe(
-        `the facts are no longer those of plan ${HASH}: now they make plan ${OTHER_HASH}; nothing was changed; an approval counts once: make another recovery`,
+        `the observed state no longer matches plan ${HASH}: it now yields plan ${OTHER_HASH}; nothing was changed; an approval can be used only once, so create a new recovery`,
       );
     },
   );
 
-  it('waits for a survivor that does not answer', () => {
+  it('waits for an unresponsive survivor', () => {
     const inventory = inventoryOf([diskReport(0), undefined]);
     const step = recoveryStep(lookOf({ spec: approved({ resolution: 'Abort' }), inventory }));
     expect(step).toMatchObject({ state: 'Planned', call: undefined, finished: false });
@@ -222,33 +228,31 @@ describe('an approval', () => {
     {
       what: 'a majority is back',
       more: { assessment: { replicas: [], outcome: { type: 'notNeeded', message: '3 of 4' } } },
-      message: 'not needed any more: 3 of 4; nothing was changed',
+      message: 'no longer needed: 3 of 4; nothing was changed',
     },
     {
       what: 'there is a leader',
       more: { group: groupOf(LINEAGE, [3]) },
-      message: 'not needed any more: c-3 leads with a quorum; nothing was changed',
+      message: 'no longer needed: c-3 is the leader and has a quorum; nothing was changed',
     },
     {
-      what: 'a person gives it up',
+      what: 'an administrator aborts',
       more: { spec: approved({ resolution: 'RollBack' }) },
-      message: 'given up by a person; nothing was changed',
+      message: 'aborted by an administrator; nothing was changed',
     },
-  ])('comes to nothing when $what before anything was done', ({ more, message }) => {
+  ])('is aborted when $what before the first call', ({ more, message }) => {
     const step = recoveryStep(lookOf({ spec: approved(), ...more }));
     expect(step).toMatchObject({ state: 'Aborted', message, call: undefined });
   });
 
-  it('of a plan that this recovery does not hold leads to nothing', () => {
+  it('fails the recovery when the status has no such plan', () => {
     const step = recoveryStep(lookOf({ spec: approved(), status: {} }));
     expect(step).toMatchObject({ state: 'Failed', call: undefined, refused: 'WrongHash' });
-    expect(step.message).toContain(
-      `plan ${HASH} was approved, but this recovery holds no such plan`,
-    );
+    expect(step.message).toContain(`plan ${HASH} was approved, but this recovery has no such plan`);
     const status = { state: 'Planned', plan: planOf(2, { hash: OTHER_HASH }) } as const;
     const other = recoveryStep(lookOf({ spec: approved(), status }));
     expect(other.message).toBe(
-      `plan ${HASH} was approved, but the plan is ${OTHER_HASH}: nothing is done; make another recovery`,
+      `plan ${HASH} was approved, but the current plan is ${OTHER_HASH}; no action is taken; create a new recovery`,
     );
   });
 });

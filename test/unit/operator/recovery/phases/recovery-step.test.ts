@@ -27,7 +27,7 @@ import {
 const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more });
 const LOST = [undefined, undefined];
 
-/** Of four members two are left: what is on their disks, and how far the recovery was. */
+/** Returns an observation of an approved recovery in `state`, with two of four members lost. */
 function running(
   state: RecoveryState,
   disks: readonly (DiskReport | undefined)[],
@@ -47,42 +47,42 @@ function answered(type: LastCall['type'], failure?: LastCall['failure']): LastCa
 
 const undo = (...members: number[]) => ({ type: 'undo', planHash: HASH, members });
 
-describe('survivors that are untouched', () => {
-  it('end the recovery when one refuses: its disk is not what was approved', () => {
-    const failure = { member: 'c-1', code: 'EIO', message: 'it is damaged', refused: true };
+describe('untouched survivors', () => {
+  it('fail the recovery when one rejects the prepare call', () => {
+    const failure = { member: 'c-1', code: 'EIO', message: 'the disk is corrupt', refused: true };
     const disks = [diskReport(0), diskReport(1)];
     const look = running('SafetyCopy', disks, { lastCall: answered('prepare', failure) });
     expect(recoveryStep(look)).toMatchObject({
       state: 'Failed',
       call: undefined,
       refused: 'FactsChanged',
-      message: `c-1 refuses plan ${HASH}: it is damaged; an approval counts once: make another recovery`,
+      message: `c-1 rejected plan ${HASH}: the disk is corrupt; an approval can be used only once, so create a new recovery`,
     });
   });
 });
 
-describe('survivors that are prepared', () => {
-  it('are asked again until all have answered, for only then their copies are whole', () => {
+describe('prepared survivors', () => {
+  it('are called again until all confirm that their safety copies are complete', () => {
     const look = running('SafetyCopy', [prepared(0), prepared(1)]);
     expect(recoveryStep(look)).toMatchObject({ state: 'SafetyCopy', call: { type: 'prepare' } });
-    const failure = { member: 'c-1', code: 'EIO', message: 'no room', refused: false };
+    const failure = { member: 'c-1', code: 'EIO', message: 'disk full', refused: false };
     const repeated = recoveryStep({ ...look, lastCall: answered('prepare', failure) });
     expect(repeated).toMatchObject({ state: 'SafetyCopy', call: { members: [0, 1] } });
-    expect(repeated.message).toBe('closing and copying c-0, c-1; c-1: no room');
+    expect(repeated.message).toBe('closing and copying c-0, c-1; c-1: disk full');
     const on = recoveryStep({ ...look, lastCall: answered('prepare') });
     expect(on).toMatchObject({ state: 'Resetting', call: { type: 'commit', members: [0, 1] } });
   });
 
-  it('do not go over while one does not answer, whatever was answered before', () => {
+  it('do not commit while one is unresponsive, even after a successful prepare', () => {
     const lastCall = answered('prepare');
     const step = recoveryStep(running('SafetyCopy', [prepared(0), undefined], { lastCall }));
     expect(step).toMatchObject({ state: 'SafetyCopy', call: undefined });
-    expect(step.message).toBe('c-0 stays closed until c-1 answers: it starts again by itself');
+    expect(step.message).toBe('c-0 stays closed until c-1 responds: it will restart automatically');
   });
 
   it.each<{ what: string; more: Partial<RecoveryLook>; state: string; message: string }>([
     {
-      what: 'a server refuses',
+      what: 'a server rejects the plan',
       more: {
         lastCall: answered('prepare', {
           member: 'c-1',
@@ -92,45 +92,45 @@ describe('survivors that are prepared', () => {
         }),
       },
       state: 'Stale',
-      message: `c-1 refuses plan ${HASH}: it has moved`,
+      message: `c-1 rejected plan ${HASH}: it has moved`,
     },
     {
-      what: 'others of the old history lead',
+      what: 'the old lineage has a leader',
       more: { group: groupOf(LINEAGE, [2, 3]) },
       state: 'SafetyCopy',
-      message: 'not needed any more: c-2 leads with a quorum; opening c-0, c-1 again',
+      message: 'no longer needed: c-2 is the leader and has a quorum; reverting c-0, c-1',
     },
     {
-      what: 'a majority is there',
+      what: 'a majority is available',
       more: { assessment: { replicas: [], outcome: { type: 'notNeeded', message: '3 of 4' } } },
       state: 'SafetyCopy',
-      message: 'not needed any more: 3 of 4; opening c-0, c-1 again',
+      message: 'no longer needed: 3 of 4; reverting c-0, c-1',
     },
     {
-      what: 'a person gives up',
+      what: 'an administrator aborts',
       more: { spec: approved({ resolution: 'Abort' }) },
       state: 'SafetyCopy',
-      message: 'given up by a person; opening c-0, c-1 again',
+      message: 'aborted by an administrator; reverting c-0, c-1',
     },
     {
-      what: 'the cluster goes away',
+      what: 'the cluster is deleted',
       more: { cluster: clusterSeen({ deleting: true }) },
       state: 'SafetyCopy',
-      message: 'the cluster is being deleted; opening c-0, c-1 again',
+      message: 'the cluster is being deleted; reverting c-0, c-1',
     },
     {
-      what: 'another member holds more',
+      what: 'another member has a newer log',
       more: { assessment: planned(planOf(2, { hash: OTHER_HASH, leader: 'c-1' })) },
       state: 'Stale',
-      message: `the facts are no longer those of plan ${HASH}: now they make plan ${OTHER_HASH}`,
+      message: `the observed state no longer matches plan ${HASH}: it now yields plan ${OTHER_HASH}`,
     },
     {
       what: 'another acceptance is needed',
       more: { assessment: planned(planOf(2, { hash: OTHER_HASH, needsAcceptUnfenced: ['c-2'] })) },
       state: 'Stale',
-      message: `the facts are no longer those of plan ${HASH}: now they make plan ${OTHER_HASH}`,
+      message: `the observed state no longer matches plan ${HASH}: it now yields plan ${OTHER_HASH}`,
     },
-  ])('are opened again when $what', ({ more, state, message }) => {
+  ])('are reverted when $what', ({ more, state, message }) => {
     const disks = [prepared(0), prepared(1)];
     const step = recoveryStep(
       running('SafetyCopy', disks, { lastCall: answered('prepare'), ...more }),
@@ -138,14 +138,14 @@ describe('survivors that are prepared', () => {
     expect(step).toMatchObject({ state, message, call: undo(0, 1) });
   });
 
-  it('are opened again when the disk of another is gone, and the reason stays', () => {
+  it('are reverted when another survivor loses its disk, and the reason is kept', () => {
     const replicas = [replica(0, 'Read'), replica(1, 'Lost')];
     const outcome = { type: 'incomplete', message: 'no', losslessAlternatives: [] } as const;
     const look = running('SafetyCopy', [prepared(0), undefined], {
       assessment: { replicas, outcome },
     });
     const step = recoveryStep(look);
-    const message = 'the disk of c-1 cannot be used any more';
+    const message = 'the disk of c-1 can no longer be used';
     expect(step).toMatchObject({ state: 'Stale', message, call: undo(0) });
     const status = { ...look.status, state: step.state, message: step.message };
     const again = recoveryStep({ ...look, status });
@@ -155,11 +155,11 @@ describe('survivors that are prepared', () => {
       state: 'Failed',
       finished: true,
       call: undefined,
-      message: `${message}; an approval counts once: make another recovery`,
+      message: `${message}; an approval can be used only once, so create a new recovery`,
     });
   });
 
-  it('go on when others come and go, as long as they hold nothing more', () => {
+  it('continue when other members come and go without newer data', () => {
     const disks = [prepared(0), prepared(1)];
     const assessment = planned(planOf(2, { hash: OTHER_HASH }));
     const look = running('SafetyCopy', disks, { assessment, lastCall: answered('prepare') });
@@ -168,38 +168,38 @@ describe('survivors that are prepared', () => {
     expect(recoveryStep(first)).toMatchObject({ state: 'Stale', call: undo(0) });
   });
 
-  it('are left as they are when their disk is damaged', () => {
+  it('are not reverted when their disk is corrupt', () => {
     const disks = [{ ...prepared(0), damage: 'a bit flipped' }, prepared(1)];
     const step = recoveryStep(running('SafetyCopy', disks));
     expect(step).toMatchObject({ state: 'Stale', call: undo(1) });
-    expect(step.message).toBe('the disk of c-0 cannot be used any more');
+    expect(step.message).toBe('the disk of c-0 can no longer be used');
   });
 });
 
-describe('survivors of which some have gone over', () => {
-  it('all go over, if need be one after the other', () => {
+describe('survivors of which some have committed the reset', () => {
+  it('all commit, one after the other if necessary', () => {
     const look = running('Resetting', [committed(0), prepared(1)]);
     const asked = recoveryStep(look);
     expect(asked).toMatchObject({ state: 'Resetting', call: { type: 'prepare', members: [1] } });
     const lastCall = { ...answered('prepare'), members: [1] };
     const step = recoveryStep({ ...look, lastCall });
     expect(step).toMatchObject({ state: 'Resetting', call: { type: 'commit', members: [1] } });
-    expect(step.message).toBe(`c-1 must still go over to ${NEW_LINEAGE}`);
+    expect(step.message).toBe(`c-1 must still commit the reset to ${NEW_LINEAGE}`);
   });
 
-  it('are waited for, and what was reached stays', () => {
+  it('wait for an unresponsive one and keep the state that was reached', () => {
     const step = recoveryStep(running('ReadOnly', [committed(0), undefined]));
     expect(step).toMatchObject({ state: 'ReadOnly', call: undefined });
     expect(step.message).toBe(
-      `waiting for c-1: every survivor must have gone over to ${NEW_LINEAGE}; it starts again by itself`,
+      `waiting for c-1: every survivor must commit the reset to ${NEW_LINEAGE}; it will restart automatically`,
     );
   });
 
-  it('go on although it is too late for Abort', () => {
+  it('report that it is too late for Abort', () => {
     const look = running('Resetting', [committed(0), undefined]);
     const step = recoveryStep({ ...look, spec: approved({ resolution: 'Abort' }) });
     expect(step.message).toMatch(
-      /; too late for Abort, survivors have gone over: RollBack goes back$/,
+      /; too late for Abort because survivors have committed the reset; use RollBack$/,
     );
   });
 
@@ -210,27 +210,31 @@ describe('survivors of which some have gone over', () => {
       message: 'the disk of c-1 is gone',
     },
     {
-      what: 'damaged',
+      what: 'corrupt',
       disk: diskReport(1, { damage: 'a bit flipped' }),
       message: 'the disk of c-1: a bit flipped',
     },
-    { what: 'back', disk: diskReport(1), message: 'c-1 is not in the new history' },
-  ])('leave it to a person when one is $what', ({ disk, message }) => {
+    {
+      what: 'in the old lineage',
+      disk: diskReport(1),
+      message: 'c-1 does not have the new lineage',
+    },
+  ])('wait for an administrator when one is $what', ({ disk, message }) => {
     const step = recoveryStep(running('Resetting', [committed(0), disk]));
     expect(step).toMatchObject({ state: 'Resetting', call: undefined, finished: false });
     expect(step.message).toBe(
-      `${message}: plan ${HASH} cannot be completed; resolution RollBack brings history ${LINEAGE} back, and loses nothing`,
+      `${message}: plan ${HASH} cannot be completed; resolution RollBack restores lineage ${LINEAGE} without data loss`,
     );
   });
 
-  it('end with the cluster', () => {
+  it('fail the recovery when the cluster is deleted', () => {
     const cluster = clusterSeen({ deleting: true });
     const step = recoveryStep(running('ReadOnly', [committed(0), committed(1)], { cluster }));
     expect(step).toMatchObject({ state: 'Failed', call: undefined });
   });
 });
 
-describe('a group in its new history', () => {
+describe('a group in its new lineage', () => {
   const disks = [committed(0), committed(1)];
   const group = groupOf(NEW_LINEAGE, [0, 1]);
   const hashes = (one: string, other: string, at = 100) =>
@@ -241,49 +245,49 @@ describe('a group in its new history', () => {
       ],
     });
 
-  it('is called well when all hold the same, though one counts an entry more', () => {
+  it('is verified when the state hashes match, even at different indexes', () => {
     const seen = { group: hashes('a', 'a', 99) };
     expect(recoveryStep(running('Verifying', disks, seen)).state).toBe('ReadOnly');
   });
 
   it.each<{ what: string; seen: RecoveryLook['group']; message: string }>([
     {
-      what: 'nobody leads',
+      what: 'there is no leader',
       seen: undefined,
-      message: `waiting for a leader of history ${NEW_LINEAGE}`,
+      message: `waiting for a leader in lineage ${NEW_LINEAGE}`,
     },
     {
-      what: 'the old history is led',
+      what: 'the leader is in the old lineage',
       seen: groupOf(LINEAGE, [0, 1]),
-      message: `waiting for a leader of history ${NEW_LINEAGE}`,
+      message: `waiting for a leader in lineage ${NEW_LINEAGE}`,
     },
     {
-      what: 'no survivor leads',
+      what: 'the leader is not a survivor',
       seen: { ...group, leader: 3 },
-      message: `waiting for a leader of history ${NEW_LINEAGE}`,
+      message: `waiting for a leader in lineage ${NEW_LINEAGE}`,
     },
     {
-      what: 'one takes no part',
+      what: 'a survivor is not participating',
       seen: groupOf(NEW_LINEAGE, [0], {}),
-      message: 'waiting for c-1 to take part',
+      message: 'waiting for c-1 to participate',
     },
     {
-      what: 'not all is committed',
+      what: 'the kept log is not fully committed',
       seen: { ...group, commitIndex: 99 },
-      message: 'waiting for index 100 to be committed, 99 is',
+      message: 'waiting for index 100 to be committed; the commit index is 99',
     },
     {
-      what: 'one has applied less',
+      what: 'a survivor has applied fewer entries',
       seen: hashes('a', 'b', 99),
-      message: 'waiting for c-0 and c-1 to have applied the same: they are at index 100 and 99',
+      message: 'waiting for c-0 and c-1 to apply the same entries: they are at index 100 and 99',
     },
     {
-      what: 'they differ',
+      what: 'the state hashes differ',
       seen: hashes('a', 'b'),
       message:
-        'c-0 and c-1 hold different counters at index 100: set resolution RollBack, and name one of them in survivors of a new recovery',
+        'c-0 and c-1 hold different counters at index 100; set resolution RollBack, then create a new recovery with only one of them in survivors',
     },
-  ])('is not called well, nor reopened, while $what', ({ seen, message }) => {
+  ])('is neither verified nor reopened while $what', ({ seen, message }) => {
     const both = { group: seen, spec: approved({ resolution: 'Reopen', reopen: 'Automatic' }) };
     for (const [from, to] of [
       ['Resetting', 'Verifying'],
@@ -294,30 +298,30 @@ describe('a group in its new history', () => {
     }
   });
 
-  it('serves reads until a person decides', () => {
+  it('stays read-only until an administrator decides', () => {
     const step = recoveryStep(running('Verifying', disks, { group: hashes('a', 'a') }));
     expect(step).toMatchObject({ state: 'ReadOnly', call: undefined, requeueAfterMs: 2_000 });
     expect(step.message).toBe(
-      `reads are served by c-0, c-1 in history ${NEW_LINEAGE}: resolution Reopen takes writes again, RollBack goes back`,
+      `c-0, c-1 can serve reads in lineage ${NEW_LINEAGE}; set resolution Reopen to enable writes, or RollBack to undo the reset`,
     );
     expect(recoveryStep(running('ReadOnly', disks, { group }))).toMatchObject({ call: undefined });
   });
 
-  it('says who came back with what the plan gave up, before a person decides', () => {
+  it('reports members that returned with data that the plan gave up', () => {
     const inventory = inventoryOf([...disks, diskReport(2), undefined]);
     const step = recoveryStep(running('ReadOnly', disks, { group, inventory }));
-    expect(step.message).toContain('c-2 came back with all they held, which RollBack keeps');
+    expect(step.message).toContain('c-2 came back with all their data, which RollBack keeps');
   });
 
-  it.each([{ resolution: 'Reopen' }, { reopen: 'Automatic' }])('takes writes again: %j', (more) => {
+  it.each([{ resolution: 'Reopen' }, { reopen: 'Automatic' }])('enables writes: %j', (more) => {
     const look = running('ReadOnly', disks, { group, spec: approved(more) });
     const call = { type: 'reopen', planHash: HASH, members: [0, 1] };
     expect(recoveryStep(look)).toMatchObject({ state: 'Reopened', call });
   });
 });
 
-describe('a group that is to be reopened by itself', () => {
-  it('is not after a person wanted to give it up, which is too late', () => {
+describe('a group with automatic reopening', () => {
+  it('stays read-only after an Abort that came too late', () => {
     const both = approved({ reopen: 'Automatic', resolution: 'Abort' });
     const group = groupOf(NEW_LINEAGE, [0, 1]);
     const look = running('ReadOnly', [committed(0), committed(1)], { group, spec: both });
@@ -325,11 +329,11 @@ describe('a group that is to be reopened by itself', () => {
   });
 });
 
-describe('a roll-back', () => {
+describe('a rollback', () => {
   const back = { spec: approved({ resolution: 'RollBack' }) };
   const superseded = diskReport(2, { supersededBy: NEW_LINEAGE });
 
-  it('closes everywhere before it undoes anywhere', () => {
+  it('closes all survivors before it restores any', () => {
     const one = recoveryStep(running('ReadOnly', [committed(0), closed(1)], back));
     const close = { type: 'close', planHash: HASH, members: [0] };
     expect(one).toMatchObject({
@@ -339,27 +343,27 @@ describe('a roll-back', () => {
     });
     const other = recoveryStep(running('ReadOnly', [closed(0), closed(1)], back));
     expect(other).toMatchObject({ state: 'ReadOnly', call: undo(0, 1) });
-    expect(other.message).toBe('rolling back: c-0, c-1 get back what they held');
+    expect(other.message).toBe('rolling back: restoring the previous data on c-0, c-1');
   });
 
-  it('waits for whoever does not answer', () => {
+  it('waits for an unresponsive survivor', () => {
     const step = recoveryStep(running('ReadOnly', [committed(0), undefined], back));
     expect(step).toMatchObject({ state: 'ReadOnly', call: undefined });
     expect(step.message).toMatch(/^rolling back: waiting for c-1, which must be closed too/);
   });
 
-  it('opens one that was only prepared first: a closed one tells meanwhile where it goes', () => {
+  it('reverts a prepared survivor first, while the closed one still marks the rollback', () => {
     const step = recoveryStep(running('Resetting', [closed(0), prepared(1)], back));
     expect(step).toMatchObject({ state: 'ReadOnly', call: undo(1) });
   });
 
-  it('goes on once a disk is closed, whatever is asked for then', () => {
+  it('continues once a disk is closed, even if the resolution changes', () => {
     const look = running('ReadOnly', [closed(0), diskReport(1)]);
     const step = recoveryStep({ ...look, spec: approved({ resolution: 'Reopen' }) });
     expect(step.call).toEqual(undo(0));
   });
 
-  it('takes with it those that were turned away by the new history alone', () => {
+  it('readmits only the members that the new lineage superseded', () => {
     const other = diskReport(3, { supersededBy: `${LINEAGE}.${OTHER_HASH}` });
     const inventory = inventoryOf([closed(0), closed(1), superseded, other]);
     expect(recoveryStep(running('ReadOnly', [], { ...back, inventory })).call).toEqual(
@@ -371,27 +375,27 @@ describe('a roll-back', () => {
   });
 
   it.each(['Verifying', 'ReadOnly', 'Resetting'] as const)(
-    'is done when all are back: %s',
+    'is complete when all survivors are restored: %s',
     (state) => {
       const step = recoveryStep(running(state, [diskReport(0), diskReport(1)], back));
       expect(step).toMatchObject({ state: 'RolledBack', call: undefined, finished: true });
       expect(step.message).toBe(
-        `history ${LINEAGE} is in force again on c-0, c-1, as plan ${HASH} found it; if a majority is still missing, a new recovery makes a new plan`,
+        `lineage ${LINEAGE} is active again on c-0, c-1, as it was before plan ${HASH}; if the majority is still missing, create a new recovery`,
       );
     },
   );
 
   it.each<{ what: string; state: RecoveryState; disks: readonly DiskReport[] }>([
-    { what: 'seen on a disk', state: 'ReadOnly', disks: [reopened(0), committed(1)] },
-    { what: 'noted', state: 'Reopened', disks: [committed(0), committed(1)] },
-  ])('is refused after a reopening that is $what', ({ state, disks }) => {
+    { what: 'shown by a disk', state: 'ReadOnly', disks: [reopened(0), committed(1)] },
+    { what: 'recorded in the status', state: 'Reopened', disks: [committed(0), committed(1)] },
+  ])('is rejected after a reopen that is $what', ({ state, disks }) => {
     const step = recoveryStep(running(state, disks, back));
     expect(step).toMatchObject({ state: 'Reopened', call: { type: 'reopen' } });
-    expect(step.message).toMatch(/; too late for RollBack: writes may have been taken$/);
+    expect(step.message).toMatch(/; too late for RollBack: writes may have been accepted$/);
   });
 });
 
-describe('a group that takes writes again', () => {
+describe('a reopened group', () => {
   const both = [reopened(0), reopened(1)];
   const joined = inventoryOf([...both, reopened(2)]);
   const whole = groupOf(NEW_LINEAGE, [0, 1, 2]);
@@ -402,32 +406,32 @@ describe('a group that takes writes again', () => {
     expect(step.message).toBe('waiting for c-1, which may still have to be reopened');
   });
 
-  it('gets its size again', () => {
+  it('grows back to its desired size', () => {
     const group = groupOf(NEW_LINEAGE, [0, 1]);
     const step = recoveryStep(running('Reopened', both, { group }));
     expect(step).toMatchObject({ state: 'Rejoining', finished: false });
-    expect(step.message).toBe('2 of 3 members take part; the others join anew, one by one');
+    expect(step.message).toBe('2 of 3 members are participating; the others rejoin one at a time');
     const last = recoveryStep(running('Rejoining', [], { group: whole, inventory: joined }));
     expect(last).toMatchObject({ state: 'Completed', finished: true });
-    expect(last.message).toBe(`3 members take part in history ${NEW_LINEAGE}`);
+    expect(last.message).toBe(`3 members are participating in lineage ${NEW_LINEAGE}`);
   });
 
-  it('is not complete while a voter is not seen to be whole', () => {
+  it('is not complete while a voter has no disk report', () => {
     const inventory = inventoryOf([...both, undefined]);
     const step = recoveryStep(running('Rejoining', [], { group: whole, inventory }));
     expect(step.state).toBe('Rejoining');
   });
 
-  it('leaves it to a new recovery when its majority is lost again', () => {
+  it('fails the recovery when it loses its majority again', () => {
     const look = running('Rejoining', both);
     expect(recoveryStep(look)).toMatchObject({ state: 'Failed', finished: true });
     const cluster = clusterSeen({ noLeaderForMs: 14_000 });
     expect(recoveryStep({ ...look, cluster })).toMatchObject({ state: 'Rejoining' });
   });
 
-  it('says what to do with one that was closed meanwhile', () => {
+  it('reports the remedy for a survivor that was closed in the meantime', () => {
     const step = recoveryStep(running('Reopened', [reopened(0), closed(1)]));
     expect(step).toMatchObject({ state: 'Failed', call: undefined });
-    expect(step.message).toMatch(/^c-1 was closed while others may have taken writes/);
+    expect(step.message).toMatch(/^c-1 was closed while other survivors may have accepted writes/);
   });
 });

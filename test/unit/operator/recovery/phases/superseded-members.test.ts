@@ -15,7 +15,7 @@ import {
 const EMPTY = { joined: false, lineage: '', lastLog: { term: 0, index: 0 } };
 const RECOVERIES = [{ status: { plan: planOf(2) } }, {}];
 
-/** The first two are the survivors of the plan. */
+/** Returns an inventory of five members, of which the first two are the survivors of the plan. */
 function membersWith(second: DiskReport | undefined) {
   const turnedAway = { supersededBy: NEW_LINEAGE };
   const other = { supersededBy: 'root.abcdef' };
@@ -28,32 +28,32 @@ function membersWith(second: DiskReport | undefined) {
   ]);
 }
 
-describe('a member that a plan has turned away', () => {
-  it('is opened again once all survivors are back in the old history', () => {
+describe('a member that a plan has superseded', () => {
+  it('is readmitted once all survivors are back in the old lineage', () => {
     const call = turnedAwayCall(RECOVERIES, membersWith(diskReport(1)));
     expect(call).toEqual({ type: 'undo', planHash: HASH, members: [2, 3] });
   });
 
   it.each([
-    ['takes writes in the new one', reopened(1)],
-    ['is in the new one', inReset(1, 'COMMITTED')],
-    ['may go over again', inReset(1, 'PREPARED')],
-    ['does not answer', undefined],
-  ])('stays away while a survivor %s', (_, second) => {
+    ['accepts writes in the new lineage', reopened(1)],
+    ['is in the new lineage', inReset(1, 'COMMITTED')],
+    ['is prepared again', inReset(1, 'PREPARED')],
+    ['is unresponsive', undefined],
+  ])('stays superseded while a survivor %s', (_, second) => {
     expect(turnedAwayCall(RECOVERIES, membersWith(second))).toBeUndefined();
   });
 
   it.each([
-    ['its disk is gone', undefined],
-    ['an empty disk is in its place', diskReport(1, EMPTY)],
-  ])('is opened again after a roll-back when of a survivor %s', (_, second) => {
+    ['has lost its disk', undefined],
+    ['has an empty disk', diskReport(1, EMPTY)],
+  ])('is readmitted after a rollback when a survivor %s', (_, second) => {
     const rolledBack = [{ status: { plan: planOf(2), state: 'RolledBack' as const } }];
     const call = turnedAwayCall(rolledBack, membersWith(second));
     expect(call).toEqual({ type: 'undo', planHash: HASH, members: [2, 3] });
     expect(turnedAwayCall(RECOVERIES, membersWith(second))).toBeUndefined();
   });
 
-  it('stays away after a roll-back while a survivor may still be in the new history', () => {
+  it('stays superseded after a rollback while a survivor may still be in the new lineage', () => {
     const rolledBack = [{ status: { plan: planOf(2), state: 'RolledBack' as const } }];
     const { members, ...inventory } = membersWith(undefined);
     const claim = { uid: 'u', bound: true, lost: false, quarantined: false, deleting: false };
@@ -62,13 +62,13 @@ describe('a member that a plan has turned away', () => {
     expect(turnedAwayCall(rolledBack, membersWith(reopened(1)))).toBeUndefined();
   });
 
-  it('stays away when others go on in the new history, and a survivor has an old copy of its volume', () => {
+  it('stays superseded when the new lineage continues and a survivor has an old volume copy', () => {
     const old = diskReport(0, { supersededBy: NEW_LINEAGE });
     const members = inventoryOf([old, reopened(1), reopened(2)]);
     expect(turnedAwayCall([{ status: { plan: planOf(1) } }], members)).toBeUndefined();
   });
 
-  it('stays away when the history that the plan went back to is not in force any more', () => {
+  it('stays superseded when the lineage that the rollback restored is no longer active', () => {
     const rolledBack = [{ status: { plan: planOf(2), state: 'RolledBack' as const } }];
     for (const second of [undefined, diskReport(1)]) {
       for (const lineage of [NEW_LINEAGE, `root.${OTHER_HASH}`]) {
@@ -78,7 +78,7 @@ describe('a member that a plan has turned away', () => {
     }
   });
 
-  it('stays away when nobody knows of the plan', () => {
+  it('stays superseded when no recovery has the plan', () => {
     expect(turnedAwayCall([], membersWith(diskReport(1)))).toBeUndefined();
   });
 });

@@ -21,7 +21,7 @@ import {
 const specOf = (more: Partial<RecoverySpec> = {}): RecoverySpec =>
   recoverySpecSchema.parse({ clusterName: 'c', ...more });
 
-/** Member 0 was read; the others are as said. */
+/** Returns an inventory in which member 0 is readable and the others are as given. */
 function withOthers(...others: readonly Partial<SeenMember>[]): Inventory {
   const inventory = inventoryOf([diskReport(0), undefined, undefined]);
   const members = inventory.members.map((member) => ({
@@ -43,7 +43,7 @@ const pod = {
   trouble: undefined,
 };
 
-/** Its disk is there and its node is not heard. */
+/** A member whose volume exists and whose node is not ready. */
 const SILENT: Partial<SeenMember> = { claim, pod: { ...pod, nodeReady: false } };
 const STARTING: Partial<SeenMember> = { claim };
 const LOST: Partial<SeenMember> = {};
@@ -56,8 +56,14 @@ const SUPERSEDED: Partial<SeenMember> = {
   report: diskReport(1, { supersededBy: 'root.abcdef01' }),
 };
 
-const pending = { ...pod, node: undefined, running: false, hasRun: false, trouble: 'no room' };
-/** Its pod cannot run; what a reader found on its volume. */
+const pending = {
+  ...pod,
+  node: undefined,
+  running: false,
+  hasRun: false,
+  trouble: 'not enough CPU',
+};
+/** A member whose pod cannot run and whose volume was read by a reader Job. */
 const offline = (more: Parameters<typeof diskReport>[1] = {}): Partial<SeenMember> => ({
   claim,
   pod: pending,
@@ -82,14 +88,14 @@ describe('a member', () => {
     ['Starting', { claim, pod: { ...pod, running: false, trouble: 'ImagePull' } }, false],
     ['Starting', { claim, pod: { ...pod, nodeGone: true } }, false],
     ['Lost', { claim: { ...claim, lost: true }, pod: { ...pod, nodeGone: true } }, true],
-    // Made anew after a person deleted the claim of a lost disk.
+    // The claim was recreated after an administrator deleted the claim of a lost disk.
     ['Lost', { claim: { ...claim, bound: false }, pod: { ...pod, node: undefined } }, true],
     ['Silent', { claim: { ...claim, lost: true }, pod: { ...pod, nodeReady: false } }, false],
     ['Starting', offline(), false],
-    // A server that Kubernetes has lost sight of may still write there.
+    // A server that Kubernetes has lost track of may still write to the volume.
     ['Corrupt', offline({ damage: 'a checksum' }), false],
     ['Superseded', offline({ supersededBy: 'root.abcdef01' }), true],
-  ] as const)('is %s by what is seen of it', (state, seen, fenced) => {
+  ] as const)('is classified as %s', (state, seen, fenced) => {
     const { replicas } = assess(withOthers(seen), specOf());
     expect(replicas[1]).toMatchObject({ state, fenced });
   });
@@ -102,12 +108,12 @@ it('warns of a survivor whose volume claim is being deleted', () => {
   );
   const plan = planFrom(assess({ ...inventory, members: leaving }, specOf()));
   expect(plan.losslessAlternatives).toContain(
-    'copy the volume of c-0 now: its volume claim is being deleted, and ends with its pod',
+    'copy the volume of c-0 now: its volume claim is being deleted and will be removed with its pod',
   );
 });
 
 describe('a plan', () => {
-  it('needs no word beyond its approval when the other disks are certainly gone', () => {
+  it('needs only an approval when the other disks are certainly gone', () => {
     const plan = planFrom(assess(withOthers(LOST, EMPTY), specOf()));
     expect(plan).toMatchObject({
       survivors: ['c-0'],
@@ -120,7 +126,7 @@ describe('a plan', () => {
     });
   });
 
-  it('is not made while a disk that may hold more was not read and not given up by name', () => {
+  it('is not created while an unread disk is missing from acceptMissing', () => {
     for (const other of [SILENT, STARTING, DAMAGED]) {
       const inventory = withOthers(other, LOST);
       const { outcome } = assess(inventory, specOf());
@@ -131,14 +137,14 @@ describe('a plan', () => {
     }
   });
 
-  it('does not give up in silence what a member holds that a history turned away which is not in force', () => {
+  it('needs acceptMissing for newer data on a member that an inactive lineage superseded', () => {
     const supersededBy = 'root.abcdef01';
     const lastLog = { term: 3, index: 120 };
     const more = withOthers({ report: diskReport(1, { supersededBy, lastLog }) }, LOST);
     expect(assess(more, specOf()).outcome).toMatchObject({
       type: 'incomplete',
       message: expect.stringContaining(
-        'the log of c-1 ends at 3/120, 20 entries beyond that of c-0',
+        'the log of c-1 ends at 3/120, 20 entries ahead of that of c-0',
       ),
     });
     const plan = planFrom(assess(more, specOf({ acceptMissing: ['c-1'] })));
@@ -149,24 +155,24 @@ describe('a plan', () => {
     expect(planFrom(assess(same, specOf())).needsAcceptMissing).toEqual([]);
   });
 
-  it('tells that a disk whose pod cannot run holds nothing more, which is waited for all the same', () => {
+  it('reports that an offline volume holds no newer data, but still needs acceptMissing', () => {
     const inventory = withOthers(offline(), LOST);
     expect(assess(inventory, specOf()).outcome).toMatchObject({
       type: 'incomplete',
-      message: expect.stringContaining('the log of c-1 ends at 3/100, not beyond that of c-0'),
+      message: expect.stringContaining('the log of c-1 ends at 3/100, not ahead of that of c-0'),
     });
     const plan = planFrom(assess(inventory, specOf({ acceptMissing: ['c-1'] })));
     expect(plan).toMatchObject({ survivors: ['c-0'], needsAcceptMissing: ['c-1'] });
-    // Two of three disks were read: whatever was acknowledged is on one of them.
+    // Two of three disks were read, so every acknowledged write is on one of them.
     expect(plan.kept.what).toBe('Everything');
     expect(plan.losslessAlternatives[0]).toMatch(
-      /wait for c-1, or mend what keeps its pod from running: no room; its volume was read/,
+      /wait for c-1, or fix what keeps its pod from running: not enough CPU; its volume was read/,
     );
   });
 
-  it('tells how much more a disk holds whose pod cannot run, before and after it is given up', () => {
+  it('reports how far an offline volume is ahead, before and after it is given up', () => {
     const inventory = withOthers(offline({ lastLog: { term: 3, index: 120 } }), LOST);
-    const more = 'the log of c-1 ends at 3/120, 20 entries beyond that of c-0';
+    const more = 'the log of c-1 ends at 3/120, 20 entries ahead of that of c-0';
     const { outcome, replicas } = assess(inventory, specOf());
     expect(outcome).toMatchObject({ type: 'incomplete', message: expect.stringContaining(more) });
     expect(replicas[1]?.lastLog).toEqual({ term: 3, index: 120 });
@@ -176,15 +182,15 @@ describe('a plan', () => {
   });
 
   it.each([
-    [{ type: 'underWay' }, 'its volume is being read'],
+    [{ type: 'inProgress' }, 'its volume is being read'],
     [{ type: 'failed', message: 'no image' }, 'its volume could not be read: no image'],
-  ] as const)('says that of a volume nothing is known yet: %j', (volume, text) => {
+  ] as const)('reports a volume reading without a result: %j', (volume, text) => {
     const inventory = withOthers({ claim, pod: pending, volume }, LOST);
     const { outcome } = assess(inventory, specOf());
     expect(outcome).toMatchObject({ type: 'incomplete', message: expect.stringContaining(text) });
   });
 
-  it('names those that could still be a majority of the old group, and only then', () => {
+  it('lists unfenced members only if they could be a majority of the old group', () => {
     const both = specOf({ acceptMissing: ['c-1', 'c-2'] });
     expect(planFrom(assess(withOthers(SILENT, SILENT), both)).needsAcceptUnfenced).toEqual([
       'c-1',
@@ -193,7 +199,7 @@ describe('a plan', () => {
     expect(planFrom(assess(withOthers(SILENT, LOST), both)).needsAcceptUnfenced).toEqual([]);
   });
 
-  it('fears the new half of a joint configuration alone, which may have left the old one', () => {
+  it('lists the new half of a joint configuration as unfenced, as it may have continued alone', () => {
     const joint = diskReport(0, { voters: [1, 2], outgoing: [0, 1, 2] });
     const inventory = { ...withOthers(SILENT, SILENT) };
     const members = inventory.members.map((one) =>
@@ -205,7 +211,7 @@ describe('a plan', () => {
     expect(plan.kept.what).not.toBe('Everything');
   });
 
-  it('names those that may be a majority since others were scaled away that never heard of it', () => {
+  it('lists unfenced members that may be a majority after a scale-down unknown to the survivors', () => {
     const voters = [0, 1, 2, 3, 4];
     const read = (ordinal: number) => ({ report: diskReport(ordinal, { voters }) });
     const seen = inventoryOf(voters.map(() => undefined));
@@ -221,7 +227,7 @@ describe('a plan', () => {
     expect(unfenced(5)).toEqual([]);
   });
 
-  it('gives up a newcomer that holds more than the survivor only by name', () => {
+  it('needs acceptMissing for a new member whose log is ahead of the survivor', () => {
     const seen = withOthers(LOST, LOST);
     const report = diskReport(3, { lastLog: { term: 3, index: 150 } });
     const newcomer = { ...seenMember(3, report), votes: false };
@@ -231,17 +237,17 @@ describe('a plan', () => {
     const plan = planFrom(
       assess({ ...seen, configurationIndex: 1, members }, specOf({ acceptMissing: ['c-3'] })),
     );
-    expect(plan.loss).toContain('the log of c-3 ends at 3/150, 50 entries beyond that of c-0');
+    expect(plan.loss).toContain('the log of c-3 ends at 3/150, 50 entries ahead of that of c-0');
   });
 
-  it('is not made of a disk whose member had been voted out when the cluster was last well', () => {
+  it('does not use a member that had been removed when the cluster was last healthy', () => {
     const inventory = withOthers(LOST, LOST);
     const members = inventory.members.map((one) => ({ ...one, votes: one.ordinal !== 0 }));
     const { outcome } = assess({ ...inventory, members, configurationIndex: 2 }, specOf());
     expect(outcome).toMatchObject({ type: 'incomplete' });
   });
 
-  it('is not needed where a majority can be read', () => {
+  it('is not needed when a majority is readable', () => {
     const inventory = inventoryOf([diskReport(0), diskReport(1), undefined]);
     expect(assess(inventory, specOf()).outcome.type).toBe('notNeeded');
   });
@@ -249,14 +255,18 @@ describe('a plan', () => {
   it.each([
     ['c-1', LOST, /c-1 cannot be a survivor: it is Lost/],
     ['c-1', DAMAGED, /c-1 cannot be a survivor: it is Corrupt: a checksum/],
-    ['c-1', offline(), /c-1 cannot be a survivor: it is Starting: no room; its volume was read/],
+    [
+      'c-1',
+      offline(),
+      /c-1 cannot be a survivor: it is Starting: not enough CPU; its volume was read/,
+    ],
     ['c-7', LOST, /c-7 cannot be a survivor: there is no such member/],
-  ] as const)('is refused for the survivor %s that cannot be one', (name, seen, message) => {
+  ] as const)('is rejected for the unusable survivor %s', (name, seen, message) => {
     const { outcome } = assess(withOthers(seen, LOST), specOf({ survivors: [name] }));
-    expect(outcome).toMatchObject({ type: 'refused', message: expect.stringMatching(message) });
+    expect(outcome).toMatchObject({ type: 'rejected', message: expect.stringMatching(message) });
   });
 
-  it('goes on with the log that is the most up to date, and gives up a longer one only by name', () => {
+  it('keeps the most up-to-date log, and needs acceptMissing to give it up', () => {
     const reports = [
       diskReport(0, { lastLog: { term: 2, index: 300 } }),
       diskReport(1, { lastLog: { term: 3, index: 7 }, commitIndex: 5 }),
@@ -270,12 +280,12 @@ describe('a plan', () => {
     expect(planFrom(assess(inventory, spec)).needsAcceptMissing).toEqual(['c-1']);
   });
 
-  it('tells first what loses nothing', () => {
+  it('lists the lossless alternatives', () => {
     const spec = specOf({ acceptMissing: ['c-1', 'c-2'] });
     const { losslessAlternatives } = planFrom(assess(withOthers(SILENT, LOST), spec));
     expect(losslessAlternatives).toEqual([
-      expect.stringMatching(/^bring c-1 back: .* node n, which is not heard/),
-      expect.stringMatching(/^bring the volume of c-2 back, or a copy made after its last write/),
+      expect.stringMatching(/^bring c-1 back: .* node n, which is not ready/),
+      expect.stringMatching(/^restore the volume of c-2, or a copy taken after its last write/),
     ]);
   });
 });
@@ -289,12 +299,12 @@ describe('the hash of a plan', () => {
     members: base.members.map((one) => (one.ordinal === ordinal ? { ...one, ...change } : one)),
   });
 
-  it('stays while only time, pods and commit indexes move', () => {
+  it('is stable when only the time, pods and commit indexes change', () => {
     const moved = changed(0, { report: diskReport(0, { commitIndex: 99 }), pod });
     expect(hashOf({ ...moved, now: '2026-05-01T10:05:00Z' })).toBe(hashOf(base));
   });
 
-  it('is another one when less is promised', () => {
+  it('changes when the loss guarantee is weaker', () => {
     const watermark = { lineage: 'root', term: 3, commitIndex: 100, observedAt: NOW };
     const accept = specOf({ acceptMissing: ['c-1', 'c-2'] });
     const planWith = (second: Partial<SeenMember>) =>
@@ -307,7 +317,7 @@ describe('the hash of a plan', () => {
     expect(all.hash).not.toBe(some.hash);
   });
 
-  it('stays when one of several survivors restarts, and forgets how much is committed', () => {
+  it('is stable when a survivor restarts and loses its commit index', () => {
     const voters = [0, 1, 2, 3, 4];
     const hashWith = (commitIndex: number): string => {
       const disks = [commitIndex, 100].map((known, ordinal) =>
@@ -328,9 +338,9 @@ describe('the hash of a plan', () => {
     ],
     ['the disk of a survivor', changed(0, { report: diskReport(0, { incarnation: 'another' }) })],
     ['the term of a survivor', changed(0, { report: diskReport(0, { term: 9 }) })],
-    ['what is known of another', changed(1, { claim: undefined, pod: undefined })],
-    ['the cluster', { ...base, clusterID: 'id', watermark: watermarkAt(50) }],
-  ])('is another when %s is', (_, inventory) => {
+    ['the state of another member', changed(1, { claim: undefined, pod: undefined })],
+    ['the watermark', { ...base, clusterID: 'id', watermark: watermarkAt(50) }],
+  ])('changes with %s', (_, inventory) => {
     expect(hashOf(inventory)).not.toBe(hashOf(base));
   });
 });
@@ -348,7 +358,7 @@ describe('an approval', () => {
     acceptUnfenced: ['c-2'],
   };
 
-  it('counts for this plan, with all that it needs, in time and guarded', () => {
+  it('is valid with the right hash and acceptances, before expiry and with the guard', () => {
     expect(
       approvalRefusal({ spec: specOf(approval), plan, now, unguarded: undefined }),
     ).toBeUndefined();
@@ -360,7 +370,7 @@ describe('an approval', () => {
     ['NotAccepted', { ...approval, acceptMissing: [] }, now, undefined],
     ['NotAccepted', { ...approval, acceptUnfenced: [] }, now, undefined],
     ['ApprovalUnguarded', approval, now, 'no policy'],
-  ] as const)('does not count for %s', (reason, more, at, unguarded) => {
+  ] as const)('is rejected as %s', (reason, more, at, unguarded) => {
     const { acceptMissing, acceptUnfenced } = more;
     const spec = specOf({
       ...more,

@@ -32,15 +32,15 @@ const step: fc.Arbitrary<RaftStep> = fc.oneof(
     to: fc.nat(4),
     upTo: fc.constant('all' as const),
   }),
-  fc.record({ type: fc.constant('note' as const) }),
+  fc.record({ type: fc.constant('recordWatermark' as const) }),
 );
 
 const loss = fc.record({
   size: fc.constantFrom(...SIZES),
   steps: fc.array(step, { minLength: 5, maxLength: 60 }),
-  /** A bit for each member whose disk is there. */
+  /** Bit mask of the members whose disks are available. */
   there: fc.nat(31),
-  /** A bit for each of these that a person wants to go on with; none: all. */
+  /** Bit mask of those that the administrator chooses as survivors; no bit set means all. */
   wanted: fc.nat(31),
 });
 
@@ -63,14 +63,14 @@ function lostOf(history: RaftHistory, there: number): Inventory {
   };
 }
 
-/** The committed entries that are not in the log which a plan goes on with. */
+/** Returns the indexes of committed entries that are missing from the log that a plan keeps. */
 function missing({ members, committed }: RaftHistory, plan: RecoveryPlan['leader']): number[] {
   const log = members.find((_, at) => nameOf(at) === plan)?.log ?? [];
   return committed.flatMap((term, at) => (log[at] === term ? [] : [at + 1]));
 }
 
-describe('what a plan says is kept', () => {
-  it('is in the log that the group goes on with, whatever the group did before', () => {
+describe('the data that a plan guarantees to keep', () => {
+  it('is in the kept log for any earlier Raft execution', () => {
     let plans = 0;
     let losses = 0;
     const property = fc.property(loss, ({ size, steps, there, wanted }) => {
@@ -89,7 +89,7 @@ describe('what a plan says is kept', () => {
       if (kept.what === 'UpTo') expect(gone.filter((at) => at <= (kept.index ?? 0))).toEqual([]);
     });
     fc.assert(property, { numRuns: 20_000, seed: 7 });
-    // Otherwise nothing was proved.
+    // Guard against a vacuous property.
     expect(plans).toBeGreaterThan(5_000);
     expect(losses).toBeGreaterThan(200);
   });
@@ -99,7 +99,7 @@ describe('what a plan says is kept', () => {
     { what: '3 to 1', voters: [0], outgoing: [0, 1, 2], others: [] },
     { what: '3 to 5', voters: [0, 1, 2, 3, 4], outgoing: [0, 1, 2], others: [3, 4] },
   ])(
-    'is not everything by the word of a leader that was cut off while it went from $what',
+    'is not Everything based on a leader that was partitioned during a change from $what',
     ({ voters, outgoing, others }) => {
       const lastLog = { term: 5, index: 101 };
       const cutOff = { term: 5, lastLog, commitIndex: 100, configurationIndex: 101 };
@@ -109,7 +109,7 @@ describe('what a plan says is kept', () => {
           : undefined,
       );
       const found = inventoryOf(reports);
-      // The others have elected a leader since, and went on with three.
+      // The other members have since elected a leader and continued with three voters.
       const members = found.members.map((one) => ({ ...one, votes: one.ordinal < 3 }));
       const names = members.map(({ name }) => name);
       const spec = recoverySpecSchema.parse({ clusterName: 'c', acceptMissing: names });
@@ -119,14 +119,14 @@ describe('what a plan says is kept', () => {
     },
   );
 
-  it('is not everything when half of an even group is there: the rest may have gone on with one more', () => {
+  it('is not Everything with half of an even group, as the rest may have added a member', () => {
     const all = (letters: readonly number[]): RaftStep[] =>
       letters.map((to) => ({ type: 'replicate', to, upTo: 'all' }));
     const history = playRaft(4, [
       { type: 'elect', candidate: 0, voters: 3 },
       { type: 'append', entries: 5 },
       ...all([1, 2, 3]),
-      { type: 'note' },
+      { type: 'recordWatermark' },
       { type: 'append', entries: 2 },
       ...all([1, 2]),
     ]);

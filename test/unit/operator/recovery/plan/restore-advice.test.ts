@@ -12,18 +12,18 @@ const pod = {
   hasRun: true,
   trouble: undefined,
 };
-/** Of two members that do not answer the node of the second one is not heard. */
+/** Two unresponsive members, of which the second is on a node that is not ready. */
 const inventory = {
   ...rest,
   members: members.map((one) => ({ ...one, pod: { ...pod, nodeReady: one.ordinal === 0 } })),
 };
 
-it('never speaks of deleting the volume of a member that only starts again', () => {
-  expect(howToBringBack(inventory, [{ name: 'c-0' }])).toBe('it starts again by itself');
+it('does not mention deleting the volume of a member that is only restarting', () => {
+  expect(howToBringBack(inventory, [{ name: 'c-0' }])).toBe('it will restart automatically');
 });
 
-it('names those that somebody has to bring back', () => {
+it('names the members that an administrator must bring back', () => {
   expect(howToBringBack(inventory, [{ name: 'c-0' }, { name: 'c-1' }])).toBe(
-    'bring c-1 back; only if a disk is destroyed, delete its volume claim',
+    'bring c-1 back; delete a volume claim only if its disk is destroyed',
   );
 });
