@@ -351,19 +351,23 @@ describe("the operator's check of the approval policy", () => {
     const older = await create(server.editor, {});
     await server.admin.delete(ADMISSION_POLICIES, key);
     await server.putPolicies();
-    await expect(unguarded(older)).resolves.toContain('make another recovery');
+    await expect(unguarded(older)).resolves.toContain('create a new recovery');
     await eventually('a recovery is newer than the policies', async () => {
       return (await unguarded(await create(server.editor, {}))) === undefined;
     });
   });
 
   it.each<[string, () => Promise<unknown>, string]>([
-    ['a missing policy', () => server.admin.delete(ADMISSION_POLICIES, key), 'there is no'],
-    ['a missing binding', () => server.admin.delete(ADMISSION_POLICY_BINDINGS, key), 'there is no'],
+    ['a missing policy', () => server.admin.delete(ADMISSION_POLICIES, key), 'does not exist'],
+    [
+      'a missing binding',
+      () => server.admin.delete(ADMISSION_POLICY_BINDINGS, key),
+      'does not exist',
+    ],
     [
       'a binding that only warns',
       () => patchSpec(ADMISSION_POLICY_BINDINGS, { validationActions: ['Warn'] }),
-      'another validationActions',
+      'differs from this version in validationActions',
     ],
     [
       'a policy that exempts a user',
@@ -371,7 +375,7 @@ describe("the operator's check of the approval policy", () => {
         patchSpec(ADMISSION_POLICIES, {
           matchConditions: [{ name: 'some', expression: "request.userInfo.username != 'eve'" }],
         }),
-      'another matchConditions',
+      'differs from this version in matchConditions',
     ],
   ])('detects %s', async (_, weaken, expected) => {
     await weaken();
@@ -382,7 +386,7 @@ describe("the operator's check of the approval policy", () => {
   it('reports that it lacks permission to read the policy', async () => {
     const recovery = await create(server.editor, {});
     const why = await unguarded(recovery, server.operatorOfOneNamespace);
-    expect(why).toContain('the operator may not look whether approvals are guarded');
+    expect(why).toContain('the operator has no permission to read the approval guard policy');
     expect(why).toContain('--approvals-guarded-elsewhere');
   });
 });
