@@ -35,7 +35,11 @@ const COMPLETED: Readonly<Record<RecoveryState, ReasonOf<'Completed'>>> = {
 };
 
 const CARRIED_OUT: ReadonlySet<ReasonOf<'Completed'>> = new Set([
-  ...(['Running', 'ReadOnly', 'Rejoining', 'Completed', 'RolledBack'] as const),
+  'Running',
+  'ReadOnly',
+  'Rejoining',
+  'Completed',
+  'RolledBack',
 ]);
 
 /** Returns a recovery's conditions, following the Kubernetes API conventions. */

@@ -18,7 +18,7 @@ export type Told = {
 
 /** An event with either the current fields or the deprecated ones that older components write. */
 type AnyEvent = KubernetesObject &
-  Partial<Pick<EventObject, 'type' | 'reason' | 'recordWatermark' | 'regarding' | 'series'>> & {
+  Partial<Pick<EventObject, 'type' | 'reason' | 'note' | 'regarding' | 'series'>> & {
     /** Null in events that use the deprecated fields. */
     readonly eventTime?: string | null;
     readonly deprecatedLastTimestamp?: string;

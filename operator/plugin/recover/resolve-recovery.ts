@@ -25,8 +25,14 @@ type Resolution = {
 };
 
 const BEFORE_RESET: readonly RecoveryState[] = [
-  ...(['Detected', 'Inventory', 'Incomplete', 'Planned', 'Stale'] as const),
-  ...(['Approved', 'Fencing', 'SafetyCopy'] as const),
+  'Detected',
+  'Inventory',
+  'Incomplete',
+  'Planned',
+  'Stale',
+  'Approved',
+  'Fencing',
+  'SafetyCopy',
 ];
 
 /** The resolutions with which an administrator ends a recovery, by subcommand. */

@@ -23,8 +23,14 @@ const FINAL_STATES: ReadonlySet<RecoveryState> = new Set([
 
 /** States in which the approval has been validated and the plan is being executed. */
 const APPROVED_STATES: ReadonlySet<RecoveryState> = new Set([
-  ...(['Approved', 'Fencing', 'SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'] as const),
-  ...(['Reopened', 'Rejoining'] as const),
+  'Approved',
+  'Fencing',
+  'SafetyCopy',
+  'Resetting',
+  'Verifying',
+  'ReadOnly',
+  'Reopened',
+  'Rejoining',
 ]);
 
 export function isFinal(state: RecoveryState | undefined): boolean {

@@ -258,7 +258,11 @@ export class FakeApiServer implements KubernetesApi {
   }
 
   /** Makes `object` what is stored, status included, whatever was there: as others would. */
-  put(type: ResourceType, object: KubernetesObject, manager = 'put'): KubernetesObject {
+  put(
+    type: ResourceType,
+    object: KubernetesObject & { readonly spec?: unknown; readonly status?: unknown },
+    manager = 'put',
+  ): KubernetesObject {
     const stored = this.#find(type, object.metadata);
     const ownership = stored?.ownership.clone() ?? new FieldOwnership();
     ownership.changed(stored?.object ?? {}, object, manager);

@@ -49,7 +49,7 @@ export class FakeWorkloads {
     if (set === undefined) return;
     const seen = { observedGeneration: set.metadata.generation ?? 0, updateRevision: 'r1' };
     const status = { ...set.status, ...seen };
-    api.put(STATEFUL_SETS, { ...set, status } as KubernetesObject, 'controller');
+    api.put(STATEFUL_SETS, { ...set, status }, 'controller');
     this.#runAll(api, set);
     this.#end(api, set);
   }
@@ -111,9 +111,10 @@ function grow(api: FakeApiServer, key: ObjectKey): void {
 
 /** Converts `stringData` to base64 `data`, as the API server does. */
 function encodeSecret(api: FakeApiServer, key: ObjectKey): void {
-  type Secret = KubernetesObject & { readonly stringData?: Readonly<Record<string, string>> };
+  type Entries = Readonly<Record<string, string>>;
+  type Secret = KubernetesObject & { readonly stringData?: Entries; readonly data?: Entries };
   const { stringData = {}, ...secret } = api.peek<Secret>(SECRETS, key) ?? { metadata: key };
   const data = Object.entries(stringData).map(([name, text]) => [name, btoa(text)] as const);
-  const encoded: Secret = { ...secret, ...{ data: Object.fromEntries(data) } };
+  const encoded: Secret = { ...secret, data: Object.fromEntries(data) };
   api.put(SECRETS, encoded, 'server');
 }

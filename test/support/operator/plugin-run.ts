@@ -80,7 +80,7 @@ export class PluginRun {
   breakPod(name: string, status: PodObject['status']): void {
     this.down.add(name);
     const pod = this.#pod(name);
-    this.kubernetes.api.put(PODS, { ...pod, ...{ status } });
+    this.kubernetes.api.put(PODS, { ...pod, status });
   }
 
   /** Runs `kubectl atomic` with these arguments. */
@@ -130,10 +130,14 @@ export class PluginRun {
     };
     const connect = ({ namespace = NAMESPACE }): PluginPorts => this.#ports(namespace);
     const ended = runPlugin(argv, { terminal, connect, version: '1.0.0' }).then(() => ({
-      ...{ out: out.join('\n'), err: err.join('\n'), code, screens },
+      out: out.join('\n'),
+      err: err.join('\n'),
+      code,
+      screens,
     }));
     return {
-      ...{ ended, out },
+      ended,
+      out,
       stop: () => {
         stopping.abort();
       },
@@ -176,7 +180,9 @@ export class PluginRun {
           const close = () => Promise.resolve();
           return Promise.resolve({ ...replica, [Symbol.asyncDispose]: close });
         }),
-      ...{ clock: this.clock, namespace, where: `-n ${namespace}` },
+      clock: this.clock,
+      namespace,
+      where: `-n ${namespace}`,
     };
   }
 
@@ -204,7 +210,8 @@ export class PluginRun {
       const status = await this.#statusOf(hostOf(peer));
       const seen = own.followers.find(({ peerId }) => peerId === peer);
       return {
-        ...{ peer, self: peer === own.peerId },
+        peer,
+        self: peer === own.peerId,
         role: own.peers.includes(peer) ? 'voter' : 'outsider',
         ...(status && { status: shown(status), activity: { version: status.version } }),
         ...(seen && { lastContactMs: seen.lastContactMs, installingSnapshot: false }),

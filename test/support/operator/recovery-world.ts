@@ -97,15 +97,28 @@ export type World = {
 };
 
 const FLAGS = [
-  ...(['approved', 'changed', 'oldLeader', 'rejectsPlan', 'rejoined', 'everReopened'] as const),
-];
+  'approved',
+  'changed',
+  'oldLeader',
+  'rejectsPlan',
+  'rejoined',
+  'everReopened',
+] as const;
 
 export const RESOLUTIONS = recoverySpecSchema.shape.resolution.unwrap().options;
 
 /** The states of a successful recovery, in order. */
 export const ORDER: readonly RecoveryState[] = [
-  ...(['Detected', 'Planned', 'Approved', 'Fencing', 'SafetyCopy', 'Resetting'] as const),
-  ...(['Verifying', 'ReadOnly', 'Reopened', 'Rejoining'] as const),
+  'Detected',
+  'Planned',
+  'Approved',
+  'Fencing',
+  'SafetyCopy',
+  'Resetting',
+  'Verifying',
+  'ReadOnly',
+  'Reopened',
+  'Rejoining',
 ];
 
 export function noted(

@@ -34,7 +34,8 @@ afterEach(() => run.stop());
 const jobs = (): readonly JobObject[] => run.kubernetes.api.peekAll<JobObject>(JOBS);
 const podOf = (ordinal: number): PodObject => {
   const pod = run.kubernetes.api.peek<PodObject>(PODS, {
-    ...{ namespace: 'demo', name: `c0-${String(ordinal)}` },
+    namespace: 'demo',
+    name: `c0-${String(ordinal)}`,
   });
   if (pod === undefined) throw new Error(`there is no pod ${String(ordinal)}`);
   return pod;
@@ -44,7 +45,7 @@ const podOf = (ordinal: number): PodObject => {
 function unschedule(ordinal: number): void {
   const { metadata } = podOf(ordinal);
   run.down.add(metadata.name);
-  run.kubernetes.api.put(PODS, { metadata, ...{ status: { conditions: [NO_ROOM] } } });
+  run.kubernetes.api.put(PODS, { metadata, status: { conditions: [NO_ROOM] } });
 }
 
 /** Completes every reader Job with its member's entry of `reports`. */
@@ -56,7 +57,7 @@ function finishJobs(reports: readonly string[]): void {
     const { labels } = spec?.template.metadata ?? { labels: {} };
     const pod = { namespace: 'demo', name: `${metadata.name}-x`, labels };
     const status = { phase: 'Succeeded', containerStatuses };
-    run.kubernetes.api.put(PODS, { metadata: pod, ...{ status } });
+    run.kubernetes.api.put(PODS, { metadata: pod, status });
   }
 }
 
@@ -73,7 +74,8 @@ it('reads the volumes of a majority whose pods cannot run, and uses them in the 
   await run.clock.advance(60 * SECONDS);
   expect(jobs()).toHaveLength(2);
   expect(recoveries(run)[0]?.status).toMatchObject({
-    ...{ state: 'Incomplete', message: expect.stringContaining('its volume is being read') },
+    state: 'Incomplete',
+    message: expect.stringContaining('its volume is being read'),
   });
 
   finishJobs(reports);
@@ -87,7 +89,8 @@ it('reads the volumes of a majority whose pods cannot run, and uses them in the 
   const accepting = ['recover', 'plan', 'c0', '--accept-missing=c0-1,c0-2', '-n', 'demo'];
   expect(await run.follow(accepting)).toMatchObject({ code: 0 });
   expect(recoveries(run)[0]?.status?.plan).toMatchObject({
-    ...{ survivors: ['c0-0'], kept: { what: 'Everything' } },
+    survivors: ['c0-0'],
+    kept: { what: 'Everything' },
   });
 
   // The pod has now been scheduled, so the reader must release its volume.

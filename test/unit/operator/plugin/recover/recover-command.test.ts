@@ -40,7 +40,7 @@ it('recover restores the cluster even if its status was lost with the majority',
   await run.clock.advance(SECOND_MS);
   const { api } = run.kubernetes;
   const { metadata, spec } = run.kubernetes.cluster(0) ?? { metadata: { name: 'c0' } };
-  api.put(ATOMIC_CLUSTER, { metadata, ...{ spec } });
+  api.put(ATOMIC_CLUSTER, { metadata, spec });
   await run.clock.advance(20 * SECOND_MS);
   const approved = await paste(await plan());
   expect(approved.out).toContain('ReadOnly: the cluster serves reads again');
@@ -131,7 +131,7 @@ describe('recover, when the disks of a majority are gone', () => {
       const pod = api.peek<PodObject>(PODS, { namespace: 'demo', name: 'c0-0' });
       if (pod === undefined) throw new Error('the survivor has no pod');
       const conditions = [{ type: 'Ready', status }];
-      api.put(PODS, { ...pod, ...{ status: { ...pod.status, conditions } } });
+      api.put(PODS, { ...pod, status: { ...pod.status, conditions } });
     };
 
     it('waits before it reports that reads are served', async () => {

@@ -13,7 +13,8 @@ const CLUSTER = {
     members: [0, 1, 2].map((ordinal) => ({
       name: `c-${String(ordinal)}`,
       votes: true,
-      ...({ role: 'Follower', state: 'Unreachable' } as const),
+      role: 'Follower' as const,
+      state: 'Unreachable' as const,
     })),
   },
 };

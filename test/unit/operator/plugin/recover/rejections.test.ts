@@ -36,7 +36,7 @@ function changeStatus(change: (status: NonNullable<RecoveryObject['status']>) =>
   const [recovery] = recoveries(run);
   if (recovery?.status === undefined) throw new Error('there is no recovery');
   const status = { ...recovery.status, ...change(recovery.status) };
-  run.kubernetes.api.put(ATOMIC_CLUSTER_RECOVERY, { ...recovery, ...{ status } });
+  run.kubernetes.api.put(ATOMIC_CLUSTER_RECOVERY, { ...recovery, status });
 }
 
 describe('a plan that is waiting for approval', () => {

@@ -18,8 +18,14 @@ const MINUTES = 60 * SECONDS;
 const OWNER = { apiVersion: 'v1', kind: 'AtomicCluster', name: 'c', uid: 'cluster' };
 const CLAIM = { uid: 'claim', bound: true, lost: false, quarantined: false, deleting: false };
 const PENDING: SeenPod = {
-  ...{ uid: 'pod', node: undefined, nodeGone: false, nodeReady: false, deleting: false },
-  ...{ running: false, hasRun: false, trouble: 'it cannot be scheduled' },
+  uid: 'pod',
+  node: undefined,
+  nodeGone: false,
+  nodeReady: false,
+  deleting: false,
+  running: false,
+  hasRun: false,
+  trouble: 'it cannot be scheduled',
 };
 const ON_NODE = { ...PENDING, node: 'n', nodeReady: true };
 const NO_IMAGE = { ...ON_NODE, trouble: 'ImagePullBackOff: not found' };
@@ -57,7 +63,10 @@ async function look(member: Partial<SeenMember>, { afterMs = 5 * SECONDS, mayBeg
   const read = await readers.read(inventory, {
     observation: { namespace: 'ns', name: 'c', spec: spec() },
     pods: kubernetes.api.peekAll<PodObject>(PODS),
-    ...{ api: kubernetes.api, owner: OWNER, nowMs, mayBegin },
+    api: kubernetes.api,
+    owner: OWNER,
+    nowMs,
+    mayBegin,
     images: { server: 'server:2', operator: 'operator:1' },
   });
   return read.members[1]?.volume;
@@ -74,7 +83,7 @@ function finish(message: string): void {
   const { labels } = job?.spec?.template.metadata ?? { labels: {} };
   const containerStatuses = [{ state: { terminated: { exitCode: 1, message } } }];
   const metadata = { namespace: 'ns', name: `${job?.metadata.name ?? ''}-x`, labels };
-  kubernetes.api.put(PODS, { metadata, ...{ status: { phase: 'Failed', containerStatuses } } });
+  kubernetes.api.put(PODS, { metadata, status: { phase: 'Failed', containerStatuses } });
 }
 
 describe('the volume of a member whose pod cannot run', () => {
@@ -86,7 +95,8 @@ describe('the volume of a member whose pod cannot run', () => {
     expect(jobs()).toHaveLength(1);
     const { template } = jobs()[0]?.spec ?? {};
     expect(template?.spec).toMatchObject({
-      ...{ automountServiceAccountToken: false, restartPolicy: 'Never' },
+      automountServiceAccountToken: false,
+      restartPolicy: 'Never',
       securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
       containers: [{ image: 'server:2', volumeMounts: [{ readOnly: true }] }],
       volumes: [{ persistentVolumeClaim: { claimName: 'data-c-1', readOnly: true } }],
@@ -137,7 +147,11 @@ describe('the volume of a member whose pod cannot run', () => {
     await lookLong({ claim: CLAIM, pod: PENDING });
     await readers.endAll({
       observation: { namespace: 'ns', name: 'c', spec: spec() },
-      ...{ pods: [], api: kubernetes.api, owner: OWNER, nowMs, mayBegin: false },
+      pods: [],
+      api: kubernetes.api,
+      owner: OWNER,
+      nowMs,
+      mayBegin: false,
       images: { server: '', operator: '' },
     });
     expect(jobs()).toEqual([]);
