@@ -18,7 +18,7 @@ import { Incarnation, RaftError, systemClock, type Logger } from './raft/index.t
 import { checkMayLeave, guardedBy } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './grpc/grpc-port.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
-import type { Caller } from './raft/transport/peer/incoming-connection.ts';
+import type { Caller } from './raft/transport/peer/incoming-stream.ts';
 import { refusingService } from './grpc/rejecting-service.ts';
 import { turnAway } from './raft/transport/peer/reject-connection.ts';
 import { openSecret } from './config/secret.ts';

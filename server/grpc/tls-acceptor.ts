@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../proto/security/name-rule.ts';
-import { PEER_PROTOCOL } from '../raft/transport/peer/peer-channel.ts';
+import { PEER_PROTOCOL } from '../raft/transport/peer/frame-stream.ts';
 import { planeOf, type Plane, type PlaneRules } from './caller-role.ts';
 import { systemErrorCode } from '../../proto/security/system-error.ts';
 import type { TlsIdentity, TlsSource } from '../../proto/security/tls-identity.ts';

@@ -1,5 +1,5 @@
 import type { Http2Session, ServerHttp2Stream } from 'node:http2';
-import { PIECE_BYTES, type HeldBytes } from '../raft/transport/peer/held-bytes.ts';
+import { PIECE_BYTES, type HeldBytes } from './held-bytes.ts';
 
 /** Before each gRPC message: whether it is compressed, and its length in four bytes. */
 export const PREFIX_BYTES = 5;

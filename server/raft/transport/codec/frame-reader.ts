@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { PIECE_BYTES } from '../peer/held-bytes.ts';
+import { PIECE_BYTES } from '../../../grpc/held-bytes.ts';
 
 /** Before each frame: its length, the highest byte first. */
 export const LENGTH_BYTES = 4;

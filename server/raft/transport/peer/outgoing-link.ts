@@ -3,7 +3,7 @@ import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import { PairMap } from './pair-map.ts';
 import type { Pair } from './pair-map.ts';
-import { PeerConnection, type LossCause } from './peer-connection.ts';
+import { PeerConnection, type LossCause } from './outgoing-stream.ts';
 import { SendQueue } from './send-queue.ts';
 import type { TransportContext } from './transport-context.ts';
 import type { AddressedMessage } from '../transport.ts';

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../../node/clock.ts';
-import type { Dialer } from './dialer.ts';
-import type { HeldBytes } from './held-bytes.ts';
+import type { Dialer } from './address-book.ts';
+import type { HeldBytes } from '../../../grpc/held-bytes.ts';
 import type { Registry } from './registry.ts';
 import type { SharedSecret } from '../shared-secret.ts';
 import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress, peerFields } from '../../../../proto/model/peer-id.ts';
-import { PEER_PROTOCOL, PeerChannel } from './peer-channel.ts';
+import { PEER_PROTOCOL, PeerChannel } from './frame-stream.ts';
 import { incompatibility } from './registry.ts';
 import { secured } from '../../../../proto/security/tls-dialing.ts';
 import type { TransportContext } from './transport-context.ts';

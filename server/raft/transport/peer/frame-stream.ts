@@ -3,7 +3,7 @@ import { FrameDecoder } from '../codec/frame-decoder.ts';
 import { FrameEncoder } from '../codec/frame-encoder.ts';
 import { FRAME_BYTES_MAX, FrameReader } from '../codec/frame-reader.ts';
 import { hangUp } from './hang-up.ts';
-import type { HeldBytes } from './held-bytes.ts';
+import type { HeldBytes } from '../../../grpc/held-bytes.ts';
 import type { TransportContext } from './transport-context.ts';
 import type { Frame, ReceivedFrame } from '../codec/wire-frame.ts';
 

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { peerFields } from '../../../../proto/model/peer-id.ts';
-import { PeerChannel } from './peer-channel.ts';
+import { PeerChannel } from './frame-stream.ts';
 import { incompatibility } from './registry.ts';
 import { SendQueue } from './send-queue.ts';
 import { MISSING_SECRET } from '../shared-secret.ts';

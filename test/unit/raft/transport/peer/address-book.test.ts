@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { Dialer } from '../../../../../server/raft/transport/peer/dialer.ts';
+import { Dialer } from '../../../../../server/raft/transport/peer/address-book.ts';
 
 describe('Dialer', () => {
   it('does not forget a new place because an attempt at the old one failed late', () => {
