@@ -17,8 +17,13 @@ lint:
       - example/atomic.proto
     RPC_REQUEST_RESPONSE_UNIQUE:
       - example/atomic.proto
+      # StreamFrames sends the same message in both directions.
+      - raft/v1/raft.proto
+    RPC_REQUEST_STANDARD_NAME:
+      - raft/v1/raft.proto
     RPC_RESPONSE_STANDARD_NAME:
       - example/atomic.proto
+      - raft/v1/raft.proto
 breaking:
   use:
     - FILE

@@ -4,7 +4,6 @@ import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
-import { RaftServiceService } from '../proto/gen/raft/v1/raft.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { orderFreshStart, quarantineIfOrdered } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
@@ -26,7 +25,7 @@ import { cliService } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './grpc/grpc-port.ts';
 import { NetworkTransport } from './raft/transport/peer/network-transport.ts';
 import { PEER_MESSAGE_BYTES_MAX } from './raft/transport/peer/peer-channel-options.ts';
-import { raftService } from './raft/transport/raft-service.ts';
+import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openSecret } from './config/secret.ts';
 import { LAST_PLANE } from './grpc/service-roles.ts';
@@ -93,7 +92,7 @@ export class AtomicServer {
       concurrentStreamsMax: options.streamsMax,
       connectionsMax: options.connectionsMax,
     };
-    this.#port = new GrpcPort({ clock: systemClock, logger, limits, tls, peers: this.#transport });
+    this.#port = new GrpcPort({ clock: systemClock, logger, limits, tls });
     const failure = Promise.withResolvers<string>();
     this.failed = failure.promise;
     this.#reportFailure = failure.resolve;
@@ -188,7 +187,7 @@ export class AtomicServer {
   }
 
   async #addServices(): Promise<void> {
-    this.#port.addService(RaftServiceService, raftService(this.#transport), LAST_PLANE.raft);
+    this.#port.addService(RAFT_SERVICE, raftService(this.#transport), LAST_PLANE.raft);
     const findNodes = (group: string) =>
       this.#groups.filter((one) => one.group === group).map(({ node }) => node);
     const admin = cliService({

@@ -5,7 +5,6 @@ import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { AtomicServiceService as BraftServiceService } from '../proto/gen/example/atomic.ts';
 import type { GetReplicaRequest, JoinFreshRequest } from '../proto/gen/raft/v1/cli.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
-import { RaftServiceService } from '../proto/gen/raft/v1/raft.ts';
 import { grpcErrorOf as counterErrorOf, notProposed } from './atomic/grpc/failure.ts';
 import { ATOMIC_SERVICE } from './atomic/service/session-request.ts';
 import type { ServerOptions } from './config/server-options.ts';
@@ -18,9 +17,8 @@ import { Incarnation, RaftError, systemClock, type Logger } from './raft/index.t
 import { checkMayLeave, guardedBy } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './grpc/grpc-port.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
-import type { Caller } from './raft/transport/peer/incoming-stream.ts';
 import { refusingService } from './grpc/rejecting-service.ts';
-import { turnAway } from './raft/transport/peer/reject-connection.ts';
+import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
 import { openSecret } from './config/secret.ts';
 import { LAST_PLANE } from './grpc/service-roles.ts';
 import { serverTls } from './config/tls.ts';
@@ -46,18 +44,13 @@ export class InspectServer {
   private constructor(
     options: ServerOptions,
     groups: ReadonlyMap<string, InspectedDirectory>,
-    { logger, cause }: { readonly logger: Logger; readonly cause: RaftError },
+    logger: Logger,
   ) {
     this.#options = options;
     this.#groups = groups;
     this.#logger = logger;
     const tls = serverTls(options.tls, logger);
-    const peers = {
-      accept: ({ socket }: Caller) => {
-        turnAway(socket, cause.message, systemClock);
-      },
-    };
-    this.#port = new GrpcPort({ clock: systemClock, logger, tls, peers });
+    this.#port = new GrpcPort({ clock: systemClock, logger, tls });
     const stop = Promise.withResolvers<string>();
     this.stopRequested = stop.promise;
     this.#requestStop = stop.resolve;
@@ -74,7 +67,7 @@ export class InspectServer {
     { logger, cause }: { readonly logger: Logger; readonly cause: RaftError },
   ): Promise<InspectServer> {
     const groups = await inspectGroups(options, cause.message);
-    const server = new InspectServer(options, groups, { logger, cause });
+    const server = new InspectServer(options, groups, logger);
     try {
       await server.#open(cause);
       return server;
@@ -115,8 +108,8 @@ export class InspectServer {
     );
     const { disableCli: disabled } = this.#options;
     const guarded = guardedBy({ disabled }, openSecret(this.#options, this.#logger));
-    const raft = refusingService(RaftServiceService, refusal);
-    this.#port.addService(RaftServiceService, raft, LAST_PLANE.raft);
+    const raft = refusingService(RAFT_SERVICE, refusal);
+    this.#port.addService(RAFT_SERVICE, raft, LAST_PLANE.raft);
     const admin = {
       ...refusingService(CliServiceService, refusal),
       getReplica: guarded(async ({ groupId }: GetReplicaRequest) => {

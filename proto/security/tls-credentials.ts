@@ -2,16 +2,27 @@ import { CallCredentials, ChannelCredentials, experimental } from '@grpc/grpc-js
 import type { ChannelOptions } from '@grpc/grpc-js';
 import { secured, type DialingTls } from './tls-dialing.ts';
 
+// Checked when the module loads, because this class implements a private grpc-js interface.
+const builtIn = ChannelCredentials.createInsecure();
+for (const method of ['_isSecure', '_equals', '_createSecureConnector']) {
+  if (typeof Reflect.get(builtIn, method) !== 'function') {
+    throw new Error(`grpc-js credentials have no ${method}(): install the pinned @grpc/grpc-js`);
+  }
+}
+
 /**
  * How gRPC channels get their connections: each with the certificates in force at that moment, which
  * grpc-js' own credentials do not offer, and checked for the names of a cluster rather than a host.
  */
 export class TlsCredentials extends ChannelCredentials {
   readonly #tls: DialingTls;
+  readonly #signal: AbortSignal | undefined;
 
-  constructor(tls: DialingTls) {
+  /** `signal` destroys the plaintext connections that prefer mode falls back to. */
+  constructor(tls: DialingTls, signal?: AbortSignal) {
     super();
     this.#tls = tls;
+    this.#signal = signal;
   }
 
   override _isSecure(): boolean {
@@ -32,7 +43,7 @@ export class TlsCredentials extends ChannelCredentials {
     const address = typeof authority === 'string' ? authority : target.path;
     const host = experimental.splitHostPort(address)?.host ?? address;
     return {
-      connect: (socket) => secured(this.#tls, { socket, target: { host, protocol: 'h2' } }),
+      connect: (socket) => secured(this.#tls, { socket, host, signal: this.#signal }),
       waitForReady: () => Promise.resolve(),
       getCallCredentials: () => callCredentials,
       destroy: () => undefined,

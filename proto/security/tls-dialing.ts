@@ -22,10 +22,10 @@ export type DialingTls = {
 export type Handshake = {
   /** Connected already. */
   readonly socket: Socket;
-  /** Whom the connection leads to, and what is spoken on it (ALPN). */
-  readonly target: { readonly host: string; readonly protocol: string };
-  /** Gives up; of no effect once it is over. */
-  readonly signal?: AbortSignal;
+  /** The name or address that was dialed. */
+  readonly host: string;
+  /** Prevents the plaintext fallback, or destroys its connection. */
+  readonly signal?: AbortSignal | undefined;
 };
 
 export type Secured = { readonly socket: Socket; readonly secure: boolean };
@@ -39,10 +39,6 @@ export type Secured = { readonly socket: Socket; readonly secure: boolean };
 export async function secured(tls: DialingTls, handshake: Handshake): Promise<Secured> {
   const { socket, signal } = handshake;
   const { remoteAddress, remotePort } = socket;
-  const giveUp = (): void => {
-    socket.destroy();
-  };
-  signal?.addEventListener('abort', giveUp);
   try {
     return { socket: await shakeHands(tls, handshake), secure: true };
   } catch (error) {
@@ -50,20 +46,17 @@ export async function secured(tls: DialingTls, handshake: Handshake): Promise<Se
     const isOver = remoteAddress === undefined || remotePort === undefined;
     if (tls.mode === 'require' || isOver) throw error;
     return { socket: await connectPlainly(remoteAddress, remotePort, signal), secure: false };
-  } finally {
-    signal?.removeEventListener('abort', giveUp);
   }
 }
 
 function shakeHands(
   { identity, serverNames }: DialingTls,
-  { socket, target }: Handshake,
+  { socket, host }: Handshake,
 ): Promise<Socket> {
-  const { host, protocol } = target;
   const options: ConnectionOptions = {
     socket,
     host,
-    ALPNProtocols: [protocol],
+    ALPNProtocols: ['h2'],
     secureContext: identity.current().dialing,
     checkServerIdentity: (_name, certificate) => check(serverNames, host, certificate),
     // Names only: an address is none.
@@ -96,7 +89,7 @@ function check(names: NameRule, host: string, certificate: PeerCertificate): Err
 }
 
 async function connectPlainly(host: string, port: number, signal?: AbortSignal): Promise<Socket> {
-  const socket = connectTcp({ host, port, noDelay: true });
+  const socket = connectTcp({ host, port, noDelay: true, signal });
   // It may break before its new owner listens.
   socket.on('error', () => undefined);
   try {

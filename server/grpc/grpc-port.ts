@@ -1,20 +1,18 @@
 import { once } from 'node:events';
-import type { Http2Session } from 'node:http2';
+import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer, type Server as Listener, type Socket } from 'node:net';
 import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { RaftError } from '../../proto/model/error.ts';
 import type { Clock } from '../raft/node/clock.ts';
 import { silentLogger, type Logger } from '../raft/node/logger.ts';
 import { tellFirstByte } from './first-byte.ts';
-import type { Caller } from '../raft/transport/peer/incoming-stream.ts';
-import { PEER_PROTOCOL } from '../raft/transport/peer/frame-stream.ts';
 import { HeldBytes } from './held-bytes.ts';
 import { PLANES, type LastPlane, type Plane } from './caller-role.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, PlaneServer, type GrpcPortLimits } from './role-server.ts';
+import { PeerStreams } from './peer-streams.ts';
 import { systemErrorCode } from '../../proto/security/system-error.ts';
 import { TlsEntrance, type ServerTls } from './tls-acceptor.ts';
 import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
-import { turnAway } from '../raft/transport/peer/reject-connection.ts';
 import type { UnaryHandlers } from './unary-calls.ts';
 import { UnfinishedMessages } from './unfinished-messages.ts';
 
@@ -27,22 +25,17 @@ export type GrpcPortOptions = {
   readonly limits?: Partial<GrpcPortLimits>;
   /** Absent: everybody comes without TLS and finds all services. */
   readonly tls?: ServerTls | undefined;
-  /** Takes over connections that other servers make for their frames; absent: there is nobody for them. */
-  readonly peers?: { accept(caller: Caller): void };
 };
 
 /** The first byte of a TLS handshake; HTTP/2 begins with a letter. */
 const HANDSHAKE = 22;
-/** The first byte of frames. */
-const FRAME = 0;
 
 /**
- * One port for all services, and for the frames between servers. With TLS each connection is sorted once,
- * by its certificate, to a gRPC server for its plane; a call costs nothing more for that.
+ * One port for all gRPC services. With TLS, the certificate of a connection selects the grpc-js server
+ * for its caller role, so calls need no further authorization check.
  */
 export class GrpcPort {
   readonly #clock: Clock;
-  readonly #peers: GrpcPortOptions['peers'];
   readonly #traffic: TrafficLog;
   readonly #servers: ReadonlyMap<Plane, PlaneServer>;
   /** With more connections than these only peers are admitted. */
@@ -50,22 +43,32 @@ export class GrpcPort {
   readonly #listener: Listener;
   readonly #sockets = new Set<Socket>();
 
-  constructor({ clock, logger = silentLogger, limits, tls, peers }: GrpcPortOptions) {
+  constructor({ clock, logger = silentLogger, limits, tls }: GrpcPortOptions) {
     const all = { ...DEFAULT_GRPC_PORT_LIMITS, ...limits };
     this.#clock = clock;
-    this.#peers = peers;
     this.#traffic = new TrafficLog(clock, logger);
     const planes: readonly Plane[] = tls === undefined ? ['peer'] : PLANES;
-    const ended = (caller: Http2Session | Socket): void => {
-      const { remoteAddress } = 'socket' in caller ? caller.socket : caller;
-      this.#warn(remoteAddress, 'it held the most of too many unfinished messages');
-    };
-    const ofPeers = new HeldBytes(all.unfinishedBytesMax, ended);
-    const ofOthers = new HeldBytes(all.unfinishedBytesMax, ended);
-    const held = (plane: Plane) => (plane === 'peer' ? ofPeers : ofOthers);
+    const newBudget = (): UnfinishedMessages =>
+      new UnfinishedMessages(
+        new HeldBytes<Http2Session>(all.unfinishedBytesMax, ({ socket }) => {
+          this.#warn(socket.remoteAddress, 'it held the most of too many unfinished messages');
+        }),
+      );
+    const ofPeers = newBudget();
+    const ofOthers = newBudget();
+    const peerStreams = new PeerStreams(newBudget());
     const serverOf = (plane: Plane): PlaneServer => {
-      const unfinished = new UnfinishedMessages(held(plane));
-      return new PlaneServer(plane, { clock, limits: all, unfinished });
+      const unfinished = plane === 'peer' ? ofPeers : ofOthers;
+      const onPeerStream = (stream: ServerHttp2Stream): void => {
+        if (plane === 'peer') {
+          peerStreams.watch(stream);
+          return;
+        }
+        const caller = stream.session?.socket.remoteAddress ?? 'unknown';
+        const reason = 'the certificate of the caller does not match --tls_peer_names';
+        this.#traffic.warn('denied', 'rejected a peer stream', caller, reason);
+      };
+      return new PlaneServer(plane, { clock, limits: all, unfinished, onPeerStream });
     };
     this.#servers = new Map(planes.map((plane) => [plane, serverOf(plane)]));
     this.#clientsMax = Math.floor(all.connectionsMax * CLIENTS_SHARE);
@@ -119,7 +122,7 @@ export class GrpcPort {
 
   /**
    * Takes no new calls and waits for the running ones; what still runs after `graceMs` is ended.
-   * Connections between servers never end by themselves: close the transport first.
+   * Peer streams never end by themselves: close the transport first.
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#listener.listening ? once(this.#listener, 'close') : undefined;
@@ -145,9 +148,7 @@ export class GrpcPort {
       tls &&
       new TlsEntrance(tls, timeoutMs, {
         admitted: (socket, plane) => {
-          const { alpnProtocol: protocol } = socket;
-          if (protocol === PEER_PROTOCOL) this.#admitServer(socket, plane);
-          else this.#admit(socket, plane);
+          this.#admit(socket, plane);
         },
         refused: (socket, reason) => {
           this.#warn(socket.remoteAddress, reason);
@@ -161,23 +162,19 @@ export class GrpcPort {
     return (socket) => {
       tellFirstByte(socket, { clock: this.#clock, timeoutMs }, (byte) => {
         if (entrance !== undefined && byte === HANDSHAKE) entrance.take(socket);
-        else this.#admitPlain(socket, { byte, isExpected: entrance === undefined });
+        else this.#admitPlain(socket, { isExpected: entrance === undefined });
       });
     };
   }
 
   /** Without TLS nothing but the secret tells callers apart. */
-  #admitPlain(
-    socket: Socket,
-    { byte, isExpected }: { readonly byte: number; readonly isExpected: boolean },
-  ): void {
+  #admitPlain(socket: Socket, { isExpected }: { readonly isExpected: boolean }): void {
     if (!isExpected) {
       const caller = socket.remoteAddress ?? 'somebody';
       const why = 'it would be refused if TLS were required';
       this.#traffic.warn('unencrypted', 'serves a connection without TLS', caller, why);
     }
-    if (byte === FRAME) this.#admitServer(socket);
-    else this.#admit(socket, 'peer');
+    this.#admit(socket, 'peer');
   }
 
   /** Hands a connection to whoever serves its plane, if there is room for it. */
@@ -188,19 +185,6 @@ export class GrpcPort {
     }
     const max = this.#clientsMax;
     this.#refuse(socket, `there are ${max} connections already, and the rest is for servers`);
-  }
-
-  /** Hands over a connection for frames; `plane`: as its certificate says. */
-  #admitServer(socket: Socket, plane?: Plane): void {
-    if (this.#peers === undefined) {
-      this.#refuse(socket, 'it speaks to a server of a group, and there is none');
-    } else if (plane !== undefined && plane !== 'peer') {
-      const reason = 'it speaks as a server, and its certificate is of none';
-      this.#warn(socket.remoteAddress, reason);
-      turnAway(socket, reason, this.#clock);
-    } else {
-      this.#peers.accept({ socket, isCertified: plane === 'peer' });
-    }
   }
 
   #refuse(socket: Socket, reason: string): void {

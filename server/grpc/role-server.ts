@@ -1,4 +1,3 @@
-import { EventEmitter } from 'node:events';
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import {
@@ -9,8 +8,9 @@ import {
   type ConnectionInjector,
   type ServiceDefinition,
 } from '@grpc/grpc-js';
-import { assert } from '../raft/core/assert.ts';
 import type { Clock } from '../raft/node/clock.ts';
+import { STREAM_FRAMES } from '../raft/transport/peer/frame-stream.ts';
+import { addHttp2Options, detachHttp2Server } from './grpc-internals.ts';
 import { IdleSessions } from './idle-sessions.ts';
 import { servedOn, type Plane, type ServiceForPlanes } from './caller-role.ts';
 import { UnaryCalls, type UnaryHandlers } from './unary-calls.ts';
@@ -22,7 +22,7 @@ export type GrpcPortLimits = {
   readonly receiveBytesMax: number;
   /** Largest message of those who are told apart from peers by their certificates. */
   readonly clientBytesMax: number;
-  /** What all peers together, and all others together, may have sent of messages that are not whole yet. */
+  /** Bytes of partly received messages. Peer streams, other calls of peers and all the rest each have this budget. */
   readonly unfinishedBytesMax: number;
   readonly sendBytesMax: number;
   /** Headers of one call, as HTTP/2 counts them. */
@@ -62,6 +62,8 @@ type PlaneServerTools = {
   readonly clock: Clock;
   readonly limits: GrpcPortLimits;
   readonly unfinished: UnfinishedMessages;
+  /** Called for each StreamFrames call, after grpc-js has received it. */
+  readonly onPeerStream: (stream: ServerHttp2Stream) => void;
 };
 
 /** The gRPC server for the callers of one plane. */
@@ -71,15 +73,12 @@ export class PlaneServer {
   readonly #injector: ConnectionInjector;
   readonly #unaryCalls = new UnaryCalls();
 
-  constructor(plane: Plane, { clock, limits, unfinished }: PlaneServerTools) {
+  constructor(plane: Plane, { clock, limits, unfinished, onPeerStream }: PlaneServerTools) {
     this.#plane = plane;
     this.#server = createGrpcServer(limits, plane);
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     const idle = new IdleSessions(clock, limits.idleMaxMs);
-    const http2 = http2ServerOf(this.#server);
-    const [serve] = http2.listeners('stream');
-    assert(serve !== undefined, 'grpc-js takes its calls elsewhere');
-    http2.removeAllListeners('stream');
+    const { http2, serve } = detachHttp2Server(this.#server);
     http2.on('session', (session: Http2Session) => {
       idle.watch(session);
     });
@@ -90,8 +89,9 @@ export class PlaneServer {
       if (stream.destroyed || stream.closed) return;
       idle.called(stream);
       if (this.#unaryCalls.take(stream, headers)) return;
-      Reflect.apply(serve, http2, [stream, headers]);
-      unfinished.watch(stream);
+      serve(stream, headers);
+      if (headers[':path'] === STREAM_FRAMES.path) onPeerStream(stream);
+      else unfinished.watch(stream);
     });
   }
 
@@ -134,27 +134,11 @@ function createGrpcServer(limits: GrpcPortLimits, plane: Plane): Server {
     'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
     'grpc.enable_channelz': 0,
   });
-  // grpc-js has no options for these; what it hands to Node is a plain object with settings.
-  const handed: unknown = Reflect.get(server, 'commonServerOptions');
-  if (typeof handed === 'object' && handed !== null && 'settings' in handed) {
-    Object.assign(handed, {
-      settings: Object.assign({}, handed.settings, { maxHeaderListSize: limits.headerBytesMax }),
-      // While the group elects, all calls of a client may be given up at once, and again with the next try.
-      streamResetBurst: RESETS_PER_STREAM * limits.concurrentStreamsMax,
-      streamResetRate: limits.concurrentStreamsMax,
-    });
-  }
+  addHttp2Options(server, {
+    settings: { maxHeaderListSize: limits.headerBytesMax },
+    // During an election a client may cancel all of its calls at once, and again after each retry.
+    streamResetBurst: RESETS_PER_STREAM * limits.concurrentStreamsMax,
+    streamResetRate: limits.concurrentStreamsMax,
+  });
   return server;
-}
-
-/** The one that the server has made for its injector; grpc-js has no other way to its streams. */
-function http2ServerOf(server: Server): EventEmitter {
-  const all: unknown = Reflect.get(server, 'http2Servers');
-  const [first]: Iterable<unknown> = all instanceof Map ? all.keys() : [];
-  assert(isEmitter(first), 'grpc-js keeps its HTTP/2 servers elsewhere');
-  return first;
-}
-
-function isEmitter(value: unknown): value is EventEmitter {
-  return value instanceof EventEmitter;
 }

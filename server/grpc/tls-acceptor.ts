@@ -1,7 +1,6 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../proto/security/name-rule.ts';
-import { PEER_PROTOCOL } from '../raft/transport/peer/frame-stream.ts';
 import { planeOf, type Plane, type PlaneRules } from './caller-role.ts';
 import { systemErrorCode } from '../../proto/security/system-error.ts';
 import type { TlsIdentity, TlsSource } from '../../proto/security/tls-identity.ts';
@@ -39,7 +38,7 @@ export class TlsEntrance {
         requestCert: true,
         // Whoever is not believed is turned away in `#admit`, where it is known who it is.
         rejectUnauthorized: false,
-        ALPNProtocols: ['h2', PEER_PROTOCOL],
+        ALPNProtocols: ['h2'],
         handshakeTimeout: timeoutMs,
       },
       (socket) => {

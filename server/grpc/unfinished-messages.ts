@@ -4,6 +4,11 @@ import { PIECE_BYTES, type HeldBytes } from './held-bytes.ts';
 /** Before each gRPC message: whether it is compressed, and its length in four bytes. */
 export const PREFIX_BYTES = 5;
 
+/** Whether the server has ended the call with a trailers-only response. */
+export function isRejected(stream: ServerHttp2Stream): boolean {
+  return stream.headersSent && 'grpc-status' in stream.sentHeaders;
+}
+
 /** Bounds what grpc-js keeps of messages that their callers have not finished. */
 export class UnfinishedMessages {
   readonly #held: Pick<HeldBytes<Http2Session>, 'change'>;
@@ -20,6 +25,8 @@ export class UnfinishedMessages {
     const message = new PartialMessage();
     let isHeld = false;
     stream.on('data', (piece: Buffer) => {
+      // grpc-js discards the data of a rejected call.
+      if (!isHeld && isRejected(stream)) return;
       const more = message.add(piece);
       if (more === 0) return;
       if (!isHeld) {

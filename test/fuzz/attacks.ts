@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { ATOMIC_SERVICE } from '../../server/atomic/service/session-request.ts';
+import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import { METHODS } from './methods.ts';
 import { framesTo, sessionRequests } from './strangers.ts';
 import type { Ports, Recordings } from './victim.ts';
@@ -41,7 +42,7 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     on(grpc, replays(recordings.peers)),
     { weight: 12, arbitrary: calls(grpc) },
     call(grpc, ATOMIC_SERVICE.session.path, mutated(sessionRequests())),
-    on(grpc, behindLength(mutated(framesTo(peer)))),
+    call(grpc, RAFT_SERVICE.streamFrames.path, mutated(framesTo(peer))),
     fc.constantFrom(...HEALTH).chain((path) => call(health, path, wildMessage(['']))),
   );
 }
@@ -91,15 +92,6 @@ function calls(port: number): fc.Arbitrary<Attack> {
   return fc
     .constantFrom(...paths)
     .chain((path) => call(port, path, wildMessage([HARMLESS.test(path) ? 'Atomic' : 'Other'])));
-}
-
-/** As servers say it to each other, with a length that may be wrong. */
-function behindLength(frame: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array> {
-  return fc.tuple(frame, seldom(fc.nat(0xff_ffff))).map(([bytes, length]) => {
-    const prefix = Buffer.alloc(4);
-    prefix.writeUInt32BE(length ?? bytes.length);
-    return Buffer.concat([prefix, bytes]);
-  });
 }
 
 /** Messages in gRPC's frames: a flag, a length, and what may be as long. */

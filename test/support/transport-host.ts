@@ -1,4 +1,3 @@
-import { RaftServiceService } from '../../proto/gen/raft/v1/raft.ts';
 import { Incarnation, Lineage, LogIndex, Term } from '../../proto/model/ids.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import type { Message } from '../../server/raft/core/message.ts';
@@ -6,8 +5,9 @@ import { parsePeerId } from '../../proto/model/peer-id.ts';
 import { systemClock, type Clock } from '../../server/raft/node/clock.ts';
 import type { Logger } from '../../server/raft/node/logger.ts';
 import { GrpcPort } from '../../server/grpc/grpc-port.ts';
+import type { GrpcPortLimits } from '../../server/grpc/role-server.ts';
 import { NetworkTransport } from '../../server/raft/transport/peer/network-transport.ts';
-import { raftService } from '../../server/raft/transport/raft-service.ts';
+import { RAFT_SERVICE, raftService } from '../../server/raft/transport/raft-service.ts';
 import type { SharedSecret } from '../../server/raft/transport/shared-secret.ts';
 import type { ServerTls } from '../../server/grpc/tls-acceptor.ts';
 import type { TransportLimits } from '../../server/raft/transport/peer/transport-limits.ts';
@@ -54,6 +54,7 @@ export class RecordingReceiver implements Receiver {
   /** Called with each message taken. */
   onMessage: (message: AddressedMessage) => void = () => undefined;
 
+  isFollower = true;
   readonly refusals: Refusal[] = [];
 
   receive(message: AddressedMessage): Refusal | undefined {
@@ -69,6 +70,10 @@ export class RecordingReceiver implements Receiver {
 
   unreachable(peer: PeerId): void {
     this.unreachablePeers.push(peer);
+  }
+
+  follows(): boolean {
+    return this.isFollower;
   }
 
   hungUp(peer: PeerId): void {
@@ -110,6 +115,7 @@ type HostOptions = {
   readonly port: number;
   readonly peer?: PeerId;
   readonly limits?: Partial<TransportLimits>;
+  readonly portLimits?: Partial<GrpcPortLimits>;
   readonly formatVersions?: readonly [number, number];
   readonly secret?: SharedSecret;
   readonly tls?: ServerTls;
@@ -128,6 +134,7 @@ export class TransportHost implements AsyncDisposable {
     const {
       port,
       limits = {},
+      portLimits = {},
       formatVersions = [1, 1],
       secret,
       clock = systemClock,
@@ -137,8 +144,8 @@ export class TransportHost implements AsyncDisposable {
     const { logger } = this;
     const dialing = dialingTls(tls);
     this.transport = new NetworkTransport({ clock, logger, limits, secret, tls: dialing });
-    this.#port = new GrpcPort({ clock: systemClock, logger, tls, peers: this.transport });
-    this.#port.addService(RaftServiceService, raftService(this.transport), 'peer');
+    this.#port = new GrpcPort({ clock: systemClock, logger, tls, limits: portLimits });
+    this.#port.addService(RAFT_SERVICE, raftService(this.transport), 'peer');
     const [formatVersionMin, formatVersionMax] = formatVersions;
     const incarnation = Incarnation(`disk-${port}`);
     const announcement = { incarnation, formatVersionMin, formatVersionMax };

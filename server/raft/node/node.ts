@@ -347,6 +347,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       unreachable: (peer) => {
         engine.driver.submit({ type: 'peerUnreachable', peer });
       },
+      follows: (peer) => engine.state.role.type === 'follower' && engine.state.leader === peer,
       hungUp: (peer) => {
         engine.driver.submit({ type: 'peerDisconnected', peer });
       },

@@ -5,11 +5,14 @@ import type {
   ReadSnapshotFileRequest,
   ReadSnapshotFileResponse,
 } from '../../../proto/gen/raft/v1/raft.ts';
+import { RaftServiceService } from '../../../proto/gen/raft/v1/raft.ts';
 import { parsePeerId } from '../../../proto/model/peer-id.ts';
 import { crc32c } from '../../../proto/model/crc32c.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import { callerAddress } from './caller-address.ts';
 import { grpcErrorOf } from './grpc-status.ts';
+import { STREAM_FRAMES } from './peer/frame-stream.ts';
+import type { IncomingCall } from './peer/incoming-stream.ts';
 import type { NetworkTransport } from './peer/network-transport.ts';
 import { missingSecret, type SharedSecret } from './shared-secret.ts';
 import type { SnapshotCopySource } from './transport.ts';
@@ -17,7 +20,10 @@ import type { SnapshotCopySource } from './transport.ts';
 /** Most bytes of one snapshot chunk. */
 export const COPY_CHUNK_BYTES_MAX = 1_048_576;
 
-/** The handlers of raft.v1.RaftService. */
+/** The definition of raft.v1.RaftService that `raftService` implements: frames stay encoded. */
+export const RAFT_SERVICE = { ...RaftServiceService, streamFrames: STREAM_FRAMES };
+
+/** Returns the handlers of `RAFT_SERVICE`. */
 export function raftService(transport: NetworkTransport) {
   const { secret } = transport;
   let readsRunning = 0;
@@ -45,6 +51,9 @@ export function raftService(transport: NetworkTransport) {
     return { files: [...offeredCopy(transport, request, reader).files] };
   };
   return {
+    streamFrames: (call: IncomingCall): void => {
+      transport.accept(call);
+    },
     listSnapshotFiles: unaryHandler(listFiles, secret),
     readSnapshotFile: unaryHandler(readChunk, secret),
   };

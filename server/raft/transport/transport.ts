@@ -31,7 +31,9 @@ export type Receiver = {
   refused(refusal: Refusal): void;
   /** The connection to `peer` broke, or could not be made. */
   unreachable(peer: PeerId): void;
-  /** The connection by which `peer` asked this node broke. */
+  /** Whether this node is a follower of `peer`. */
+  follows(peer: PeerId): boolean;
+  /** The stream from the leader `peer` ended, and an immediate attempt to connect to it failed. */
   hungUp(peer: PeerId): void;
   /** A handshake with `peer` finished. */
   announced(peer: PeerId, announcement: PeerAnnouncement): void;

@@ -10,8 +10,10 @@ import {
   type CallOptions,
   type ChannelCredentials,
   Client,
+  type ClientDuplexStream,
   type ClientOptions,
   type ClientUnaryCall,
+  type handleBidiStreamingCall,
   type handleUnaryCall,
   makeGenericClientConstructor,
   type Metadata,
@@ -26,28 +28,12 @@ export const protobufFileName = "raft/v1/raft.proto";
 
 /** Traffic between the members of a group. */
 
-/**
- * All that one server has to say to another at the end of a turn. Not by gRPC: frames go over
- * connections of their own to the same port, each behind its length (4 bytes, the highest first). The
- * server that connects sends its requests, the other one only answers to them. The first frame that
- * says anything holds a Hello or a GoAway; an empty frame shows that the server is alive.
- */
+/** Everything that one server has queued for another, for all Raft groups. */
 export interface PeerFrame {
-  /** Again when nodes come or go. */
+  /** Sent again whenever a node starts or stops. */
   hello: Hello | undefined;
   batches: PeerBatch[];
   refused: Refused[];
-  /** What the servers of a cluster have in common, with the first Hello of the one that connects. */
-  secret: string;
-  /** The last thing that is said on a connection. */
-  goAway: GoAway | undefined;
-}
-
-/** Why a server will not talk to the one that has connected. */
-export interface GoAway {
-  reason: string;
-  /** It would, to one that shows the right secret. */
-  denied: boolean;
 }
 
 /** Says who speaks and which format versions it reads and writes; both 0 while it has no node. */
@@ -228,7 +214,7 @@ export interface ReadSnapshotFileResponse {
 }
 
 function createBasePeerFrame(): PeerFrame {
-  return { hello: undefined, batches: [], refused: [], secret: "", goAway: undefined };
+  return { hello: undefined, batches: [], refused: [] };
 }
 
 export const PeerFrame: MessageFns<PeerFrame> = {
@@ -241,12 +227,6 @@ export const PeerFrame: MessageFns<PeerFrame> = {
     }
     for (const v of message.refused) {
       Refused.encode(v!, writer.uint32(26).fork()).join();
-    }
-    if (message.secret !== "") {
-      writer.uint32(34).string(message.secret);
-    }
-    if (message.goAway !== undefined) {
-      GoAway.encode(message.goAway, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -288,22 +268,6 @@ export const PeerFrame: MessageFns<PeerFrame> = {
             message.refused.push(Refused.decode(reader, reader.uint32()));
             continue;
           }
-          case 4: {
-            if (tag !== 34) {
-              break;
-            }
-
-            message.secret = reader.string();
-            continue;
-          }
-          case 5: {
-            if (tag !== 42) {
-              break;
-            }
-
-            message.goAway = GoAway.decode(reader, reader.uint32());
-            continue;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -324,77 +288,6 @@ export const PeerFrame: MessageFns<PeerFrame> = {
     message.hello = (object.hello !== undefined && object.hello !== null) ? Hello.fromPartial(object.hello) : undefined;
     message.batches = object.batches?.map((e) => PeerBatch.fromPartial(e)) || [];
     message.refused = object.refused?.map((e) => Refused.fromPartial(e)) || [];
-    message.secret = object.secret ?? "";
-    message.goAway = (object.goAway !== undefined && object.goAway !== null)
-      ? GoAway.fromPartial(object.goAway)
-      : undefined;
-    return message;
-  },
-};
-
-function createBaseGoAway(): GoAway {
-  return { reason: "", denied: false };
-}
-
-export const GoAway: MessageFns<GoAway> = {
-  encode(message: GoAway, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.reason !== "") {
-      writer.uint32(10).string(message.reason);
-    }
-    if (message.denied !== false) {
-      writer.uint32(16).bool(message.denied);
-    }
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): GoAway {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseGoAway();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.reason = reader.string();
-            continue;
-          }
-          case 2: {
-            if (tag !== 16) {
-              break;
-            }
-
-            message.denied = reader.bool();
-            continue;
-          }
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-
-  create<I extends Exact<DeepPartial<GoAway>, I>>(base?: I): GoAway {
-    return GoAway.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<GoAway>, I>>(object: I): GoAway {
-    const message = createBaseGoAway();
-    message.reason = object.reason ?? "";
-    message.denied = object.denied ?? false;
     return message;
   },
 };
@@ -2530,6 +2423,21 @@ export const ReadSnapshotFileResponse: MessageFns<ReadSnapshotFileResponse> = {
 
 export type RaftServiceService = typeof RaftServiceService;
 export const RaftServiceService = {
+  /**
+   * Carries Raft messages. The caller sends requests, and the server sends the responses to them. The
+   * first frame in each direction has a Hello; an empty frame only shows that the sender is alive.
+   * If the cluster has a shared secret, the caller sends it as metadata. The caller opens a new
+   * stream when this one ends, whatever the status.
+   */
+  streamFrames: {
+    path: "/raft.v1.RaftService/StreamFrames" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: PeerFrame): Buffer => Buffer.from(PeerFrame.encode(value).finish()),
+    requestDeserialize: (value: Buffer): PeerFrame => PeerFrame.decode(value),
+    responseSerialize: (value: PeerFrame): Buffer => Buffer.from(PeerFrame.encode(value).finish()),
+    responseDeserialize: (value: Buffer): PeerFrame => PeerFrame.decode(value),
+  },
   /** The files of an offered snapshot. */
   listSnapshotFiles: {
     path: "/raft.v1.RaftService/ListSnapshotFiles" as const,
@@ -2557,6 +2465,13 @@ export const RaftServiceService = {
 } as const;
 
 export interface RaftServiceServer extends UntypedServiceImplementation {
+  /**
+   * Carries Raft messages. The caller sends requests, and the server sends the responses to them. The
+   * first frame in each direction has a Hello; an empty frame only shows that the sender is alive.
+   * If the cluster has a shared secret, the caller sends it as metadata. The caller opens a new
+   * stream when this one ends, whatever the status.
+   */
+  streamFrames: handleBidiStreamingCall<PeerFrame, PeerFrame>;
   /** The files of an offered snapshot. */
   listSnapshotFiles: handleUnaryCall<ListSnapshotFilesRequest, ListSnapshotFilesResponse>;
   /** One chunk of one file; asking again from an offset resumes a broken copy. */
@@ -2564,6 +2479,15 @@ export interface RaftServiceServer extends UntypedServiceImplementation {
 }
 
 export interface RaftServiceClient extends Client {
+  /**
+   * Carries Raft messages. The caller sends requests, and the server sends the responses to them. The
+   * first frame in each direction has a Hello; an empty frame only shows that the sender is alive.
+   * If the cluster has a shared secret, the caller sends it as metadata. The caller opens a new
+   * stream when this one ends, whatever the status.
+   */
+  streamFrames(): ClientDuplexStream<PeerFrame, PeerFrame>;
+  streamFrames(options: Partial<CallOptions>): ClientDuplexStream<PeerFrame, PeerFrame>;
+  streamFrames(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<PeerFrame, PeerFrame>;
   /** The files of an offered snapshot. */
   listSnapshotFiles(
     request: ListSnapshotFilesRequest,

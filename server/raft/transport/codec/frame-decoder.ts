@@ -3,7 +3,7 @@ import * as wire from '../../../../proto/gen/raft/v1/raft.ts';
 import { Incarnation, Lineage } from '../../../../proto/model/ids.ts';
 import { readPeerMessage } from './message-reader.ts';
 import type { AddressedMessage, ReceiveRefusal } from '../transport.ts';
-import type { GoAway, Hello, ReceivedBatch, ReceivedFrame, RefusedNotice } from './wire-frame.ts';
+import type { Hello, ReceivedBatch, ReceivedFrame, RefusedNotice } from './wire-frame.ts';
 import type { BatchEnvelope } from './wire.ts';
 import { WireError } from './wire-error.ts';
 import { WireReader } from './wire-reader.ts';
@@ -21,7 +21,6 @@ const ENVELOPE_BYTES_MAX = 4_096;
 const FIELDS_MAX = 131_072;
 /** Faults named; what follows so many of them is not read. */
 const FAULTS_MAX = 64;
-const REASON_LENGTH_MAX = 256;
 const REASONS: readonly string[] = [
   'unknownGroup',
   'clusterMismatch',
@@ -45,20 +44,11 @@ export class FrameDecoder {
    * Entries hold views of `bytes`, which must not change any more.
    */
   decode(bytes: Uint8Array): ReceivedFrame {
-    return this.#decode(bytes, true);
-  }
-
-  /** Reads no more of a frame than who sends it: a stranger gets no more work done. */
-  decodeGreeting(bytes: Uint8Array): ReceivedFrame {
-    return this.#decode(bytes, false);
-  }
-
-  #decode(bytes: Uint8Array, withMessages: boolean): ReceivedFrame {
     const malformed: string[] = [];
     const parts = attempt(() => partsOf(bytes), malformed) ?? noParts();
-    const { hello, secret, goAway } = parts;
+    const { hello } = parts;
     const batches: ReceivedBatch[] = [];
-    for (const batch of withMessages ? parts.batches : []) {
+    for (const batch of parts.batches) {
       const read = attempt(() => this.#batchFrom(batch, malformed), malformed);
       if (read !== undefined) batches.push(read);
     }
@@ -70,8 +60,6 @@ export class FrameDecoder {
       hello: hello && attempt(() => helloFrom(wire.Hello.decode(hello)), malformed),
       batches,
       refused,
-      secret: secret === undefined ? '' : TEXT.decode(secret),
-      goAway: goAway && attempt(() => goAwayFrom(wire.GoAway.decode(goAway)), malformed),
       malformed,
     };
   }
@@ -120,19 +108,16 @@ export class FrameDecoder {
 
 /** The messages' field in a batch: the last one. */
 const MESSAGES = 8;
-const TEXT = new TextDecoder();
 
 /** The fields of a frame, unread. */
 type FrameParts = {
   hello: Uint8Array | undefined;
   readonly batches: WireReader[];
   readonly refused: Uint8Array[];
-  secret: Uint8Array | undefined;
-  goAway: Uint8Array | undefined;
 };
 
 function noParts(): FrameParts {
-  return { hello: undefined, batches: [], refused: [], secret: undefined, goAway: undefined };
+  return { hello: undefined, batches: [], refused: [] };
 }
 
 /** @throws WireError when the frame has too many parts, or none that can be told apart. */
@@ -144,8 +129,6 @@ function partsOf(bytes: Uint8Array): FrameParts {
     if (field === 1) parts.hello = reader.bytes();
     else if (field === 2) parts.batches.push(reader.nested());
     else if (field === 3) parts.refused.push(reader.bytes());
-    else if (field === 4) parts.secret = reader.bytes();
-    else if (field === 5) parts.goAway = reader.bytes();
     else reader.skip();
   }
   return parts;
@@ -161,11 +144,6 @@ function helloFrom({ formatVersionMin, formatVersionMax, nodes }: wire.Hello): H
       incarnation: Incarnation(name(node.incarnation, 'incarnation')),
     })),
   };
-}
-
-/** Cut rather than refused: it is only shown. */
-function goAwayFrom({ reason, denied }: wire.GoAway): GoAway {
-  return { reason: reason.slice(0, REASON_LENGTH_MAX), denied };
 }
 
 /** A reason of a newer version than ours is left out: it says nothing to us. */

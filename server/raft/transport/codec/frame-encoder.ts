@@ -33,30 +33,17 @@ export class FrameEncoder {
   readonly #envelopes: { readonly first: AddressedMessage; readonly bytes: Uint8Array }[] = [];
 
   encode(frame: Frame): Buffer {
-    return this.#write(frame).finish();
-  }
-
-  /** The same behind its length, as it goes over a connection. */
-  encodeWithLength(frame: Frame): Buffer {
-    const writer = this.#write(frame);
-    writer.word(writer.length);
-    return writer.finish();
-  }
-
-  #write(frame: Frame): WireWriter {
     const hello = frame.hello === undefined ? NOTHING : encodeHello(frame.hello);
     const refused = (frame.refused ?? []).map((notice) => wire.Refused.encode(notice).finish());
     const batches = batchesOf(frame.messages ?? []).map((messages) => this.#prepare(messages));
-    const end = encodeEnd(frame);
-    let bytesMax = hello.length + end.length + FRAME_OVERHEAD_BYTES;
+    let bytesMax = hello.length + FRAME_OVERHEAD_BYTES;
     for (const notice of refused) bytesMax += notice.length + BATCH_OVERHEAD_BYTES;
     for (const batch of batches) bytesMax += batch.bytesMax;
     const writer = new WireWriter(bytesMax);
-    writer.raw(end);
     for (const notice of refused.reverse()) writer.bytes(3, notice);
     for (const batch of batches.reverse()) writeBatch(writer, batch);
     writer.bytes(1, hello);
-    return writer;
+    return writer.finish();
   }
 
   #prepare(messages: readonly AddressedMessage[]): PreparedBatch {
@@ -232,10 +219,4 @@ function recordsBytes({ entries }: AppendRequest): number {
 
 function encodeHello({ formatVersionMin, formatVersionMax, nodes }: Hello): Uint8Array {
   return wire.Hello.encode({ formatVersionMin, formatVersionMax, nodes: [...nodes] }).finish();
-}
-
-/** What is seldom said, ready to be written. */
-function encodeEnd({ secret = '', goAway }: Frame): Uint8Array {
-  if (secret === '' && goAway === undefined) return NOTHING;
-  return wire.PeerFrame.encode(wire.PeerFrame.fromPartial({ secret, goAway })).finish();
 }

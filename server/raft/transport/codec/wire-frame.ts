@@ -24,21 +24,11 @@ export type RefusedNotice = {
   readonly lineage?: Lineage | undefined;
 };
 
-/** Why a server will not talk to the one that has connected: the last thing it says. */
-export type GoAway = {
-  readonly reason: string;
-  /** It would, to one that shows the right secret. */
-  readonly denied: boolean;
-};
-
 /** What one side writes at once. */
 export type Frame = {
   readonly hello?: Hello;
   readonly messages?: readonly AddressedMessage[];
   readonly refused?: readonly RefusedNotice[];
-  /** What the servers of a cluster have in common, with the first greeting of whoever connects. */
-  readonly secret?: string;
-  readonly goAway?: GoAway;
 };
 
 /** Messages that share an envelope, as received. */
@@ -52,8 +42,6 @@ export type ReceivedFrame = {
   readonly hello: Hello | undefined;
   readonly batches: readonly ReceivedBatch[];
   readonly refused: readonly RefusedNotice[];
-  readonly secret: string;
-  readonly goAway: GoAway | undefined;
   /** One sentence for each part that was dropped. */
   readonly malformed: readonly string[];
 };

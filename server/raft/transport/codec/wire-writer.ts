@@ -57,12 +57,6 @@ export class WireWriter {
     this.#bytes.set(content, this.#at);
   }
 
-  /** Four bytes, the highest first: no field of protobuf. */
-  word(value: number): void {
-    this.#at -= 4;
-    this.#bytes.writeUInt32BE(value, this.#at);
-  }
-
   /** Turns all that was written since `lengthBefore` into the nested message `field`. */
   endNested(field: number, lengthBefore: number): void {
     this.#varint(this.length - lengthBefore);

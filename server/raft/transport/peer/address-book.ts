@@ -1,77 +1,55 @@
-import { lookup as systemLookup } from 'node:dns/promises';
 import type { LookupAddress } from 'node:dns';
-import { connect, isIPv6 } from 'node:net';
-import type { LookupFunction, Socket } from 'node:net';
+import { lookup as systemLookup } from 'node:dns/promises';
+import { isIP, type LookupFunction } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 
 /**
- * Looking up a name occupies a thread that the log's syncs need too, for seconds when the name
- * server is gone; so this many run at once and the others wait.
+ * A lookup occupies a thread of the pool that also syncs the log, for seconds if the DNS server is
+ * down. Further lookups wait.
  */
 const LOOKUPS_MAX = 2;
-/** How long an address that is known waits for others. */
-const LOOKUP_PATIENCE_MS = 200;
-/** Hosts whose latest address is remembered; beyond that all are forgotten. */
-const HEARD_MAX = 1_000;
+/** How long to wait for DNS when an observed address is available. */
+const LOOKUP_TIMEOUT_MS = 200;
+/** Above this many hosts, all observed addresses are dropped. */
+const OBSERVED_MAX = 1_000;
 
-/** Where to, and who wants to know what became of it. */
-export type Dial = {
-  readonly host: string;
-  readonly port: number;
-  /** The connection belongs to whoever is told of it. */
-  readonly connected: (socket: Socket) => void;
-  readonly failed: (reason: string) => void;
-};
+/** The source address of the latest authenticated stream from a host. */
+export type ObservedAddress = { readonly address: string; isTriedFirst: boolean };
 
-/** Connects to servers. Names are looked up afresh each time, as one may come back at another address. */
-export class Dialer {
+/**
+ * Resolves the host names of peers for each connection attempt.
+ *
+ * DNS can be stale for many seconds after a pod moves, so the address that a peer last connected
+ * from is also a candidate. That address may belong to a proxy, so it goes before the DNS result only
+ * after an attempt has failed, and is dropped if the next attempt fails too.
+ */
+export class AddressBook {
   readonly #lookups = new Map<string, Promise<LookupAddress[]>>();
   readonly #waiting: (() => void)[] = [];
-  /** Where each host was last heard from. */
-  readonly #heard = new Map<string, string>();
+  readonly #observed = new Map<string, ObservedAddress>();
   #running = 0;
 
-  /**
-   * Notes that a trusted server of this host speaks from `address`: tried first from now on. A host
-   * that came back elsewhere is found at once so, however old the name server's answers are.
-   */
-  heard(host: string, address: string): void {
-    if (this.#heard.size >= HEARD_MAX) this.#heard.clear();
-    this.#heard.set(host, address);
+  /** Records that an authenticated server on `host` connected from `source`. */
+  observe(host: string, source: string): void {
+    const address = source.replace(/^::ffff:(?=\d+\.)/, '');
+    if (isIP(address) === 0 || this.#observed.get(host)?.address === address) return;
+    if (this.#observed.size >= OBSERVED_MAX) this.#observed.clear();
+    this.#observed.set(host, { address, isTriedFirst: false });
   }
 
-  /** Where a host was last heard from. */
-  lastHeard(host: string): string | undefined {
-    return this.#heard.get(host);
+  observed(host: string): ObservedAddress | undefined {
+    return this.#observed.get(host);
   }
 
-  /** `address` led nowhere: the name server alone is asked again, unless more was heard since. */
-  forget(host: string, address: string | undefined): void {
-    if (this.#heard.get(host) === address) this.#heard.delete(host);
+  /** Reports a failed connection attempt. `used` is what `observed` returned when the attempt began. */
+  failed(host: string, used: ObservedAddress | undefined): void {
+    if (used === undefined || this.#observed.get(host) !== used) return;
+    if (used.isTriedFirst) this.#observed.delete(host);
+    else used.isTriedFirst = true;
   }
 
-  /** Calls `connected` or `failed` once. The result gives up silently, unless it is over. */
-  dial({ host, port, connected, failed }: Dial): () => void {
-    const socket = connect({ host, port, lookup: this.#lookup });
-    let isOver = false;
-    // Stays: an error that nobody listens to would end the process.
-    const fail = (error: Error): void => {
-      if (!isOver) failed(reasonOf(error));
-      isOver = true;
-    };
-    socket.on('error', fail);
-    socket.once('connect', () => {
-      if (isOver) return;
-      isOver = true;
-      connected(socket);
-    });
-    return () => {
-      if (!isOver) socket.destroy();
-      isOver = true;
-    };
-  }
-
-  readonly #lookup: LookupFunction = (host, options, callback) => {
+  /** The `lookup` option of `net.connect`, which tries the returned addresses in order. */
+  readonly lookup: LookupFunction = (host, options, callback) => {
     this.#candidatesFor(host).then(
       (addresses) => {
         const [first] = addresses;
@@ -84,20 +62,21 @@ export class Dialer {
     );
   };
 
-  /** The address heard from last, and what the name server says, if it says anything. */
   async #candidatesFor(host: string): Promise<LookupAddress[]> {
-    const address = this.#heard.get(host);
-    if (address === undefined) return this.#addressesOf(host);
-    const heard = { address, family: isIPv6(address) ? 6 : 4 };
-    // A name server that is silent must not keep us from who is where it was.
-    const found = await Promise.race([
+    const observed = this.#observed.get(host);
+    if (observed === undefined) return this.#addressesOf(host);
+    const { address, isTriedFirst } = observed;
+    const resolved = await Promise.race([
       this.#addressesOf(host).catch((): LookupAddress[] => []),
-      setTimeout(LOOKUP_PATIENCE_MS, [], { ref: false }),
+      setTimeout(LOOKUP_TIMEOUT_MS, [], { ref: false }),
     ]);
-    return [heard, ...found.filter((one) => one.address !== address)];
+    const candidate = { address, family: isIP(address) };
+    const others = resolved.filter((one) => one.address !== address);
+    const isConfirmed = others.length < resolved.length;
+    return isTriedFirst || isConfirmed ? [candidate, ...others] : [...others, candidate];
   }
 
-  /** One lookup for each name at a time, however many connections ask. */
+  /** Concurrent attempts to reach one host share a lookup. */
   #addressesOf(host: string): Promise<LookupAddress[]> {
     const known = this.#lookups.get(host);
     if (known !== undefined) return known;
@@ -124,12 +103,4 @@ export class Dialer {
       this.#waiting.shift()?.();
     }
   }
-}
-
-function reasonOf(error: Error): string {
-  // With several addresses tried, the reasons are inside.
-  if (error instanceof AggregateError && error.message === '') {
-    return error.errors.map((each) => (each instanceof Error ? each.message : '')).join(', ');
-  }
-  return error.message;
 }

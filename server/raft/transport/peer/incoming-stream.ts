@@ -1,67 +1,77 @@
-import type { Socket } from 'node:net';
+import type { ServerDuplexStream } from '@grpc/grpc-js';
+import { RaftError } from '../../../../proto/model/error.ts';
 import { peerFields } from '../../../../proto/model/peer-id.ts';
-import { PeerChannel } from './frame-stream.ts';
+import { callerAddress } from '../caller-address.ts';
+import type { Frame, Hello, ReceivedFrame, RefusedNotice } from '../codec/wire-frame.ts';
+import { grpcErrorOf } from '../grpc-status.ts';
+import type { AddressedMessage } from '../transport.ts';
+import { FrameStream } from './frame-stream.ts';
 import { incompatibility } from './registry.ts';
 import { SendQueue } from './send-queue.ts';
-import { MISSING_SECRET } from '../shared-secret.ts';
 import type { TransportContext } from './transport-context.ts';
-import type { AddressedMessage } from '../transport.ts';
-import type { GoAway, Hello, ReceivedFrame, RefusedNotice } from '../codec/wire-frame.ts';
 
-export type Caller = {
-  readonly socket: Socket;
-  /** It has shown the certificate of a server of this cluster. */
-  readonly isCertified: boolean;
-};
+/** The server side of a StreamFrames call. */
+export type IncomingCall = ServerDuplexStream<Buffer, Buffer>;
 
 export type IncomingEvents = {
-  /** Whether there is room for another server, now that it has greeted. */
-  hasRoom(): boolean;
-  /** Handles what came; the result goes back to the sender. */
+  /** Whether another stream may complete its handshake. */
+  hasCapacity(): boolean;
+  /** Handles a frame and returns the rejections to send back. */
   received(frame: ReceivedFrame): readonly RefusedNotice[];
+  /** Called once, whichever side ended the stream. */
   ended(): void;
 };
 
-/** A connection that another server has made: its requests come in, our answers go back. */
-export class IncomingConnection {
+/** A stream that another server has opened. It carries that server's requests and our responses. */
+export class IncomingStream {
   readonly #context: TransportContext;
+  readonly #call: IncomingCall;
   readonly #events: IncomingEvents;
-  readonly #isCertified: boolean;
-  readonly #channel: PeerChannel;
+  readonly #address: string;
+  readonly #isAuthenticated: boolean;
+  readonly #frames: FrameStream;
   readonly #queue: SendQueue;
-  readonly #cancelGreetingTimeout: () => void;
-  #state: 'connecting' | 'open' | 'closed' = 'connecting';
+  readonly #cancelHandshakeTimeout: () => void;
+  #state: 'handshake' | 'open' | 'closed' = 'handshake';
   #lastWriteAt = 0;
 
-  constructor(context: TransportContext, caller: Caller, events: IncomingEvents) {
+  /** The caller of `call` has already passed the checks of its secret and certificate. */
+  constructor(context: TransportContext, call: IncomingCall, events: IncomingEvents) {
+    const { clock, limits, traffic, secret } = context;
     this.#context = context;
+    this.#call = call;
     this.#events = events;
-    this.#isCertified = caller.isCertified;
-    this.#queue = new SendQueue(context.limits);
-    this.#channel = new PeerChannel(context, caller.socket, {
+    this.#address = callerAddress(call);
+    this.#isAuthenticated =
+      secret !== undefined || call.getAuthContext().sslPeerCertificate !== undefined;
+    this.#queue = new SendQueue(limits);
+    this.#frames = new FrameStream(call, {
+      traffic,
+      address: this.#address,
       received: (frame) => {
         this.#receive(frame);
       },
       drained: () => {
         this.flush();
       },
-      ended: () => {
-        this.#forget();
-      },
     });
-    this.#cancelGreetingTimeout = context.clock.after(context.limits.greetingTimeoutMs, () => {
-      this.#refuse({ reason: 'no greeting came', denied: false });
+    call.on('end', () => {
+      this.close();
     });
-    // A word that tells nothing, which callers with TLS wait for: they are believed.
-    this.#channel.write({});
+    call.on('cancelled', () => {
+      this.#release();
+    });
+    this.#cancelHandshakeTimeout = clock.after(limits.handshakeTimeoutMs, () => {
+      this.close(new RaftError('ETIMEDOUT', 'the caller sent no Hello in time'));
+    });
   }
 
-  /** Whether the caller has greeted, and is listened to. */
+  /** Whether the handshake is complete and the stream has not ended. */
   get isOpen(): boolean {
     return this.#state === 'open';
   }
 
-  /** Queues an answer; `flush` at the end of the turn sends. */
+  /** Queues a response for the next `flush`. */
   push(addressed: AddressedMessage): void {
     if (!this.#queue.push(addressed, this.#context.clock.now())) {
       this.#context.traffic.count('responsesDropped');
@@ -69,90 +79,69 @@ export class IncomingConnection {
   }
 
   flush(): void {
-    while (this.#state === 'open' && !this.#queue.isEmpty && this.#channel.isWritable) {
-      this.#write({ messages: this.#queue.takeFrame() });
-    }
+    if (!this.isOpen || this.#queue.isEmpty || !this.#frames.isWritable) return;
+    this.#write({ messages: this.#queue.takeFrame() });
   }
 
-  /** Tells the caller which nodes are here now. */
-  greet(): void {
-    if (this.#state === 'open') this.#write({ hello: this.#context.registry.hello() });
+  /** Sends the current list of local nodes. */
+  sendHello(): void {
+    if (this.isOpen) this.#write({ hello: this.#context.registry.hello() });
   }
 
-  /** What was said still leaves. */
-  close(): void {
-    this.#channel.hangUp();
-    this.#forget();
+  /** Sends the queued responses, then ends the call with the status of `error`, or OK. */
+  close(error?: RaftError): void {
+    if (this.#state === 'closed') return;
+    if (!this.#queue.isEmpty) this.#write({ messages: this.#queue.takeFrame() });
+    this.#release();
+    if (error === undefined) this.#call.end();
+    else this.#call.emit('error', grpcErrorOf(error));
   }
 
   #receive(frame: ReceivedFrame): void {
-    if (!this.#greeted(frame)) return;
+    if (frame.hello !== undefined) this.#receiveHello(frame.hello);
+    else if (!this.isOpen) this.close(new RaftError('EINVAL', 'a stream must begin with a Hello'));
+    if (!this.isOpen) return;
     const refused = this.#events.received(frame);
-    // The caller takes long silence for a broken connection.
+    // The caller treats a long silence as a broken stream.
     const { clock, limits } = this.#context;
     const isSilent = clock.now() - this.#lastWriteAt > limits.echoAfterMs;
-    // Not while the caller, who may be flooding us, does not take what it was told before.
-    if ((refused.length > 0 || isSilent) && this.#channel.isWritable) this.#write({ refused });
+    // A caller that sends without reading must not make the write buffer grow.
+    if ((refused.length > 0 || isSilent) && !this.#call.writableNeedDrain) this.#write({ refused });
   }
 
-  /** Takes the greeting, which comes first; false when there is nobody to talk to. */
-  #greeted(frame: ReceivedFrame): boolean {
-    const { hello } = frame;
-    if (hello === undefined && this.isOpen) return true;
-    const refusal = this.#refusalOf(frame);
-    if (refusal !== undefined || hello === undefined) {
-      this.#refuse(refusal ?? { reason: 'a connection must begin with a greeting', denied: false });
-      return false;
+  #receiveHello(hello: Hello): void {
+    const { registry, traffic, addresses } = this.#context;
+    const reason = incompatibility(registry.hello(), hello);
+    if (reason !== undefined) {
+      traffic.warn('incompatible', 'rejected a peer stream', this.#address, reason);
+      this.close(new RaftError('EPERM', reason));
+      return;
     }
     if (!this.isOpen) {
+      if (!this.#events.hasCapacity()) {
+        this.close(new RaftError('EBUSY', 'too many peer streams are open'));
+        return;
+      }
       this.#state = 'open';
-      this.#channel.know();
-      this.#cancelGreetingTimeout();
-      this.greet();
+      this.#cancelHandshakeTimeout();
+      this.sendHello();
     }
-    this.#context.registry.announce(hello);
-    this.#noteAddress(hello);
-    return true;
+    registry.announce(hello);
+    // An unauthenticated caller could otherwise redirect the traffic of a member to itself.
+    if (!this.#isAuthenticated) return;
+    for (const { peer } of hello.nodes) addresses.observe(peerFields(peer).host, this.#address);
   }
 
-  #refusalOf({ hello, secret }: ReceivedFrame): GoAway | undefined {
-    const { registry, traffic, secret: ours } = this.#context;
-    const { address } = this.#channel;
-    if (this.#state === 'connecting' && ours?.accepts(secret) === false) {
-      traffic.warn('denied', 'refused a server', address, 'it does not know our secret');
-      return { reason: MISSING_SECRET, denied: true };
-    }
-    if (this.#state === 'connecting' && !this.#events.hasRoom()) {
-      return { reason: 'there are too many servers already', denied: false };
-    }
-    const reason = hello && incompatibility(registry.hello(), hello);
-    if (reason === undefined) return undefined;
-    traffic.warn('incompatible', 'refused a server', address, reason);
-    return { reason, denied: false };
-  }
-
-  /** Only who is known to be a peer may say where one is: its place could be taken otherwise. */
-  #noteAddress({ nodes }: Hello): void {
-    const { dialer, secret } = this.#context;
-    if (secret === undefined && !this.#isCertified) return;
-    for (const { peer } of nodes) dialer.heard(peerFields(peer).host, this.#channel.address);
-  }
-
-  #refuse(goAway: GoAway): void {
-    if (this.#state === 'closed') return;
-    this.#write({ goAway });
-    this.close();
-  }
-
-  #forget(): void {
+  #release(): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#cancelGreetingTimeout();
+    this.#frames.stop();
+    this.#cancelHandshakeTimeout();
     this.#events.ended();
   }
 
-  #write(frame: Parameters<PeerChannel['write']>[0]): void {
+  #write(frame: Frame): void {
     this.#lastWriteAt = this.#context.clock.now();
-    this.#channel.write(frame);
+    this.#frames.write(frame);
   }
 }

@@ -1,18 +1,20 @@
-import type { Socket } from 'node:net';
 import process from 'node:process';
 import { credentials, type ChannelCredentials } from '@grpc/grpc-js';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import type { Clock } from '../../node/clock.ts';
 import type { Logger } from '../../node/logger.ts';
-import { Dialer } from './address-book.ts';
-import { HeldBytes } from '../../../grpc/held-bytes.ts';
-import { IncomingConnection, type Caller } from './incoming-stream.ts';
+import { RaftError } from '../../../../proto/model/error.ts';
+import { callerAddress } from '../caller-address.ts';
+import { grpcErrorOf } from '../grpc-status.ts';
+import { AddressBook } from './address-book.ts';
+import { IncomingStream, type IncomingCall } from './incoming-stream.ts';
+import { LeaderProbes } from './leader-probes.ts';
 import { OutgoingLink } from './outgoing-link.ts';
 import { PairMap } from './pair-map.ts';
 import type { Pair } from './pair-map.ts';
 import { Registry } from './registry.ts';
-import type { SharedSecret } from '../shared-secret.ts';
+import { missingSecret, type SharedSecret } from '../shared-secret.ts';
 import { GrpcSnapshotCopyClient } from '../snapshot/copy-client.ts';
 import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
@@ -21,7 +23,6 @@ import type { TrafficEvent } from './traffic-log.ts';
 import type { TransportContext } from './transport-context.ts';
 import { DEFAULT_TRANSPORT_LIMITS } from './transport-limits.ts';
 import type { TransportLimits } from './transport-limits.ts';
-import { turnAway } from './reject-connection.ts';
 import type {
   AddressedMessage,
   PeerAnnouncement,
@@ -48,43 +49,39 @@ export type NetworkTransportOptions = {
 };
 
 /**
- * Messages between servers over TCP or TLS: one outgoing connection for each remote address, shared by all
- * groups; answers go back on the connection of their request. `accept` takes in those that others have
- * made. Owns its connections; `close` ends them all.
+ * Carries Raft messages over gRPC streams. All groups share one outgoing stream for each remote address,
+ * and a response returns on the stream of its request. Serve `raftService(transport)` to receive
+ * streams. `close` ends all of them.
  */
 export class NetworkTransport implements Transport, AsyncDisposable {
   readonly #context: TransportContext;
   readonly #links = new Map<string, OutgoingLink>();
   /** The same links by each peer met, to save the cutting of addresses. */
   readonly #linkOf = new Map<PeerId, OutgoingLink>();
-  readonly #incoming = new Set<IncomingConnection>();
-  readonly #returnPaths = new PairMap<IncomingConnection>();
+  readonly #incoming = new Set<IncomingStream>();
+  readonly #returnPaths = new PairMap<IncomingStream>();
   readonly #copies = new Set<SnapshotCopyClient>();
-  readonly #touched = new Set<OutgoingLink | IncomingConnection>();
+  readonly #touched = new Set<OutgoingLink | IncomingStream>();
+  readonly #probes: LeaderProbes;
   #flushPlanned = false;
   #closed = false;
 
   constructor({ clock, logger, limits: given, secret, tls }: NetworkTransportOptions) {
     const traffic = new TrafficLog(clock, logger);
     const limits = { ...DEFAULT_TRANSPORT_LIMITS, ...given };
-    const tooMuch = ({ remoteAddress = 'somebody' }: Socket): void => {
-      const why = 'it held the most of too many unfinished frames';
-      traffic.warn('denied', 'refused a connection', remoteAddress, why);
-    };
     this.#context = {
       clock,
       limits,
       traffic,
       secret,
       tls,
-      held: new HeldBytes(limits.unfinishedBytesMax, tooMuch),
-      heldByStrangers: new HeldBytes(limits.strangersBytesMax, tooMuch),
-      dialer: new Dialer(),
+      addresses: new AddressBook(),
       registry: new Registry(() => {
-        this.#greetAll();
+        this.#sendHellos();
       }),
       credentials: tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls),
     };
+    this.#probes = new LeaderProbes(this.#context);
   }
 
   get limits(): TransportLimits {
@@ -154,26 +151,29 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     return client;
   }
 
-  /** Takes in a connection that another server has made. */
-  accept(caller: Caller): void {
-    if (this.#closed) {
-      turnAway(caller.socket, 'the server is stopping', this.#context.clock);
+  /** Handles a StreamFrames call from another server. */
+  accept(call: IncomingCall): void {
+    const rejection = this.#rejectionOf(call);
+    if (rejection !== undefined) {
+      call.emit('error', grpcErrorOf(rejection));
       return;
     }
-    const connection: IncomingConnection = new IncomingConnection(this.#context, caller, {
-      // Strangers who never greet must not keep servers out.
-      hasRoom: () =>
+    const stream: IncomingStream = new IncomingStream(this.#context, call, {
+      // Streams without a handshake do not count, or idle callers could lock members out.
+      hasCapacity: () =>
         [...this.#incoming].filter(({ isOpen }) => isOpen).length <
         this.#context.limits.incomingMax,
-      received: (frame) => this.#receiveRequests(frame, connection),
+      received: (frame) => this.#receiveRequests(frame, stream),
       ended: () => {
-        this.#incoming.delete(connection);
-        for (const { group, from, to } of this.#returnPaths.deleteValue(connection)) {
-          this.#context.registry.receiverOf(group, to)?.hungUp(from);
+        this.#incoming.delete(stream);
+        const pairs = this.#returnPaths.deleteValue(stream);
+        if (this.#closed) return;
+        for (const pair of pairs) {
+          this.#probes.streamEnded(pair, () => this.#returnPaths.get(pair) !== undefined);
         }
       },
     });
-    this.#incoming.add(connection);
+    this.#incoming.add(stream);
   }
 
   /** The files that a node here offers under `copyId` to the machine `reader`. */
@@ -187,11 +187,12 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     return this.#context.registry.receiverOf(group, peer)?.openCopy(copyId, reader);
   }
 
-  /** Ends all connections, sockets and timers; what is queued is dropped. */
+  /** Ends all streams and timers. Messages that are waiting for a connection are dropped. */
   close(): Promise<void> {
     this.#closed = true;
+    this.#probes.close();
     for (const link of this.#links.values()) link.close();
-    for (const connection of [...this.#incoming]) connection.close();
+    for (const stream of [...this.#incoming]) stream.close();
     for (const copy of [...this.#copies]) copy.close();
     this.#links.clear();
     this.#linkOf.clear();
@@ -200,6 +201,17 @@ export class NetworkTransport implements Transport, AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #rejectionOf(call: IncomingCall): RaftError | undefined {
+    if (this.#closed) return new RaftError('ESHUTDOWN', 'the server is stopping');
+    const { secret, traffic } = this.#context;
+    const error = missingSecret(secret, call.metadata);
+    if (error !== undefined) {
+      const reason = 'the shared secret is missing or wrong';
+      traffic.warn('denied', 'rejected a peer stream', callerAddress(call), reason);
+    }
+    return error;
   }
 
   #linkTo({ message }: AddressedMessage): OutgoingLink {
@@ -229,7 +241,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     this.#linkOf.clear();
   }
 
-  #wayBack({ group, message }: AddressedMessage): IncomingConnection | undefined {
+  #wayBack({ group, message }: AddressedMessage): IncomingStream | undefined {
     return this.#returnPaths.get({ group, from: message.to, to: message.from });
   }
 
@@ -253,13 +265,13 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     for (const way of touched) way.flush();
   }
 
-  #receiveRequests(frame: ReceivedFrame, connection: IncomingConnection): RefusedNotice[] {
+  #receiveRequests(frame: ReceivedFrame, stream: IncomingStream): RefusedNotice[] {
     const notices: RefusedNotice[] = [];
     for (const batch of frame.batches) {
       const { group, from, to } = batch.envelope;
       // Known before delivery: a receiver may answer within it.
       if (this.#context.registry.receiverOf(group, to) !== undefined) {
-        this.#setReturnPath(batch.envelope, connection);
+        this.#setReturnPath(batch.envelope, stream);
       }
       const refusal = this.#deliver(batch, 'request');
       if (refusal === undefined) continue;
@@ -307,14 +319,14 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     return refusal;
   }
 
-  #setReturnPath(asked: Pair, connection: IncomingConnection): void {
-    if (this.#returnPaths.get(asked) === connection) return;
+  #setReturnPath(asked: Pair, stream: IncomingStream): void {
+    if (this.#returnPaths.get(asked) === stream) return;
     if (this.#returnPaths.size >= RETURN_PATHS_MAX) this.#returnPaths.clear();
-    this.#returnPaths.set(asked, connection);
+    this.#returnPaths.set(asked, stream);
   }
 
-  #greetAll(): void {
-    for (const link of this.#links.values()) link.greet();
-    for (const connection of this.#incoming) connection.greet();
+  #sendHellos(): void {
+    for (const link of this.#links.values()) link.sendHello();
+    for (const stream of this.#incoming) stream.sendHello();
   }
 }

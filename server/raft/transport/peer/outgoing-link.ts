@@ -3,15 +3,15 @@ import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
 import { PairMap } from './pair-map.ts';
 import type { Pair } from './pair-map.ts';
-import { PeerConnection, type LossCause } from './outgoing-stream.ts';
+import { OutgoingStream, type LossCause } from './outgoing-stream.ts';
 import { SendQueue } from './send-queue.ts';
 import type { TransportContext } from './transport-context.ts';
 import type { AddressedMessage } from '../transport.ts';
 import type { ReceivedFrame } from '../codec/wire-frame.ts';
 
 /**
- * The way to one server: what waits to be sent there, the connection, and when to try again. All
- * nodes of this process share it. Connects on the first message and stays.
+ * Sends requests to one server, for all nodes of this process. Opens a stream with the first message
+ * and reopens it whenever it ends: immediately after a cut, with backoff after a failed attempt.
  */
 export class OutgoingLink {
   readonly #context: TransportContext;
@@ -22,10 +22,12 @@ export class OutgoingLink {
   readonly #pairs = new PairMap<Pair>();
   /** Whose appends did not fit the buffer in this turn. */
   readonly #dropped = new PairMap<Pair>();
-  #connection: PeerConnection | undefined;
+  #stream: OutgoingStream | undefined;
   #cancelRetry: (() => void) | undefined;
+  #attemptStartedAt = 0;
+  /** Consecutive attempts that did not complete the handshake. */
   #failures = 0;
-  #lastLoss: LossCause = 'broken';
+  #lastLoss: LossCause | undefined;
   #closed = false;
   #lastUsedAt: MonotonicMs;
 
@@ -57,33 +59,38 @@ export class OutgoingLink {
   /** Sends what is queued, or starts to connect. */
   flush(): void {
     if (this.#closed) return;
-    if (this.#connection === undefined) {
+    if (this.#stream === undefined) {
       if (this.#cancelRetry === undefined) this.#connect();
     } else {
-      this.#connection.checkSilence();
+      this.#stream.checkSilence();
       this.#pump();
     }
     this.#report(this.#dropped);
   }
 
-  /** Tells the server which nodes are here now. */
-  greet(): void {
-    this.#connection?.greet();
+  /** Sends the current list of local nodes, if there is a stream. */
+  sendHello(): void {
+    this.#stream?.sendHello();
   }
 
   close(): void {
     this.#closed = true;
     this.#cancelRetry?.();
-    this.#connection?.close();
+    // A leader that stops may have queued a TimeoutNow behind a pending write.
+    if (this.#stream?.isOpen === true && !this.#queue.isEmpty) {
+      this.#stream.send({ messages: this.#queue.takeFrame() });
+    }
+    this.#stream?.close();
   }
 
   #connect(): void {
-    const { traffic } = this.#context;
-    this.#connection = new PeerConnection(this.#context, this.#peer, {
+    const { clock, traffic } = this.#context;
+    this.#attemptStartedAt = clock.now();
+    this.#stream = new OutgoingStream(this.#context, this.#peer, {
       opened: () => {
+        if (this.#lastLoss === 'cut') traffic.count('connected');
+        else traffic.info('connected', 'connected to a server', peerAddress(this.#peer));
         this.#failures = 0;
-        this.#lastLoss = 'broken';
-        traffic.info('connected', 'connected to a server', peerAddress(this.#peer));
         this.#pump();
       },
       received: this.#received,
@@ -97,32 +104,45 @@ export class OutgoingLink {
   }
 
   #pump(): void {
-    while (!this.#queue.isEmpty && this.#connection?.isWritable === true) {
-      this.#connection.send({ messages: this.#queue.takeFrame() });
-    }
+    if (this.#queue.isEmpty || this.#stream?.isWritable !== true) return;
+    this.#stream.send({ messages: this.#queue.takeFrame() });
   }
 
   #lost(reason: string, cause: LossCause): void {
-    const { clock, limits, traffic } = this.#context;
-    this.#connection = undefined;
-    const address = peerAddress(this.#peer);
-    // A wrong secret stays wrong until somebody exchanges it: said once, not with each attempt.
-    const known = cause === 'denied' && this.#lastLoss === 'denied';
-    if (known) traffic.count('disconnected');
-    else traffic.warn('disconnected', 'no connection to a server', address, reason);
+    const { clock, limits } = this.#context;
+    this.#stream = undefined;
+    this.#logLoss(reason, cause);
     this.#lastLoss = cause;
     this.#queue.dropStale(MonotonicMs(clock.now() - limits.messageLifeMs));
-    const delayMs = Math.min(
-      limits.reconnectDelayMinMs * 2 ** Math.min(this.#failures, 20),
-      limits.reconnectDelayMaxMs,
-    );
-    // Whoever followed this server waits to hear from it again.
-    const isFirst = this.#failures++ === 0;
-    this.#cancelRetry = clock.after(delayMs, () => {
+    this.#cancelRetry = clock.after(this.#retryDelayMs(cause), () => {
       this.#cancelRetry = undefined;
-      if (isFirst || !this.#queue.isEmpty) this.#connect();
+      if (cause === 'cut' || !this.#queue.isEmpty) this.#connect();
     });
+    // Frames in flight may be lost. A leader then probes the follower's log and sends them again.
     this.#report(this.#pairs);
+  }
+
+  #retryDelayMs(cause: LossCause): number {
+    const { clock, limits } = this.#context;
+    const { reconnectDelayMinMs, reconnectDelayMaxMs } = limits;
+    // No delay, unless streams are being cut as fast as they are opened.
+    if (cause === 'cut') {
+      return Math.max(0, this.#attemptStartedAt + reconnectDelayMinMs - clock.now());
+    }
+    return Math.min(reconnectDelayMinMs * 2 ** Math.min(this.#failures++, 20), reconnectDelayMaxMs);
+  }
+
+  #logLoss(reason: string, cause: LossCause): void {
+    const { traffic } = this.#context;
+    const address = peerAddress(this.#peer);
+    if (cause === 'cut') {
+      traffic.warn('cut', 'a peer stream was cut; reopening it', address, reason);
+    } else if (cause === 'denied' && this.#lastLoss === 'denied') {
+      // Wrong credentials stay wrong until an administrator replaces them, so log them once.
+      traffic.count('disconnected');
+    } else {
+      traffic.warn('disconnected', 'no connection to a server', address, reason);
+    }
   }
 
   #report(pairs: PairMap<Pair>): void {

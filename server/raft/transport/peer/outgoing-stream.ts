@@ -1,171 +1,171 @@
-import type { Socket } from 'node:net';
+import { Client, credentials, status } from '@grpc/grpc-js';
+import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js';
 import type { PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress, peerFields } from '../../../../proto/model/peer-id.ts';
-import { PEER_PROTOCOL, PeerChannel } from './frame-stream.ts';
-import { incompatibility } from './registry.ts';
-import { secured } from '../../../../proto/security/tls-dialing.ts';
-import type { TransportContext } from './transport-context.ts';
+import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
 import type { Frame, Hello, ReceivedFrame } from '../codec/wire-frame.ts';
+import { metadataWith } from '../shared-secret.ts';
+import type { ObservedAddress } from './address-book.ts';
+import { FrameStream, STREAM_FRAMES } from './frame-stream.ts';
+import { PEER_MESSAGE_BYTES_MAX, peerChannelOptions } from './peer-channel-options.ts';
+import { incompatibility } from './registry.ts';
+import { SocketTarget } from './socket-options.ts';
+import type { TransportContext } from './transport-context.ts';
 
-/** A stalled loop counts as silence only this long: what it did not read is not the peer's fault. */
+/** A stall of our own event loop counts as silence of the peer for at most this long. */
 const SILENCE_STEP_MAX_MS = 250;
+/** How long a closed stream may take to deliver its last frames. */
+const LINGER_MS = 1_000;
 
-/** `denied`: the peer asks for another secret than ours. */
-export type LossCause = 'broken' | 'denied';
+/**
+ * `cut`: the stream ended after a successful handshake, with any status.
+ * `denied`: the peer rejected our secret or certificate.
+ * `failed`: there was no successful handshake for another reason.
+ */
+export type LossCause = 'cut' | 'denied' | 'failed';
 
-export type ConnectionEvents = {
-  /** The peer greeted: frames may be sent. */
+export type OutgoingEvents = {
+  /** The handshake is complete, and frames may be sent. */
   opened(): void;
-  received(frame: ReceivedFrame): void;
-  /** The network takes more again. */
-  drained(): void;
-  /** It broke or was never made; called once, and not after `close`. */
+  received?(frame: ReceivedFrame): void;
+  /** The stream is writable again. */
+  drained?(): void;
+  /** Called at most once, and never after `close`. */
   lost(reason: string, cause: LossCause): void;
 };
 
-/** One attempt to connect to a server, and the channel that comes of it. Never reconnects. */
-export class PeerConnection {
+/**
+ * One StreamFrames call to a server. It has its own channel and connection, so a new stream is not
+ * affected by the reconnect backoff of grpc-js or by a dead connection. It never reconnects.
+ */
+export class OutgoingStream {
   readonly #context: TransportContext;
   readonly #address: string;
   readonly #host: string;
-  /** Where the peer had been heard from when this attempt began. */
-  readonly #heard: string | undefined;
-  readonly #events: ConnectionEvents;
-  readonly #handshake = new AbortController();
-  readonly #cancelDial: () => void;
-  readonly #cancelTimeout: () => void;
-  #channel: PeerChannel | undefined;
+  readonly #observed: ObservedAddress | undefined;
+  readonly #events: OutgoingEvents;
+  readonly #socket = new AbortController();
+  readonly #target: SocketTarget;
+  readonly #client: Client;
+  readonly #call: ClientDuplexStream<Buffer, Buffer>;
+  readonly #frames: FrameStream;
+  /** Cancels the connect timeout or, after `close`, the linger timeout. */
+  #cancelTimeout: () => void;
   #state: 'connecting' | 'open' | 'closed' = 'connecting';
-  #framesHeard = 0;
+  #framesAtLastCheck = 0;
   #silentMs = 0;
-  #lastSentAt: number | undefined;
+  #lastCheckAt: number | undefined;
 
-  constructor(context: TransportContext, peer: PeerId, events: ConnectionEvents) {
+  constructor(context: TransportContext, peer: PeerId, events: OutgoingEvents) {
+    const { addresses, clock, limits, secret, tls, traffic } = context;
+    const { host, port } = peerFields(peer);
+    const { signal } = this.#socket;
     this.#context = context;
     this.#address = peerAddress(peer);
-    this.#events = events;
-    const { host, port } = peerFields(peer);
     this.#host = host;
-    this.#heard = context.dialer.lastHeard(host);
-    this.#cancelTimeout = context.clock.after(context.limits.connectTimeoutMs, () => {
-      this.#lose(`no connection within ${context.limits.connectTimeoutMs} ms`);
-    });
-    this.#cancelDial = context.dialer.dial({
-      host,
-      port,
-      connected: (socket) => {
-        this.#reach(socket);
+    this.#observed = addresses.observed(host);
+    this.#events = events;
+    this.#target = new SocketTarget({ host, port, lookup: addresses.lookup, signal });
+    this.#client = new Client(
+      this.#target.uri,
+      tls === undefined ? credentials.createInsecure() : new TlsCredentials(tls, signal),
+      {
+        ...peerChannelOptions(this.#address, PEER_MESSAGE_BYTES_MAX),
+        ...this.#target.channelOptions,
       },
-      failed: (reason) => {
-        this.#lose(reason);
+    );
+    this.#call = this.#client.makeBidiStreamRequest(
+      STREAM_FRAMES.path,
+      STREAM_FRAMES.requestSerialize,
+      STREAM_FRAMES.responseDeserialize,
+      metadataWith(secret),
+    );
+    this.#frames = new FrameStream(this.#call, {
+      traffic,
+      address: this.#address,
+      received: (frame) => {
+        if (this.#acceptHello(frame.hello)) events.received?.(frame);
       },
+      drained: () => events.drained?.(),
     });
+    // A status event follows every error.
+    this.#call.on('error', () => undefined);
+    this.#call.on('status', (end: StatusObject) => {
+      this.#lose(reasonOf(end), end.code === status.PERMISSION_DENIED);
+    });
+    this.#cancelTimeout = clock.after(limits.connectTimeoutMs, () => {
+      this.#lose(`no connection within ${limits.connectTimeoutMs} ms`);
+    });
+    // Sent without waiting for response headers, which a proxy may hold until the first message.
+    this.sendHello();
   }
 
-  /** Whether a frame may be sent now: greeted, and the network takes more. */
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
   get isWritable(): boolean {
-    return this.#state === 'open' && this.#channel?.isWritable === true;
+    return this.isOpen && this.#frames.isWritable;
   }
 
   send(frame: Frame): void {
-    this.#channel?.write(frame);
+    this.#frames.write(frame);
   }
 
-  /** Tells the peer which nodes are here now. */
-  greet(): void {
+  /** Sends the current list of local nodes. */
+  sendHello(): void {
     this.send({ hello: this.#context.registry.hello() });
   }
 
-  /** Called at the end of each turn with something to send; finds out that nothing comes back. */
+  /** Ends the stream if the peer has stopped responding. Call it whenever there is something to send. */
   checkSilence(): void {
-    if (this.#state !== 'open' || this.#channel === undefined) return;
-    const { framesReceived } = this.#channel;
-    if (framesReceived !== this.#framesHeard) {
-      this.#framesHeard = framesReceived;
+    if (this.#state !== 'open') return;
+    const { framesReceived } = this.#frames;
+    if (framesReceived !== this.#framesAtLastCheck) {
+      this.#framesAtLastCheck = framesReceived;
       this.#silentMs = 0;
-      this.#lastSentAt = undefined;
+      this.#lastCheckAt = undefined;
     }
     const now = this.#context.clock.now();
-    if (this.#lastSentAt !== undefined) {
-      this.#silentMs += Math.min(now - this.#lastSentAt, SILENCE_STEP_MAX_MS);
+    if (this.#lastCheckAt !== undefined) {
+      this.#silentMs += Math.min(now - this.#lastCheckAt, SILENCE_STEP_MAX_MS);
     }
-    this.#lastSentAt = now;
+    this.#lastCheckAt = now;
     const { silenceMaxMs } = this.#context.limits;
-    if (this.#silentMs > silenceMaxMs) this.#lose(`no answer for more than ${silenceMaxMs} ms`);
+    if (this.#silentMs > silenceMaxMs) this.#lose(`no response for more than ${silenceMaxMs} ms`);
   }
 
-  /** What was sent still leaves. */
+  /** Ends the stream after the frames that were already sent. */
   close(): void {
+    if (this.#state !== 'open') {
+      this.#destroy();
+      return;
+    }
     this.#state = 'closed';
-    this.#cancelTimeout();
-    this.#cancelDial();
-    this.#handshake.abort();
-    this.#channel?.hangUp();
-  }
-
-  #reach(socket: Socket): void {
-    const { tls } = this.#context;
-    if (tls === undefined) {
-      this.#open(socket);
-      return;
-    }
-    const target = { host: this.#host, protocol: PEER_PROTOCOL };
-    secured(tls, { socket, target, signal: this.#handshake.signal }).then(
-      (connection) => {
-        this.#open(connection.socket);
-      },
-      (error: unknown) => {
-        this.#lose(error instanceof Error ? error.message : String(error));
-      },
-    );
-  }
-
-  #open(socket: Socket): void {
-    if (this.#state === 'closed') {
-      socket.destroy();
-      return;
-    }
-    this.#channel = new PeerChannel(this.#context, socket, {
-      received: (frame) => {
-        this.#receive(frame);
-      },
-      drained: () => {
-        if (this.#state === 'open') this.#events.drained();
-      },
-      ended: (reason) => {
-        this.#lose(reason);
-      },
-    });
-    const { registry, secret } = this.#context;
-    this.#channel.write({
-      hello: registry.hello(),
-      ...(secret !== undefined && { secret: secret.current() }),
+    this.#frames.stop();
+    this.#call.end();
+    this.#cancelTimeout = this.#context.clock.after(LINGER_MS, () => {
+      this.#destroy();
     });
   }
 
-  #receive(frame: ReceivedFrame): void {
-    const { goAway } = frame;
-    if (goAway !== undefined) this.#lose(goAway.reason, goAway.denied ? 'denied' : 'broken');
-    else if (this.#greeted(frame)) this.#events.received(frame);
-  }
-
-  /** Takes the greeting, which comes first; false when there is nobody to talk to. */
-  #greeted({ hello }: ReceivedFrame): boolean {
+  /** Handles the Hello of a frame, which the first frame must have. False if the stream was ended. */
+  #acceptHello(hello: Hello | undefined): boolean {
     const { registry, traffic } = this.#context;
     if (hello === undefined) {
       if (this.#state === 'open') return true;
-      this.#lose('the server did not greet');
+      this.#lose('the server did not begin with a Hello');
       return false;
     }
-    const reason = this.#mistaken(hello) ?? incompatibility(registry.hello(), hello);
+    const reason = this.#wrongServer(hello) ?? incompatibility(registry.hello(), hello);
     if (reason !== undefined) {
-      traffic.warn('incompatible', 'cannot talk to a server', this.#address, reason);
+      traffic.warn('incompatible', 'cannot use a server', this.#address, reason);
       this.#lose(reason);
       return false;
     }
     if (this.#state === 'connecting') {
+      this.#target.assertApplied();
       this.#state = 'open';
-      this.#channel?.know();
       this.#cancelTimeout();
       this.#events.opened();
     }
@@ -173,19 +173,38 @@ export class PeerConnection {
     return true;
   }
 
-  /** An address may have gone over to another server, or lead to ourselves. */
-  #mistaken({ nodes }: Hello): string | undefined {
+  /** An IP address may have been reassigned to another server, or to this one. */
+  #wrongServer({ nodes }: Hello): string | undefined {
     const addresses = new Set(nodes.map(({ peer }) => peerAddress(peer)));
     if (addresses.size === 0 || addresses.has(this.#address)) return undefined;
-    return `it is ${[...addresses].join(', ')}`;
+    return `the address leads to ${[...addresses].join(', ')}`;
   }
 
-  #lose(reason: string, cause: LossCause = 'broken'): void {
-    if (this.#state === 'closed') return;
-    // An attempt that began before the peer spoke from elsewhere says nothing about that place.
-    if (this.#state === 'connecting') this.#context.dialer.forget(this.#host, this.#heard);
-    this.#channel?.destroy();
-    this.close();
-    this.#events.lost(reason, cause);
+  #lose(reason: string, isDenied = false): void {
+    const state = this.#state;
+    this.#destroy();
+    if (state === 'open') {
+      this.#events.lost(reason, 'cut');
+    } else if (state === 'connecting') {
+      this.#context.addresses.failed(this.#host, this.#observed);
+      this.#events.lost(reason, isDenied ? 'denied' : 'failed');
+    }
   }
+
+  #destroy(): void {
+    if (this.#socket.signal.aborted) return;
+    this.#state = 'closed';
+    this.#frames.stop();
+    this.#cancelTimeout();
+    this.#call.cancel();
+    this.#client.close();
+    this.#socket.abort();
+  }
+}
+
+/** Removes the timestamp that grpc-js adds, which would defeat the rate limit of the log. */
+function reasonOf({ code, details }: StatusObject): string {
+  if (code === status.OK) return 'the server closed the stream';
+  const text = details.replace(/ \(\d{4}-[\d:.TZ-]+\)|\.? Resolution note: $/g, '');
+  return `${text} (${status[code]})`;
 }

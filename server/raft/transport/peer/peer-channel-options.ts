@@ -1,5 +1,8 @@
 import type { ChannelOptions } from '@grpc/grpc-js';
 
+/** The HTTP/2 flow-control window between peers, for a stream and for a connection. */
+export const PEER_WINDOW_BYTES = 2_097_152;
+
 /** Channels to peers: one connection each, straight there, nothing looked up behind our back. */
 export function peerChannelOptions(authority: string, messageBytesMax: number): ChannelOptions {
   return {
@@ -15,7 +18,7 @@ export function peerChannelOptions(authority: string, messageBytesMax: number): 
     'grpc.dns_min_time_between_resolutions_ms': 1_000,
     'grpc.max_receive_message_length': messageBytesMax,
     'grpc.max_send_message_length': messageBytesMax,
-    'grpc-node.flow_control_window': 2_097_152,
+    'grpc-node.flow_control_window': PEER_WINDOW_BYTES,
   };
 }
 

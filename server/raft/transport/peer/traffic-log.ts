@@ -25,6 +25,7 @@ export type TrafficEvent =
   | 'denied'
   | 'unencrypted'
   | 'connected'
+  | 'cut'
   | 'disconnected';
 
 /** Counts what happens on the wire and logs what people should know, each matter rarely. */

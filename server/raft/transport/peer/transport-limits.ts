@@ -10,8 +10,8 @@ export type TransportLimits = {
   readonly silenceMaxMs: number;
   /** A server that has been silent on a connection for this long answers the next frame at once. */
   readonly echoAfterMs: number;
-  /** A connection whose maker has not greeted after this long is ended. */
-  readonly greetingTimeoutMs: number;
+  /** An incoming stream that has sent no Hello after this long is ended. */
+  readonly handshakeTimeoutMs: number;
   /** Bytes in one frame, unless a single message is larger. */
   readonly frameBytesMax: number;
   /** Bytes waiting for one peer; an append above it is dropped and the peer reported. */
@@ -24,10 +24,6 @@ export type TransportLimits = {
   readonly linksMax: number;
   /** Connections of peers served at once; more are refused. */
   readonly incomingMax: number;
-  /** Bytes of frames that are not whole yet, on all connections together. */
-  readonly unfinishedBytesMax: number;
-  /** The same of connections on which nobody has greeted yet. */
-  readonly strangersBytesMax: number;
   /** Snapshot chunks read at once for all peers; more are refused with EBUSY. */
   readonly copyReadsMax: number;
   /** A snapshot chunk that has not come after this long never will. */
@@ -40,15 +36,13 @@ export const DEFAULT_TRANSPORT_LIMITS: TransportLimits = {
   reconnectDelayMaxMs: 200,
   silenceMaxMs: 2_000,
   echoAfterMs: 500,
-  greetingTimeoutMs: 10_000,
+  handshakeTimeoutMs: 10_000,
   frameBytesMax: 1_048_576,
   bufferedBytesMax: 16_777_216,
   bufferedUrgentMax: 1_024,
   messageLifeMs: 1_000,
   linksMax: 64,
   incomingMax: 256,
-  unfinishedBytesMax: 134_217_728,
-  strangersBytesMax: 16_777_216,
   copyReadsMax: 16,
   copyTimeoutMs: 10_000,
 };

@@ -1,30 +1,34 @@
 import { describe, expect, it } from '@jest/globals';
-import { once } from 'node:events';
-import { createServer, type Socket } from 'node:net';
-import { Dialer } from '../../../../../server/raft/transport/peer/address-book.ts';
+import { AddressBook } from '../../../../../server/raft/transport/peer/address-book.ts';
 
-describe('Dialer', () => {
-  it('does not forget a new place because an attempt at the old one failed late', () => {
-    const dialer = new Dialer();
-    dialer.heard('a', '10.0.0.1');
-    const old = dialer.lastHeard('a');
-    dialer.heard('a', '10.0.0.2');
-    dialer.forget('a', old);
-    expect(dialer.lastHeard('a')).toBe('10.0.0.2');
-    dialer.forget('a', '10.0.0.2');
-    expect(dialer.lastHeard('a')).toBeUndefined();
+function candidates(book: AddressBook, host: string): Promise<string[]> {
+  return new Promise((resolve, reject) => {
+    book.lookup(host, { all: true }, (error, found) => {
+      if (error !== null) reject(error);
+      else resolve(typeof found === 'string' ? [found] : found.map(({ address }) => address));
+    });
+  });
+}
+
+describe('AddressBook', () => {
+  it('keeps a new address when an attempt that used the old one fails late', () => {
+    const book = new AddressBook();
+    book.observe('a', '10.0.0.1');
+    const old = book.observed('a');
+    book.observe('a', '::ffff:10.0.0.2');
+    book.failed('a', old);
+    book.failed('a', old);
+    expect(book.observed('a')).toEqual({ address: '10.0.0.2', isTriedFirst: false });
   });
 
-  it('tries both the place that a server spoke from and the one that its name leads to', async () => {
-    const server = createServer();
-    await once(server.listen(21103, '127.0.0.1'), 'listening');
-    const dialer = new Dialer();
-    dialer.heard('localhost', '127.9.9.9');
-    const { promise, resolve, reject } = Promise.withResolvers<Socket>();
-    dialer.dial({ host: 'localhost', port: 21103, connected: resolve, failed: reject });
-    const socket = await promise;
-    expect(socket.remoteAddress).toBe('127.0.0.1');
-    socket.destroy();
-    server.close();
+  it('tries an observed address after DNS, first after one failure, and not after two', async () => {
+    const book = new AddressBook();
+    const resolved = await candidates(book, 'localhost');
+    book.observe('localhost', '127.9.9.9');
+    expect(await candidates(book, 'localhost')).toEqual([...resolved, '127.9.9.9']);
+    book.failed('localhost', book.observed('localhost'));
+    expect(await candidates(book, 'localhost')).toEqual(['127.9.9.9', ...resolved]);
+    book.failed('localhost', book.observed('localhost'));
+    expect(await candidates(book, 'localhost')).toEqual(resolved);
   });
 });

@@ -49,7 +49,7 @@ describe('NetworkTransport with TLS', () => {
   });
 
   it.each([
-    ['with the certificate of a client', { name: 'app-1' }, /its certificate is of none/],
+    ['with the certificate of a client', { name: 'app-1' }, /does not match --tls_peer_names/],
     ['of another authority', { name: PEERS, signer: new TestAuthority('x') }, /not believed/],
   ])('takes nothing from a server %s, and says why', async (_who, { name, ...wishes }, why) => {
     await using a = await TransportHost.start({ port: 21112, tls: tlsOf(name, wishes) });

@@ -1,4 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
 import { Incarnation, MonotonicMs } from '../../../../../proto/model/ids.ts';
 import { systemClock } from '../../../../../server/raft/node/clock.ts';
 import { NetworkTransport } from '../../../../../server/raft/transport/peer/network-transport.ts';
@@ -109,12 +111,16 @@ describe('NetworkTransport between two servers', () => {
     await using b = await TransportHost.start({ port: 21073 });
     await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await until(() => a.receiver.announcements.length > 0, 'the connection is open');
-    const sentAtOnce = (): number => {
+    const sentAtOnce = async (): Promise<number> => {
+      // A frame also waits while an earlier write is pending.
+      const received = b.receiver.messages.length;
+      a.send(append(a.peer, b.peer, 1, 10));
+      await until(() => b.receiver.messages.length > received, 'the stream is idle');
       const before = a.transport.counts().framesSent ?? 0;
       a.transport.send([addressed(append(a.peer, b.peer, 1, 10))], true);
       return (a.transport.counts().framesSent ?? 0) - before;
     };
-    expect(sentAtOnce()).toBe(1);
+    expect(await sentAtOnce()).toBe(1);
     const announcement = {
       incarnation: Incarnation('i'),
       formatVersionMin: 1,
@@ -124,9 +130,9 @@ describe('NetworkTransport between two servers', () => {
       { group: 'other', peer: a.peer, announcement },
       new RecordingReceiver(),
     );
-    expect(sentAtOnce()).toBe(0);
+    expect(await sentAtOnce()).toBe(0);
     leave();
-    expect(sentAtOnce()).toBe(1);
+    expect(await sentAtOnce()).toBe(1);
   });
 
   it('sends answers back on the stream of their request', async () => {
@@ -143,14 +149,50 @@ describe('NetworkTransport between two servers', () => {
     expect(b.transport.counts().connected).toBeUndefined();
   });
 
-  it('tells a node that a peer has hung up which had asked it', async () => {
+  it('reports a dead leader to its follower', async () => {
     const a = await TransportHost.start({ port: 21027 });
     await using b = await TransportHost.start({ port: 21028 });
     await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     expect(b.receiver.hungUpPeers).toEqual([]);
     await a.kill();
-    await until(() => b.receiver.hungUpPeers.length > 0, 'the connection broke');
+    await until(() => b.receiver.hungUpPeers.length > 0, 'the leader was reported');
     expect(b.receiver.hungUpPeers).toEqual([a.peer]);
+  });
+
+  it('reports a dead leader behind a proxy that still accepts connections', async () => {
+    const a = await TransportHost.start({ port: 21042, peer: peerId('127.0.0.1:21043') });
+    await using proxy = await TcpProxy.listen(21043, () => 21042);
+    await using b = await TransportHost.start({ port: 21044 });
+    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await a.kill();
+    await until(() => b.receiver.hungUpPeers.length > 0, 'the leader was reported');
+    expect(proxy.connections).toBe(1);
+  });
+
+  it('does not report a leader that responds to the probe after a cut', async () => {
+    const limits = { connectTimeoutMs: 20_000 };
+    await using a = await TransportHost.start({ port: 21045, peer: peerId('127.0.0.1:21046') });
+    await using toA = await TcpProxy.listen(21046, () => 21045);
+    const peer = peerId('127.0.0.1:21048');
+    await using b = await TransportHost.start({ port: 21047, peer, limits });
+    await using toB = await TcpProxy.listen(21048, () => 21047);
+    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    toB.cut();
+    await until(() => toA.connections === 1 && toA.openConnections === 0, 'the probe has ended');
+    expect(b.receiver.hungUpPeers).toEqual([]);
+  });
+
+  it('does not probe a peer that is not the leader of a local node', async () => {
+    await using a = await TransportHost.start({ port: 21074, peer: peerId('127.0.0.1:21075') });
+    await using toA = await TcpProxy.listen(21075, () => 21074);
+    const peer = peerId('127.0.0.1:21077');
+    await using b = await TransportHost.start({ port: 21076, peer });
+    await using toB = await TcpProxy.listen(21077, () => 21076);
+    b.receiver.isFollower = false;
+    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    toB.reset();
+    await beatUntil(a, b.peer, () => a.transport.counts().connected === 2);
+    expect(toA.connections).toBe(0);
   });
 
   it('drops an answer when no request came', async () => {
@@ -227,7 +269,9 @@ describe('NetworkTransport when the network fails', () => {
     const peer = peerId(`127.0.0.1:${port}`);
     a.send(heartbeat(a.peer, peer));
     await until(() => a.receiver.unreachablePeers.includes(peer), 'the peer was reported');
-    expect(a.logger.lines).toContain('warn cannot talk to a server: it is 127.0.0.1:21097');
+    expect(a.logger.lines).toContain(
+      'warn cannot use a server: the address leads to 127.0.0.1:21097',
+    );
     expect(other.receiver.messages).toEqual([]);
   });
 
@@ -299,6 +343,22 @@ describe('NetworkTransport when the network fails', () => {
     expect(a.logger.lines.join()).toContain('no connection within 100 ms');
     proxy.restore();
     await beatUntil(a, peer, () => b.receiver.messages.length > 0);
+  });
+
+  it('closes the socket of an attempt that has timed out', async () => {
+    await using a = await TransportHost.start({ port: 21104, limits: { connectTimeoutMs: 500 } });
+    // Like a frozen process: the kernel accepts the connection, and nothing is ever sent or closed.
+    await using frozen = createServer({ allowHalfOpen: true }).listen(21105, '127.0.0.1');
+    a.send(heartbeat(a.peer, peerId('127.0.0.1:21105')));
+    const [socket] = (await once(frozen, 'connection')) as [Socket];
+    frozen.on('connection', (later) => later.destroy());
+    socket.on('error', () => undefined).resume();
+    await until(() => a.receiver.unreachablePeers.length > 0, 'the attempt timed out');
+    // Writing fails only if the other end has closed the socket, not merely shut down its side.
+    await until(() => {
+      socket.write(Buffer.alloc(1));
+      return socket.destroyed;
+    }, 'the socket was closed');
   });
 
   it('keeps a connection on which only the transport answers', async () => {
@@ -396,7 +456,9 @@ describe('NetworkTransport with a secret', () => {
     expect(a.logger.lines).toEqual([
       expect.stringMatching(/^warn no connection to a server: this server asks for its secret/),
     ]);
-    expect(b.logger.lines).toEqual(['warn refused a server: it does not know our secret']);
+    expect(b.logger.lines).toEqual([
+      'warn rejected a peer stream: the shared secret is missing or wrong',
+    ]);
   });
 
   it('offers no files to who does not show it', async () => {

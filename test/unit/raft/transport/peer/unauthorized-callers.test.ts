@@ -1,9 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
-import { connect, type Socket } from 'node:net';
-import { FrameDecoder } from '../../../../../server/raft/transport/codec/frame-decoder.ts';
+import { once } from 'node:events';
+import { connect, type ClientHttp2Session, type ClientHttp2Stream } from 'node:http2';
+import type { IncomingHttpHeaders } from 'node:http2';
+import { status } from '@grpc/grpc-js';
+import { PeerFrame } from '../../../../../proto/gen/raft/v1/raft.ts';
 import { FrameEncoder } from '../../../../../server/raft/transport/codec/frame-encoder.ts';
-import { FrameReader } from '../../../../../server/raft/transport/codec/frame-reader.ts';
 import type { Frame } from '../../../../../server/raft/transport/codec/wire-frame.ts';
+import {
+  PEER_MESSAGE_BYTES_MAX,
+  PEER_WINDOW_BYTES,
+} from '../../../../../server/raft/transport/peer/peer-channel-options.ts';
+import { RAFT_SERVICE } from '../../../../../server/raft/transport/raft-service.ts';
 import {
   addressed,
   beatUntil,
@@ -15,121 +22,181 @@ import {
   until,
 } from '../../../../support/transport-host.ts';
 
-/** A connection made by hand: what a stranger may do. */
-class Stranger implements Disposable {
-  readonly #socket: Socket;
+const PREFIX_BYTES = 5;
+const HELLO = { formatVersionMin: 1, formatVersionMax: 1, nodes: [] };
+const SECRET = { current: () => 'right', accepts: (given: string) => given === 'right' };
+
+/** A StreamFrames call on plain HTTP/2, which can send what a real server never would. */
+class RawCaller implements Disposable {
+  readonly session: ClientHttp2Session;
+  readonly stream: ClientHttp2Stream;
+  readonly ended: Promise<{ readonly code: number; readonly details: string }>;
   readonly #encoder = new FrameEncoder();
-  readonly #decoder = new FrameDecoder();
-  /** Why the server would not listen any more. */
-  readonly turnedAway: Promise<string>;
 
-  constructor(port: number) {
-    this.#socket = connect({ port, host: '127.0.0.1' });
-    this.#socket.on('error', () => undefined);
-    const { promise, resolve } = Promise.withResolvers<string>();
-    this.turnedAway = promise;
-    const reader = new FrameReader();
-    this.#socket.on('data', (piece) => {
-      reader.read(Buffer.from(piece), (bytes) => {
-        const { goAway } = this.#decoder.decode(bytes);
-        if (goAway !== undefined) resolve(goAway.reason);
-      });
+  /** `to`: a port, or the connection of another caller. */
+  constructor(to: number | ClientHttp2Session, path: string = RAFT_SERVICE.streamFrames.path) {
+    this.session = typeof to === 'number' ? connect(`http://127.0.0.1:${to}`) : to;
+    this.session.on('error', () => undefined);
+    this.stream = this.session.request({
+      ':method': 'POST',
+      ':path': path,
+      'content-type': 'application/grpc',
+      te: 'trailers',
     });
-    this.#socket.once('close', () => {
-      resolve('it hung up without a word');
+    this.stream.on('error', () => undefined).resume();
+    this.ended = new Promise((resolve) => {
+      const read = (headers: IncomingHttpHeaders): void => {
+        const { 'grpc-status': code, 'grpc-message': details } = headers;
+        if (code === undefined) return;
+        resolve({ code: Number(code), details: decodeURI(String(details)) });
+      };
+      this.stream.on('response', read).on('trailers', read);
     });
   }
 
-  say(frame: Frame): void {
-    this.write(this.#encoder.encodeWithLength(frame));
+  send(frame: Frame): void {
+    this.sendBytes(this.#encoder.encode(frame));
   }
 
-  /** `bytes` with their length before them. */
-  sayRaw(bytes: Buffer): void {
-    const length = Buffer.alloc(4);
-    length.writeUInt32BE(bytes.length);
-    this.write(Buffer.concat([length, bytes]));
-  }
-
-  write(bytes: Buffer): void {
-    this.#socket.write(bytes);
+  /** Sends `bytes` as the start of a gRPC message of `length` bytes. */
+  sendBytes(bytes: Buffer, length = bytes.length): void {
+    const prefix = Buffer.alloc(PREFIX_BYTES);
+    prefix.writeUInt32BE(length, 1);
+    this.stream.write(Buffer.concat([prefix, bytes]));
   }
 
   [Symbol.dispose](): void {
-    this.#socket.destroy();
+    this.session.destroy();
   }
 }
 
-const HELLO = { formatVersionMin: 1, formatVersionMax: 1, nodes: [] };
+describe('a StreamFrames call', () => {
+  it('responds with a PeerFrame that the generated code can read', async () => {
+    await using host = await TransportHost.start({ port: 21087 });
+    using caller = new RawCaller(21087);
+    caller.sendBytes(
+      Buffer.from(PeerFrame.encode(PeerFrame.fromPartial({ hello: HELLO })).finish()),
+    );
+    const [bytes] = (await once(caller.stream, 'data')) as [Buffer];
+    const { hello } = PeerFrame.decode(bytes.subarray(PREFIX_BYTES));
+    expect(hello?.nodes).toEqual([{ group: 'g', peer: host.peer, incarnation: 'disk-21087' }]);
+    await until(
+      () => caller.session.remoteSettings.initialWindowSize === PEER_WINDOW_BYTES,
+      'the flow-control window was widened',
+    );
+  });
 
-describe('a stranger on the peer port', () => {
-  it('is refused without a greeting', async () => {
+  it('is rejected if it does not begin with a Hello', async () => {
     await using host = await TransportHost.start({ port: 21080 });
-    using stranger = new Stranger(21080);
-    stranger.say({ messages: [addressed(heartbeat(peerId('127.0.0.1:1'), host.peer))] });
-    expect(await stranger.turnedAway).toBe('a connection must begin with a greeting');
+    using caller = new RawCaller(21080);
+    caller.send({ messages: [addressed(heartbeat(peerId('127.0.0.1:1'), host.peer))] });
+    expect((await caller.ended).details).toContain('a stream must begin with a Hello');
     expect(host.receiver.messages).toEqual([]);
   });
 
-  it('is turned away when it never greets', async () => {
+  it('is ended if it never sends a Hello', async () => {
     await using host = await TransportHost.start({
       port: 21081,
-      limits: { greetingTimeoutMs: 30 },
+      limits: { handshakeTimeoutMs: 30 },
     });
-    using stranger = new Stranger(21081);
-    stranger.say({});
-    expect(await stranger.turnedAway).toBe('no greeting came');
+    using caller = new RawCaller(21081);
+    caller.send({});
+    expect((await caller.ended).details).toContain('no Hello in time');
     expect(host.receiver.messages).toEqual([]);
   });
 
-  it('sends garbage and answers, which are dropped and counted while the connection goes on', async () => {
+  it('continues after malformed frames and responses, which are dropped and counted', async () => {
     await using host = await TransportHost.start({ port: 21082 });
-    using stranger = new Stranger(21082);
+    using caller = new RawCaller(21082);
     const from = peerId('127.0.0.1:1');
-    stranger.say({ hello: HELLO });
-    stranger.sayRaw(Buffer.from('\x0a\xff\xff\xff\xff\x0f hostile', 'latin1'));
-    stranger.say({ messages: [addressed(heartbeatAnswer(from, host.peer))] });
-    stranger.say({ messages: [addressed(heartbeat(from, host.peer, 5))] });
-    await until(() => rounds(host.receiver).includes(5), 'the good message arrived');
+    caller.send({ hello: HELLO });
+    caller.sendBytes(Buffer.from('\x0a\xff\xff\xff\xff\x0f hostile', 'latin1'));
+    caller.send({ messages: [addressed(heartbeatAnswer(from, host.peer))] });
+    caller.send({ messages: [addressed(heartbeat(from, host.peer, 5))] });
+    await until(() => rounds(host.receiver).includes(5), 'the valid message arrived');
     expect(rounds(host.receiver)).toEqual([5]);
     expect(host.transport.counts().malformed).toBe(2);
   });
 
-  it('is hung up on when it announces more than a frame holds', async () => {
+  it('is ended if it announces a message above the size limit', async () => {
     await using host = await TransportHost.start({ port: 21084 });
-    using stranger = new Stranger(21084);
-    stranger.say({ hello: HELLO });
-    stranger.write(Buffer.from([1, 0, 0, 0]));
-    expect(await stranger.turnedAway).toBe('it hung up without a word');
+    using caller = new RawCaller(21084);
+    caller.send({ hello: HELLO });
+    caller.sendBytes(Buffer.alloc(1), PEER_MESSAGE_BYTES_MAX + 1);
+    expect((await caller.ended).code).toBe(status.RESOURCE_EXHAUSTED);
     expect(host.receiver.messages).toEqual([]);
   });
 
-  it('is hung up on when it begins with more than a greeting', async () => {
-    await using host = await TransportHost.start({ port: 21098 });
-    using stranger = new Stranger(21098);
-    stranger.write(Buffer.from([0, 16, 0, 0]));
-    expect(await stranger.turnedAway).toBe('it hung up without a word');
-    expect(host.receiver.messages).toEqual([]);
+  it('is rejected without the secret before any frame is read', async () => {
+    await using host = await TransportHost.start({ port: 21088, secret: SECRET });
+    using caller = new RawCaller(21088);
+    caller.send({ hello: HELLO });
+    expect((await caller.ended).code).toBe(status.PERMISSION_DENIED);
+    expect(host.transport.counts().framesReceived).toBeUndefined();
   });
 
-  it('keeps no server out by connections that never greet', async () => {
-    const limits = { incomingMax: 2 };
-    await using host = await TransportHost.start({ port: 21085, limits });
+  it('loses its connection if it holds too many bytes of an unfinished message', async () => {
+    await using host = await TransportHost.start({
+      port: 21089,
+      portLimits: { unfinishedBytesMax: 100_000 },
+    });
+    using caller = new RawCaller(21089);
+    caller.sendBytes(Buffer.alloc(200_000), 300_000);
+    await until(() => caller.session.destroyed, 'the connection was closed');
+    expect(host.logger.lines).toContainEqual(expect.stringContaining('unfinished messages'));
+  });
+
+  it('is not disconnected because of the unfinished messages of other calls', async () => {
+    await using host = await TransportHost.start({
+      port: 21079,
+      portLimits: { unfinishedBytesMax: 100_000 },
+    });
+    using member = new RawCaller(21079);
+    member.send({ hello: HELLO });
+    await new Promise((resolve) => member.stream.once('data', resolve));
+    member.sendBytes(Buffer.alloc(90_000), 90_001);
+    using others = new DisposableStack();
+    for (let count = 0; count < 3; count++) {
+      const other = others.use(new RawCaller(21079, RAFT_SERVICE.listSnapshotFiles.path));
+      other.sendBytes(Buffer.alloc(40_000), 50_000);
+    }
+    await until(() => host.logger.lines.length > 0, 'a connection was closed');
+    member.stream.write(Buffer.alloc(1));
+    await until(() => host.transport.counts().framesReceived === 2, 'the frame was completed');
+  });
+
+  it('does not count against the stream limit before its Hello', async () => {
+    await using host = await TransportHost.start({ port: 21085, limits: { incomingMax: 2 } });
     using silent = new DisposableStack();
-    for (let count = 0; count < 5; count++) silent.use(new Stranger(21085)).say({});
-    await until(() => (host.transport.counts().framesReceived ?? 0) === 5, 'all are there');
+    for (let count = 0; count < 5; count++) silent.use(new RawCaller(21085)).send({});
+    await until(() => host.transport.counts().framesReceived === 5, 'all streams are open');
     await using server = await TransportHost.start({ port: 21086 });
     await beatUntil(server, host.peer, () => host.receiver.messages.length > 0);
   });
 
-  it('makes more connections than allowed and is turned away', async () => {
+  it('is rejected above the stream limit', async () => {
     await using host = await TransportHost.start({ port: 21083, limits: { incomingMax: 2 } });
-    using first = new Stranger(21083);
-    using second = new Stranger(21083);
-    for (const stranger of [first, second]) stranger.say({ hello: HELLO });
-    await until(() => (host.transport.counts().framesReceived ?? 0) === 2, 'two are served');
-    using third = new Stranger(21083);
-    third.say({ hello: HELLO });
-    expect(await third.turnedAway).toBe('there are too many servers already');
+    using first = new RawCaller(21083);
+    using second = new RawCaller(21083);
+    for (const caller of [first, second]) caller.send({ hello: HELLO });
+    await until(() => host.transport.counts().framesReceived === 2, 'two streams are open');
+    using third = new RawCaller(21083);
+    third.send({ hello: HELLO });
+    expect((await third.ended).details).toContain('too many peer streams');
+  });
+
+  it('is independent of another caller on the same connection, as a proxy pools them', async () => {
+    await using host = await TransportHost.start({ port: 21078 });
+    using first = new RawCaller(21078);
+    using second = new RawCaller(first.session);
+    const [one, two] = [peerId('127.0.0.1:1'), peerId('127.0.0.1:2')];
+    first.send({ hello: HELLO, messages: [addressed(heartbeat(one, host.peer, 1))] });
+    second.send({ hello: HELLO, messages: [addressed(heartbeat(two, host.peer, 2))] });
+    await until(() => host.receiver.messages.length === 2, 'both heartbeats arrived');
+    first.stream.close();
+    await until(() => host.receiver.hungUpPeers.length > 0, 'the first caller was reported');
+    second.send({ messages: [addressed(heartbeat(two, host.peer, 3))] });
+    await until(() => rounds(host.receiver).includes(3), 'the second stream still works');
+    expect(host.receiver.hungUpPeers).toEqual([one]);
   });
 });
