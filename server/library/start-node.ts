@@ -1,6 +1,5 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { RaftServiceService } from '../../proto/gen/raft/v1/raft.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import { SecretFile } from '../../proto/security/secret-file.ts';
 import { checkFits, tlsFromFolder } from '../../proto/security/tls-identity.ts';
@@ -27,7 +26,7 @@ import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../raft/storage/open-storage.ts';
 import { NetworkTransport } from '../raft/transport/peer/network-transport.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../raft/transport/peer/peer-channel-options.ts';
-import { raftService } from '../raft/transport/raft-service.ts';
+import { RAFT_SERVICE, raftService } from '../raft/transport/raft-service.ts';
 import { fetchSnapshot } from '../raft/transport/snapshot/copier.ts';
 import { newCopyId } from '../raft/transport/snapshot/copy-id.ts';
 
@@ -100,8 +99,8 @@ export async function startNode<Context = unknown>(
   const secret = openSecret(options.secretFile, logger);
   const transport = new NetworkTransport({ clock, logger, secret, tls: dialingTls(tls) });
   const limits = { receiveBytesMax: PEER_MESSAGE_BYTES_MAX };
-  const listener = new GrpcPort({ clock, logger, limits, tls, peers: transport });
-  listener.addService(RaftServiceService, raftService(transport), LAST_PLANE.raft);
+  const listener = new GrpcPort({ clock, logger, limits, tls });
+  listener.addService(RAFT_SERVICE, raftService(transport), LAST_PLANE.raft);
   const node = new ListeningNode<Context>(group, peer, async () => {
     await transport.close();
     await listener.close(SHUTDOWN_GRACE_MS);
