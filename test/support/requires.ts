@@ -4,7 +4,15 @@ import { delimiter, join } from 'node:path';
 
 /** What some tests need and not every machine has. */
 export type Facility =
-  'chromium' | 'expendableNodes' | 'linux' | 'loopDevice' | 'promtool' | 'root' | 'strace';
+  | 'chromium'
+  | 'expendableNodes'
+  | 'haproxy'
+  | 'linux'
+  | 'loopDevice'
+  | 'nginx'
+  | 'promtool'
+  | 'root'
+  | 'strace';
 
 type Requirement = { readonly isMet: () => boolean; readonly remedy: string };
 
@@ -24,10 +32,18 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => process.env['KUBECONFIG'] === undefined,
     remedy: 'unset KUBECONFIG: only nodes of the test cluster may be crashed',
   },
+  haproxy: {
+    isMet: () => isOnPath('haproxy'),
+    remedy: 'apt-get install haproxy, and put /usr/sbin on the PATH',
+  },
   linux: { isMet: () => process.platform === 'linux', remedy: 'run it on Linux' },
   loopDevice: {
     isMet: () => existsSync('/dev/loop-control') && existsSync('/usr/sbin/mkfs.ext4'),
     remedy: 'apt-get install e2fsprogs; in a container: run it with --privileged',
+  },
+  nginx: {
+    isMet: () => isOnPath('nginx'),
+    remedy: 'apt-get install nginx-light, and put /usr/sbin on the PATH',
   },
   promtool: {
     isMet: () => isOnPath('promtool'),
