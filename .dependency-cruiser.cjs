@@ -20,7 +20,7 @@ const MAIN = '(^|/)main\\.ts$';
 /** The files that assemble a program from the layers. */
 const COMPOSITION = [
   '^(server|client|operator)/[^/]+\\.ts$',
-  '^server/(config|data-dir|library|observability)/',
+  '^server/(cli|config|data-dir|library|observability)/',
 ];
 
 /** The parts of the client that the operator and the plugin use. */
@@ -34,7 +34,7 @@ function layer({ name, comment, from, allowed, packages = [] }) {
     name,
     comment,
     severity: 'error',
-    from: { path: from, pathNot: '^operator/.*main\\.ts$' },
+    from: { path: from },
     to: { pathNot: [from, ...allowed, ...modules], dependencyTypesNot: NODE_BUILTIN },
   };
 }
@@ -208,6 +208,7 @@ module.exports = {
       allowed: [
         GENERATED,
         CLIENT,
+        '^server/version\\.ts$',
         '^operator/(api|resources|observation)/',
         '^operator/cluster/(plan/|execute/action-event\\.ts$|status/status\\.ts$)',
         '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',
@@ -241,7 +242,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: ['node_modules', '^proto/gen/'] },
-    exclude: { path: ['^dist/', '^runtime/', '^coverage/', '^\\.cache/'] },
+    exclude: { path: ['^(client/)?dist/', '^runtime/', '^coverage/', '^\\.cache/'] },
     moduleSystems: ['es6'],
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },

@@ -36,7 +36,7 @@ const NO_DEFAULT_REEXPORT = {
 export default defineConfig(
   globalIgnores([
     'node_modules/',
-    'dist/',
+    '**/dist/',
     'runtime/',
     'coverage/',
     '.cache/',

@@ -6,8 +6,13 @@ const resultsFile = env['JEST_RESULTS_FILE'];
 export default {
   testEnvironment: '<rootDir>/scripts/jest-environment.mjs',
   testMatch: ['<rootDir>/test/**/*.test.ts'],
-  // These run in `npm run test:cluster` and `npm run test:long`.
-  testPathIgnorePatterns: ['/node_modules/', '<rootDir>/test/cluster/', '<rootDir>/test/long/'],
+  // These run in `npm run test:cluster`, `npm run test:long` and `npm run test:packages`.
+  testPathIgnorePatterns: [
+    '/node_modules/',
+    '<rootDir>/test/cluster/',
+    '<rootDir>/test/long/',
+    '<rootDir>/test/packages/',
+  ],
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
     '\\.ts$': [
@@ -22,7 +27,12 @@ export default {
       },
     ],
   },
-  modulePathIgnorePatterns: ['<rootDir>/dist/', '<rootDir>/runtime/', '<rootDir>/.cache/'],
+  modulePathIgnorePatterns: [
+    '<rootDir>/dist/',
+    '<rootDir>/client/dist/',
+    '<rootDir>/runtime/',
+    '<rootDir>/.cache/',
+  ],
   maxWorkers: 2,
   testTimeout: 60_000,
   reporters: [

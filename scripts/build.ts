@@ -6,7 +6,7 @@ import { bundleAllPrograms } from './bundle-programs.ts';
 
 const OUTPUT = 'dist';
 /** Files the compiled code reads at run time. */
-const ASSETS = '{client,server}/**/*.{css,html,js}';
+const ASSETS = 'server/**/*.{css,html,js}';
 
 rmSync(OUTPUT, { recursive: true, force: true });
 const { status } = spawnSync('tsc', ['-p', 'tsconfig.build.json'], { stdio: 'inherit' });

@@ -4,7 +4,17 @@ import { basename, join } from 'node:path';
 import { withLock } from './lock.mjs';
 import { modules, root, runtimePackage } from './paths.mjs';
 
-const NPM_CI = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+// npm passes its flags to scripts through the environment. `npm pack --dry-run` and
+// NODE_ENV=production must still get a full installation.
+const NPM_CI = [
+  'ci',
+  '--include=dev',
+  '--dry-run=false',
+  '--ignore-scripts',
+  '--no-audit',
+  '--no-fund',
+  '--loglevel=error',
+];
 
 /** Installs the locked packages when what is in node_modules is missing or of another lock file. */
 export async function install() {

@@ -9,13 +9,15 @@ const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'];
  * Runs a command with `node` as the first Node in PATH and resolves with its exit code. Signals go
  * on to the child, which decides how long its shutdown takes; we stay until it is gone.
  */
-export function run({ program, args, nodeOptions }, node) {
+export function run(command, runtime) {
+  const { program, args } = command;
+  const { node } = runtime;
   const path = [dirname(node), join(modules, '.bin'), process.env.PATH ?? ''].join(delimiter);
   const env = { ...process.env, PATH: path };
   // Jest's own processes would not end in time for writing it: scripts/jest-environment.mjs.
   if (program !== 'jest') env.NODE_COMPILE_CACHE ??= compiledModules;
-  if (nodeOptions !== undefined)
-    env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} ${nodeOptions}`.trim();
+  const nodeOptions = [env.NODE_OPTIONS ?? '', ...runtime.nodeOptions, ...command.nodeOptions];
+  env.NODE_OPTIONS = nodeOptions.join(' ').trim();
   const child = spawn(program === 'node' ? node : program, args, {
     cwd: root,
     env,

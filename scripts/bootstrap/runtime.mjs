@@ -1,19 +1,25 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { modules, runtimePackage } from './paths.mjs';
 
 const NODE_MIN = [22, 19];
+const PRELOAD = `--import=${import.meta.resolve('./resource-management.mjs')}`;
 
 /**
- * The Node binary to run the project with: the pinned one of this platform, or the current one when
- * it is new enough.
+ * Selects the Node binary that runs the project, and the NODE_OPTIONS it needs. In order of
+ * preference: the path in ATOMICRAFT_NODE, the pinned binary for this platform, the current Node.
  */
 export function runtime() {
+  const override = process.env.ATOMICRAFT_NODE ?? '';
+  if (override !== '') {
+    if (existsSync(override)) return { node: resolve(override), nodeOptions: [PRELOAD] };
+    throw new Error(`ATOMICRAFT_NODE: ${override} does not exist; set it to a Node binary's path`);
+  }
   const pinned = join(modules, runtimePackage, 'bin', 'node');
-  if (existsSync(pinned)) return pinned;
-  if (isNewEnough(process.versions.node)) return process.execPath;
+  if (existsSync(pinned)) return { node: pinned, nodeOptions: [] };
+  if (isNewEnough(process.versions.node)) return { node: process.execPath, nodeOptions: [PRELOAD] };
   throw new Error(
-    `Node ${process.versions.node} is too old and no pinned Node is published for ` +
+    `Node ${process.versions.node} is too old and no Node binary is pinned for ` +
       `${process.platform}-${process.arch}: install Node ${NODE_MIN.join('.')} or newer and try again`,
   );
 }

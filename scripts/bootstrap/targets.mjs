@@ -1,4 +1,4 @@
-const JEST_NODE_OPTIONS = '--experimental-vm-modules --disable-warning=ExperimentalWarning';
+const JEST_NODE_OPTIONS = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
 
 /** What each npm script runs: a program, its fixed first arguments and what NODE_OPTIONS it needs. */
 const TARGETS = {
@@ -10,12 +10,14 @@ const TARGETS = {
   fix: { program: 'node', args: ['scripts/fix.ts'] },
   generate: { program: 'node', args: ['scripts/generate.ts'] },
   build: { program: 'node', args: ['scripts/build.ts'] },
+  'build:client': { program: 'node', args: ['scripts/build-client.ts'] },
   'build:plugin': { program: 'node', args: ['scripts/build-plugin.ts'] },
   mutants: { program: 'node', args: ['test/simulation/mutants/main.ts'] },
   simulate: { program: 'node', args: ['test/simulation/main.ts'] },
   fuzz: { program: 'node', args: ['--expose-gc', 'test/fuzz/main.ts'] },
   bench: { program: 'node', args: ['test/bench/main.ts'] },
   'bench:operator': { program: 'node', args: ['--expose-gc', 'test/bench/operator/main.ts'] },
+  'test:packages': { program: 'jest', args: ['--config', 'jest.packages.config.js'] },
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },
   cluster: { program: 'node', args: ['test/cluster/main.ts'] },
@@ -37,6 +39,6 @@ export function commandFor(target, rest) {
 }
 
 function command({ program, args }, rest) {
-  const nodeOptions = program === 'jest' ? JEST_NODE_OPTIONS : undefined;
+  const nodeOptions = program === 'jest' ? JEST_NODE_OPTIONS : [];
   return { program, args: [...args, ...rest], nodeOptions };
 }

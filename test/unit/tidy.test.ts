@@ -3,12 +3,16 @@ import { describe, expect, it } from '@jest/globals';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 
-const CODE = globSync('{client,operator,scripts,server,test}/**/*.{ts,mjs,js}');
-const TEXT = globSync([
-  '*.{md,json,js,cjs}',
-  '{client,deploy,docs,helm,operator,scripts,server,test}/**/*.{ts,mjs,js,md,html,yaml}',
-  'proto/**/*.{proto,yaml}',
-]);
+const SOURCES_ONLY = { exclude: ['client/dist'] };
+const CODE = globSync('{client,operator,scripts,server,test}/**/*.{ts,mjs,js}', SOURCES_ONLY);
+const TEXT = globSync(
+  [
+    '*.{md,json,js,cjs}',
+    '{client,deploy,docs,helm,operator,scripts,server,test}/**/*.{ts,mjs,js,md,html,yaml}',
+    'proto/**/*.{proto,yaml}',
+  ],
+  SOURCES_ONLY,
+);
 const CORE = globSync('server/raft/core/*.ts');
 const GOLDEN = globSync('test/interaction/golden/*.txt');
 
