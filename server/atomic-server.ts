@@ -5,7 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import type { ServerOptions } from './config/server-options.ts';
-import { orderFreshStart, quarantineIfOrdered } from './data-dir/fresh-start.ts';
+import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
 import { addCounterServices } from './counter-services.ts';
 import { HealthPort } from './observability/health-port.ts';
@@ -37,16 +37,16 @@ const HEALTH_INTERVAL_MS = 250;
  * Headroom above --message_bytes_max, so that a slightly oversized message gets an error that
  * states the limit.
  */
-const MESSAGE_ROOM_BYTES = 65_536;
+const MESSAGE_HEADROOM_BYTES = 65_536;
 /**
  * Maximum wait for in-flight operations at shutdown. A leader with a quorum finishes much sooner;
  * one without never does.
  */
-const ANSWER_MAX_MS = 1_000;
-const ANSWER_LOOK_MS = 2;
+const DRAIN_MAX_MS = 1_000;
+const DRAIN_POLL_MS = 2;
 const NANOSECONDS_PER_MILLISECOND = 1_000_000;
 
-type Tools = { readonly logger: Logger; readonly version: string };
+type ServerDependencies = { readonly logger: Logger; readonly version: string };
 
 /** The server process. Owns and closes its groups, its gRPC port and its HTTP port. */
 export class AtomicServer {
@@ -73,7 +73,7 @@ export class AtomicServer {
   #healthPort: HealthPort | undefined;
   #stopping = false;
 
-  private constructor(options: ServerOptions, { logger, version }: Tools) {
+  private constructor(options: ServerOptions, { logger, version }: ServerDependencies) {
     this.#options = options;
     this.#logger = logger;
     this.#version = version;
@@ -88,7 +88,7 @@ export class AtomicServer {
     this.#observer = new PeerObserver({ secret, credentials });
     const limits = {
       receiveBytesMax: Math.max(options.messageBytesMax, PEER_MESSAGE_BYTES_MAX),
-      clientBytesMax: options.messageBytesMax + MESSAGE_ROOM_BYTES,
+      clientBytesMax: options.messageBytesMax + MESSAGE_HEADROOM_BYTES,
       concurrentStreamsMax: options.streamsMax,
       connectionsMax: options.connectionsMax,
     };
@@ -106,8 +106,8 @@ export class AtomicServer {
    *
    * @throws RaftError, or UsageError for an invalid secret or certificate.
    */
-  static async start(options: ServerOptions, tools: Tools): Promise<AtomicServer> {
-    const server = new AtomicServer(options, tools);
+  static async start(options: ServerOptions, deps: ServerDependencies): Promise<AtomicServer> {
+    const server = new AtomicServer(options, deps);
     try {
       await server.#start();
       return server;
@@ -126,7 +126,7 @@ export class AtomicServer {
     this.#setReady(false);
     for (const timer of this.#timers) clearInterval(timer);
     for (const group of this.#groups) group.close();
-    await this.#answered(Math.min(graceMs, ANSWER_MAX_MS));
+    await this.#drain(Math.min(graceMs, DRAIN_MAX_MS));
     await this.#closeGroups();
     this.#observer.close();
     await this.#transport.close();
@@ -147,10 +147,10 @@ export class AtomicServer {
   }
 
   /** Waits for in-flight operations, because stepping down would leave their outcomes unknown. */
-  async #answered(waitMs: number): Promise<void> {
+  async #drain(waitMs: number): Promise<void> {
     const end = performance.now() + waitMs;
     const busy = () => this.#groups.some(({ service }) => service.operationsInFlight > 0);
-    while (busy() && performance.now() < end) await setTimeout(ANSWER_LOOK_MS);
+    while (busy() && performance.now() < end) await setTimeout(DRAIN_POLL_MS);
   }
 
   async #start(): Promise<void> {
@@ -159,10 +159,10 @@ export class AtomicServer {
     if (healthPort !== 0) this.#healthPort = await HealthPort.open(listenAddress, healthPort);
     // Quarantine before opening any storage, because the data to discard may be corrupt.
     for (const group of this.#options.groups) {
-      await quarantineIfOrdered(group, this.#logger).catch(explained(group.dataPath));
+      await quarantineIfRequested(group, this.#logger).catch(rethrowWithAdvice(group.dataPath));
     }
     for (const group of this.#options.groups) {
-      const tools = {
+      const deps = {
         transport: this.#transport,
         logger: this.#logger,
         credentials: this.#credentials,
@@ -170,7 +170,7 @@ export class AtomicServer {
         recorder: this.#metrics,
       };
       this.#groups.push(
-        await startGroup(group, this.#options, tools).catch(explained(group.dataPath)),
+        await startGroup(group, this.#options, deps).catch(rethrowWithAdvice(group.dataPath)),
       );
     }
     await this.#addServices();
@@ -219,7 +219,7 @@ export class AtomicServer {
 
   /** Writes a fresh-start request for the next start and stops the server. */
   async #joinFresh(group: string, old: Incarnation): Promise<void> {
-    await orderFreshStart(this.#options, group, old);
+    await requestFreshStart(this.#options, group, old);
     this.#requestStop(`an administrator requested that group ${group} restart with an empty disk`);
   }
 
@@ -270,7 +270,7 @@ export class AtomicServer {
 /**
  * Returns a handler that converts a system error in a data directory to a RaftError with a remedy.
  */
-function explained(dataPath: string): (error: unknown) => never {
+function rethrowWithAdvice(dataPath: string): (error: unknown) => never {
   return (cause) => {
     if (!(cause instanceof Error) || cause instanceof RaftError || !('syscall' in cause))
       throw cause;

@@ -23,7 +23,7 @@ export function addServedGroups(port: GrpcPort, groups: ServedGroups): void {
   const streams = createAtomicStreams(groups);
   port.addService(ATOMIC_SERVICE, { ...calls, ...streams });
   port.addUnaryCalls(ATOMIC_SERVICE, calls);
-  const ofBraft = createBraftService(groups);
-  port.addService(BraftServiceService, ofBraft);
-  port.addUnaryCalls(BraftServiceService, ofBraft);
+  const braft = createBraftService(groups);
+  port.addService(BraftServiceService, braft);
+  port.addUnaryCalls(BraftServiceService, braft);
 }

@@ -16,7 +16,7 @@ import { lockDirectory } from './raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from './raft/storage/fs/node-file-system.ts';
 import { openStorage } from './raft/storage/open-storage.ts';
 import { newCopyId } from './raft/transport/snapshot/copy-id.ts';
-import { restoreIfOrdered } from './data-dir/restore.ts';
+import { restoreIfRequested } from './data-dir/restore.ts';
 import { fetchSnapshot } from './raft/transport/snapshot/copier.ts';
 import { throttled } from './raft/transport/snapshot/throttle.ts';
 import type { Transport } from './raft/transport/transport.ts';
@@ -37,7 +37,7 @@ export type GroupServer = {
 };
 
 /** Dependencies shared by the groups of one server. */
-export type GroupTools = {
+export type GroupDependencies = {
   readonly transport: Transport;
   readonly logger: Logger;
   /** Credentials for channels to other servers. */
@@ -54,9 +54,9 @@ export type GroupTools = {
 export async function startGroup(
   group: ServerGroup,
   options: ServerOptions,
-  tools: GroupTools,
+  deps: GroupDependencies,
 ): Promise<GroupServer> {
-  const { transport, logger } = tools;
+  const { transport, logger } = deps;
   const clock: Clock = systemClock;
   const stateMachine = new AtomicStateMachine({
     mapCapacity: options.mapCapacity,
@@ -64,12 +64,12 @@ export async function startGroup(
     logger,
     clock,
   });
-  await restoreIfOrdered(group, options, logger);
+  await restoreIfRequested(group, options, logger);
   const dataPath = resolve(group.dataPath);
   const fileSystem = timedFileSystem(nodeFileSystem, {
     directory: `${dataPath}/log`,
     onSync: (durationMs) => {
-      tools.recorder.recordLogSync(group.name, durationMs);
+      deps.recorder.recordLogSync(group.name, durationMs);
     },
   });
   const storage = await openStorage(fileSystem, {
@@ -113,7 +113,7 @@ export async function startGroup(
     throw error;
   }
   return {
-    ...serve(node, stateMachine, { options, tools }),
+    ...serve(node, stateMachine, { options, deps }),
     openSnapshot: () => storage.snapshots.open(),
   };
 }
@@ -122,15 +122,15 @@ export async function startGroup(
 function serve(
   node: Node<Proposal>,
   stateMachine: AtomicStateMachine,
-  { options, tools }: { readonly options: ServerOptions; readonly tools: GroupTools },
+  { options, deps }: { readonly options: ServerOptions; readonly deps: GroupDependencies },
 ): Omit<GroupServer, 'openSnapshot'> {
   const { group } = node;
-  const { logger } = tools;
+  const { logger } = deps;
   const clock = systemClock;
   const activity = new ActivityLog({
     now: () => performance.now(),
     appliedOperations: () => stateMachine.appliedOperations,
-    loopDelayMaxMs: tools.loopDelayMaxMs,
+    loopDelayMaxMs: deps.loopDelayMaxMs,
   });
   const service = new AtomicServiceCore({
     node,
@@ -145,14 +145,14 @@ function serve(
     },
     onWriteLatency: (durationMs) => {
       activity.recordWrite(durationMs);
-      tools.recorder.recordWrite(group, durationMs);
+      deps.recorder.recordWrite(group, durationMs);
     },
     onReadLatency: (durationMs) => {
       activity.recordRead(durationMs);
-      tools.recorder.recordRead(group, durationMs);
+      deps.recorder.recordRead(group, durationMs);
     },
   });
-  const hashes = new HashClient(group, tools.credentials);
+  const hashes = new HashClient(group, deps.credentials);
   const selfCheck = new SelfCheck({
     node,
     stateMachine,
@@ -160,7 +160,7 @@ function serve(
     logger,
     fetchHash: (peer, index) => hashes.fetchHash(peer, index),
     onResult: (result) => {
-      tools.recorder.recordStateCheck(group, result);
+      deps.recorder.recordStateCheck(group, result);
     },
   });
   selfCheck.start();

@@ -8,7 +8,7 @@ import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { grpcErrorOf as counterErrorOf, notProposed } from './atomic/grpc/failure.ts';
 import { ATOMIC_SERVICE } from './atomic/service/session-request.ts';
 import type { ServerOptions } from './config/server-options.ts';
-import { orderFreshStart } from './data-dir/fresh-start.ts';
+import { requestFreshStart } from './data-dir/fresh-start.ts';
 import { HealthPort } from './observability/health-port.ts';
 import { openHttpPort } from './http-port.ts';
 import { plain, type HttpRoutes, type MonitoringHttpServer } from './http/http-server.ts';
@@ -101,17 +101,17 @@ export class InspectServer {
   }
 
   #addServices(cause: RaftError): void {
-    const refusal = grpcErrorOf(cause);
+    const rejection = grpcErrorOf(cause);
     const { message } = cause;
-    const ofCounters = counterErrorOf(
+    const counterRejection = counterErrorOf(
       notProposed({ status: status.UNAVAILABLE, reason: 'EIO', message }),
     );
     const { disableCli: disabled } = this.#options;
     const guarded = guardedBy({ disabled }, openSecret(this.#options, this.#logger));
-    const raft = refusingService(RAFT_SERVICE, refusal);
+    const raft = refusingService(RAFT_SERVICE, rejection);
     this.#port.addService(RAFT_SERVICE, raft, LAST_PLANE.raft);
     const admin = {
-      ...refusingService(CliServiceService, refusal),
+      ...refusingService(CliServiceService, rejection),
       getReplica: guarded(async ({ groupId }: GetReplicaRequest) => {
         await Promise.resolve();
         return this.#find(groupId).replica;
@@ -120,16 +120,16 @@ export class InspectServer {
     };
     this.#port.addService(CliServiceService, admin, LAST_PLANE.cli);
     for (const service of [ATOMIC_SERVICE, BraftServiceService, MaintenanceServiceService]) {
-      this.#port.addService(service, refusingService(service, ofCounters));
+      this.#port.addService(service, refusingService(service, counterRejection));
     }
-    const monitoring = refusingService(MonitoringServiceService, refusal);
+    const monitoring = refusingService(MonitoringServiceService, rejection);
     this.#port.addService(MonitoringServiceService, monitoring, LAST_PLANE.monitoring);
     new HealthImplementation({ '': 'NOT_SERVING' }).addToServer(this.#port);
   }
 
   async #joinFresh({ groupId, oldIncarnation }: JoinFreshRequest): Promise<object> {
     checkMayLeave(this.#find(groupId).status, oldIncarnation);
-    await orderFreshStart(this.#options, groupId, Incarnation(oldIncarnation));
+    await requestFreshStart(this.#options, groupId, Incarnation(oldIncarnation));
     this.#requestStop(
       `an administrator requested that group ${groupId} restart with an empty disk`,
     );
@@ -151,13 +151,13 @@ async function inspectGroups(
   reason: string,
 ): Promise<ReadonlyMap<string, InspectedDirectory>> {
   const inspected = await Promise.all(groups.map(({ dataPath }) => inspectDirectory(dataPath)));
-  const isExplained = inspected.some(({ replica }) => replica.damage !== '');
+  const isExplained = inspected.some(({ replica }) => replica.corruption !== '');
   return new Map(
     groups.map(({ name }, at) => {
       const found = inspected[at];
       if (found === undefined) throw new RangeError(`no inspection result for group ${name}`);
-      const damage = isExplained ? found.replica.damage : reason;
-      return [name, { ...found, replica: { ...found.replica, peerId: peer, damage } }];
+      const corruption = isExplained ? found.replica.corruption : reason;
+      return [name, { ...found, replica: { ...found.replica, peerId: peer, corruption } }];
     }),
   );
 }

@@ -72,7 +72,7 @@ async function start(options: ServerOptions, logger: Logger): Promise<RunningSer
   try {
     return await AtomicServer.start(options, { logger, version: packageVersion() });
   } catch (error) {
-    if (!options.inspectOnCorruption || !isOfDisk(error)) throw error;
+    if (!options.inspectOnCorruption || !isDiskFailure(error)) throw error;
     return InspectServer.start(options, { logger, cause: error });
   }
 }
@@ -81,7 +81,7 @@ async function start(options: ServerOptions, logger: Logger): Promise<RunningSer
  * Returns true if the disk is corrupt or unreadable. A full disk does not count: a later start may
  * find free space.
  */
-function isOfDisk(error: unknown): error is RaftError {
+function isDiskFailure(error: unknown): error is RaftError {
   return exitCodeOf(error) === EXIT.data && error instanceof RaftError && error.code !== 'ENOSPC';
 }
 

@@ -30,7 +30,7 @@ const NO_BYTES = new Uint8Array(0);
 /** The batch as it goes over the wire, in columns. */
 export function encodeBatch(
   batch: Batch,
-  wire: { number: number; lowestUnanswered: number; now: number },
+  wire: { number: number; lowestPending: number; now: number },
 ): OperationBatch {
   const { operations, path, numbers } = batch;
   const writes = path === 'write';
@@ -63,8 +63,8 @@ export function encodeBatch(
         ? undefined
         : {
             sessionId: numbers.sessionId,
-            serial: numbers.firstSerial,
-            lowestUnanswered: wire.lowestUnanswered,
+            sequence: numbers.firstSerial,
+            lowestPending: wire.lowestPending,
           },
     timeoutMs: Math.max(1, Math.ceil(deadline - wire.now)),
   };

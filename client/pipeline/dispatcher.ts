@@ -170,7 +170,7 @@ export class Dispatcher implements Disposable {
     const batches = this.#takeBatches(room);
     if (batches.length === 0) return;
     const now = performance.now();
-    session.send(batches, now, this.#numbering?.lowestUnanswered ?? 0);
+    session.send(batches, now, this.#numbering?.lowestPending ?? 0);
   };
 
   #takeBatches(room: number): Batch[] {

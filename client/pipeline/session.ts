@@ -112,7 +112,7 @@ export class Session {
   }
 
   /** Sends the batches, in one message unless they are very many. */
-  send(batches: readonly Batch[], now: number, lowestUnanswered: number): void {
+  send(batches: readonly Batch[], now: number, lowestPending: number): void {
     const encoded: OperationBatch[] = [];
     for (const batch of batches) {
       const number = this.#nextNumber;
@@ -121,7 +121,7 @@ export class Session {
       for (const operation of batch.operations) operation.sent = true;
       this.#inFlight.set(number, batch);
       this.#operationsInFlight += batch.operations.length;
-      encoded.push(encodeBatch(batch, { number, lowestUnanswered, now }));
+      encoded.push(encodeBatch(batch, { number, lowestPending, now }));
     }
     for (let from = 0; from < encoded.length; from += MESSAGE_BATCHES_MAX) {
       const message = { batches: encoded.slice(from, from + MESSAGE_BATCHES_MAX) };

@@ -30,7 +30,7 @@ export class WriteNumbering {
 
   /** How many more serials may be taken now. */
   get room(): number {
-    return SERIALS_AHEAD_MAX - (this.#nextSerial - this.lowestUnanswered);
+    return SERIALS_AHEAD_MAX - (this.#nextSerial - this.lowestPending);
   }
 
   /** The batch will not be sent again. */
@@ -39,7 +39,7 @@ export class WriteNumbering {
   }
 
   /** Serials below this one will never be repeated. */
-  get lowestUnanswered(): number {
+  get lowestPending(): number {
     const [lowest] = this.#unanswered;
     return lowest ?? this.#nextSerial;
   }

@@ -102,8 +102,8 @@ async function askServers({ cluster, pods }: ClusterObjects, replicas: Replicas)
       const status = await replicas.status(ip);
       // A pod's address may be another's by now.
       if (status === undefined || ordinalOfPeer(name, status.peerId) !== ordinal) return;
-      if (!('damage' in status)) statuses.set(ordinal, status);
-      else damages.set(ordinal, { incarnation: status.incarnation, reason: status.damage });
+      if (!('corruption' in status)) statuses.set(ordinal, status);
+      else damages.set(ordinal, { incarnation: status.incarnation, reason: status.corruption });
     }),
   );
   const leader = await confirmedLeader(statuses, addresses, replicas);

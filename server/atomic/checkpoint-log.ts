@@ -14,7 +14,7 @@ export class CheckpointLog {
     return this.#lastVerdictIndex;
   }
 
-  note(index: number, hash: bigint): void {
+  record(index: number, hash: bigint): void {
     this.#hashes.set(index, hash);
     for (const oldest of this.#hashes.keys()) {
       if (this.#hashes.size <= CHECKPOINTS_MAX) return;
@@ -31,7 +31,7 @@ export class CheckpointLog {
    * Returns an error message if this member's hash differs from the majority's; the member must
    * then stop.
    */
-  judge(verdict: {
+  checkVerdict(verdict: {
     readonly index: number;
     readonly hash: bigint;
     readonly verdictIndex: number;

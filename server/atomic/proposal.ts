@@ -1,4 +1,4 @@
-import type { Answers } from './state/results.ts';
+import type { Results } from './state/results.ts';
 
 /**
  * Context that the service attaches to a proposed entry. The local state machine fills it in when
@@ -6,7 +6,7 @@ import type { Answers } from './state/results.ts';
  */
 export type Proposal = {
   /** Receives the results of a batch, in operation order. */
-  readonly answers?: Answers;
+  readonly results?: Results;
   /** Set when the entry has been applied. */
   applied: boolean;
 };

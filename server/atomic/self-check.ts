@@ -92,8 +92,12 @@ export class SelfCheck {
     // Report first: applying the verdict stops this member if its own hash differs.
     onResult?.(resultOf(hashes, hash));
     if (hash === undefined) {
-      const answers = hashes.size;
-      logger.error('no majority agrees on the state', { index, answers, voters: voters.length });
+      const responses = hashes.size;
+      logger.error('no majority agrees on the state', {
+        index,
+        answers: responses,
+        voters: voters.length,
+      });
       return { type: 'noMajority', index };
     }
     const differing = voters.filter((peer) => (hashes.get(peer) ?? hash) !== hash);

@@ -11,7 +11,7 @@ import {
   type StateMachine,
   type Term,
 } from '../raft/index.ts';
-import { Answers } from './state/results.ts';
+import { Results } from './state/results.ts';
 import { AtomicState } from './state/atomic-state.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
 import { CommandError, decodeCommand, type Command } from './state/command.ts';
@@ -187,17 +187,17 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   #execute(command: Command, index: number, proposal: Proposal | undefined): string | undefined {
     switch (command.type) {
       case 'batch':
-        this.#applyBatch(command, index, proposal?.answers);
+        this.#applyBatch(command, index, proposal?.results);
         return undefined;
       case 'registerSession':
         this.#lastWriteIndex = index;
         this.#state.sessions.register(index, command.limits);
         return undefined;
       case 'checkpoint':
-        this.#checkpoints.note(index, this.#state.hash());
+        this.#checkpoints.record(index, this.#state.hash());
         return undefined;
       case 'verdict':
-        return this.#checkpoints.judge({ ...command, verdictIndex: index });
+        return this.#checkpoints.checkVerdict({ ...command, verdictIndex: index });
       case 'get':
       case 'exchange':
       case 'compareExchange': {
@@ -213,14 +213,14 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   #applyBatch(
     { sections }: Extract<Command, { type: 'batch' }>,
     index: number,
-    wanted: Answers | undefined,
+    requested: Results | undefined,
   ): void {
     let operations = 0;
     for (const { count } of sections) operations += count;
-    const answers = wanted ?? (this.#logAppliedTask ? new Answers(operations) : undefined);
-    this.#state.applyBatch(sections, index, answers);
+    const results = requested ?? (this.#logAppliedTask ? new Results(operations) : undefined);
+    this.#state.applyBatch(sections, index, results);
     this.#lastWriteIndex = index;
     this.#appliedOperations += operations;
-    if (this.#logAppliedTask && answers) logBatch(this.#logger, { sections, index, answers });
+    if (this.#logAppliedTask && results) logBatch(this.#logger, { sections, index, results });
   }
 }

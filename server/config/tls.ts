@@ -45,14 +45,14 @@ export function tlsOptionsOf(
 
 function checkPlaintext(flags: RawServerFlags, hosts: readonly string[]): void {
   const { tlsMode: mode, tlsPath, tlsPeerNames, tlsAdminNames, tlsClientNames } = flags;
-  const isWanted = `${tlsPath}${tlsPeerNames}${tlsAdminNames}${tlsClientNames}` !== '';
+  const hasTlsFlags = `${tlsPath}${tlsPeerNames}${tlsAdminNames}${tlsClientNames}` !== '';
   if (mode === 'off') {
-    if (!isWanted) return;
+    if (!hasTlsFlags) return;
     throw new UsageError(
       '--tls_mode=off: conflicts with the other --tls_* flags; remove either them or this flag',
     );
   }
-  if (isWanted || mode === 'prefer') {
+  if (hasTlsFlags || mode === 'prefer') {
     throw new UsageError(
       '--tls_path: required by the other --tls_* flags; give the folder with the certificates',
     );

@@ -12,7 +12,7 @@ import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 /**
  * Request file with which a removed server tells its next start to begin with an empty directory.
  */
-const ORDER_FILE = 'fresh-start.json';
+const REQUEST_FILE = 'fresh-start.json';
 const QUARANTINE_FOLDER = 'quarantine';
 const QUARANTINES_MAX = 2;
 const IDENTITY_FILE = 'identity.json';
@@ -20,7 +20,7 @@ const IDENTITY_FILE = 'identity.json';
 const DATA = ['raft_meta', 'log', 'snapshot', JOURNAL_ID_FILE];
 
 const incarnationSchema = z.string().regex(/^[A-Za-z0-9_-]{1,100}$/);
-const orderSchema = z.object({ format: z.literal(1), oldIncarnation: incarnationSchema });
+const requestSchema = z.object({ format: z.literal(1), oldIncarnation: incarnationSchema });
 const identitySchema = z.object({ incarnation: z.string() });
 
 /**
@@ -29,7 +29,7 @@ const identitySchema = z.object({ incarnation: z.string() });
  * @throws RaftError EINVAL if an empty directory would bootstrap the group again; ENOENT, EIO,
  * ENOSPC.
  */
-export async function orderFreshStart(
+export async function requestFreshStart(
   { groups, initialState }: Pick<ServerOptions, 'groups' | 'initialState'>,
   group: string,
   old: Incarnation,
@@ -42,8 +42,8 @@ export async function orderFreshStart(
   }
   const dataPath = groups.find(({ name }) => name === group)?.dataPath;
   if (dataPath === undefined) throw new RaftError('ENOENT', `no group "${group}" on this server`);
-  const order = { format: 1, oldIncarnation: incarnationSchema.parse(old) };
-  await replaceFile(nodeFileSystem, join(dataPath, ORDER_FILE), sealedJson(order));
+  const request = { format: 1, oldIncarnation: incarnationSchema.parse(old) };
+  await replaceFile(nodeFileSystem, join(dataPath, REQUEST_FILE), sealedJson(request));
 }
 
 /**
@@ -54,11 +54,11 @@ export async function orderFreshStart(
  *
  * @throws RaftError EIO if the request cannot be read or a file cannot be moved; EBUSY.
  */
-export async function quarantineIfOrdered(
+export async function quarantineIfRequested(
   { name, dataPath }: ServerGroup,
   logger: Logger,
 ): Promise<void> {
-  const old = await orderedIncarnation(dataPath);
+  const old = await requestedIncarnation(dataPath);
   if (old === undefined) return;
   const unlock = await lockDirectory(dataPath);
   try {
@@ -71,7 +71,7 @@ export async function quarantineIfOrdered(
         folder,
       });
     }
-    await rm(join(dataPath, ORDER_FILE));
+    await rm(join(dataPath, REQUEST_FILE));
     await nodeFileSystem.syncDirectory(dataPath);
   } catch (cause) {
     if (cause instanceof RaftError) throw cause;
@@ -83,12 +83,12 @@ export async function quarantineIfOrdered(
   }
 }
 
-async function orderedIncarnation(dataPath: string): Promise<string | undefined> {
-  const path = join(dataPath, ORDER_FILE);
-  const text = await readIfThere(path);
+async function requestedIncarnation(dataPath: string): Promise<string | undefined> {
+  const path = join(dataPath, REQUEST_FILE);
+  const text = await readIfExists(path);
   if (text === undefined) return undefined;
   try {
-    return orderSchema.parse(unsealedJson(text)).oldIncarnation;
+    return requestSchema.parse(unsealedJson(text)).oldIncarnation;
   } catch (cause) {
     const advice = 'remove it to start with the existing data';
     throw new RaftError('EIO', `${path}: not a valid fresh-start request; ${advice}`, { cause });
@@ -98,7 +98,7 @@ async function orderedIncarnation(dataPath: string): Promise<string | undefined>
 /** Returns the incarnation in the identity file, or undefined if there is no such file. */
 async function incarnationOf(dataPath: string): Promise<string | undefined> {
   const path = join(dataPath, IDENTITY_FILE);
-  const text = await readIfThere(path);
+  const text = await readIfExists(path);
   if (text === undefined) return undefined;
   try {
     return identitySchema.parse(JSON.parse(text)).incarnation;
@@ -139,7 +139,7 @@ async function removeOldest(all: string, newest: string): Promise<void> {
   }
 }
 
-async function readIfThere(path: string): Promise<string | undefined> {
+async function readIfExists(path: string): Promise<string | undefined> {
   try {
     if ((await nodeFileSystem.stat(path)) === undefined) return undefined;
     return await readFile(path, 'utf8');

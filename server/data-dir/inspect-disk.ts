@@ -20,8 +20,8 @@ export type InspectedDirectory = {
 };
 
 /** Every data directory, including one written by braft, contains one of these files. */
-const MARKS = ['identity.json', 'raft_meta'];
-const RESTORE_ORDER = 'restore.json';
+const MARKER_FILES = ['identity.json', 'raft_meta'];
+const RESTORE_REQUEST_FILE = 'restore.json';
 const NAMES_SHOWN_MAX = 5;
 
 /**
@@ -51,8 +51,8 @@ export async function inspectDataPath(
  */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
   const content = await readDisk(nodeFileSystem, directory);
-  const { status, damage } = await inspectedDisk(content);
-  const facts = { version: packageVersion(), damage, verified: true, stateHash: undefined };
+  const { status, damage: corruption } = await inspectedDisk(content);
+  const facts = { version: packageVersion(), corruption, verified: true, stateHash: undefined };
   const { group, peer } = content.identity;
   const replica = { ...replicaToWire(status, facts), peerId: peer, state: 'INSPECT' };
   return { group, status, replica };
@@ -62,30 +62,31 @@ export async function inspectDirectory(directory: string): Promise<InspectedDire
 async function dataDirectories(dataPath: string): Promise<readonly string[]> {
   const entries = await entriesIn(dataPath);
   const names = entries.map(({ name }) => name).sort();
-  if (hasMark(names)) return [dataPath];
+  if (hasMarkerFile(names)) return [dataPath];
   const groups: string[] = [];
   for (const entry of entries) {
     const path = join(dataPath, entry.name);
     // Skip unreadable directories: a server could not have used them either.
-    if (entry.isDirectory() && hasMark(await readdir(path).catch(() => []))) groups.push(path);
+    if (entry.isDirectory() && hasMarkerFile(await readdir(path).catch(() => [])))
+      groups.push(path);
   }
   if (groups.length > 0) return groups.sort();
   throw new RaftError('EINVAL', noDataText(dataPath, names));
 }
 
-function hasMark(names: readonly string[]): boolean {
-  return names.some((name) => MARKS.includes(name));
+function hasMarkerFile(names: readonly string[]): boolean {
+  return names.some((name) => MARKER_FILES.includes(name));
 }
 
 function noDataText(dataPath: string, names: readonly string[]): string {
   if (names.length === 0) return `${dataPath} is empty: no server has started on it`;
-  if (names.includes(RESTORE_ORDER)) {
+  if (names.includes(RESTORE_REQUEST_FILE)) {
     return `${dataPath} is prepared from a backup, and no server has started on it yet`;
   }
   const more = names.length > NAMES_SHOWN_MAX ? ', ...' : '';
   const found = `${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${more}`;
   const advice = 'give the --data_path of a server';
-  return `${dataPath} is not a data directory: it has neither ${MARKS.join(' nor ')}, but ${found}; ${advice}`;
+  return `${dataPath} is not a data directory: it has neither ${MARKER_FILES.join(' nor ')}, but ${found}; ${advice}`;
 }
 
 async function entriesIn(path: string): Promise<readonly Dirent[]> {

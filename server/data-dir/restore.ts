@@ -22,11 +22,11 @@ import { unsealedJson } from '../../proto/model/sealed-json.ts';
  * The request file that `atomic admin restore` writes to a data directory. It lists the files in
  * `FILES_FOLDER`.
  */
-const ORDER_FILE = 'restore.json';
+const REQUEST_FILE = 'restore.json';
 const FILES_FOLDER = 'restore';
 const LOCK_FILES = ['lock', 'lock.pid'];
 
-const orderSchema = z.object({
+const requestSchema = z.object({
   format: z.literal(1),
   group: z.string(),
   lastIncludedIndex: z.int().positive(),
@@ -42,7 +42,7 @@ const orderSchema = z.object({
     .min(1),
 });
 
-type Order = z.output<typeof orderSchema>;
+type RestoreRequest = z.output<typeof requestSchema>;
 
 /**
  * Executes a pending restore request. The backup becomes the first snapshot of a new lineage whose
@@ -53,24 +53,24 @@ type Order = z.output<typeof orderSchema>;
  *
  * @throws RaftError EINVAL if the request does not match the flags; EIO if a file is corrupt.
  */
-export async function restoreIfOrdered(
+export async function restoreIfRequested(
   group: ServerGroup,
   options: ServerOptions,
   logger: Logger,
 ): Promise<void> {
-  const order = await readOrder(group.dataPath);
-  if (order === undefined) {
+  const request = await readRequest(group.dataPath);
+  if (request === undefined) {
     await checkNotHalfPrepared(group.dataPath);
     return;
   }
-  checkFits(order, group, options);
+  checkMatchesFlags(request, group, options);
   const unlock = await lockDirectory(group.dataPath);
   try {
-    for (const file of order.files) await checkFile(group.dataPath, file);
-    await removeHalfDone(group.dataPath);
-    await writeHistory(order, group, options);
+    for (const file of request.files) await checkFile(group.dataPath, file);
+    await removeLeftovers(group.dataPath);
+    await writeInitialState(request, group, options);
     await rename(
-      join(group.dataPath, ORDER_FILE),
+      join(group.dataPath, REQUEST_FILE),
       join(group.dataPath, `${FILES_FOLDER}/done.json`),
     );
     await nodeFileSystem.syncDirectory(group.dataPath);
@@ -78,12 +78,12 @@ export async function restoreIfOrdered(
   } finally {
     await unlock();
   }
-  const { lastIncludedIndex: index, lastIncludedTerm: term } = order;
+  const { lastIncludedIndex: index, lastIncludedTerm: term } = request;
   logger.info('restored from a backup as a new lineage', { group: group.name, index, term });
 }
 
-async function readOrder(dataPath: string): Promise<Order | undefined> {
-  const path = join(dataPath, ORDER_FILE);
+async function readRequest(dataPath: string): Promise<RestoreRequest | undefined> {
+  const path = join(dataPath, REQUEST_FILE);
   let text: string;
   try {
     text = await readFile(path, 'utf8');
@@ -93,7 +93,7 @@ async function readOrder(dataPath: string): Promise<Order | undefined> {
     throw new RaftError('EIO', `${path}: cannot be read (${String(code)})`, { cause: error });
   }
   try {
-    return orderSchema.parse(unsealedJson(text));
+    return requestSchema.parse(unsealedJson(text));
   } catch (cause) {
     const advice = 'prepare an empty directory again with: atomic admin restore';
     throw new RaftError('EIO', `${path}: not a valid restore request; ${advice}`, { cause });
@@ -105,10 +105,10 @@ async function readOrder(dataPath: string): Promise<Order | undefined> {
  * interrupted.
  */
 async function checkNotHalfPrepared(dataPath: string): Promise<void> {
-  const isThere = async (name: string): Promise<boolean> =>
+  const exists = async (name: string): Promise<boolean> =>
     (await nodeFileSystem.stat(join(dataPath, name))) !== undefined;
   // A completed restore may also leave the files behind, but then there is an identity file.
-  if (!(await isThere(FILES_FOLDER)) || (await isThere('identity.json'))) return;
+  if (!(await exists(FILES_FOLDER)) || (await exists('identity.json'))) return;
   const advice = 'remove the folder and prepare it again with: atomic admin restore';
   throw new RaftError(
     'EIO',
@@ -116,10 +116,14 @@ async function checkNotHalfPrepared(dataPath: string): Promise<void> {
   );
 }
 
-function checkFits(order: Order, group: ServerGroup, options: ServerOptions): void {
+function checkMatchesFlags(
+  request: RestoreRequest,
+  group: ServerGroup,
+  options: ServerOptions,
+): void {
   const { dataPath, name } = group;
-  if (order.group !== name) {
-    const text = `${dataPath} was prepared to restore group ${order.group}, not ${name}`;
+  if (request.group !== name) {
+    const text = `${dataPath} was prepared to restore group ${request.group}, not ${name}`;
     throw new RaftError('EINVAL', `${text}; correct --group`);
   }
   if (!options.conf.has(options.peer)) {
@@ -128,7 +132,7 @@ function checkFits(order: Order, group: ServerGroup, options: ServerOptions): vo
   }
 }
 
-async function checkFile(dataPath: string, file: Order['files'][number]): Promise<void> {
+async function checkFile(dataPath: string, file: RestoreRequest['files'][number]): Promise<void> {
   const path = join(dataPath, FILES_FOLDER, file.name);
   const bytes = await readFile(path).catch((cause: unknown) => {
     throw new RaftError('EIO', `${path}: cannot be read; restore again from the backup`, { cause });
@@ -141,15 +145,15 @@ async function checkFile(dataPath: string, file: Order['files'][number]): Promis
 /**
  * Removes the leftovers of an interrupted restore. No server has run here while the request exists.
  */
-async function removeHalfDone(dataPath: string): Promise<void> {
-  const kept = new Set([ORDER_FILE, FILES_FOLDER, ...LOCK_FILES]);
+async function removeLeftovers(dataPath: string): Promise<void> {
+  const kept = new Set([REQUEST_FILE, FILES_FOLDER, ...LOCK_FILES]);
   for (const name of await readdir(dataPath)) {
     if (!kept.has(name)) await rm(join(dataPath, name), { recursive: true });
   }
 }
 
-async function writeHistory(
-  order: Order,
+async function writeInitialState(
+  request: RestoreRequest,
   group: ServerGroup,
   options: ServerOptions,
 ): Promise<void> {
@@ -161,7 +165,7 @@ async function writeHistory(
     clusterId: options.clusterId,
     drawIncarnation: randomUUID,
   });
-  const { lastIncludedIndex, lastIncludedTerm } = order;
+  const { lastIncludedIndex, lastIncludedTerm } = request;
   const meta = {
     lastIncluded: { index: LogIndex(lastIncludedIndex), term: Term(lastIncludedTerm) },
     configuration: initialRecord(options.conf),
@@ -170,21 +174,21 @@ async function writeHistory(
   const term = Term(lastIncludedTerm + 1);
   try {
     await storage.snapshots.save(meta, async (writer) => {
-      for (const file of order.files) {
+      for (const file of request.files) {
         await copyFile(join(dataPath, FILES_FOLDER, file.name), join(writer.path, file.name));
         writer.addFile(file.name);
       }
     });
     await storage.meta.save({ term, votedFor: undefined, votedIncarnation: undefined });
-    await storage.identity.update({ lineage: lineageOf(order, options), joined: true });
+    await storage.identity.update({ lineage: lineageOf(request, options), joined: true });
   } finally {
     await storage.close();
   }
 }
 
-function lineageOf(order: Order, options: ServerOptions): Lineage {
-  const content = order.files.map((file) => `${file.name} ${file.crc32c}`).join('\n');
-  const position = `${String(order.lastIncludedIndex)} ${String(order.lastIncludedTerm)}`;
-  const text = `restore\n${order.group}\n${position}\n${content}\n${peersText(options.conf)}`;
+function lineageOf(request: RestoreRequest, options: ServerOptions): Lineage {
+  const content = request.files.map((file) => `${file.name} ${file.crc32c}`).join('\n');
+  const position = `${String(request.lastIncludedIndex)} ${String(request.lastIncludedTerm)}`;
+  const text = `restore\n${request.group}\n${position}\n${content}\n${peersText(options.conf)}`;
   return Lineage(createHash('sha256').update(text).digest('hex').slice(0, 32));
 }

@@ -2,7 +2,7 @@ import type { NodeStatus, PeerId } from '../raft/index.ts';
 import type { ClusterView, MemberActivityView, MemberStatusView, MemberView } from './view.ts';
 
 /** The status that a member reported, or the error from querying it. */
-export type MemberAnswer =
+export type MemberResponse =
   | { readonly status: MemberStatusView; readonly activity: MemberActivityView | undefined }
   | { readonly error: string };
 
@@ -12,7 +12,7 @@ export type ClusterFacts = {
   readonly groups: readonly string[];
   readonly server: ClusterView['server'];
   readonly own: NodeStatus;
-  readonly answers: ReadonlyMap<PeerId, MemberAnswer>;
+  readonly responses: ReadonlyMap<PeerId, MemberResponse>;
 };
 
 /** Returns all members except this server, which are queried to build the cluster view. */
@@ -22,11 +22,11 @@ export function otherMembers(status: NodeStatus): readonly PeerId[] {
 
 /** Builds the view of a group for the status page. */
 export function clusterView(facts: ClusterFacts): ClusterView {
-  const { own, answers } = facts;
+  const { own, responses } = facts;
   const peers = new Set([...membersOf(own), own.peer]);
   const members = [...peers].sort().map((peer) => memberView(facts, peer));
-  const claims = [...answers.values()].flatMap((answer) =>
-    'status' in answer ? [answer.status] : [],
+  const claims = [...responses.values()].flatMap((response) =>
+    'status' in response ? [response.status] : [],
   );
   return {
     group: facts.group,
@@ -63,15 +63,17 @@ function membersOf(status: NodeStatus): ReadonlySet<PeerId> {
 
 function memberView(facts: ClusterFacts, peer: PeerId): MemberView {
   const { own } = facts;
-  const answer = facts.answers.get(peer) ?? { error: 'not queried' };
+  const response = facts.responses.get(peer) ?? { error: 'not queried' };
   const seen = own.stableFollowers.get(peer) ?? own.unstableFollowers.get(peer);
   return {
     peer,
     self: peer === own.peer,
     role: roleOf(own, peer),
-    reachable: 'status' in answer,
-    ...('status' in answer ? { status: answer.status } : { error: answer.error }),
-    ...('activity' in answer && answer.activity !== undefined ? { activity: answer.activity } : {}),
+    reachable: 'status' in response,
+    ...('status' in response ? { status: response.status } : { error: response.error }),
+    ...('activity' in response && response.activity !== undefined
+      ? { activity: response.activity }
+      : {}),
     ...(seen?.lastContactMs === undefined ? {} : { lastContactMs: Math.round(seen.lastContactMs) }),
     ...(seen === undefined ? {} : { installingSnapshot: seen.installingSnapshot }),
   };

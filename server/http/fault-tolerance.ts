@@ -4,7 +4,7 @@ import type { NodeStatus, PeerId, PeerStatus } from '../raft/index.ts';
 const SILENT_TIMEOUTS = 2;
 
 /** Returns true if the peer has recently responded to the leader. */
-export function isAnswering(
+export function isResponsive(
   { lastContactMs = Infinity }: Pick<PeerStatus, 'lastContactMs'>,
   { electionTimeoutMs }: Pick<NodeStatus, 'electionTimeoutMs'>,
 ): boolean {
@@ -22,13 +22,13 @@ export function faultTolerance(status: NodeStatus): number | undefined {
 }
 
 function spareVoters(status: NodeStatus, voters: ReadonlySet<PeerId>): number {
-  const counted = [...voters].filter((peer) => isCountedOn(status, peer)).length;
+  const counted = [...voters].filter((peer) => isAvailable(status, peer)).length;
   return Math.max(0, counted - (Math.floor(voters.size / 2) + 1));
 }
 
 /** A member that is installing a snapshot does not count, because it cannot acknowledge entries. */
-function isCountedOn(status: NodeStatus, peer: PeerId): boolean {
+function isAvailable(status: NodeStatus, peer: PeerId): boolean {
   if (peer === status.peer) return true;
   const seen = status.stableFollowers.get(peer) ?? status.unstableFollowers.get(peer);
-  return seen !== undefined && !seen.installingSnapshot && isAnswering(seen, status);
+  return seen !== undefined && !seen.installingSnapshot && isResponsive(seen, status);
 }

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Logger } from '../raft/index.ts';
 
-export type HttpAnswer = {
+export type HttpResponse = {
   readonly status: number;
   readonly contentType: string;
   readonly body: string | Uint8Array;
@@ -20,7 +20,7 @@ export type HttpRequest = {
 /** Returns the response for a request, or undefined if the path does not exist. */
 export type HttpRoutes = (
   request: HttpRequest,
-) => HttpAnswer | undefined | Promise<HttpAnswer | undefined>;
+) => HttpResponse | undefined | Promise<HttpResponse | undefined>;
 
 const HEADERS_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_MS = 15_000;
@@ -42,7 +42,7 @@ export class MonitoringHttpServer {
   constructor(routes: HttpRoutes, logger: Logger) {
     this.#logger = logger;
     this.#server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
-      void this.#answer(routes, request, response);
+      void this.#handle(routes, request, response);
     });
     this.#server.headersTimeout = HEADERS_TIMEOUT_MS;
     this.#server.requestTimeout = HEADERS_TIMEOUT_MS;
@@ -73,13 +73,13 @@ export class MonitoringHttpServer {
     await closed;
   }
 
-  async #answer(
+  async #handle(
     routes: HttpRoutes,
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> {
     try {
-      send(request, response, await answerTo(routes, request));
+      send(request, response, await route(routes, request));
     } catch (error) {
       this.#logger.warn('an HTTP request failed', { error: String(error) });
       if (response.headersSent) response.destroy();
@@ -89,11 +89,11 @@ export class MonitoringHttpServer {
 }
 
 /** Returns a plain-text response. */
-export function plain(status: number, body: string): HttpAnswer {
+export function plain(status: number, body: string): HttpResponse {
   return { status, contentType: 'text/plain; charset=utf-8', body };
 }
 
-async function answerTo(routes: HttpRoutes, request: IncomingMessage): Promise<HttpAnswer> {
+async function route(routes: HttpRoutes, request: IncomingMessage): Promise<HttpResponse> {
   if (request.method !== 'GET' && request.method !== 'HEAD') {
     return plain(405, 'only GET and HEAD are allowed here\n');
   }
@@ -101,8 +101,8 @@ async function answerTo(routes: HttpRoutes, request: IncomingMessage): Promise<H
   const path = target === null ? undefined : decoded(target.pathname);
   if (target === null || path === undefined) return plain(400, 'the path is not valid\n');
   const wantsHtml = (request.headers.accept ?? '').includes('text/html');
-  const answer = await routes({ path, query: target.searchParams, wantsHtml });
-  return answer ?? plain(404, 'not found; see / for the status page\n');
+  const result = await routes({ path, query: target.searchParams, wantsHtml });
+  return result ?? plain(404, 'not found; see / for the status page\n');
 }
 
 function decoded(path: string): string | undefined {
@@ -114,13 +114,13 @@ function decoded(path: string): string | undefined {
   }
 }
 
-function send(request: IncomingMessage, response: ServerResponse, answer: HttpAnswer): void {
-  response.writeHead(answer.status, {
+function send(request: IncomingMessage, response: ServerResponse, result: HttpResponse): void {
+  response.writeHead(result.status, {
     ...SECURITY_HEADERS,
-    'content-type': answer.contentType,
-    'content-length': Buffer.byteLength(answer.body),
-    'cache-control': answer.cacheable === true ? 'max-age=3600' : 'no-store',
-    ...(answer.status === 405 ? { allow: 'GET, HEAD' } : {}),
+    'content-type': result.contentType,
+    'content-length': Buffer.byteLength(result.body),
+    'cache-control': result.cacheable === true ? 'max-age=3600' : 'no-store',
+    ...(result.status === 405 ? { allow: 'GET, HEAD' } : {}),
   });
-  response.end(request.method === 'HEAD' ? undefined : answer.body);
+  response.end(request.method === 'HEAD' ? undefined : result.body);
 }

@@ -9,7 +9,7 @@ const LATENCY_BUCKETS_SECONDS = [
 /**
  * Durations are buffered and observed in batches of this size, which is cheaper than one at a time.
  */
-const DURATIONS_TOGETHER = 256;
+const DURATIONS_PER_FLUSH = 256;
 
 const STATE_CHECK_RESULTS: readonly StateCheckResult[] = ['agrees', 'differs', 'undecided'];
 
@@ -37,7 +37,7 @@ export function addRecordedMetrics(registry: Registry, groups: readonly string[]
     });
     return (group: string, durationMs: number) => {
       waiting.push({ group, seconds: durationMs / 1_000 });
-      if (waiting.length >= DURATIONS_TOGETHER) count();
+      if (waiting.length >= DURATIONS_PER_FLUSH) count();
     };
   };
   const stateChecks = new Counter({

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { plain, type HttpAnswer, type HttpRequest, type HttpRoutes } from './http-server.ts';
+import { plain, type HttpResponse, type HttpRequest, type HttpRoutes } from './http-server.ts';
 import type { ClusterView } from './view.ts';
 
 /** The data behind the HTTP routes, provided by the server. */
@@ -49,10 +49,10 @@ export function monitoringRoutes(source: MonitoringSource): HttpRoutes {
   };
 }
 
-function loadAssets(): ReadonlyMap<string, HttpAnswer> {
+function loadAssets(): ReadonlyMap<string, HttpResponse> {
   const require = createRequire(import.meta.url);
   const here = (name: string) => new URL(name, import.meta.url);
-  const asset = (file: string | URL, type: string): HttpAnswer => ({
+  const asset = (file: string | URL, type: string): HttpResponse => ({
     status: 200,
     contentType: `${type}; charset=utf-8`,
     body: readFileSync(file),
@@ -70,22 +70,22 @@ function loadAssets(): ReadonlyMap<string, HttpAnswer> {
   ]);
 }
 
-function healthz(source: MonitoringSource): HttpAnswer {
+function healthz(source: MonitoringSource): HttpResponse {
   const failure = source.failure();
   return failure === undefined ? plain(200, 'ok\n') : plain(503, `${failure}\n`);
 }
 
-function readyz(source: MonitoringSource): HttpAnswer {
+function readyz(source: MonitoringSource): HttpResponse {
   const reasons = source.notReady();
   return reasons.length === 0 ? plain(200, 'ok\n') : plain(503, `${reasons.join('\n')}\n`);
 }
 
-async function metrics(source: MonitoringSource): Promise<HttpAnswer> {
+async function metrics(source: MonitoringSource): Promise<HttpResponse> {
   const { contentType, body } = await source.metrics();
   return { status: 200, contentType, body };
 }
 
-async function statusJson(source: MonitoringSource, request: HttpRequest): Promise<HttpAnswer> {
+async function statusJson(source: MonitoringSource, request: HttpRequest): Promise<HttpResponse> {
   const group = request.query.get('group') ?? source.groups()[0] ?? '';
   const samples = request.query.get('samples') ?? String(SAMPLES_DEFAULT);
   if (!/^\d{1,4}$/.test(samples)) return plain(400, 'samples: expected a whole number\n');
@@ -98,7 +98,7 @@ async function statusJson(source: MonitoringSource, request: HttpRequest): Promi
 /**
  * Serves braft's status page: /raft_stat for all groups of this server, /raft_stat/GROUP for one.
  */
-function raftStat(source: MonitoringSource, request: HttpRequest): HttpAnswer | undefined {
+function raftStat(source: MonitoringSource, request: HttpRequest): HttpResponse | undefined {
   const match = /^\/raft_stat(?:\/(.*))?$/.exec(request.path);
   if (match === null) return undefined;
   const named = match[1] ?? '';
@@ -108,7 +108,7 @@ function raftStat(source: MonitoringSource, request: HttpRequest): HttpAnswer | 
   return plain(200, texts.join('\n').replaceAll('\n', '\r\n'));
 }
 
-function html(text: string, groups: readonly string[]): HttpAnswer {
+function html(text: string, groups: readonly string[]): HttpResponse {
   const links = groups
     .map((group) => `<a href="/raft_stat/${encodeURIComponent(group)}">${escaped(group)}</a>`)
     .join(' ');

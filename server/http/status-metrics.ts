@@ -1,6 +1,6 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { NodeState, NodeStatus, PeerStatus } from '../raft/index.ts';
-import { faultTolerance, isAnswering } from './fault-tolerance.ts';
+import { faultTolerance, isResponsive } from './fault-tolerance.ts';
 
 /** The current measurements of one group on this server. */
 export type GroupMeasurements = {
@@ -63,18 +63,22 @@ const STATUS_GAUGES: readonly (readonly [string, string, (status: NodeStatus) =>
 const PEER_GAUGES: readonly (readonly [
   string,
   string,
-  (seen: PeerStatus, status: NodeStatus) => number | undefined,
+  (progress: PeerStatus, status: NodeStatus) => number | undefined,
 ])[] = [
-  ['raft_peer_match_index', 'Last index known to be on the peer.', (seen) => seen.matchIndex],
+  [
+    'raft_peer_match_index',
+    'Last index known to be on the peer.',
+    (progress) => progress.matchIndex,
+  ],
   [
     'raft_peer_lag_entries',
     'Entries that the peer has not yet replicated.',
-    (seen, status) => Math.max(0, status.lastIndex - seen.matchIndex),
+    (progress, status) => Math.max(0, status.lastIndex - progress.matchIndex),
   ],
   [
     'raft_peer_responsive',
     '1 if the peer has recently responded to the leader, otherwise 0.',
-    (seen, status) => Number(isAnswering(seen, status)),
+    (progress, status) => Number(isResponsive(progress, status)),
   ],
   [
     'raft_peer_last_contact_seconds',
@@ -84,12 +88,12 @@ const PEER_GAUGES: readonly (readonly [
   [
     'raft_peer_in_flight_entries',
     'Entries sent and not acknowledged.',
-    (seen) => seen.inFlightEntries,
+    (progress) => progress.inFlightEntries,
   ],
   [
     'raft_peer_installing_snapshot',
     '1 while the peer receives a snapshot.',
-    (seen) => Number(seen.installingSnapshot),
+    (progress) => Number(progress.installingSnapshot),
   ],
 ];
 
@@ -177,8 +181,8 @@ function addPeerGauges(registry: Registry, measure: Measure): void {
         // Drop the series of removed peers, and all series when this node is no longer the leader.
         gauge.reset();
         for (const { group, status } of measure()) {
-          for (const [peer, seen] of peersOf(status)) {
-            const value = valueOf(seen, status);
+          for (const [peer, progress] of peersOf(status)) {
+            const value = valueOf(progress, status);
             if (value !== undefined) gauge.set({ group, peer }, value);
           }
         }
@@ -189,16 +193,16 @@ function addPeerGauges(registry: Registry, measure: Measure): void {
 
 function addCounts(registry: Registry, measure: Measure): void {
   const registers = [registry];
-  const refused: Counter = new Counter({
+  const rejected: Counter = new Counter({
     name: 'raft_rejected_messages_total',
     help: 'Peer messages that were rejected, by reason.',
     labelNames: ['group', 'reason'],
     registers,
     collect: () => {
-      refused.reset();
+      rejected.reset();
       for (const { group, status } of measure()) {
         for (const [reason, count] of Object.entries(status.refusedMessages)) {
-          refused.inc({ group, reason }, count);
+          rejected.inc({ group, reason }, count);
         }
       }
     },

@@ -1,7 +1,12 @@
 import type { MonitoringServiceServer } from '../../proto/gen/atomic/v1/monitoring.ts';
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
-import { clusterView, otherMembers, statusView, type MemberAnswer } from '../http/cluster-view.ts';
+import {
+  clusterView,
+  otherMembers,
+  statusView,
+  type MemberResponse,
+} from '../http/cluster-view.ts';
 import type { ServerMetrics } from '../http/metrics.ts';
 import type { GroupMeasurements } from '../http/status-metrics.ts';
 import { notReadyReason } from '../http/readiness.ts';
@@ -100,12 +105,12 @@ async function viewOf(
   const { observer, samplesMax } = how;
   const status = own.node.status();
   const others = await Promise.all(
-    otherMembers(status).map(async (peer): Promise<[PeerId, MemberAnswer]> => [
+    otherMembers(status).map(async (peer): Promise<[PeerId, MemberResponse]> => [
       peer,
-      await observer.ask(own.group, peer, samplesMax),
+      await observer.query(own.group, peer, samplesMax),
     ]),
   );
-  const self: MemberAnswer = {
+  const self: MemberResponse = {
     status: statusView(status),
     activity: activityOf(server, own, samplesMax),
   };
@@ -121,7 +126,7 @@ async function viewOf(
       reason: reasons.join('; '),
     },
     own: status,
-    answers: new Map([[status.peer, self], ...others]),
+    responses: new Map([[status.peer, self], ...others]),
   });
 }
 

@@ -9,13 +9,13 @@ import {
   type GetActivityResponse,
 } from '../../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceClient, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
-import type { MemberAnswer } from '../http/cluster-view.ts';
+import type { MemberResponse } from '../http/cluster-view.ts';
 import type { MemberActivityView, MemberStatusView } from '../http/view.ts';
 import { peerAddress, type PeerId } from '../raft/index.ts';
 import { metadataWith, type SharedSecret } from '../raft/transport/shared-secret.ts';
 
 /** A member that takes longer to respond is shown as unreachable. */
-const ANSWER_TIMEOUT_MS = 1_000;
+const RESPONSE_TIMEOUT_MS = 1_000;
 
 /** A rescheduled member keeps its name but gets a new address, so resolve and reconnect quickly. */
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -33,15 +33,15 @@ export class PeerObserver {
   readonly #secret: SharedSecret | undefined;
   readonly #credentials: ChannelCredentials;
 
-  constructor(shown: {
+  constructor(auth: {
     readonly secret: SharedSecret | undefined;
     readonly credentials: ChannelCredentials;
   }) {
-    this.#secret = shown.secret;
-    this.#credentials = shown.credentials;
+    this.#secret = auth.secret;
+    this.#credentials = auth.credentials;
   }
 
-  async ask(group: string, peer: PeerId, samplesMax: number): Promise<MemberAnswer> {
+  async query(group: string, peer: PeerId, samplesMax: number): Promise<MemberResponse> {
     const { cli, monitoring } = this.#clientsOf(peerAddress(peer));
     try {
       const status = await call<GetStatusResponse>((done) =>
@@ -82,7 +82,7 @@ export class PeerObserver {
 }
 
 function deadline(): { readonly deadline: number } {
-  return { deadline: Date.now() + ANSWER_TIMEOUT_MS };
+  return { deadline: Date.now() + RESPONSE_TIMEOUT_MS };
 }
 
 function call<Response>(

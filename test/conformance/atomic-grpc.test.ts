@@ -102,12 +102,12 @@ describe('atomic.v1.AtomicService', () => {
     };
     const write = { id: 1n, value: 5n };
     await called((done) => rig.atomic.exchange(write, naming('Atomic'), done));
-    const refused = [
+    const rejected = [
       called((done) => rig.atomic.exchange(write, naming('Other'), done)),
       called((done) => rig.atomic.registerSession({}, naming('Other'), done)),
       once(rig.atomic.session(naming('Other')), 'data'),
     ];
-    for (const call of refused) {
+    for (const call of rejected) {
       const { code, detail } = await failureOf(call);
       expect(code).toBe(status.NOT_FOUND);
       expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED);
@@ -123,7 +123,7 @@ describe('atomic.v1.AtomicService', () => {
     const { sessionId } = await called<{ sessionId: number }>((done) =>
       rig.atomic.registerSession({}, done),
     );
-    const writeId = { sessionId, serial: 1, lowestUnanswered: 1 };
+    const writeId = { sessionId, sequence: 1, lowestPending: 1 };
     for (let attempt = 0; attempt < 2; attempt++) {
       const request = { id: 1n, value: 5n, writeId };
       expect(await called((done) => rig.atomic.exchange(request, done))).toEqual({ oldValue: 0n });
@@ -367,10 +367,10 @@ describe('atomic.v1.MaintenanceService', () => {
   it('backs up all writes made before the call, even while an older snapshot is being saved', async () => {
     await using folder = await SnapshotFolder.create();
     await writeFile(join(folder.path, 'a.bin'), 'x');
-    let refusals = 2;
+    let rejections = 2;
     let savedIndex = 7;
     const snapshot = (): Promise<void> => {
-      if (refusals-- > 0)
+      if (rejections-- > 0)
         return Promise.reject(new RaftError('EBUSY', 'Is saving another snapshot'));
       savedIndex = 9;
       return Promise.resolve();

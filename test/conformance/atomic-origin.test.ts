@@ -25,18 +25,18 @@ beforeEach(async () => {
 
 afterEach(() => rig[Symbol.asyncDispose]());
 
-function told(metadata: Metadata): readonly unknown[] {
+function originValues(metadata: Metadata): readonly unknown[] {
   return ['lineage', 'cluster-id', 'incarnation', 'superseded'].flatMap((key) =>
     metadata.get(`atomic-${key}`),
   );
 }
 
-async function heard(call: Pick<ClientUnaryCall, 'once'>): Promise<readonly unknown[]> {
+async function receivedOrigin(call: Pick<ClientUnaryCall, 'once'>): Promise<readonly unknown[]> {
   const [metadata] = (await once(call as ClientUnaryCall, 'metadata')) as [Metadata];
-  return told(metadata);
+  return originValues(metadata);
 }
 
-function having(seen: Readonly<Record<string, string>>): Metadata {
+function metadataWith(seen: Readonly<Record<string, string>>): Metadata {
   const metadata = new Metadata();
   for (const [key, value] of Object.entries(seen)) metadata.set(key, value);
   return metadata;
@@ -58,14 +58,14 @@ describe('the origin metadata of counter responses', () => {
     ['RegisterSession', () => rig.atomic.registerSession({}, ignored)],
     ['a stream, before the first request', () => rig.atomic.session().on('error', ignored)],
   ])('holds lineage, cluster id and incarnation: %s', async (_, call) => {
-    expect(await heard(call())).toEqual(ALL);
+    expect(await receivedOrigin(call())).toEqual(ALL);
   });
 
   it('is also sent with a rejection, and follows changes', async () => {
     rig.node.stepDown(undefined);
-    expect(await heard(rig.atomic.exchange(write, ignored))).toEqual(ALL);
+    expect(await receivedOrigin(rig.atomic.exchange(write, ignored))).toEqual(ALL);
     rig.node.history = { lineage: NEW, clusterId: '', incarnation: '', superseded: DISK };
-    expect(await heard(rig.atomic.exchange(write, ignored))).toEqual([NEW, DISK]);
+    expect(await receivedOrigin(rig.atomic.exchange(write, ignored))).toEqual([NEW, DISK]);
   });
 
   it('is cached while the origin is unchanged', () => {
@@ -82,10 +82,10 @@ describe('a client that has seen', () => {
     ['an unrelated lineage', { 'atomic-lineage': OTHER }],
     ['another cluster', { 'atomic-lineage': OLD, 'atomic-cluster-id': 'Bern' }],
   ])('%s is rejected before anything is proposed', async (_, seen) => {
-    const stream = rig.atomic.session(having(seen));
+    const stream = rig.atomic.session(metadataWith(seen));
     const calls = [
-      called((done) => rig.atomic.exchange(write, having(seen), done)),
-      called((done) => rig.atomic.registerSession({}, having(seen), done)),
+      called((done) => rig.atomic.exchange(write, metadataWith(seen), done)),
+      called((done) => rig.atomic.registerSession({}, metadataWith(seen), done)),
       once(stream, 'data'),
     ];
     stream.write({ batches: [exchangeOf(1)] });
@@ -107,20 +107,20 @@ describe('a client that has seen', () => {
     ['the previous lineage', { 'atomic-lineage': OLD }],
   ])('%s is served', async (_, seen) => {
     rig.node.history = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
-    const exchanged = called((done) => rig.atomic.exchange(write, having(seen), done));
+    const exchanged = called((done) => rig.atomic.exchange(write, metadataWith(seen), done));
     expect(await exchanged).toEqual({ oldValue: 0n });
   });
 
   it('the previous lineage cannot use sessions, whose ids may now belong to other clients', async () => {
     rig.node.history = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
-    const seen = having({ 'atomic-lineage': OLD });
-    const writeId = { sessionId: 1, serial: 1, lowestUnanswered: 1 };
+    const seen = metadataWith({ 'atomic-lineage': OLD });
+    const writeId = { sessionId: 1, sequence: 1, lowestPending: 1 };
     const stream = rig.atomic.session(seen);
     const calls = [
       called((done) => rig.atomic.exchange({ ...write, writeId }, seen, done)),
       once(stream, 'data'),
     ];
-    expect(await heard(stream)).toContain(NEW);
+    expect(await receivedOrigin(stream)).toContain(NEW);
     for (const { code, detail } of await Promise.all(calls.map(failureOf))) {
       expect(code).toBe(status.UNAVAILABLE);
       expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED);

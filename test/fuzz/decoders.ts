@@ -25,7 +25,7 @@ import { snapshotDecoders } from './snapshots.ts';
 import { framesTo, SAMPLES, sessionRequests } from './strangers.ts';
 import { mutated, wildMessage } from './wild-bytes.ts';
 
-const WRITE_ID = { sessionId: 7, serial: 3, lowestUnanswered: 2 };
+const WRITE_ID = { sessionId: 7, sequence: 3, lowestPending: 2 };
 
 /** Everything in the server that reads bytes, whoever wrote them. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
@@ -95,7 +95,7 @@ function logCommands(): Decoder {
       encodeBraftCommand({ type: 'exchange', id: 1n, value: -1n }),
       encodeBraftCommand({ type: 'compareExchange', id: 1n, expectedValue: 2n, newValue: 3n }),
       encodeBatch([columns, { ...columns, writeId: WRITE_ID }]),
-      encodeRegisterSession({ sessionsMax: 4, answersMax: 4 }),
+      encodeRegisterSession({ sessionsMax: 4, resultsMax: 4 }),
       encodeVerdict(1, 2n),
     ]),
     decode: decodeCommand,

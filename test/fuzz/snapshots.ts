@@ -46,11 +46,11 @@ export async function snapshotDecoders(): Promise<readonly Decoder[]> {
 function usedState(): AtomicState {
   const state = new AtomicState();
   for (let id = 1n; id <= 9n; id++) state.counters.set(id, -id);
-  state.sessions.register(5, { sessionsMax: 4, answersMax: 8 });
-  const session = state.sessions.use({ sessionId: 5, serial: 1, lowestUnanswered: 1 }, 6);
+  state.sessions.register(5, { sessionsMax: 4, resultsMax: 8 });
+  const session = state.sessions.use({ sessionId: 5, sequence: 1, lowestPending: 1 }, 6);
   if (session === undefined) throw new Error('a session that was just registered is unknown');
   const answers = { statuses: Uint8Array.of(1, 0), oldValues: new Uint8Array(16) };
-  state.sessions.record(session, { firstSerial: 1, ...answers });
+  state.sessions.record(session, { firstSequence: 1, ...answers });
   return state;
 }
 

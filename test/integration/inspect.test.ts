@@ -13,7 +13,7 @@ const MINUTES = 60_000;
 type Report = {
   readonly group: string;
   readonly state: string;
-  readonly damage: string;
+  readonly corruption: string;
   readonly incarnation: string;
   readonly lastLog: { readonly index: number };
   readonly snapshot: { readonly index: number };
@@ -122,7 +122,7 @@ describe('a data directory is inspected offline', () => {
       expect(report).toMatchObject({
         group: 'Atomic',
         state: 'INSPECT',
-        damage: '',
+        corruption: '',
         verified: true,
       });
       expect(report.snapshot.index).toBeGreaterThan(0);
@@ -177,9 +177,9 @@ describe.each(Object.keys(DAMAGES))('a disk with %s', (name) => {
   it(
     'is told to be damaged, and where',
     async () => {
-      const { damage, lastLog, snapshot } = await inspect(victim.dataPath);
-      expect(damage).toContain(file);
-      if (name.includes('segment')) expect(damage).toContain('damaged at offset');
+      const { corruption, lastLog, snapshot } = await inspect(victim.dataPath);
+      expect(corruption).toContain(file);
+      if (name.includes('segment')) expect(corruption).toContain('damaged at offset');
       else expect(lastLog.index).toBeGreaterThan(snapshot.index);
     },
     2 * MINUTES,
@@ -209,7 +209,7 @@ describe.each(Object.keys(DAMAGES))('a disk with %s', (name) => {
       expect(await ready?.text()).toContain(file);
       const report = await admin.getReplica(victim.peer);
       expect(report).toMatchObject({ state: 'INSPECT', joined: true, verified: true });
-      expect(report.damage).toContain(file);
+      expect(report.corruption).toContain(file);
       await using once = new MembershipClient({ group: 'Atomic', conf: victim.peer, maxRetry: 0 });
       const refused = { code: 'EIO', message: expect.stringContaining(file) };
       await expect(once.getStatus(victim.peer)).rejects.toMatchObject(refused);

@@ -27,8 +27,8 @@ export class ClientSession {
     if (numbering === undefined) return undefined;
     if (this.#numbers !== undefined) numbering.release(this.#numbers);
     this.#numbers = numbering.take(1);
-    const { sessionId, firstSerial: serial } = this.#numbers;
-    return { sessionId, serial, lowestUnanswered: numbering.lowestUnanswered };
+    const { sessionId, firstSerial: sequence } = this.#numbers;
+    return { sessionId, sequence, lowestPending: numbering.lowestPending };
   }
 
   /** Whether a write with this id may still be repeated. */

@@ -125,7 +125,7 @@ export class CounterNode {
 
   async #answer({ request, caller }: Asked): Promise<CounterResponse> {
     const isNumbered = request.type === 'write' && request.writeId !== undefined;
-    const refusal = this.#service.origin.refusal(caller, isNumbered);
+    const refusal = this.#service.origin.checkCaller(caller, isNumbered);
     if (refusal !== undefined) return failed(refusal);
     if (request.type === 'registerSession') {
       const registered = await this.#service.registerSession();

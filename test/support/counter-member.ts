@@ -122,7 +122,7 @@ export class CounterMember {
   }
 
   async registerSession(): Promise<void> {
-    await this.#node.apply({ data: encodeRegisterSession({ sessionsMax: 4, answersMax: 4 }) });
+    await this.#node.apply({ data: encodeRegisterSession({ sessionsMax: 4, resultsMax: 4 }) });
   }
 
   /** Writes nothing for as long as it takes until the disk has been looked after. */

@@ -56,7 +56,7 @@ export class FakeState {
 
   apply(batch: OperationBatch): { statuses: Uint8Array; oldValues: Uint8Array } {
     const id = batch.firstWriteId;
-    const key = id === undefined ? undefined : `${id.sessionId}/${id.serial}`;
+    const key = id === undefined ? undefined : `${id.sessionId}/${id.sequence}`;
     const stored = key === undefined ? undefined : this.answers.get(key);
     if (stored !== undefined) return stored;
     const answer = this.#execute(batch);
@@ -230,7 +230,7 @@ export class FakeAtomicServer implements AsyncDisposable {
 
   #serve(stream: ServerDuplexStream<SessionRequest, SessionResponse>): void {
     this.#tell(stream);
-    const refusal = this.refusesOthers ? this.#told.refusal(stream.metadata, true) : undefined;
+    const refusal = this.refusesOthers ? this.#told.checkCaller(stream.metadata, true) : undefined;
     if (this.origin.lineage !== undefined && refusal !== undefined) {
       stream.emit('error', grpcErrorOf(refusal));
       return;

@@ -54,7 +54,7 @@ function textOf({ group, ...replica }: InspectedGroup): string {
 /** @throws Error when even without long words it is too much. */
 function shortened(groups: readonly InspectedGroup[]): string {
   const text = jsonOf(
-    groups.map((one) => ({ ...one, damage: one.damage.slice(0, DAMAGE_LENGTH_MAX) })),
+    groups.map((one) => ({ ...one, corruption: one.corruption.slice(0, DAMAGE_LENGTH_MAX) })),
   );
   const bytes = Buffer.byteLength(text);
   if (bytes <= TERMINATION_BYTES_MAX) return text;

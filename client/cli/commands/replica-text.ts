@@ -36,7 +36,7 @@ function countText(index: number): string {
   return index === 0 ? '' : `${index} at least`;
 }
 
-function verdictOf({ damage, verified }: GetReplicaResponse): string {
-  if (damage !== '') return `DAMAGED: ${damage}`;
+function verdictOf({ corruption, verified }: GetReplicaResponse): string {
+  if (corruption !== '') return `DAMAGED: ${corruption}`;
   return verified ? 'sound: log and snapshot were read through' : 'not looked at';
 }

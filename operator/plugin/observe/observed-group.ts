@@ -68,7 +68,7 @@ function onlyAsked(seen: SeenGroup, ordinal: number | undefined): Replica {
     status: ({ linearizable }) => {
       const status = ordinal === undefined ? undefined : seen.statusOf(ordinal, linearizable);
       if (status !== undefined) return Promise.resolve(status);
-      return damaged === undefined ? refuse() : Promise.reject(unusableDisk(damaged.damage));
+      return damaged === undefined ? refuse() : Promise.reject(unusableDisk(damaged.corruption));
     },
     replica: () => (damaged === undefined ? refuse() : Promise.resolve(damaged)),
     bootstrap: refuse,
@@ -125,7 +125,7 @@ class SeenGroup {
   damagedDisk(ordinal: number): GetReplicaResponse | undefined {
     if (this.#noted(ordinal)?.state !== 'DiskCorrupt') return undefined;
     const own = { peerId: peerId(this.#name, ordinal), incarnation: this.#incarnationOf(ordinal) };
-    return { ...EMPTY_REPORT, ...own, damage: 'the operator reports this disk as corrupt' };
+    return { ...EMPTY_REPORT, ...own, corruption: 'the operator reports this disk as corrupt' };
   }
 
   #versionOf(ordinal: number): string {

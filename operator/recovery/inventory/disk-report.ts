@@ -25,7 +25,7 @@ export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): D
     configurationIndex: replica.configurationIndex,
     fence: replica.fence,
     reset: seenReset(replica),
-    damage: replica.damage,
+    damage: replica.corruption,
     verified: replica.verified,
     // A prepared member serves no clients, whatever its Raft state.
     serving: SERVING.has(state) && replica.reset?.phase !== 'PREPARED',

@@ -31,7 +31,7 @@ const inspectedSchema = z.tuple([
     configurationIndex: z.int(),
     fence: z.int(),
     reset: z.object({ planHash: text, phase: text }).optional(),
-    damage: text,
+    corruption: text,
     verified: z.boolean(),
     version: text,
     stateHash: text,

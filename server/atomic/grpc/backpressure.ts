@@ -12,7 +12,7 @@ export class Backpressure {
   /** Paused streams, oldest first. */
   readonly #held = new Set<Held>();
   /** Capacity, in operations, that has been freed but not yet assigned to a paused stream. */
-  #room = 0;
+  #freeCapacity = 0;
 
   constructor(deadlines: DeadlineSweep) {
     this.#deadlines = deadlines;
@@ -30,7 +30,7 @@ export class Backpressure {
       resume();
     };
     const held = { operations, deadline, expire };
-    if (this.#held.size === 0) this.#room = 0;
+    if (this.#held.size === 0) this.#freeCapacity = 0;
     this.#held.add(held);
     this.#deadlines.add(held);
   }
@@ -38,10 +38,10 @@ export class Backpressure {
   /** Frees the capacity of completed operations. Pass Infinity to resume all streams. */
   release(operations: number): void {
     if (this.#held.size === 0) return;
-    this.#room += operations;
+    this.#freeCapacity += operations;
     for (const held of this.#held) {
-      if (held.operations > this.#room) return;
-      this.#room -= held.operations;
+      if (held.operations > this.#freeCapacity) return;
+      this.#freeCapacity -= held.operations;
       held.expire();
     }
   }

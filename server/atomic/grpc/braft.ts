@@ -6,7 +6,7 @@ import type {
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
-import { deadlineOf, type Answer, type UnaryCall } from './call.ts';
+import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { grpcErrorOf, invalid, type Failure } from './failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { UnaryOperations, type UnaryResult } from './unary.ts';
@@ -21,43 +21,47 @@ const REDIRECTS: ReadonlySet<status> = new Set([status.FAILED_PRECONDITION, stat
  */
 export function createBraftService(groups: ServedGroups) {
   return {
-    get: (call: UnaryCall<GetRequest>, done: Answer<AtomicResponse>) => {
+    get: (call: UnaryCall<GetRequest>, done: Respond<AtomicResponse>) => {
       const { id } = call.request;
       if (id === undefined) {
-        refuse(done, 'id');
+        rejectMissing(done, 'id');
         return;
       }
       groups.serve(call, done, (core, reply) => {
         const options = { deadline: deadlineOf(call, core), consistency: 'linearizable' } as const;
-        answer(new UnaryOperations(core).get(id, options), reply, ({ oldValue }) => {
+        respondWith(new UnaryOperations(core).get(id, options), reply, ({ oldValue }) => {
           return { success: true, id, oldValue, newValue: oldValue };
         });
       });
     },
-    exchange: (call: UnaryCall<ExchangeRequest>, done: Answer<AtomicResponse>) => {
+    exchange: (call: UnaryCall<ExchangeRequest>, done: Respond<AtomicResponse>) => {
       const { id, value } = call.request;
       if (id === undefined || value === undefined) {
-        refuse(done, 'id and value');
+        rejectMissing(done, 'id and value');
         return;
       }
       groups.serve(call, done, (core, reply) => {
         const options = { deadline: deadlineOf(call, core) };
-        answer(new UnaryOperations(core).exchange(id, value, options), reply, ({ oldValue }) => {
-          return { success: true, id, oldValue, newValue: value };
-        });
+        respondWith(
+          new UnaryOperations(core).exchange(id, value, options),
+          reply,
+          ({ oldValue }) => {
+            return { success: true, id, oldValue, newValue: value };
+          },
+        );
       });
     },
-    compareExchange: (call: UnaryCall<CompareExchangeRequest>, done: Answer<AtomicResponse>) => {
+    compareExchange: (call: UnaryCall<CompareExchangeRequest>, done: Respond<AtomicResponse>) => {
       const { id, expectedValue, newValue } = call.request;
       if (id === undefined || expectedValue === undefined || newValue === undefined) {
-        refuse(done, 'id, expected_value and new_value');
+        rejectMissing(done, 'id, expected_value and new_value');
         return;
       }
       groups.serve(call, done, (core, reply) => {
         const options = { deadline: deadlineOf(call, core) };
         const request = { id, expectedValue, newValue };
         const writing = new UnaryOperations(core).compareExchange(request, options);
-        answer(writing, reply, ({ done: success, oldValue }) => {
+        respondWith(writing, reply, ({ done: success, oldValue }) => {
           return { success, id, oldValue, newValue: success ? newValue : oldValue };
         });
       });
@@ -65,9 +69,9 @@ export function createBraftService(groups: ServedGroups) {
   } satisfies AtomicServiceServer;
 }
 
-function answer(
+function respondWith(
   operation: Promise<UnaryResult>,
-  done: Answer<AtomicResponse>,
+  done: Respond<AtomicResponse>,
   responseOf: (result: Extract<UnaryResult, { ok: true }>) => AtomicResponse,
 ): void {
   void operation.then((result) => {
@@ -85,6 +89,6 @@ function redirectTo(leader: string | undefined): AtomicResponse {
   return leader === undefined ? { success: false } : { success: false, redirect: leader };
 }
 
-function refuse(done: Answer<AtomicResponse>, fields: string): void {
+function rejectMissing(done: Respond<AtomicResponse>, fields: string): void {
   done(grpcErrorOf(invalid(`${fields}: required`)));
 }

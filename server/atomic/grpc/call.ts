@@ -16,7 +16,7 @@ export type UnaryCall<Request> = TimedCall & {
 };
 
 /** Sends the response of a unary call. Must be called exactly once. */
-export type Answer<Response> = (error: StatusObject | null, response?: Response) => void;
+export type Respond<Response> = (error: StatusObject | null, response?: Response) => void;
 
 /**
  * Returns the deadline of a unary call on the core's clock, or the server's default if it has none.

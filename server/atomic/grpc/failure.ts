@@ -59,7 +59,7 @@ export const WRITE_TIMED_OUT: Failure = {
   message: 'the deadline passed after the write was proposed: it may still be applied',
 };
 
-export const TOO_LATE: Failure = notProposed({
+export const DEADLINE_PASSED: Failure = notProposed({
   status: status.DEADLINE_EXCEEDED,
   reason: 'ETIMEDOUT',
   message: 'the deadline has passed',
@@ -72,7 +72,7 @@ export const STOPPING: Failure = notProposed({
 });
 
 /** The node reported an entry as applied, but the state machine did not fill in its results. */
-export const LOST_ANSWER: Failure = {
+export const RESULT_LOST: Failure = {
   outcome: 'unknown',
   status: status.UNKNOWN,
   reason: 'EIO',

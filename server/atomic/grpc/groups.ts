@@ -1,5 +1,5 @@
 import { status, type Metadata, type StatusObject } from '@grpc/grpc-js';
-import type { Answer, UnaryCall } from './call.ts';
+import type { Respond, UnaryCall } from './call.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import { grpcErrorOf, notProposed } from './failure.ts';
 import type { CallMetadata } from './origin.ts';
@@ -31,8 +31,8 @@ export class ServedGroups {
    */
   serve<Response>(
     call: UnaryCall<object>,
-    done: Answer<Response>,
-    handler: (core: AtomicServiceCore, answer: Answer<Response>) => void,
+    done: Respond<Response>,
+    handler: (core: AtomicServiceCore, respond: Respond<Response>) => void,
   ): void {
     const core = this.#find(call.metadata);
     if (core === undefined) {
@@ -40,14 +40,14 @@ export class ServedGroups {
       return;
     }
     // Send the metadata together with the response; sending it earlier would cost an extra packet.
-    const answer: Answer<Response> = (...answered) => {
+    const respond: Respond<Response> = (...response) => {
       call.sendMetadata(core.origin.current());
-      done(...answered);
+      done(...response);
     };
     const isNumbered = 'writeId' in call.request && call.request.writeId !== undefined;
-    const refusal = core.origin.refusal(call.metadata, isNumbered);
-    if (refusal === undefined) handler(core, answer);
-    else answer(grpcErrorOf(refusal));
+    const rejection = core.origin.checkCaller(call.metadata, isNumbered);
+    if (rejection === undefined) handler(core, respond);
+    else respond(grpcErrorOf(rejection));
   }
 
   /** Passes a stream to `handler` with the stream's group, or rejects the stream. */
@@ -58,9 +58,9 @@ export class ServedGroups {
       return;
     }
     call.sendMetadata(core.origin.current());
-    const refusal = core.origin.refusal(call.metadata, true);
-    if (refusal === undefined) handler(core);
-    else call.emit('error', grpcErrorOf(refusal));
+    const rejection = core.origin.checkCaller(call.metadata, true);
+    if (rejection === undefined) handler(core);
+    else call.emit('error', grpcErrorOf(rejection));
   }
 
   /** Returns the call's group, or undefined if this server does not serve it. */

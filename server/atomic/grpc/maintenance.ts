@@ -126,11 +126,11 @@ function send(call: BackupCall, chunk: BackupResponse): Promise<void> {
   if (call.cancelled || call.write(chunk)) return Promise.resolve();
   return new Promise((resolve) => {
     const events = ['drain', 'cancelled', 'close'] as const;
-    const goOn = () => {
-      for (const event of events) call.off(event, goOn);
+    const finish = () => {
+      for (const event of events) call.off(event, finish);
       resolve();
     };
-    for (const event of events) call.on(event, goOn);
+    for (const event of events) call.on(event, finish);
   });
 }
 

@@ -19,14 +19,14 @@ export type CallMetadata = Pick<Metadata, 'get'>;
 type NodeOrigin = ReturnType<NodeApi<unknown>['origin']>;
 
 /** The group's lineage has changed since the stream was opened. */
-export const OTHER_HISTORY: Failure = notProposed({
+export const LINEAGE_CHANGED: Failure = notProposed({
   status: status.UNAVAILABLE,
   reason: 'ESTALE',
   message: 'the group has moved to another lineage since this stream was opened: open a new stream',
 });
 
 /** A session ID is a log index, so after a reset the same ID may belong to another client. */
-const OTHER_SESSIONS: Failure = notProposed({
+const SESSIONS_INVALIDATED: Failure = notProposed({
   status: status.UNAVAILABLE,
   reason: 'ESTALE',
   message:
@@ -37,7 +37,7 @@ const OTHER_SESSIONS: Failure = notProposed({
 /** Builds the origin metadata of a group's responses and checks the origin that clients send. */
 export class OriginMetadata {
   readonly #origin: () => NodeOrigin;
-  #of: NodeOrigin = { clusterId: '', lineage: '', incarnation: '' };
+  #cachedOrigin: NodeOrigin = { clusterId: '', lineage: '', incarnation: '' };
   #metadata = new Metadata();
 
   constructor(origin: () => NodeOrigin) {
@@ -50,14 +50,14 @@ export class OriginMetadata {
    */
   current(): Metadata {
     const origin = this.#origin();
-    const { clusterId, lineage, incarnation, superseded } = this.#of;
+    const { clusterId, lineage, incarnation, superseded } = this.#cachedOrigin;
     const same =
       origin.lineage === lineage &&
       origin.clusterId === clusterId &&
       origin.incarnation === incarnation &&
       origin.superseded === superseded;
     if (same) return this.#metadata;
-    this.#of = origin;
+    this.#cachedOrigin = origin;
     this.#metadata = new Metadata();
     for (const name of ['lineage', 'clusterId', 'incarnation', 'superseded'] as const) {
       const value = origin[name] ?? '';
@@ -71,16 +71,16 @@ export class OriginMetadata {
    * superseded majority from serving clients that know of the reset. With `mayUseSession`, also
    * returns a failure if the client has not yet seen the current lineage.
    */
-  refusal(caller: CallMetadata, mayNumber: boolean): Failure | undefined {
+  checkCaller(caller: CallMetadata, mayUseSession: boolean): Failure | undefined {
     const seen = originOf(caller);
     if (seen.lineage === '' && seen.clusterId === '') return undefined;
     const own = originOf(this.current());
     if (continues(own, seen)) {
-      return mayNumber && seen.lineage !== '' && seen.lineage !== own.lineage
-        ? OTHER_SESSIONS
+      return mayUseSession && seen.lineage !== '' && seen.lineage !== own.lineage
+        ? SESSIONS_INVALIDATED
         : undefined;
     }
-    const text = `this server belongs to ${originText(this.#of)}`;
+    const text = `this server belongs to ${originText(this.#cachedOrigin)}`;
     const message = `${text}, and the caller has seen ${originText(seen)}`;
     return notProposed({ status: status.FAILED_PRECONDITION, reason: 'ESTALE', message });
   }

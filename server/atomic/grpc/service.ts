@@ -10,7 +10,7 @@ import type {
   RegisterSessionResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
 import type { ServedGroups, ServedStream } from './groups.ts';
-import { deadlineOf, type Answer, type UnaryCall } from './call.ts';
+import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { grpcErrorOf, invalid } from './failure.ts';
 import { SessionStream, consistencyOf, type SessionCall } from './session.ts';
 import { UnaryOperations, type UnaryResult } from './unary.ts';
@@ -27,50 +27,53 @@ export function createAtomicStreams(groups: ServedGroups) {
 /** Creates the unary handlers of atomic.v1.AtomicService. */
 export function createAtomicCalls(groups: ServedGroups) {
   return {
-    get: (call: UnaryCall<GetRequest>, done: Answer<GetResponse>) => {
+    get: (call: UnaryCall<GetRequest>, done: Respond<GetResponse>) => {
       const { id } = call.request;
       if (id === undefined) {
-        refuse(done, 'id: required');
+        rejectInvalid(done, 'id: required');
         return;
       }
       groups.serve(call, done, (core, reply) => {
         const consistency = consistencyOf(call.request.consistency);
         const options = { deadline: deadlineOf(call, core), consistency };
         const reading = new UnaryOperations(core).get(id, options);
-        answer(reading, reply, ({ oldValue: value }) => ({ value }));
+        respondWith(reading, reply, ({ oldValue: value }) => ({ value }));
       });
     },
-    exchange: (call: UnaryCall<ExchangeRequest>, done: Answer<ExchangeResponse>) => {
+    exchange: (call: UnaryCall<ExchangeRequest>, done: Respond<ExchangeResponse>) => {
       const { id, value, writeId } = call.request;
       if (id === undefined || value === undefined) {
-        refuse(done, 'id and value: required');
+        rejectInvalid(done, 'id and value: required');
         return;
       }
       groups.serve(call, done, (core, reply) => {
         const options = { deadline: deadlineOf(call, core), writeId };
         const writing = new UnaryOperations(core).exchange(id, value, options);
-        answer(writing, reply, ({ oldValue }) => ({ oldValue }));
+        respondWith(writing, reply, ({ oldValue }) => ({ oldValue }));
       });
     },
     compareExchange: (
       call: UnaryCall<CompareExchangeRequest>,
-      done: Answer<CompareExchangeResponse>,
+      done: Respond<CompareExchangeResponse>,
     ) => {
       const { id, expectedValue, newValue, writeId } = call.request;
       if (id === undefined || expectedValue === undefined || newValue === undefined) {
-        refuse(done, 'id, expected_value and new_value: required');
+        rejectInvalid(done, 'id, expected_value and new_value: required');
         return;
       }
       groups.serve(call, done, (core, reply) => {
         const options = { deadline: deadlineOf(call, core), writeId };
         const request = { id, expectedValue, newValue };
         const writing = new UnaryOperations(core).compareExchange(request, options);
-        answer(writing, reply, (result) => ({ exchanged: result.done, oldValue: result.oldValue }));
+        respondWith(writing, reply, (result) => ({
+          exchanged: result.done,
+          oldValue: result.oldValue,
+        }));
       });
     },
     registerSession: (
       call: UnaryCall<RegisterSessionRequest>,
-      done: Answer<RegisterSessionResponse>,
+      done: Respond<RegisterSessionResponse>,
     ) => {
       groups.serve(call, done, (core, reply) => {
         void core.registerSession().then((registered) => {
@@ -82,9 +85,9 @@ export function createAtomicCalls(groups: ServedGroups) {
   } satisfies Partial<AtomicServiceServer>;
 }
 
-function answer<Response>(
+function respondWith<Response>(
   operation: Promise<UnaryResult>,
-  done: Answer<Response>,
+  done: Respond<Response>,
   responseOf: (result: Extract<UnaryResult, { ok: true }>) => Response,
 ): void {
   void operation.then((result) => {
@@ -93,6 +96,6 @@ function answer<Response>(
   });
 }
 
-function refuse(done: Answer<never>, message: string): void {
+function rejectInvalid(done: Respond<never>, message: string): void {
   done(grpcErrorOf(invalid(message)));
 }

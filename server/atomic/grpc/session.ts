@@ -11,7 +11,7 @@ import type { ReadConsistency } from '../../raft/index.ts';
 import { allGets } from '../service/admission.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import { STOPPING, detailOf, grpcErrorOf, invalid, type Failure } from './failure.ts';
-import { OTHER_HISTORY } from './origin.ts';
+import { LINEAGE_CHANGED } from './origin.ts';
 import { MESSAGE_BATCHES_MAX } from '../service/session-request.ts';
 
 /** The part of a grpc-js duplex call that a session uses. */
@@ -33,7 +33,7 @@ const NO_BYTES = new Uint8Array(0);
  * default in-flight limit, so none of its requests stays unread for more than one pause, and
  * clients that send little learn at once that the server is busy.
  */
-export const REFUSED_UNTIL_PAUSE = 8_192;
+export const REJECTIONS_BEFORE_PAUSE = 8_192;
 
 /**
  * Serves one client's stream of batches. Results that complete together are sent in one message, in
@@ -46,38 +46,38 @@ export class SessionStream {
   #results: BatchResult[] = [];
   #waiting = 0;
   /** Operations rejected as busy since the stream last waited for capacity. */
-  #refused = 0;
+  #rejected = 0;
   /** The events that must occur before reading resumes. */
   readonly #pausedFor = new Set<'drain' | 'capacity'>();
   /** True once the client has closed its side of the stream. */
   #ended = false;
   /** Set once the server accepts no more batches; the stream will end with this failure. */
-  #farewell: Failure | undefined;
-  #gone = false;
+  #closeReason: Failure | undefined;
+  #closed = false;
 
   constructor(call: SessionCall, core: AtomicServiceCore) {
     this.#call = call;
     this.#core = core;
     const origin = core.origin.current();
     call.on('data', ({ batches }: SessionRequest) => {
-      if (this.#gone) return;
+      if (this.#closed) return;
       if (batches.length > MESSAGE_BATCHES_MAX) {
-        this.#refuse();
+        this.#rejectOversized();
         return;
       }
       // Batches accepted earlier still get their results, because the new lineage contains their
       // entries.
-      if (core.origin.current() !== origin) this.#farewell ??= OTHER_HISTORY;
+      if (core.origin.current() !== origin) this.#closeReason ??= LINEAGE_CHANGED;
       const bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
-      const refusal = this.#farewell ?? core.refuseMessage(bytes);
-      for (const batch of batches) this.#take(batch, refusal);
+      const rejection = this.#closeReason ?? core.checkMessage(bytes);
+      for (const batch of batches) this.#handleBatch(batch, rejection);
     });
     call.on('end', () => {
       this.#ended = true;
       this.#endWhenDone();
     });
-    const forget = core.onClose(() => {
-      this.#farewell = STOPPING;
+    const unsubscribe = core.onClose(() => {
+      this.#closeReason = STOPPING;
       this.#endWhenDone();
     });
     call.on('drain', () => {
@@ -85,37 +85,43 @@ export class SessionStream {
     });
     for (const event of ['cancelled', 'error', 'close'] as const) {
       call.on(event, () => {
-        this.#gone = true;
-        forget();
+        this.#closed = true;
+        unsubscribe();
       });
     }
   }
 
   /** Ends the stream because a message has too many batches to be decoded. */
-  #refuse(): void {
-    if (this.#gone) return;
-    this.#gone = true;
+  #rejectOversized(): void {
+    if (this.#closed) return;
+    this.#closed = true;
     const text = `the message has more than ${MESSAGE_BATCHES_MAX} batches: send several messages`;
     // The error applies to all pending batches, and some of them may have been proposed.
-    const isAnswered = this.#waiting === 0 && this.#results.length === 0;
-    const outcome = isAnswered ? 'notProposed' : 'unknown';
+    const isIdle = this.#waiting === 0 && this.#results.length === 0;
+    const outcome = isIdle ? 'notProposed' : 'unknown';
     this.#call.emit('error', grpcErrorOf({ ...invalid(text), outcome }));
   }
 
-  #take(batch: OperationBatch, refusal: Failure | undefined): void {
+  #handleBatch(batch: OperationBatch, rejection: Failure | undefined): void {
     this.#waiting++;
     const { number, kinds } = batch;
-    if (refusal !== undefined) {
-      this.#fail(number, refusal);
+    if (rejection !== undefined) {
+      this.#fail(number, rejection);
       return;
     }
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
-    const answered = ({ statuses, oldValues }: { statuses: Uint8Array; oldValues: Uint8Array }) => {
+    const succeeded = ({
+      statuses,
+      oldValues,
+    }: {
+      statuses: Uint8Array;
+      oldValues: Uint8Array;
+    }) => {
       this.#finish({ number, statuses, oldValues });
     };
     const failed = (failure: Failure) => {
       this.#fail(number, failure);
-      if (failure.reason === 'EBUSY') this.#refusedAsBusy(kinds.length);
+      if (failure.reason === 'EBUSY') this.#countBusyRejection(kinds.length);
     };
     if (kinds.length > 0 && allGets(kinds)) {
       if (batch.ids.length !== kinds.length * 8) {
@@ -123,21 +129,21 @@ export class SessionStream {
         return;
       }
       const consistency = consistencyOf(batch.consistency);
-      this.#core.read({ ids: batch.ids, consistency, deadline, answered, failed });
+      this.#core.read({ ids: batch.ids, consistency, deadline, succeeded, failed });
       return;
     }
     const { ids, expectedValues, newValues, firstWriteId: writeId } = batch;
     const columns = { kinds, ids, expectedValues, newValues, writeId };
-    this.#core.write({ columns, deadline, answered, failed });
+    this.#core.write({ columns, deadline, succeeded, failed });
   }
 
-  #refusedAsBusy(operations: number): void {
-    if (this.#gone || this.#pausedFor.has('capacity')) return;
-    this.#refused += operations;
-    if (this.#refused < REFUSED_UNTIL_PAUSE) return;
+  #countBusyRejection(operations: number): void {
+    if (this.#closed || this.#pausedFor.has('capacity')) return;
+    this.#rejected += operations;
+    if (this.#rejected < REJECTIONS_BEFORE_PAUSE) return;
     this.#pause('capacity');
-    this.#core.whenRoom(this.#refused, () => {
-      this.#refused = 0;
+    this.#core.waitForCapacity(this.#rejected, () => {
+      this.#rejected = 0;
       this.#resume('capacity');
     });
   }
@@ -159,7 +165,7 @@ export class SessionStream {
 
   #finish(result: BatchResult): void {
     this.#waiting--;
-    if (this.#gone) return;
+    if (this.#closed) return;
     this.#results.push(result);
     if (this.#results.length > 1) return;
     // Use nextTick: in the next event loop turn, new input would be processed before these results.
@@ -171,18 +177,18 @@ export class SessionStream {
   #send(): void {
     const results = this.#results;
     this.#results = [];
-    if (this.#gone) return;
+    if (this.#closed) return;
     if (!this.#call.write({ results })) this.#pause('drain');
     this.#endWhenDone();
   }
 
   #endWhenDone(): void {
-    if (this.#gone || (!this.#ended && this.#farewell === undefined)) return;
+    if (this.#closed || (!this.#ended && this.#closeReason === undefined)) return;
     if (this.#waiting > 0 || this.#results.length > 0) return;
-    this.#gone = true;
+    this.#closed = true;
     // Every accepted batch has a result, so a batch without one was not proposed.
-    if (this.#farewell === undefined) this.#call.end();
-    else this.#call.emit('error', grpcErrorOf(this.#farewell));
+    if (this.#closeReason === undefined) this.#call.end();
+    else this.#call.emit('error', grpcErrorOf(this.#closeReason));
   }
 }
 

@@ -1,5 +1,5 @@
 import type { ReadConsistency } from '../../raft/index.ts';
-import { DONE, type AnswerColumns } from '../state/results.ts';
+import { DONE, type ResultColumns } from '../state/results.ts';
 import { COMPARE_EXCHANGE, EXCHANGE } from '../state/command.ts';
 import { INT64_BYTES } from '../state/int64.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
@@ -66,11 +66,11 @@ export class UnaryOperations {
 }
 
 function callbacks(resolve: (result: UnaryResult) => void): {
-  readonly answered: (answers: AnswerColumns) => void;
+  readonly succeeded: (results: ResultColumns) => void;
   readonly failed: (failure: Failure) => void;
 } {
   return {
-    answered: ({ statuses, oldValues }) => {
+    succeeded: ({ statuses, oldValues }) => {
       const view = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
       resolve({ ok: true, done: statuses[0] === DONE, oldValue: view.getBigInt64(0, true) });
     },

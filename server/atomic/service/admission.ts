@@ -73,11 +73,11 @@ export class Admission {
   /** Admits a batch of writes, or returns why it must not be proposed. */
   admitWrite(columns: WriteColumns): Failure | undefined {
     const operations = columns.kinds.length;
-    const refusal =
+    const rejection =
       checkWrite(columns) ??
-      this.#checkRoom(operations, writeBytes(columns)) ??
+      this.#checkCapacity(operations, writeBytes(columns)) ??
       this.#checkSize(columns);
-    if (refusal !== undefined) return refusal;
+    if (rejection !== undefined) return rejection;
     this.#operations += operations;
     this.#writes += operations;
     this.#bytes += writeBytes(columns);
@@ -93,9 +93,9 @@ export class Admission {
 
   /** Admits a session registration, or returns why it is rejected. */
   admitRegistration(): Failure | undefined {
-    const refusal = this.#checkRoom(1, 0);
-    if (refusal === undefined) this.#operations += 1;
-    return refusal;
+    const rejection = this.#checkCapacity(1, 0);
+    if (rejection === undefined) this.#operations += 1;
+    return rejection;
   }
 
   /** Releases the capacity of a registration that has completed or failed. */
@@ -109,8 +109,8 @@ export class Admission {
     if (!Number.isInteger(operations) || operations === 0) {
       return invalid('ids: expected 8 bytes for each read');
     }
-    const refusal = this.#checkRoom(operations, 0);
-    if (refusal !== undefined) return refusal;
+    const rejection = this.#checkCapacity(operations, 0);
+    if (rejection !== undefined) return rejection;
     this.#operations += operations;
     return undefined;
   }
@@ -124,7 +124,7 @@ export class Admission {
     this.#released(operations);
   }
 
-  #checkRoom(operations: number, bytes: number): Failure | undefined {
+  #checkCapacity(operations: number, bytes: number): Failure | undefined {
     const { batchOperationsMax, inFlightOperationsMax, inFlightBytesMax } = this.#limits;
     if (operations > batchOperationsMax) {
       return invalid(
@@ -147,14 +147,14 @@ export class Admission {
   #checkSize({ ids, kinds }: WriteColumns): Failure | undefined {
     const { mapEntriesMax } = this.#limits;
     const counters = this.#counters();
-    const room = mapEntriesMax - counters.size - this.#writes;
-    if (kinds.length <= room) return undefined;
+    const freeEntries = mapEntriesMax - counters.size - this.#writes;
+    if (kinds.length <= freeEntries) return undefined;
     const view = new DataView(ids.buffer, ids.byteOffset, ids.byteLength);
     let absent = 0;
     for (let at = 0; at < ids.length; at += INT64_BYTES) {
       if (!counters.find(view.getInt32(at, true), view.getInt32(at + 4, true))) absent++;
     }
-    if (absent === 0 || absent <= room) return undefined;
+    if (absent === 0 || absent <= freeEntries) return undefined;
     return exhausted('ENOSPC', `the map is full: the limit is ${mapEntriesMax} counters`);
   }
 }
@@ -186,12 +186,11 @@ function checkWrite(columns: WriteColumns): Failure | undefined {
     return invalid(`expected_values and new_values: expected ${bytes} bytes each`);
   }
   if (writeId === undefined) return undefined;
-  const { sessionId, serial, lowestUnanswered } = writeId;
-  const lastSerial = serial + kinds.length;
-  if (![sessionId, lastSerial, lowestUnanswered].every(Number.isSafeInteger) || serial < 1) {
+  const { sessionId, sequence, lowestPending } = writeId;
+  const lastSequence = sequence + kinds.length;
+  if (![sessionId, lastSequence, lowestPending].every(Number.isSafeInteger) || sequence < 1) {
     return invalid('write_id: sequence numbers must be at least 1 and below 2^53');
   }
-  if (lowestUnanswered > serial)
-    return invalid('write_id: lowest_pending is greater than sequence');
+  if (lowestPending > sequence) return invalid('write_id: lowest_pending is greater than sequence');
   return undefined;
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../raft/index.ts';
-import type { AnswerColumns } from '../state/results.ts';
+import type { ResultColumns } from '../state/results.ts';
 import type { Admission } from './admission.ts';
 import type { DeadlineSweep } from './deadlines.ts';
 import type { Failure } from '../grpc/failure.ts';
@@ -10,12 +10,12 @@ import type { AtomicStateMachine } from '../state-machine.ts';
 export type BatchRequest = {
   /** Milliseconds on the service's clock. */
   readonly deadline: number;
-  readonly answered: (answers: AnswerColumns) => void;
+  readonly succeeded: (results: ResultColumns) => void;
   readonly failed: (failure: Failure) => void;
 };
 
 /** Dependencies shared by the read and write batchers. */
-export type BatcherPorts = {
+export type BatcherDependencies = {
   readonly node: ServiceNode;
   readonly stateMachine: AtomicStateMachine;
   readonly clock: Clock;

@@ -1,5 +1,5 @@
 import type { Logger } from '../../raft/index.ts';
-import { DONE, type Answers } from '../state/results.ts';
+import { DONE, type Results } from '../state/results.ts';
 import { EXCHANGE, type Command, type Section } from '../state/command.ts';
 import { INT64_BYTES } from '../state/int64.ts';
 import type { SingleResult } from './single-operation.ts';
@@ -30,20 +30,20 @@ export function logBatch(
   applied: {
     readonly sections: readonly Section[];
     readonly index: number;
-    readonly answers: Answers;
+    readonly results: Results;
   },
 ): void {
-  const { sections, index, answers } = applied;
-  const { oldValues, statuses } = answers;
+  const { sections, index, results } = applied;
+  const { oldValues, statuses } = results;
   const old = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
-  let answer = 0;
+  let position = 0;
   for (const [number, section] of sections.entries()) {
     const { data, count, kindsAt, idsAt, newAt } = section;
     const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-    for (let at = 0; at < count; at++, answer++) {
-      if (answers.isExpired(number)) continue;
-      const success = statuses[answer] === DONE;
-      const oldValue = old.getBigInt64(answer * INT64_BYTES, true);
+    for (let at = 0; at < count; at++, position++) {
+      if (results.isExpired(number)) continue;
+      const success = statuses[position] === DONE;
+      const oldValue = old.getBigInt64(position * INT64_BYTES, true);
       const line = lineOf({
         name: view.getUint8(kindsAt + at) === EXCHANGE ? 'exchange' : 'cas',
         id: view.getBigInt64(idsAt + at * INT64_BYTES, true),

@@ -1,10 +1,10 @@
 import type { ReadConsistency } from '../../raft/index.ts';
-import { Answers, DONE, type AnswerColumns } from '../state/results.ts';
+import { Results, DONE, type ResultColumns } from '../state/results.ts';
 import type { CounterMap } from '../state/counter-map.ts';
 import { INT64_BYTES } from '../state/int64.ts';
-import type { BatcherPorts, BatchRequest } from './batching.ts';
+import type { BatcherDependencies, BatchRequest } from './batching.ts';
 import type { Waiting } from './deadlines.ts';
-import { TOO_LATE, failureOfRead, type Failure } from '../grpc/failure.ts';
+import { DEADLINE_PASSED, failureOfRead, type Failure } from '../grpc/failure.ts';
 
 /** A batch of reads from one client. */
 export type ReadRequest = BatchRequest & {
@@ -15,30 +15,30 @@ export type ReadRequest = BatchRequest & {
 
 /** Confirms all reads of one event loop turn with a single ReadIndex (dissertation §6.4). */
 export class ReadBatcher {
-  readonly #ports: BatcherPorts;
+  readonly #deps: BatcherDependencies;
   readonly #turn: Record<ReadConsistency, PendingRead[]> = {
     linearizable: [],
     lease: [],
     member: [],
   };
 
-  constructor(ports: BatcherPorts) {
-    this.#ports = ports;
+  constructor(deps: BatcherDependencies) {
+    this.#deps = deps;
   }
 
   /** Queues an admitted request. */
   add(request: ReadRequest): void {
     const { consistency } = request;
     if (this.#turn[consistency].length === 0) {
-      this.#ports.clock.afterPendingInput(() => {
+      this.#deps.clock.afterPendingInput(() => {
         void this.#confirm(consistency);
       });
     }
-    this.#turn[consistency].push(new PendingRead(request, this.#ports));
+    this.#turn[consistency].push(new PendingRead(request, this.#deps));
   }
 
   async #confirm(consistency: ReadConsistency): Promise<void> {
-    const { node, stateMachine, clock, leader, onLatency } = this.#ports;
+    const { node, stateMachine, clock, leader, onLatency } = this.#deps;
     const reads = this.#turn[consistency];
     this.#turn[consistency] = [];
     const startedAt = clock.now();
@@ -52,7 +52,7 @@ export class ReadBatcher {
     }
     const { counters } = stateMachine.state;
     let operations = 0;
-    for (const read of reads) operations += read.answerFrom(counters);
+    for (const read of reads) operations += read.respondFrom(counters);
     onLatency?.(clock.now() - startedAt, operations);
   }
 }
@@ -60,13 +60,13 @@ export class ReadBatcher {
 /** An in-flight read request. It notifies its client exactly once. */
 class PendingRead implements Waiting {
   readonly #request: ReadRequest;
-  readonly #ports: Pick<BatcherPorts, 'admission' | 'deadlines'>;
-  #told = false;
+  readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
+  #notified = false;
 
-  constructor(request: ReadRequest, ports: Pick<BatcherPorts, 'admission' | 'deadlines'>) {
+  constructor(request: ReadRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
     this.#request = request;
-    this.#ports = ports;
-    ports.deadlines.add(this);
+    this.#deps = deps;
+    deps.deadlines.add(this);
   }
 
   get deadline(): number {
@@ -74,38 +74,38 @@ class PendingRead implements Waiting {
   }
 
   readonly expire = (): void => {
-    this.fail(TOO_LATE);
+    this.fail(DEADLINE_PASSED);
   };
 
   fail(failure: Failure): void {
-    if (this.#told) return;
+    if (this.#notified) return;
     this.#finish();
     this.#request.failed(failure);
   }
 
   /** Responds with the current counter values and returns the number of reads served. */
-  answerFrom(counters: CounterMap): number {
-    if (this.#told) return 0;
+  respondFrom(counters: CounterMap): number {
+    if (this.#notified) return 0;
     this.#finish();
-    const answers = readColumn(this.#request.ids, counters);
-    this.#request.answered(answers);
-    return answers.statuses.length;
+    const results = readColumn(this.#request.ids, counters);
+    this.#request.succeeded(results);
+    return results.statuses.length;
   }
 
   #finish(): void {
-    this.#told = true;
-    this.#ports.admission.releaseRead(this.#request.ids);
-    this.#ports.deadlines.remove(this);
+    this.#notified = true;
+    this.#deps.admission.releaseRead(this.#request.ids);
+    this.#deps.deadlines.remove(this);
   }
 }
 
-function readColumn(ids: Uint8Array, counters: CounterMap): AnswerColumns {
+function readColumn(ids: Uint8Array, counters: CounterMap): ResultColumns {
   const count = ids.length / INT64_BYTES;
   const view = new DataView(ids.buffer, ids.byteOffset, ids.byteLength);
-  const answers = new Answers(count);
+  const results = new Results(count);
   for (let at = 0; at < count; at++) {
     counters.find(view.getInt32(at * 8, true), view.getInt32(at * 8 + 4, true));
-    answers.set(at, DONE, counters.valueLow, counters.valueHigh);
+    results.set(at, DONE, counters.valueLow, counters.valueHigh);
   }
-  return answers;
+  return results;
 }

@@ -4,7 +4,13 @@ import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
 import { Admission, DEFAULT_SERVICE_LIMITS, type ServiceLimits } from './admission.ts';
 import { Backpressure } from '../grpc/backpressure.ts';
 import { DeadlineSweep } from './deadlines.ts';
-import { STOPPING, TOO_LATE, failureOfWrite, notLeader, type Failure } from '../grpc/failure.ts';
+import {
+  STOPPING,
+  DEADLINE_PASSED,
+  failureOfWrite,
+  notLeader,
+  type Failure,
+} from '../grpc/failure.ts';
 import type { ServiceNode } from './service-node.ts';
 import { OriginMetadata } from '../grpc/origin.ts';
 import { ReadBatcher, type ReadRequest } from './reads.ts';
@@ -108,7 +114,7 @@ export class AtomicServiceCore {
   }
 
   /** Returns a failure if a message with this many bytes of operations is too large. */
-  refuseMessage(bytes: number): Failure | undefined {
+  checkMessage(bytes: number): Failure | undefined {
     return this.#admission.checkMessage(bytes);
   }
 
@@ -117,8 +123,8 @@ export class AtomicServiceCore {
    * synchronously.
    */
   write(request: WriteRequest): void {
-    const refusal = this.#refuseWrite(request.columns, request.deadline);
-    if (refusal !== undefined) request.failed(refusal);
+    const rejection = this.#admitWrite(request.columns, request.deadline);
+    if (rejection !== undefined) request.failed(rejection);
     else this.#writes.add(request);
   }
 
@@ -126,18 +132,18 @@ export class AtomicServiceCore {
    * Reads once the state is confirmed to be recent enough. A rejection is reported synchronously.
    */
   read(request: ReadRequest): void {
-    const refusal =
-      this.#refuseNow(request.deadline) ??
+    const rejection =
+      this.#checkAvailable(request.deadline) ??
       (request.consistency === 'member' || this.#options.node.isLeader()
         ? undefined
         : notLeader(this.leader())) ??
       this.#admission.admitRead(request.ids);
-    if (refusal !== undefined) request.failed(refusal);
+    if (rejection !== undefined) request.failed(rejection);
     else this.#reads.add(request);
   }
 
   /** Calls `resume` when a stream that had `operations` rejected as busy should be read again. */
-  whenRoom(operations: number, resume: () => void): void {
+  waitForCapacity(operations: number, resume: () => void): void {
     if (this.operationsInFlight === 0) resume();
     else this.#backpressure.hold(operations, this.clock.now() + HELD_MS_MAX, resume);
   }
@@ -148,8 +154,8 @@ export class AtomicServiceCore {
     const term = stateMachine.leaderTerm;
     if (this.#stopped) return STOPPING;
     if (term === undefined) return notLeader(this.leader());
-    const refusal = this.#admission.admitRegistration();
-    if (refusal !== undefined) return refusal;
+    const rejection = this.#admission.admitRegistration();
+    if (rejection !== undefined) return rejection;
     const data = encodeRegisterSession(this.#options.sessionLimits ?? DEFAULT_SESSION_LIMITS);
     try {
       const { index } = await node.apply({ data, ...(checkTerm ? { expectedTerm: term } : {}) });
@@ -181,9 +187,9 @@ export class AtomicServiceCore {
     this.#deadlines.closeWhenIdle();
   }
 
-  #refuseWrite(columns: WriteColumns, deadline: number): Failure | undefined {
+  #admitWrite(columns: WriteColumns, deadline: number): Failure | undefined {
     return (
-      this.#refuseNow(deadline) ??
+      this.#checkAvailable(deadline) ??
       (this.#options.stateMachine.leaderTerm === undefined
         ? notLeader(this.leader())
         : undefined) ??
@@ -191,8 +197,8 @@ export class AtomicServiceCore {
     );
   }
 
-  #refuseNow(deadline: number): Failure | undefined {
+  #checkAvailable(deadline: number): Failure | undefined {
     if (this.#stopped) return STOPPING;
-    return deadline <= this.#options.clock.now() ? TOO_LATE : undefined;
+    return deadline <= this.#options.clock.now() ? DEADLINE_PASSED : undefined;
   }
 }

@@ -1,10 +1,10 @@
-import { Answers, type AnswerColumns } from '../state/results.ts';
+import { Results, type ResultColumns } from '../state/results.ts';
 import { encodeBatch, type WriteColumns } from '../state/command.ts';
 import type { Proposal } from '../proposal.ts';
-import type { BatcherPorts, BatchRequest } from './batching.ts';
+import type { BatcherDependencies, BatchRequest } from './batching.ts';
 import type { Waiting } from './deadlines.ts';
 import {
-  LOST_ANSWER,
+  RESULT_LOST,
   SESSION_EXPIRED,
   WRITE_TIMED_OUT,
   failureOfWrite,
@@ -15,28 +15,28 @@ import {
 /** A batch of writes from one client. */
 export type WriteRequest = BatchRequest & { readonly columns: WriteColumns };
 
-export type WriteBatcherPorts = BatcherPorts & {
+export type WriteBatcherDependencies = BatcherDependencies & {
   readonly checkTerm: boolean;
   readonly entryOperationsMax: number;
 };
 
 /** Combines the writes of all clients in one event loop turn into one log entry. */
 export class WriteBatcher {
-  readonly #ports: WriteBatcherPorts;
+  readonly #deps: WriteBatcherDependencies;
   #turn: PendingWrite[] = [];
 
-  constructor(ports: WriteBatcherPorts) {
-    this.#ports = ports;
+  constructor(deps: WriteBatcherDependencies) {
+    this.#deps = deps;
   }
 
   /** Queues an admitted request, which is proposed at the end of the turn. */
   add(request: WriteRequest): void {
     if (this.#turn.length === 0) {
-      this.#ports.clock.afterPendingInput(() => {
+      this.#deps.clock.afterPendingInput(() => {
         this.#propose();
       });
     }
-    this.#turn.push(new PendingWrite(request, this.#ports));
+    this.#turn.push(new PendingWrite(request, this.#deps));
   }
 
   #propose(): void {
@@ -45,7 +45,7 @@ export class WriteBatcher {
     let entry: PendingWrite[] = [];
     let operations = 0;
     for (const write of turn) {
-      if (operations > 0 && operations + write.operations > this.#ports.entryOperationsMax) {
+      if (operations > 0 && operations + write.operations > this.#deps.entryOperationsMax) {
         void this.#proposeEntry(entry, operations);
         entry = [];
         operations = 0;
@@ -57,14 +57,14 @@ export class WriteBatcher {
   }
 
   async #proposeEntry(writes: readonly PendingWrite[], operations: number): Promise<void> {
-    const { node, stateMachine, clock, leader, checkTerm, onLatency } = this.#ports;
+    const { node, stateMachine, clock, leader, checkTerm, onLatency } = this.#deps;
     const term = stateMachine.leaderTerm;
     if (term === undefined) {
       failAll(writes, notLeader(leader()));
       return;
     }
-    const answers = new Answers(operations);
-    const proposal: Proposal = { answers, applied: false };
+    const results = new Results(operations);
+    const proposal: Proposal = { results, applied: false };
     const data = encodeBatch(writes.map((write) => write.columns));
     const startedAt = clock.now();
     try {
@@ -75,11 +75,11 @@ export class WriteBatcher {
       return;
     }
     if (!proposal.applied) {
-      failAll(writes, LOST_ANSWER);
+      failAll(writes, RESULT_LOST);
       return;
     }
     onLatency?.(clock.now() - startedAt, operations);
-    distribute(writes, answers);
+    distribute(writes, results);
   }
 }
 
@@ -89,13 +89,13 @@ export class WriteBatcher {
  */
 class PendingWrite implements Waiting {
   readonly #request: WriteRequest;
-  readonly #ports: Pick<BatcherPorts, 'admission' | 'deadlines'>;
-  #told = false;
+  readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
+  #notified = false;
 
-  constructor(request: WriteRequest, ports: Pick<BatcherPorts, 'admission' | 'deadlines'>) {
+  constructor(request: WriteRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
     this.#request = request;
-    this.#ports = ports;
-    ports.deadlines.add(this);
+    this.#deps = deps;
+    deps.deadlines.add(this);
   }
 
   get columns(): WriteColumns {
@@ -112,23 +112,23 @@ class PendingWrite implements Waiting {
 
   /** Reports a timeout but keeps the admitted capacity, because the entry is still in flight. */
   readonly expire = (): void => {
-    this.#told = true;
+    this.#notified = true;
     this.#request.failed(WRITE_TIMED_OUT);
   };
 
-  answer(answers: AnswerColumns): void {
+  succeed(results: ResultColumns): void {
     this.#finish();
-    if (!this.#told) this.#request.answered(answers);
+    if (!this.#notified) this.#request.succeeded(results);
   }
 
   fail(failure: Failure): void {
     this.#finish();
-    if (!this.#told) this.#request.failed(failure);
+    if (!this.#notified) this.#request.failed(failure);
   }
 
   #finish(): void {
-    this.#ports.admission.releaseWrite(this.#request.columns);
-    this.#ports.deadlines.remove(this);
+    this.#deps.admission.releaseWrite(this.#request.columns);
+    this.#deps.deadlines.remove(this);
   }
 }
 
@@ -136,11 +136,11 @@ function failAll(writes: readonly PendingWrite[], failure: Failure): void {
   for (const write of writes) write.fail(failure);
 }
 
-function distribute(writes: readonly PendingWrite[], answers: Answers): void {
+function distribute(writes: readonly PendingWrite[], results: Results): void {
   let at = 0;
   for (const [section, write] of writes.entries()) {
-    if (answers.isExpired(section)) write.fail(SESSION_EXPIRED);
-    else write.answer(answers.columns(at, write.operations));
+    if (results.isExpired(section)) write.fail(SESSION_EXPIRED);
+    else write.succeed(results.columns(at, write.operations));
     at += write.operations;
   }
 }

@@ -61,20 +61,20 @@ export async function readSnapshotFiles(
   budget: TurnBudget,
 ): Promise<AtomicState> {
   const names = new Set(reader.files.map(({ name }) => name));
-  if (names.has(COUNTERS_FILE)) return loadSnapshot(pieces(reader, COUNTERS_FILE), budget);
-  if (names.has(BRAFT_FILE)) return loadBraftText(pieces(reader, BRAFT_FILE), budget);
+  if (names.has(COUNTERS_FILE)) return loadSnapshot(readChunks(reader, COUNTERS_FILE), budget);
+  if (names.has(BRAFT_FILE)) return loadBraftText(readChunks(reader, BRAFT_FILE), budget);
   throw new SnapshotFormatError(
     `the snapshot holds neither ${COUNTERS_FILE} nor ${BRAFT_FILE}: it is not a snapshot of ` +
       `counters (files: ${[...names].join(', ')})`,
   );
 }
 
-async function* pieces(reader: SnapshotReader, name: string): AsyncGenerator<Uint8Array> {
+async function* readChunks(reader: SnapshotReader, name: string): AsyncGenerator<Uint8Array> {
   let offset = 0;
   for (;;) {
-    const piece = await reader.read(name, offset, READ_BYTES);
-    if (piece.length === 0) return;
-    offset += piece.length;
-    yield piece;
+    const chunk = await reader.read(name, offset, READ_BYTES);
+    if (chunk.length === 0) return;
+    offset += chunk.length;
+    yield chunk;
   }
 }

@@ -1,7 +1,7 @@
 import { crc32c } from '../../raft/index.ts';
 import { INT64_BYTES, readSafeInteger, writeSafeInteger } from '../state/int64.ts';
 import type { SessionLimits } from '../limits.ts';
-import type { AnswerBlock, Session } from '../state/sessions.ts';
+import type { ResultBlock, Session } from '../state/sessions.ts';
 
 // A snapshot file is a sequence of blocks. A block is: type (1 byte), payload length (4), CRC32C of
 // type, length and payload (4), payload. All numbers are little-endian. The file holds the header
@@ -24,7 +24,7 @@ const PAYLOAD_BYTES_MAX = 1 << 28;
 const MAGIC = Uint8Array.of(0x41, 0x54, 0x4f, 0x4d, 0x49, 0x43, 0x52, 1);
 const HEADER_BYTES = 40;
 const SESSION_HEADER_BYTES = 28;
-const ANSWERS_HEADER_BYTES = 12;
+const RESULTS_HEADER_BYTES = 12;
 
 /** The snapshot file is corrupt, truncated or of an unsupported version. */
 export class SnapshotFormatError extends Error {
@@ -83,7 +83,7 @@ export function encodeHeader(header: SnapshotHeader): Uint8Array {
   writeSafeInteger(view, 8, header.counters);
   writeSafeInteger(view, 16, header.sessions);
   view.setUint32(24, header.limits.sessionsMax, true);
-  view.setUint32(28, header.limits.answersMax, true);
+  view.setUint32(28, header.limits.resultsMax, true);
   view.setBigUint64(32, header.hash, true);
   return encodeBlock(HEADER_BLOCK, payload);
 }
@@ -97,7 +97,7 @@ export function decodeHeader(payload: Uint8Array): SnapshotHeader {
   return {
     counters: safeInteger(view, 8),
     sessions: safeInteger(view, 16),
-    limits: { sessionsMax: view.getUint32(24, true), answersMax: view.getUint32(28, true) },
+    limits: { sessionsMax: view.getUint32(24, true), resultsMax: view.getUint32(28, true) },
     hash: view.getBigUint64(32, true),
   };
 }
@@ -106,19 +106,19 @@ export function encodeSession(session: Session): Uint8Array {
   const { blocks } = session;
   let bytes = SESSION_HEADER_BYTES;
   for (const { statuses, oldValues } of blocks) {
-    bytes += ANSWERS_HEADER_BYTES + statuses.length + oldValues.length;
+    bytes += RESULTS_HEADER_BYTES + statuses.length + oldValues.length;
   }
   const payload = new Uint8Array(bytes);
   const view = new DataView(payload.buffer);
   writeSafeInteger(view, 0, session.id);
-  writeSafeInteger(view, 8, session.lowestUnanswered);
+  writeSafeInteger(view, 8, session.lowestPending);
   writeSafeInteger(view, 16, session.lastIndex);
   view.setUint32(24, blocks.length, true);
   let at = SESSION_HEADER_BYTES;
-  for (const { firstSerial, statuses, oldValues } of blocks) {
-    writeSafeInteger(view, at, firstSerial);
+  for (const { firstSequence, statuses, oldValues } of blocks) {
+    writeSafeInteger(view, at, firstSequence);
     view.setUint32(at + 8, statuses.length, true);
-    at += ANSWERS_HEADER_BYTES;
+    at += RESULTS_HEADER_BYTES;
     payload.set(statuses, at);
     payload.set(oldValues, at + statuses.length);
     at += statuses.length + oldValues.length;
@@ -131,24 +131,24 @@ export function decodeSession(payload: Uint8Array): Session {
   const view = viewOf(payload);
   if (payload.length < SESSION_HEADER_BYTES)
     throw new SnapshotFormatError('a session is truncated');
-  const blocks: AnswerBlock[] = [];
+  const blocks: ResultBlock[] = [];
   let at = SESSION_HEADER_BYTES;
   for (let left = view.getUint32(24, true); left > 0; left--) {
-    if (at + ANSWERS_HEADER_BYTES > payload.length) {
+    if (at + RESULTS_HEADER_BYTES > payload.length) {
       throw new SnapshotFormatError('the results of a session are truncated');
     }
     const count = view.getUint32(at + 8, true);
-    const statusesAt = at + ANSWERS_HEADER_BYTES;
+    const statusesAt = at + RESULTS_HEADER_BYTES;
     const oldValuesAt = statusesAt + count;
-    const firstSerial = safeInteger(view, at);
+    const firstSequence = safeInteger(view, at);
     at = oldValuesAt + count * INT64_BYTES;
     const statuses = payload.slice(statusesAt, oldValuesAt);
-    blocks.push({ firstSerial, statuses, oldValues: payload.slice(oldValuesAt, at) });
+    blocks.push({ firstSequence, statuses, oldValues: payload.slice(oldValuesAt, at) });
   }
   if (at !== payload.length) throw new SnapshotFormatError('the length of a session is wrong');
   return {
     id: safeInteger(view, 0),
-    lowestUnanswered: safeInteger(view, 8),
+    lowestPending: safeInteger(view, 8),
     lastIndex: safeInteger(view, 16),
     blocks,
   };

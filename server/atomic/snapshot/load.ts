@@ -15,7 +15,7 @@ import {
 import type { TurnBudget } from '../turn-budget.ts';
 
 /** The chunks of a file, in order. */
-export type FilePieces = AsyncIterable<Uint8Array>;
+export type FileChunks = AsyncIterable<Uint8Array>;
 
 /** Caps the preallocation, so that a corrupt counter count cannot exhaust memory. */
 const CAPACITY_HINT_MAX = 1 << 24;
@@ -25,13 +25,13 @@ const CAPACITY_HINT_MAX = 1 << 24;
  *
  * @throws SnapshotFormatError if the file is corrupt or incomplete.
  */
-export async function loadSnapshot(pieces: FilePieces, budget: TurnBudget): Promise<AtomicState> {
+export async function loadSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<AtomicState> {
   const loader = new SnapshotLoader();
   let rest: Uint8Array = new Uint8Array(0);
-  for await (const piece of pieces) {
-    rest = rest.length === 0 ? piece : joined(rest, piece);
+  for await (const chunk of chunks) {
+    rest = rest.length === 0 ? chunk : joined(rest, chunk);
     for (let block = decodeBlock(rest); block !== undefined; block = decodeBlock(rest)) {
-      loader.take(block.type, block.payload);
+      loader.add(block.type, block.payload);
       rest = rest.subarray(block.length);
       if (budget.spent) await budget.pause();
     }
@@ -45,18 +45,18 @@ export async function loadSnapshot(pieces: FilePieces, budget: TurnBudget): Prom
  *
  * @throws SnapshotFormatError on an invalid line.
  */
-export async function loadBraftText(pieces: FilePieces, budget: TurnBudget): Promise<AtomicState> {
+export async function loadBraftText(chunks: FileChunks, budget: TurnBudget): Promise<AtomicState> {
   const state = new AtomicState();
   // Latin-1 decodes any byte, so invalid input is reported together with its line.
   const decoder = new TextDecoder('latin1');
   let rest = '';
-  for await (const piece of pieces) {
-    const lines = (rest + decoder.decode(piece)).split('\n');
+  for await (const chunk of chunks) {
+    const lines = (rest + decoder.decode(chunk)).split('\n');
     rest = lines.pop() ?? '';
-    for (const line of lines) takeLine(state, line);
+    for (const line of lines) loadLine(state, line);
     if (budget.spent) await budget.pause();
   }
-  if (rest !== '') takeLine(state, rest);
+  if (rest !== '') loadLine(state, rest);
   return state;
 }
 
@@ -66,7 +66,7 @@ class SnapshotLoader {
   #header: SnapshotHeader | undefined;
   #ended = false;
 
-  take(type: number, payload: Uint8Array): void {
+  add(type: number, payload: Uint8Array): void {
     if (this.#ended) throw new SnapshotFormatError('there are blocks after the end block');
     if (type === HEADER_BLOCK) {
       this.#start(payload);
@@ -109,7 +109,7 @@ function storeCounters({ counters }: AtomicState, payload: Uint8Array): void {
   }
 }
 
-function takeLine(state: AtomicState, line: string): void {
+function loadLine(state: AtomicState, line: string): void {
   const match = /^(-?\d{1,19}) (-?\d{1,19})\r?$/.exec(line);
   const [, id, value] = match ?? [];
   if (id === undefined || value === undefined) {

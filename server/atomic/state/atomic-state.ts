@@ -1,4 +1,4 @@
-import { DONE, MISMATCH, Answers } from './results.ts';
+import { DONE, MISMATCH, Results } from './results.ts';
 import { EXCHANGE, type Section } from './command.ts';
 import { CounterMap } from './counter-map.ts';
 import { INT64_BYTES, readWord } from './int64.ts';
@@ -9,7 +9,7 @@ import { StateHash } from './state-hash.ts';
 const COMBINED_HASH_SEED = 4;
 
 /** A range of consecutive operations in a section, and the position of their results. */
-type Run = { readonly first: number; readonly count: number; readonly answersAt: number };
+type Run = { readonly first: number; readonly count: number; readonly resultsAt: number };
 
 /**
  * The replicated state: the counters and the exactly-once session table. The effect of a write
@@ -27,13 +27,13 @@ export class AtomicState {
   /** Returns a 64-bit hash of the whole state. */
   hash(): bigint {
     const combined = new StateHash(COMBINED_HASH_SEED);
-    const [sessions, answers] = this.sessions.hashes();
+    const [sessions, results] = this.sessions.hashes();
     const { low, high } = this.counters.hash;
-    const { sessionsMax, answersMax } = this.sessions.limits;
+    const { sessionsMax, resultsMax } = this.sessions.limits;
     combined.add(low, high, this.counters.size, 0);
     combined.add(sessions.low, sessions.high, this.sessions.size, 1);
-    combined.add(answers.low, answers.high, this.sessions.answers, 2);
-    combined.add(sessionsMax, answersMax, 0, 3);
+    combined.add(results.low, results.high, this.sessions.results, 2);
+    combined.add(sessionsMax, resultsMax, 0, 3);
     return combined.value();
   }
 
@@ -41,20 +41,20 @@ export class AtomicState {
    * Executes the sections of the batch at log `index` in order. `results` is undefined if no client
    * waits for them.
    */
-  applyBatch(sections: readonly Section[], index: number, answers: Answers | undefined): void {
-    let answersAt = 0;
+  applyBatch(sections: readonly Section[], index: number, results: Results | undefined): void {
+    let resultsAt = 0;
     let number = 0;
     for (const section of sections) {
       const { count, writeId } = section;
-      const run = { first: 0, count, answersAt: answers === undefined ? 0 : answersAt };
-      if (writeId === undefined) this.#execute(section, run, answers);
+      const run = { first: 0, count, resultsAt: results === undefined ? 0 : resultsAt };
+      if (writeId === undefined) this.#execute(section, run, results);
       // Every member stores a session's results, even if no client waits for them here.
       else if (
-        !this.#executeOnce(section, run, { index, answers: answers ?? new Answers(count) })
+        !this.#executeOnce(section, run, { index, results: results ?? new Results(count) })
       ) {
-        answers?.expire(number);
+        results?.expire(number);
       }
-      answersAt += count;
+      resultsAt += count;
       number++;
     }
   }
@@ -66,39 +66,39 @@ export class AtomicState {
   #executeOnce(
     section: Section,
     whole: Run,
-    { index, answers }: { readonly index: number; readonly answers: Answers },
+    { index, results }: { readonly index: number; readonly results: Results },
   ): boolean {
     const { writeId } = section;
     const session = writeId === undefined ? undefined : this.sessions.use(writeId, index);
     if (writeId === undefined || session === undefined) return false;
     let first = 0;
     while (first < whole.count) {
-      const serial = writeId.serial + first;
-      const answersAt = whole.answersAt + first;
-      const { block, nextStart } = blockAt(session, serial);
-      const end = block === undefined ? nextStart : block.firstSerial + block.statuses.length;
-      const count = Math.min(whole.count - first, end - serial);
+      const sequence = writeId.sequence + first;
+      const resultsAt = whole.resultsAt + first;
+      const { block, nextStart } = blockAt(session, sequence);
+      const end = block === undefined ? nextStart : block.firstSequence + block.statuses.length;
+      const count = Math.min(whole.count - first, end - sequence);
       if (block !== undefined) {
-        answers.copyFrom(block, serial - block.firstSerial, { at: answersAt, count });
+        results.copyFrom(block, sequence - block.firstSequence, { at: resultsAt, count });
       } else {
-        this.#execute(section, { first, count, answersAt }, answers);
-        this.#record(session, serial, answers.columns(answersAt, count));
+        this.#execute(section, { first, count, resultsAt }, results);
+        this.#record(session, sequence, results.columns(resultsAt, count));
       }
       first += count;
     }
     return true;
   }
 
-  #record(session: Session, firstSerial: number, kept: ReturnType<Answers['columns']>): void {
+  #record(session: Session, firstSequence: number, kept: ReturnType<Results['columns']>): void {
     const statuses = kept.statuses.slice();
-    this.sessions.record(session, { firstSerial, statuses, oldValues: kept.oldValues.slice() });
+    this.sessions.record(session, { firstSequence, statuses, oldValues: kept.oldValues.slice() });
   }
 
-  #execute(section: Section, run: Run, answers: Answers | undefined): void {
+  #execute(section: Section, run: Run, results: Results | undefined): void {
     const { data, kindsAt, idsAt, expectedAt, newAt } = section;
     const { counters } = this;
     const end = run.first + run.count;
-    for (let at = run.first, answer = run.answersAt; at < end; at++, answer++) {
+    for (let at = run.first, resultAt = run.resultsAt; at < end; at++, resultAt++) {
       if (at % PREFETCH_COUNTERS === 0) prefetchOperations(section, at, counters);
       const offset = at * INT64_BYTES;
       counters.find(readWord(data, idsAt + offset), readWord(data, idsAt + offset + 4));
@@ -108,7 +108,7 @@ export class AtomicState {
         data[kindsAt + at] === EXCHANGE ||
         (readWord(data, expectedAt + offset) === oldLow &&
           readWord(data, expectedAt + offset + 4) === oldHigh);
-      answers?.set(answer, matches ? DONE : MISMATCH, oldLow, oldHigh);
+      results?.set(resultAt, matches ? DONE : MISMATCH, oldLow, oldHigh);
       // A failed compare-exchange does not create the counter.
       if (!matches) continue;
       counters.store(readWord(data, newAt + offset), readWord(data, newAt + offset + 4));

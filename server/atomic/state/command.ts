@@ -107,7 +107,7 @@ export function encodeRegisterSession(limits: SessionLimits): Uint8Array {
   const view = new DataView(data.buffer);
   data[0] = REGISTER_SESSION;
   view.setUint32(1, limits.sessionsMax, true);
-  view.setUint32(5, limits.answersMax, true);
+  view.setUint32(5, limits.resultsMax, true);
   return data;
 }
 
@@ -177,8 +177,8 @@ function encodeSection(data: Uint8Array, start: number, section: WriteColumns): 
     const view = new DataView(data.buffer);
     data[start + 4] = HAS_WRITE_ID;
     writeSafeInteger(view, at, writeId.sessionId);
-    writeSafeInteger(view, at + 8, writeId.serial);
-    writeSafeInteger(view, at + 16, writeId.lowestUnanswered);
+    writeSafeInteger(view, at + 8, writeId.sequence);
+    writeSafeInteger(view, at + 16, writeId.lowestPending);
     at += WRITE_ID_BYTES;
   }
   for (const column of [kinds, ids, expectedValues, newValues]) {
@@ -258,15 +258,15 @@ function decodeWriteId(data: Uint8Array, at: number): WriteId {
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   return {
     sessionId: safeInteger(view, at),
-    serial: safeInteger(view, at + 8),
-    lowestUnanswered: safeInteger(view, at + 16),
+    sequence: safeInteger(view, at + 8),
+    lowestPending: safeInteger(view, at + 16),
   };
 }
 
 function decodeLimits(data: Uint8Array): SessionLimits {
   requireLength(data, 9);
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-  return { sessionsMax: view.getUint32(1, true), answersMax: view.getUint32(5, true) };
+  return { sessionsMax: view.getUint32(1, true), resultsMax: view.getUint32(5, true) };
 }
 
 function decodeVerdict(data: Uint8Array): Command {

@@ -100,7 +100,7 @@ export class CounterChunk {
   /** Returns a copy with twice as many slots. */
   enlarged(version: number): CounterChunk {
     const large = new CounterChunk({ depth: this.depth, version, slots: this.slots * 2 });
-    this.#shareOut(large, large);
+    this.#distribute(large, large);
     return large;
   }
 
@@ -113,7 +113,7 @@ export class CounterChunk {
     const depth = this.depth + 1;
     const zero = new CounterChunk({ depth, version, words: spare?.words.fill(0) });
     const one = new CounterChunk({ depth, version });
-    this.#shareOut(zero, one);
+    this.#distribute(zero, one);
     return [zero, one];
   }
 
@@ -176,7 +176,7 @@ export class CounterChunk {
   }
 
   /** Copies each counter to one of two chunks, by the bit of its hash that follows the prefix. */
-  #shareOut(zero: CounterChunk, one: CounterChunk): void {
+  #distribute(zero: CounterChunk, one: CounterChunk): void {
     const { words, slots } = this;
     const bit = 31 - this.depth;
     for (let slot = 0; slot < slots; slot++) {

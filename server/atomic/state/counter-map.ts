@@ -107,7 +107,7 @@ export class CounterMap {
   store(valueLow: number, valueHigh: number): void {
     const { low, high } = this.#foundId;
     const present = this.#foundChunk.holds(this.#foundSlot);
-    if (!present && this.#foundChunk.full) this.#makeRoom();
+    if (!present && this.#foundChunk.full) this.#grow();
     if (this.#foundChunk.version < this.#protectedVersion) this.#copyChunk();
     const chunk = this.#foundChunk;
     const slot = this.#foundSlot;
@@ -171,7 +171,7 @@ export class CounterMap {
   }
 
   /** Splits the chunk of the last `find` until the id fits. */
-  #makeRoom(): void {
+  #grow(): void {
     const { low, high, hash } = this.#foundId;
     while (this.#foundChunk.full) {
       const chunk = this.#foundChunk;

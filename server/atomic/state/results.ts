@@ -5,7 +5,7 @@ export const DONE = 1;
 export const MISMATCH = 2;
 
 /** The results of the operations of one log entry, in columns. */
-export class Answers {
+export class Results {
   /** DONE or MISMATCH; 0 while not applied. */
   readonly statuses: Uint8Array;
   /** The value before each operation: an int64 column. */
@@ -25,7 +25,7 @@ export class Answers {
   }
 
   /** Copies the stored results of an earlier execution. */
-  copyFrom(kept: AnswerColumns, from: number, to: { at: number; count: number }): void {
+  copyFrom(kept: ResultColumns, from: number, to: { at: number; count: number }): void {
     const { at, count } = to;
     this.statuses.set(kept.statuses.subarray(from, from + count), at);
     const bytes = kept.oldValues.subarray(from * INT64_BYTES, (from + count) * INT64_BYTES);
@@ -33,7 +33,7 @@ export class Answers {
   }
 
   /** Returns a view of `count` results without copying them. */
-  columns(at: number, count: number): AnswerColumns {
+  columns(at: number, count: number): ResultColumns {
     if (count === this.statuses.length) return this;
     return {
       statuses: this.statuses.subarray(at, at + count),
@@ -52,4 +52,4 @@ export class Answers {
 }
 
 /** Statuses and old values of consecutive operations. */
-export type AnswerColumns = { readonly statuses: Uint8Array; readonly oldValues: Uint8Array };
+export type ResultColumns = { readonly statuses: Uint8Array; readonly oldValues: Uint8Array };

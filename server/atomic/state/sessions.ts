@@ -1,23 +1,23 @@
-import type { AnswerColumns } from './results.ts';
+import type { ResultColumns } from './results.ts';
 import { INT64_BYTES } from './int64.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
 import { StateHash } from './state-hash.ts';
 import type { WriteId } from './write-id.ts';
 
 const SESSION_HASH_SEED = 2;
-const ANSWER_HASH_SEED = 3;
+const RESULT_HASH_SEED = 3;
 
 /** The results of consecutive sequence numbers that were executed together. */
-export type AnswerBlock = AnswerColumns & { readonly firstSerial: number };
+export type ResultBlock = ResultColumns & { readonly firstSequence: number };
 
 /** One registered client of exactly-once writes. */
 export type Session = {
   readonly id: number;
-  lowestUnanswered: number;
+  lowestPending: number;
   /** Index of the last entry that used the session. */
   lastIndex: number;
   /** Sorted by sequence number, without overlap. */
-  blocks: AnswerBlock[];
+  blocks: ResultBlock[];
 };
 
 /**
@@ -29,9 +29,9 @@ export class Sessions {
   /** Least recently used first. */
   readonly #sessions = new Map<number, Session>();
   readonly #sessionHash = new StateHash(SESSION_HASH_SEED);
-  readonly #answerHash = new StateHash(ANSWER_HASH_SEED);
+  readonly #resultHash = new StateHash(RESULT_HASH_SEED);
   #limits: SessionLimits = DEFAULT_SESSION_LIMITS;
-  #answers = 0;
+  #results = 0;
 
   get limits(): SessionLimits {
     return this.#limits;
@@ -42,13 +42,13 @@ export class Sessions {
   }
 
   /** Number of stored results. */
-  get answers(): number {
-    return this.#answers;
+  get results(): number {
+    return this.#results;
   }
 
   /** Returns the hash of the sessions and the hash of their results. */
   hashes(): readonly [StateHash, StateHash] {
-    return [this.#sessionHash, this.#answerHash];
+    return [this.#sessionHash, this.#resultHash];
   }
 
   /**
@@ -64,7 +64,7 @@ export class Sessions {
 
   register(index: number, limits: SessionLimits): void {
     this.#limits = limits;
-    this.restore({ id: index, lowestUnanswered: 1, lastIndex: index, blocks: [] });
+    this.restore({ id: index, lowestPending: 1, lastIndex: index, blocks: [] });
     this.#evict();
   }
 
@@ -92,32 +92,32 @@ export class Sessions {
     this.#sessions.set(session.id, session);
     hashSession(this.#sessionHash, session, 'subtract');
     session.lastIndex = index;
-    session.lowestUnanswered = Math.max(session.lowestUnanswered, id.lowestUnanswered);
+    session.lowestPending = Math.max(session.lowestPending, id.lowestPending);
     hashSession(this.#sessionHash, session, 'add');
-    this.#forget(session);
-    return id.serial < session.lowestUnanswered ? undefined : session;
+    this.#discardAcknowledged(session);
+    return id.sequence < session.lowestPending ? undefined : session;
   }
 
   /**
    * Stores the results of writes that were just executed, then evicts sessions to meet the limits.
    */
-  record(session: Session, block: AnswerBlock): void {
+  record(session: Session, block: ResultBlock): void {
     // The session may have been evicted by its own earlier results. Its retries then fail as
     // expired.
     if (this.#sessions.get(session.id) !== session) return;
     const { blocks } = session;
     const last = blocks.at(-1);
-    if (last === undefined || last.firstSerial < block.firstSerial) blocks.push(block);
-    else blocks.splice(firstAfter(blocks, block.firstSerial), 0, block);
+    if (last === undefined || last.firstSequence < block.firstSequence) blocks.push(block);
+    else blocks.splice(firstAfter(blocks, block.firstSequence), 0, block);
     this.#count(session, block, 'add');
     this.#evict();
   }
 
-  #forget(session: Session): void {
-    const { blocks, lowestUnanswered } = session;
+  #discardAcknowledged(session: Session): void {
+    const { blocks, lowestPending } = session;
     let gone = 0;
     for (const block of blocks) {
-      if (block.firstSerial + block.statuses.length > lowestUnanswered) break;
+      if (block.firstSequence + block.statuses.length > lowestPending) break;
       this.#count(session, block, 'subtract');
       gone++;
     }
@@ -126,26 +126,26 @@ export class Sessions {
 
   #evict(): void {
     for (const session of this.#sessions.values()) {
-      const { sessionsMax, answersMax } = this.#limits;
-      if (this.#sessions.size <= sessionsMax && this.#answers <= answersMax) return;
+      const { sessionsMax, resultsMax } = this.#limits;
+      if (this.#sessions.size <= sessionsMax && this.#results <= resultsMax) return;
       this.#sessions.delete(session.id);
       hashSession(this.#sessionHash, session, 'subtract');
       for (const block of session.blocks) this.#count(session, block, 'subtract');
     }
   }
 
-  #count(session: Session, block: AnswerBlock, change: 'add' | 'subtract'): void {
-    const { firstSerial, statuses, oldValues } = block;
+  #count(session: Session, block: ResultBlock, change: 'add' | 'subtract'): void {
+    const { firstSequence, statuses, oldValues } = block;
     const view = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
     for (let at = 0; at < statuses.length; at++) {
-      this.#answerHash[change](
+      this.#resultHash[change](
         session.id | 0,
-        (firstSerial + at) | 0,
+        (firstSequence + at) | 0,
         view.getInt32(at * INT64_BYTES, true) ^ ((statuses[at] ?? 0) << 30),
         view.getInt32(at * INT64_BYTES + 4, true),
       );
     }
-    this.#answers += change === 'add' ? statuses.length : -statuses.length;
+    this.#results += change === 'add' ? statuses.length : -statuses.length;
   }
 }
 
@@ -154,29 +154,29 @@ export class Sessions {
  */
 export function blockAt(
   session: Session,
-  serial: number,
-): { readonly block: AnswerBlock | undefined; readonly nextStart: number } {
-  const after = firstAfter(session.blocks, serial);
+  sequence: number,
+): { readonly block: ResultBlock | undefined; readonly nextStart: number } {
+  const after = firstAfter(session.blocks, sequence);
   const candidate = session.blocks[after - 1];
   const holds =
-    candidate !== undefined && serial < candidate.firstSerial + candidate.statuses.length;
-  const nextStart = session.blocks[after]?.firstSerial ?? Number.MAX_SAFE_INTEGER;
+    candidate !== undefined && sequence < candidate.firstSequence + candidate.statuses.length;
+  const nextStart = session.blocks[after]?.firstSequence ?? Number.MAX_SAFE_INTEGER;
   return { block: holds ? candidate : undefined, nextStart };
 }
 
 /** Returns the position of the first block that starts after `sequence`. */
-function firstAfter(blocks: readonly AnswerBlock[], serial: number): number {
+function firstAfter(blocks: readonly ResultBlock[], sequence: number): number {
   let low = 0;
   let high = blocks.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((blocks[middle]?.firstSerial ?? 0) > serial) high = middle;
+    if ((blocks[middle]?.firstSequence ?? 0) > sequence) high = middle;
     else low = middle + 1;
   }
   return low;
 }
 
 function hashSession(hash: StateHash, session: Session, change: 'add' | 'subtract'): void {
-  const { id, lowestUnanswered, lastIndex } = session;
-  hash[change](id | 0, Math.floor(id / 2 ** 32), lowestUnanswered | 0, lastIndex | 0);
+  const { id, lowestPending, lastIndex } = session;
+  hash[change](id | 0, Math.floor(id / 2 ** 32), lowestPending | 0, lastIndex | 0);
 }

@@ -4,7 +4,7 @@
  */
 export type WriteId = {
   readonly sessionId: number;
-  readonly serial: number;
+  readonly sequence: number;
   /** The server may discard results below this sequence number. At most `sequence`. */
-  readonly lowestUnanswered: number;
+  readonly lowestPending: number;
 };

@@ -99,10 +99,10 @@ function withOrigin<Request extends { readonly groupId: string }, Response>(
   handler: handleUnaryCall<Request, Response>,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
-    handler(call, (...answer) => {
-      const told = origin?.(call.request.groupId);
-      if (told !== undefined) call.sendMetadata(told);
-      callback(...answer);
+    handler(call, (...response) => {
+      const metadata = origin?.(call.request.groupId);
+      if (metadata !== undefined) call.sendMetadata(metadata);
+      callback(...response);
     });
   };
 }
@@ -188,10 +188,10 @@ function inspectionHandlers(options: CliServiceOptions, find: Find) {
     }),
     getReplica: guarded(async ({ groupId, peerId, verify }: wire.GetReplicaRequest) => {
       const node = find(groupId, peerId);
-      const damage = verify ? await node.verifyDisk() : '';
+      const corruption = verify ? await node.verifyDisk() : '';
       const stateHash = options.stateHash?.(groupId);
       const { version } = options;
-      return replicaToWire(node.status(), { version, damage, verified: verify, stateHash });
+      return replicaToWire(node.status(), { version, corruption, verified: verify, stateHash });
     }),
   };
 }

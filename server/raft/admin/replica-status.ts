@@ -9,7 +9,7 @@ export function replicaToWire(
   status: NodeStatus,
   facts: {
     readonly version: string;
-    readonly damage: string;
+    readonly corruption: string;
     readonly verified: boolean;
     readonly stateHash: StateHashAt | undefined;
   },

@@ -26,7 +26,7 @@ type Resettable = Pick<
 /** Creates the handlers for the steps of a planned reset. Each call affects one node. */
 export function resetHandlers(
   guarded: Guarded,
-  tools: {
+  deps: {
     readonly find: (group: string, id: string) => Resettable;
     readonly peers: (texts: readonly string[]) => ReadonlySet<PeerId>;
     /**
@@ -36,7 +36,7 @@ export function resetHandlers(
     readonly restart: ((group: string, reason: string) => void) | undefined;
   },
 ) {
-  const { find, peers, restart } = tools;
+  const { find, peers, restart } = deps;
   const stepOf = async (
     step: 'commitReset' | 'reopenReset' | 'closeReset',
     { groupId, peerId, planHash }: StepRequest,

@@ -2,7 +2,7 @@ import { decodeCommand, EXCHANGE, type Section } from '../../../server/atomic/st
 import type { WriteId } from '../../../server/atomic/state/write-id.ts';
 import type { Write } from './counter-history.ts';
 
-type Session = { lowestUnanswered: number; readonly executed: Set<number> };
+type Session = { lowestPending: number; readonly executed: Set<number> };
 
 const INT64_BYTES = 8;
 
@@ -18,7 +18,7 @@ export class ExecutedWrites {
   at(index: number, data: Uint8Array): readonly Write[] {
     const command = decodeCommand(data);
     if (command.type === 'registerSession') {
-      this.#sessions.set(index, { lowestUnanswered: 1, executed: new Set() });
+      this.#sessions.set(index, { lowestPending: 1, executed: new Set() });
       const [oldest] = this.#sessions.keys();
       const isFull = this.#sessions.size > command.limits.sessionsMax;
       if (isFull && oldest !== undefined) this.#sessions.delete(oldest);
@@ -30,14 +30,14 @@ export class ExecutedWrites {
   }
 
   /** Clients repeat what they sent together as a whole: its first number stands for all. */
-  #isFirst({ sessionId, serial, lowestUnanswered }: WriteId): boolean {
+  #isFirst({ sessionId, sequence, lowestPending }: WriteId): boolean {
     const session = this.#sessions.get(sessionId);
     if (session === undefined) return false;
     this.#sessions.delete(sessionId);
     this.#sessions.set(sessionId, session);
-    session.lowestUnanswered = Math.max(session.lowestUnanswered, lowestUnanswered);
-    if (serial < session.lowestUnanswered || session.executed.has(serial)) return false;
-    session.executed.add(serial);
+    session.lowestPending = Math.max(session.lowestPending, lowestPending);
+    if (sequence < session.lowestPending || session.executed.has(sequence)) return false;
+    session.executed.add(sequence);
     return true;
   }
 }

@@ -63,10 +63,10 @@ export function simulatedReplica(
   return {
     replica: ({ verify, timeoutMs }) =>
       call(timeoutMs, async ({ node, machine }) => {
-        const damage = verify ? await node.verifyDisk() : '';
+        const corruption = verify ? await node.verifyDisk() : '';
         const status = node.status();
         const stateHash = machine.stateHash();
-        const facts = { version: VERSION, damage, verified: verify, stateHash };
+        const facts = { version: VERSION, corruption, verified: verify, stateHash };
         return withNames(replicaToWire(status, facts), named);
       }),
     status: ({ linearizable, timeoutMs }) =>

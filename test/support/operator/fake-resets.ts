@@ -20,7 +20,7 @@ export class FakeResets {
   /** Returns the GetReplica response for a disk. */
   report(disk: FakeDisk): GetReplicaResponse {
     const { peer, incarnation, history, reset, damage } = disk;
-    const own = { peerId: peer, incarnation, damage, verified: true, version: '1.0.0' };
+    const own = { peerId: peer, incarnation, corruption: damage, verified: true, version: '1.0.0' };
     if (history === undefined || !hasVoter(history, disk)) return { ...EMPTY, ...own };
     const { clusterId, lineage, term, index, configurationIndex, fence, voters } = history;
     return {

@@ -42,7 +42,7 @@ class Group {
 }
 
 /** Changes one counter without a log entry. */
-function damage(machine: AtomicStateMachine): void {
+function corrupt(machine: AtomicStateMachine): void {
   machine.state.counters.set(1n, 666n);
 }
 
@@ -59,21 +59,21 @@ describe('SelfCheck', () => {
   it('reports a member that differs', async () => {
     const group = new Group();
     await group.write(5n);
-    damage(group.third);
+    corrupt(group.third);
     expect(await group.check.run()).toMatchObject({ type: 'checked', differing: [THIRD] });
   });
 
   it('stops a leader that differs', async () => {
     const group = new Group();
     await group.write(5n);
-    damage(group.leader.machine);
+    corrupt(group.leader.machine);
     await expect(group.check.run()).rejects.toThrow(/index 2 differs from that of the majority/);
   });
 
   it('stops an unreachable member through the verdict in the log', async () => {
     const group = new Group();
     await group.write(5n);
-    damage(group.third);
+    corrupt(group.third);
     group.silent.add(THIRD);
     expect(await group.check.run()).toMatchObject({ type: 'checked', differing: [] });
     const verdict = group.leader.proposed.at(-1)?.data ?? new Uint8Array(0);
@@ -105,7 +105,7 @@ describe('SelfCheck', () => {
     group.silent.add(OTHER).add(THIRD);
     await group.check.run();
     group.silent.delete(OTHER);
-    damage(group.leader.machine);
+    corrupt(group.leader.machine);
     await group.check.run();
     group.silent.clear();
     await expect(group.check.run()).rejects.toThrow(/differs/);

@@ -6,7 +6,7 @@ import {
   encodeRegisterSession,
   type Command,
 } from '../../../server/atomic/state/command.ts';
-import { Answers } from '../../../server/atomic/state/results.ts';
+import { Results } from '../../../server/atomic/state/results.ts';
 import { INT64_MAX, INT64_MIN } from '../../../server/atomic/state/int64.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { silentLogger } from '../../../server/raft/index.ts';
@@ -19,11 +19,11 @@ type Single = Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>
  * Applies one batch and returns each operation's status (1 done, 2 mismatch) and previous value.
  */
 function applyBatch(machine: AtomicStateMachine, index: number, operations: readonly Write[]) {
-  const answers = new Answers(operations.length);
+  const results = new Results(operations.length);
   const data = encodeBatch([writes(operations)]);
-  const entry = new OneEntry(index, { data, context: { answers, applied: false } });
+  const entry = new OneEntry(index, { data, context: { results, applied: false } });
   machine.onApply(entry);
-  return { statuses: [...answers.statuses], old: int64Values(answers.oldValues) };
+  return { statuses: [...results.statuses], old: int64Values(results.oldValues) };
 }
 
 describe('results', () => {
@@ -129,9 +129,9 @@ describe('determinism', () => {
           new AtomicStateMachine({ mapCapacity: 10_000, logAppliedTask: true }),
           new AtomicStateMachine({ mapCapacity: 1, logger: silentLogger }),
         ];
-        const limits = { sessionsMax: sessionsMax + 1, answersMax: 20 };
+        const limits = { sessionsMax: sessionsMax + 1, resultsMax: 20 };
         for (const [at, operations] of batches.entries()) {
-          const writeId = { sessionId: 1 + (at % 4), serial: at + 1, lowestUnanswered: 1 };
+          const writeId = { sessionId: 1 + (at % 4), sequence: at + 1, lowestPending: 1 };
           const data =
             at < 4
               ? encodeRegisterSession(limits)

@@ -409,13 +409,13 @@ describe('exactly-once', () => {
     expect(results).toEqual(Array.from({ length: 2 }, () => ({ exchanged: true, oldValue: 0n })));
     const numbers = server.batches.map(({ firstWriteId }) => firstWriteId);
     expect(numbers).toEqual(
-      Array.from({ length: 3 }, () => ({ sessionId: 1, serial: 1, lowestUnanswered: 1 })),
+      Array.from({ length: 3 }, () => ({ sessionId: 1, sequence: 1, lowestPending: 1 })),
     );
     await client.exchange(3n, 1n);
     expect(server.batches.at(-1)?.firstWriteId).toEqual({
       sessionId: 1,
-      serial: 3,
-      lowestUnanswered: 3,
+      sequence: 3,
+      lowestPending: 3,
     });
   });
 
@@ -432,7 +432,7 @@ describe('exactly-once', () => {
     for (const server of [first, second]) server.leader = () => leader.peerId;
     const client = clientOf([first, second], { exactlyOnce: true });
     expect(await cas(client, 1n, 0n, 1n)).toEqual({ exchanged: true, oldValue: 0n });
-    expect(second.batches[0]?.firstWriteId).toMatchObject({ sessionId: 1, serial: 1 });
+    expect(second.batches[0]?.firstWriteId).toMatchObject({ sessionId: 1, sequence: 1 });
     expect(state.values.get(1n)).toBe(1n);
   });
 
@@ -475,7 +475,7 @@ describe('exactly-once', () => {
     const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 150 }));
     await until(() => server.batches.length === 1);
     await client.exchange(2n, 5n);
-    expect(server.batches[1]?.firstWriteId).toMatchObject({ serial: 2, lowestUnanswered: 1 });
+    expect(server.batches[1]?.firstWriteId).toMatchObject({ sequence: 2, lowestPending: 1 });
     expect(await abandoned).toMatchObject({ code: 'timeout', outcome: 'unknown' });
   });
 
@@ -490,8 +490,8 @@ describe('exactly-once', () => {
     await stuck;
     await Promise.all(others);
     for (const { kinds, firstWriteId } of server.batches) {
-      const { serial = 0, lowestUnanswered = 0 } = firstWriteId ?? {};
-      expect(serial + kinds.length - lowestUnanswered).toBeLessThanOrEqual(1_024);
+      const { sequence = 0, lowestPending = 0 } = firstWriteId ?? {};
+      expect(sequence + kinds.length - lowestPending).toBeLessThanOrEqual(1_024);
     }
   });
 });

@@ -42,7 +42,7 @@ it('reports the startup error when reading the disk finds no corruption', async 
   expect(report).toMatchObject({
     peerId: `127.0.0.1:${String(PORT)}:0:0`,
     state: 'INSPECT',
-    damage: CAUSE.message,
+    corruption: CAUSE.message,
   });
   expect(report.lastLog?.index).toBeGreaterThan(0);
 });

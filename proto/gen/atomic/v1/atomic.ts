@@ -74,12 +74,12 @@ export namespace Consistency {
 export interface WriteId {
   sessionId: number;
   /** Starts at 1 and increases by one with each write of the session. */
-  serial: number;
+  sequence: number;
   /**
    * The lowest sequence number whose result the client has not received. The server may discard the
    * results below it.
    */
-  lowestUnanswered: number;
+  lowestPending: number;
 }
 
 export interface GetRequest {
@@ -240,7 +240,7 @@ export interface BackupResponse {
 }
 
 function createBaseWriteId(): WriteId {
-  return { sessionId: 0, serial: 0, lowestUnanswered: 0 };
+  return { sessionId: 0, sequence: 0, lowestPending: 0 };
 }
 
 export const WriteId: MessageFns<WriteId> = {
@@ -251,19 +251,19 @@ export const WriteId: MessageFns<WriteId> = {
       }
       writer.uint32(8).uint64(BigInt(message.sessionId));
     }
-    if (message.serial !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.serial)) !== BigInt(message.serial)) {
+    if (message.sequence !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.sequence)) !== BigInt(message.sequence)) {
         throw new globalThis.Error("value provided for field BigInt(message.serial) of type uint64 too large");
       }
-      writer.uint32(16).uint64(BigInt(message.serial));
+      writer.uint32(16).uint64(BigInt(message.sequence));
     }
-    if (message.lowestUnanswered !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.lowestUnanswered)) !== BigInt(message.lowestUnanswered)) {
+    if (message.lowestPending !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.lowestPending)) !== BigInt(message.lowestPending)) {
         throw new globalThis.Error(
-          "value provided for field BigInt(message.lowestUnanswered) of type uint64 too large",
+          "value provided for field BigInt(message.lowestPending) of type uint64 too large",
         );
       }
-      writer.uint32(24).uint64(BigInt(message.lowestUnanswered));
+      writer.uint32(24).uint64(BigInt(message.lowestPending));
     }
     return writer;
   },
@@ -294,7 +294,7 @@ export const WriteId: MessageFns<WriteId> = {
               break;
             }
 
-            message.serial = longToNumber(reader.uint64());
+            message.sequence = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -302,7 +302,7 @@ export const WriteId: MessageFns<WriteId> = {
               break;
             }
 
-            message.lowestUnanswered = longToNumber(reader.uint64());
+            message.lowestPending = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -323,8 +323,8 @@ export const WriteId: MessageFns<WriteId> = {
   fromPartial<I extends Exact<DeepPartial<WriteId>, I>>(object: I): WriteId {
     const message = createBaseWriteId();
     message.sessionId = object.sessionId ?? 0;
-    message.serial = object.serial ?? 0;
-    message.lowestUnanswered = object.lowestUnanswered ?? 0;
+    message.sequence = object.sequence ?? 0;
+    message.lowestPending = object.lowestPending ?? 0;
     return message;
   },
 };

@@ -311,7 +311,7 @@ export interface GetReplicaResponse {
     | ReplicaReset
     | undefined;
   /** Description of the corruption found on the disk; empty if none was found in the checked parts. */
-  damage: string;
+  corruption: string;
   /** True if the whole log and snapshot were verified for this response. */
   verified: boolean;
   /** The server's version. */
@@ -3335,7 +3335,7 @@ function createBaseGetReplicaResponse(): GetReplicaResponse {
     configurationIndex: 0,
     fence: 0,
     reset: undefined,
-    damage: "",
+    corruption: "",
     verified: false,
     version: "",
     stateHash: "",
@@ -3401,8 +3401,8 @@ export const GetReplicaResponse: MessageFns<GetReplicaResponse> = {
     if (message.reset !== undefined) {
       ReplicaReset.encode(message.reset, writer.uint32(154).fork()).join();
     }
-    if (message.damage !== "") {
-      writer.uint32(162).string(message.damage);
+    if (message.corruption !== "") {
+      writer.uint32(162).string(message.corruption);
     }
     if (message.verified !== false) {
       writer.uint32(168).bool(message.verified);
@@ -3586,7 +3586,7 @@ export const GetReplicaResponse: MessageFns<GetReplicaResponse> = {
               break;
             }
 
-            message.damage = reader.string();
+            message.corruption = reader.string();
             continue;
           }
           case 21: {
@@ -3655,7 +3655,7 @@ export const GetReplicaResponse: MessageFns<GetReplicaResponse> = {
     message.reset = (object.reset !== undefined && object.reset !== null)
       ? ReplicaReset.fromPartial(object.reset)
       : undefined;
-    message.damage = object.damage ?? "";
+    message.corruption = object.corruption ?? "";
     message.verified = object.verified ?? false;
     message.version = object.version ?? "";
     message.stateHash = object.stateHash ?? "";

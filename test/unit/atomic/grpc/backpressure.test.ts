@@ -4,23 +4,23 @@ import type { SessionResponse } from '../../../../proto/gen/atomic/v1/atomic.ts'
 import { Backpressure } from '../../../../server/atomic/grpc/backpressure.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
 import { DeadlineSweep } from '../../../../server/atomic/service/deadlines.ts';
-import { REFUSED_UNTIL_PAUSE, SessionStream } from '../../../../server/atomic/grpc/session.ts';
+import { REJECTIONS_BEFORE_PAUSE, SessionStream } from '../../../../server/atomic/grpc/session.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { FakeAtomicNode } from '../../../support/atomic-node.ts';
 import { writes } from '../../../support/atomic-writes.ts';
 import { ManualClock, settled } from '../../../support/manual-clock.ts';
 
 class Call extends EventEmitter {
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   isRead = true;
-  takesAnswers = true;
+  isWritable = true;
   readonly pause = () => (this.isRead = false);
   readonly resume = () => (this.isRead = true);
   readonly end = () => undefined;
 
   write({ results }: SessionResponse): boolean {
-    this.heard.push(...results.map(({ failure }) => failure?.reason ?? 'done'));
-    return this.takesAnswers;
+    this.received.push(...results.map(({ failure }) => failure?.reason ?? 'done'));
+    return this.isWritable;
   }
 
   async send(length: number): Promise<void> {
@@ -46,55 +46,55 @@ function stream() {
   return { node, clock, core, call };
 }
 
-async function refusedStream({ takesAnswers = true } = {}) {
-  const made = stream();
-  made.call.takesAnswers = takesAnswers;
-  await made.call.send(2);
-  expect(made.call.isRead).toBe(true);
-  await made.call.send(REFUSED_UNTIL_PAUSE);
-  expect(made.call).toMatchObject({ heard: ['EBUSY'], isRead: false });
-  return made;
+async function rejectedStream({ takesAnswers: isWritable = true } = {}) {
+  const created = stream();
+  created.call.isWritable = isWritable;
+  await created.call.send(2);
+  expect(created.call.isRead).toBe(true);
+  await created.call.send(REJECTIONS_BEFORE_PAUSE);
+  expect(created.call).toMatchObject({ heard: ['EBUSY'], isRead: false });
+  return created;
 }
 
 describe('a stream with requests rejected as busy', () => {
   it('is read until the rejections reach the threshold', async () => {
     const { call } = stream();
     await call.send(2);
-    await call.send(REFUSED_UNTIL_PAUSE - 1);
+    await call.send(REJECTIONS_BEFORE_PAUSE - 1);
     expect(call).toMatchObject({ heard: ['EBUSY'], isRead: true });
     await call.send(1);
     expect(call.isRead).toBe(false);
   });
 
   it('gets the rejection at once and resumes when capacity is freed', async () => {
-    const { node, call } = await refusedStream();
+    const { node, call } = await rejectedStream();
     node.release();
     await settled();
     expect(call).toMatchObject({ heard: ['EBUSY', 'done'], isRead: true });
   });
 
   it('resumes after a timeout and is rejected again if the group is stalled', async () => {
-    const { clock, call } = await refusedStream();
+    const { clock, call } = await rejectedStream();
     await clock.advance(300);
     expect(call.isRead).toBe(true);
-    await call.send(REFUSED_UNTIL_PAUSE);
+    await call.send(REJECTIONS_BEFORE_PAUSE);
     expect(call).toMatchObject({ heard: ['EBUSY', 'EBUSY'], isRead: false });
   });
 
   it('resumes when the service closes', async () => {
-    const { core, call } = await refusedStream();
+    const { core, call } = await rejectedStream();
     core.close();
     expect(call.isRead).toBe(true);
   });
 
   it('does not resume on drain alone', async () => {
-    const { call } = await refusedStream({ takesAnswers: false });
+    const { call } = await rejectedStream({ takesAnswers: false });
     call.emit('drain');
     expect(call.isRead).toBe(false);
   });
 
   it('does not resume before drain, even if there is capacity', async () => {
-    const { node, call } = await refusedStream({ takesAnswers: false });
+    const { node, call } = await rejectedStream({ takesAnswers: false });
     node.release();
     await settled();
     expect(call.isRead).toBe(false);
@@ -104,7 +104,7 @@ describe('a stream with requests rejected as busy', () => {
 
   it('is not paused when no in-flight operation could free capacity', async () => {
     const { call } = stream();
-    await call.send(REFUSED_UNTIL_PAUSE);
+    await call.send(REJECTIONS_BEFORE_PAUSE);
     expect(call).toMatchObject({ heard: ['EBUSY'], isRead: true });
   });
 });

@@ -38,11 +38,11 @@ function stream() {
   const core = {
     origin: { current: () => origin },
     onClose: () => () => undefined,
-    refuseMessage: () => undefined,
+    checkMessage: () => undefined,
     deadlineAfter: () => 1_000,
-    write: ({ answered }: Pick<WriteRequest, 'answered'>) => {
+    write: ({ succeeded }: Pick<WriteRequest, 'succeeded'>) => {
       seen.executed++;
-      answered({ statuses: Uint8Array.of(1), oldValues: new Uint8Array(8) });
+      succeeded({ statuses: Uint8Array.of(1), oldValues: new Uint8Array(8) });
     },
   };
   const call = Object.assign(new EventEmitter(), {

@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
-import type { AnswerColumns } from '../../../../server/atomic/state/results.ts';
+import type { ResultColumns } from '../../../../server/atomic/state/results.ts';
 import type { WriteColumns } from '../../../../server/atomic/state/command.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
 import type { Failure } from '../../../../server/atomic/grpc/failure.ts';
@@ -40,13 +40,13 @@ class Rig {
 
 function settled(
   start: (calls: {
-    answered: (answers: AnswerColumns) => void;
+    succeeded: (results: ResultColumns) => void;
     failed: (failure: Failure) => void;
   }) => void,
 ): Promise<Outcome> {
   return new Promise((resolve) => {
     start({
-      answered: ({ oldValues }) => {
+      succeeded: ({ oldValues }) => {
         resolve({ old: int64Values(oldValues) });
       },
       failed: resolve,
@@ -69,7 +69,7 @@ type Row = readonly [
   expected: Partial<Failure>,
   proposals?: number,
 ];
-const refusal = (code: status, reason: Failure['reason'], leader?: string): Partial<Failure> => ({
+const rejection = (code: status, reason: Failure['reason'], leader?: string): Partial<Failure> => ({
   outcome: 'notProposed',
   status: code,
   reason,
@@ -82,16 +82,16 @@ const WRITE_ROWS: readonly Row[] = [
       rig.core.close();
       return rig.write(ONE);
     },
-    refusal(status.UNAVAILABLE, 'ESHUTDOWN'),
+    rejection(status.UNAVAILABLE, 'ESHUTDOWN'),
   ],
-  ['deadline passed', (rig) => rig.write(ONE, 0), refusal(status.DEADLINE_EXCEEDED, 'ETIMEDOUT')],
+  ['deadline passed', (rig) => rig.write(ONE, 0), rejection(status.DEADLINE_EXCEEDED, 'ETIMEDOUT')],
   [
     'no leader',
     (rig) => {
       rig.node.stepDown(undefined);
       return rig.write(ONE);
     },
-    refusal(status.UNAVAILABLE, 'EAGAIN'),
+    rejection(status.UNAVAILABLE, 'EAGAIN'),
   ],
   [
     'another leader',
@@ -99,7 +99,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.stepDown(OTHER);
       return rig.write(ONE);
     },
-    refusal(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
   [
     'elected, not ready',
@@ -107,7 +107,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.stepDown(rig.node.peer);
       return rig.write(ONE);
     },
-    refusal(status.UNAVAILABLE, 'EAGAIN'),
+    rejection(status.UNAVAILABLE, 'EAGAIN'),
   ],
   [
     'stepped down within the turn',
@@ -116,43 +116,43 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.stepDown(OTHER);
       return w;
     },
-    refusal(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
-  ['empty batch', (rig) => rig.write(writes([])), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
+  ['empty batch', (rig) => rig.write(writes([])), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
   [
     'a get among writes',
     (rig) => rig.write({ ...ONE, kinds: Uint8Array.of(1) }),
-    refusal(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
     'ids too short',
     (rig) => rig.write({ ...ONE, ids: empty }),
-    refusal(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
     'expected values missing',
     (rig) => rig.write({ ...ONE, expectedValues: empty }),
-    refusal(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
     'new values missing',
     (rig) => rig.write({ ...ONE, newValues: empty }),
-    refusal(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
     'sequence 0',
-    (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, serial: 0, lowestUnanswered: 0 } }),
-    refusal(status.INVALID_ARGUMENT, 'EINVAL'),
+    (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, sequence: 0, lowestPending: 0 } }),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
     'lowest pending above sequence',
-    (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, serial: 1, lowestUnanswered: 2 } }),
-    refusal(status.INVALID_ARGUMENT, 'EINVAL'),
+    (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, sequence: 1, lowestPending: 2 } }),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
     'too many operations',
     (rig) => rig.write(writes(Array(5).fill(['exchange', 1n, 1n]) as Write[])),
-    refusal(status.INVALID_ARGUMENT, 'EINVAL'),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
   ],
   [
     'too much in flight',
@@ -162,7 +162,7 @@ const WRITE_ROWS: readonly Row[] = [
       void rig.write(FOUR);
       return rig.write(ONE);
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
   ],
   [
     'too many bytes in flight',
@@ -171,7 +171,7 @@ const WRITE_ROWS: readonly Row[] = [
       for (let held = 0; held < 4; held++) void rig.write(WITH_ID);
       return rig.write(WITH_ID);
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
   ],
   [
     'map full',
@@ -180,7 +180,7 @@ const WRITE_ROWS: readonly Row[] = [
       await rig.write(writes([['exchange', 9n, 0n]]));
       return rig.write(writes([['exchange', 10n, 0n]]));
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
+    rejection(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
     2,
   ],
   [
@@ -195,7 +195,7 @@ const WRITE_ROWS: readonly Row[] = [
         ]),
       );
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
+    rejection(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
   ],
   [
     'node rejects: busy',
@@ -203,7 +203,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('EBUSY', 'busy');
       return rig.write(ONE);
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
   ],
   [
     'node rejects: disk full',
@@ -211,7 +211,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('ENOSPC', 'full');
       return rig.write(ONE);
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
+    rejection(status.RESOURCE_EXHAUSTED, 'ENOSPC'),
   ],
   [
     'node rejects: transferring',
@@ -219,7 +219,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('ETRANSFERLEADERSHIP', 'x');
       return rig.write(ONE);
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'ETRANSFERLEADERSHIP'),
+    rejection(status.RESOURCE_EXHAUSTED, 'ETRANSFERLEADERSHIP'),
   ],
   [
     'node rejects: read-only',
@@ -227,7 +227,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.applyError = new RaftError('EREADONLY', 'x');
       return rig.write(ONE);
     },
-    refusal(status.FAILED_PRECONDITION, 'EREADONLY'),
+    rejection(status.FAILED_PRECONDITION, 'EREADONLY'),
   ],
   [
     'node rejects: not leader',
@@ -236,7 +236,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.leader = OTHER;
       return rig.write(ONE);
     },
-    refusal(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
   [
     'node rejects: no leader',
@@ -245,7 +245,7 @@ const WRITE_ROWS: readonly Row[] = [
       rig.node.leader = undefined;
       return rig.write(ONE);
     },
-    refusal(status.UNAVAILABLE, 'EPERM'),
+    rejection(status.UNAVAILABLE, 'EPERM'),
   ],
   [
     'lost leadership',
@@ -290,13 +290,13 @@ const WRITE_ROWS: readonly Row[] = [
   ],
   [
     'session expired',
-    (rig) => rig.write({ ...ONE, writeId: { sessionId: 9, serial: 1, lowestUnanswered: 1 } }),
+    (rig) => rig.write({ ...ONE, writeId: { sessionId: 9, sequence: 1, lowestPending: 1 } }),
     { outcome: 'notProposed', status: status.FAILED_PRECONDITION, reason: 'SESSION_EXPIRED' },
     1,
   ],
 ];
 const FOUR = writes([1n, 2n, 3n, 4n].map((id): Write => ['exchange', id, 0n]));
-const WITH_ID: WriteColumns = { ...ONE, writeId: { sessionId: 1, serial: 1, lowestUnanswered: 1 } };
+const WITH_ID: WriteColumns = { ...ONE, writeId: { sessionId: 1, sequence: 1, lowestPending: 1 } };
 const LIMITS = {
   batchOperationsMax: 4,
   inFlightOperationsMax: 8,
@@ -321,16 +321,16 @@ const READ_ROWS: readonly Row[] = [
       rig.core.close();
       return rig.read(ID);
     },
-    refusal(status.UNAVAILABLE, 'ESHUTDOWN'),
+    rejection(status.UNAVAILABLE, 'ESHUTDOWN'),
   ],
-  ['deadline passed', (rig) => rig.read(ID, 0), refusal(status.DEADLINE_EXCEEDED, 'ETIMEDOUT')],
+  ['deadline passed', (rig) => rig.read(ID, 0), rejection(status.DEADLINE_EXCEEDED, 'ETIMEDOUT')],
   [
     'no leader',
     (rig) => {
       rig.node.stepDown(undefined);
       return rig.read(ID);
     },
-    refusal(status.UNAVAILABLE, 'EAGAIN'),
+    rejection(status.UNAVAILABLE, 'EAGAIN'),
   ],
   [
     'another leader',
@@ -338,11 +338,15 @@ const READ_ROWS: readonly Row[] = [
       rig.node.stepDown(OTHER);
       return rig.read(ID);
     },
-    refusal(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
-  ['no ids', (rig) => rig.read(empty), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
-  ['ids truncated', (rig) => rig.read(ID.subarray(1)), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
-  ['too many', (rig) => rig.read(new Uint8Array(40)), refusal(status.INVALID_ARGUMENT, 'EINVAL')],
+  ['no ids', (rig) => rig.read(empty), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
+  [
+    'ids truncated',
+    (rig) => rig.read(ID.subarray(1)),
+    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
+  ],
+  ['too many', (rig) => rig.read(new Uint8Array(40)), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
   [
     'too much in flight',
     (rig) => {
@@ -350,7 +354,7 @@ const READ_ROWS: readonly Row[] = [
       void rig.read(FOUR.ids);
       return rig.read(ID);
     },
-    refusal(status.RESOURCE_EXHAUSTED, 'EBUSY'),
+    rejection(status.RESOURCE_EXHAUSTED, 'EBUSY'),
   ],
   [
     'lost leadership',
@@ -358,7 +362,7 @@ const READ_ROWS: readonly Row[] = [
       rig.node.readError = unknownLoss;
       return rig.read(ID);
     },
-    refusal(status.UNAVAILABLE, 'EPERM'),
+    rejection(status.UNAVAILABLE, 'EPERM'),
   ],
   [
     'node rejects: not leader',
@@ -368,7 +372,7 @@ const READ_ROWS: readonly Row[] = [
       rig.node.leader = OTHER;
       return r;
     },
-    refusal(status.FAILED_PRECONDITION, 'EPERM', OTHER),
+    rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
   [
     'deadline while confirming',
@@ -380,7 +384,7 @@ const READ_ROWS: readonly Row[] = [
       });
       return r;
     },
-    refusal(status.DEADLINE_EXCEEDED, 'ETIMEDOUT'),
+    rejection(status.DEADLINE_EXCEEDED, 'ETIMEDOUT'),
   ],
 ];
 
@@ -431,8 +435,8 @@ describe('batching', () => {
     expect(session).toBe(1);
     const outcomes = await Promise.all([
       rig.write(ONE),
-      rig.write({ ...ONE, writeId: { sessionId: 44, serial: 1, lowestUnanswered: 1 } }),
-      rig.write({ ...ONE, writeId: { sessionId: 1, serial: 1, lowestUnanswered: 1 } }),
+      rig.write({ ...ONE, writeId: { sessionId: 44, sequence: 1, lowestPending: 1 } }),
+      rig.write({ ...ONE, writeId: { sessionId: 1, sequence: 1, lowestPending: 1 } }),
     ]);
     expect(outcomes[0]).toEqual({ old: [0n] });
     expect(outcomes[1]).toMatchObject({ reason: 'SESSION_EXPIRED' });
@@ -455,9 +459,9 @@ describe('batching', () => {
 
   it('counts session registrations against the in-flight limit and frees their capacity', async () => {
     const rig = new Rig({ inFlightOperationsMax: 2 });
-    const answers = await Promise.all([1, 2, 3].map(() => rig.core.registerSession()));
-    expect(answers.slice(0, 2)).toEqual([1, 2]);
-    expect(answers[2]).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
+    const results = await Promise.all([1, 2, 3].map(() => rig.core.registerSession()));
+    expect(results.slice(0, 2)).toEqual([1, 2]);
+    expect(results[2]).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
     expect(rig.core.operationsInFlight).toBe(0);
   });
 

@@ -12,10 +12,10 @@ import { applyData } from '../../../support/atomic-node.ts';
 import { writes, type Write } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
 
-const LIMITS = { sessionsMax: 4, answersMax: 50 };
+const LIMITS = { sessionsMax: 4, resultsMax: 50 };
 
 /** Returns the data of log entries 1 to `entries`, which use both counters and sessions. */
-function history(entries: number): Uint8Array[] {
+function logEntries(entries: number): Uint8Array[] {
   return Array.from({ length: entries }, (_, at) => {
     if (at < 3) return encodeRegisterSession(LIMITS);
     const operations = Array.from({ length: 40 }, (_, op): Write => [
@@ -23,7 +23,7 @@ function history(entries: number): Uint8Array[] {
       BigInt((at * 37 + op * 101) % 9_001) * -77n,
       BigInt(at),
     ]);
-    const writeId = { sessionId: 1 + (at % 3), serial: at, lowestUnanswered: Math.max(1, at - 2) };
+    const writeId = { sessionId: 1 + (at % 3), sequence: at, lowestPending: Math.max(1, at - 2) };
     const batch = writes(operations);
     return encodeBatch(
       at % 5 === 0 ? [batch, { ...writes(operations.slice(0, 3)), writeId }] : [batch],
@@ -56,16 +56,16 @@ async function loadedFrom(machine: AtomicStateMachine, index: number): Promise<A
 describe('snapshots', () => {
   it('restore counters, sessions and the hash', async () => {
     const machine = new AtomicStateMachine();
-    apply(machine, history(300));
+    apply(machine, logEntries(300));
     const loaded = await loadedFrom(machine, 300);
     expect(loaded.state.hash()).toBe(machine.state.hash());
     expect(loaded.state.counters.size).toBe(machine.state.counters.size);
-    expect(loaded.state.sessions.answers).toBe(machine.state.sessions.answers);
+    expect(loaded.state.sessions.results).toBe(machine.state.sessions.results);
     expect(loaded.appliedIndex).toBe(300);
   });
 
   it('are byte-identical at the same index, whether the state was loaded or replayed', async () => {
-    const entries = history(400);
+    const entries = logEntries(400);
     const applied = new AtomicStateMachine({ mapCapacity: 50_000 });
     const donor = new AtomicStateMachine();
     apply(applied, entries);
@@ -79,7 +79,7 @@ describe('snapshots', () => {
     // Every reading of this clock exhausts the turn budget, so saving takes many turns.
     let now = 0;
     const clock = { ...systemClock, now: () => MonotonicMs((now += 10)) };
-    const entries = history(400);
+    const entries = logEntries(400);
     const machine = new AtomicStateMachine({ clock });
     const reference = new AtomicStateMachine();
     apply(machine, entries.slice(0, 300));
@@ -95,7 +95,7 @@ describe('snapshots', () => {
   });
 
   it.each([0, 3])('pause only while writes are being applied: %i times', async (busyTurns) => {
-    const entries = history(400);
+    const entries = logEntries(400);
     let now = 0;
     let rests = 0;
     const write = (): void => {
@@ -135,11 +135,11 @@ describe('snapshots', () => {
 
   it('are rejected without changing the state when corrupt or truncated', async () => {
     const machine = new AtomicStateMachine();
-    apply(machine, history(6));
+    apply(machine, logEntries(6));
     const good = await bytesOf(machine);
     await using folder = await SnapshotFolder.create();
     const target = new AtomicStateMachine();
-    apply(target, history(4));
+    apply(target, logEntries(4));
     const hash = target.state.hash();
     for (let at = 0; at < good.length; at += 41) {
       const flipped = Buffer.from(good);
@@ -166,7 +166,7 @@ describe('snapshots', () => {
 describe("braft's text snapshot format", () => {
   it('round-trips the counters', async () => {
     const machine = new AtomicStateMachine();
-    apply(machine, history(40));
+    apply(machine, logEntries(40));
     const frozen = machine.freezeCounters();
     let text = '';
     for await (const lines of braftText(frozen, new TurnBudget(systemClock))) text += lines;

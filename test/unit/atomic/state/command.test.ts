@@ -67,7 +67,7 @@ describe('decodeCommand', () => {
   });
 
   it('round-trips encoded commands', () => {
-    const limits = { sessionsMax: 7, answersMax: 2 ** 32 - 1 };
+    const limits = { sessionsMax: 7, resultsMax: 2 ** 32 - 1 };
     expect(decodeCommand(encodeRegisterSession(limits))).toEqual({
       type: 'registerSession',
       limits,
@@ -81,7 +81,7 @@ describe('decodeCommand', () => {
   });
 
   it('keeps the encoding of a batch stable', () => {
-    const writeId = { sessionId: 3, serial: 2, lowestUnanswered: 1 };
+    const writeId = { sessionId: 3, sequence: 2, lowestPending: 1 };
     const data = encodeBatch([
       writes([['exchange', 1n, 2n]]),
       { ...writes([['cas', -1n, 4n, 5n]]), writeId },

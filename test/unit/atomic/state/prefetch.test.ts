@@ -17,7 +17,7 @@ function runOf(dataOf: (at: number) => Uint8Array): EntryIterator<undefined> {
   return new EntryIterator(entries, () => undefined);
 }
 
-it.each([undefined, { sessionId: 1, serial: 1, lowestUnanswered: 1 }])(
+it.each([undefined, { sessionId: 1, sequence: 1, lowestPending: 1 }])(
   'prefetches the counters of the following entries, with write id %j',
   (writeId) => {
     const counters = new CounterMap();

@@ -39,12 +39,12 @@ it('what a pod leaves behind of the largest cluster fits into its status', async
     votedFor: peers[1] ?? '',
     lineage: 'l'.repeat(200),
     clusterId: 'i'.repeat(36),
-    damage: 'damaged '.repeat(500),
+    corruption: 'damaged '.repeat(500),
   });
   const { left, printed } = await inspect([{ group: 'Atomic', ...replica }], '--output=json');
   expect(Buffer.byteLength(left)).toBeLessThanOrEqual(4_096);
   expect(JSON.parse(left)).toMatchObject([{ group: 'Atomic', peers, outgoingPeers: peers }]);
-  expect(JSON.parse(printed)).toMatchObject([{ damage: replica.damage }]);
+  expect(JSON.parse(printed)).toMatchObject([{ corruption: replica.corruption }]);
 });
 
 it('more than fits is said to be too much, and is not cut into something else', async () => {

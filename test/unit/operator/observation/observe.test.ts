@@ -100,7 +100,7 @@ describe('the leader', () => {
 });
 
 describe('a server that cannot start from its disk', () => {
-  const report = { peerId: peerId(CLUSTER, 0), incarnation: 'disk-0', damage: 'a bit flipped' };
+  const report = { peerId: peerId(CLUSTER, 0), incarnation: 'disk-0', corruption: 'a bit flipped' };
 
   it('is silent to the group, and says what is wrong', async () => {
     const connect = (): Replica =>

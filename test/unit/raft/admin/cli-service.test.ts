@@ -34,13 +34,13 @@ class RecordingNode implements AdministeredNode {
     this.peer = peer;
   }
 
-  #note(...call: unknown[]): Promise<void> {
+  #record(...call: unknown[]): Promise<void> {
     this.calls.push(call);
     return this.failure === undefined ? Promise.resolve() : Promise.reject(this.failure);
   }
 
   async #change(...call: unknown[]) {
-    await this.#note(...call);
+    await this.#record(...call);
     return { oldVoters: [A], newVoters: [A, B] };
   }
 
@@ -49,9 +49,9 @@ class RecordingNode implements AdministeredNode {
   isLeader = (): boolean => true;
   isLeaderLeaseValid = (): boolean => false;
   leaderLeaseStatus = () => ({ state: 'disabled' as const, term: Term(5), leaseEpoch: 0 });
-  shutdown = (): Promise<void> => this.#note('shutdown');
-  join = (): Promise<void> => this.#note('join');
-  readIndex = () => this.#note('readIndex').then(() => LogIndex(1));
+  shutdown = (): Promise<void> => this.#record('shutdown');
+  join = (): Promise<void> => this.#record('join');
+  readIndex = () => this.#record('readIndex').then(() => LogIndex(1));
   listPeers = (): readonly PeerId[] => {
     if (this.failure !== undefined) throw this.failure;
     return [A, B];
@@ -65,33 +65,33 @@ class RecordingNode implements AdministeredNode {
   promoteLearner = (peer: PeerId, guard?: ChangeGuard) =>
     this.#change('promoteLearner', peer, guard);
   claimOperator = (guard: ChangeGuard) => this.#change('claimOperator', guard);
-  resetPeers = (voters: ReadonlySet<PeerId>) => this.#note('resetPeers', [...voters]);
+  resetPeers = (voters: ReadonlySet<PeerId>) => this.#record('resetPeers', [...voters]);
   prepareReset = ({ voters, ...plan }: ResetPlan) =>
-    this.#note('prepareReset', { ...plan, voters: [...voters] });
-  commitReset = (planHash: string) => this.#note('commitReset', planHash);
-  reopenReset = (planHash: string) => this.#note('reopenReset', planHash);
-  closeReset = (planHash: string) => this.#note('closeReset', planHash);
-  undoReset = (planHash: string) => this.#note('undoReset', planHash).then(() => this.undoneWhen);
+    this.#record('prepareReset', { ...plan, voters: [...voters] });
+  commitReset = (planHash: string) => this.#record('commitReset', planHash);
+  reopenReset = (planHash: string) => this.#record('reopenReset', planHash);
+  closeReset = (planHash: string) => this.#record('closeReset', planHash);
+  undoReset = (planHash: string) => this.#record('undoReset', planHash).then(() => this.undoneWhen);
   undoneWhen: 'undone' | 'atRestart' = 'undone';
-  verifyDisk = () => this.#note('verifyDisk').then(() => this.damage);
-  damage = '';
-  bootstrap = (clusterId: string) => this.#note('bootstrap', clusterId);
-  snapshot = () => this.#note('snapshot');
-  vote = (electionTimeoutMs: number) => this.#note('vote', electionTimeoutMs);
-  resetElectionTimeoutMs = () => this.#note('resetElectionTimeoutMs');
-  transferLeadershipTo = (target: PeerId | 'any') => this.#note('transferLeadershipTo', target);
+  verifyDisk = () => this.#record('verifyDisk').then(() => this.corruption);
+  corruption = '';
+  bootstrap = (clusterId: string) => this.#record('bootstrap', clusterId);
+  snapshot = () => this.#record('snapshot');
+  vote = (electionTimeoutMs: number) => this.#record('vote', electionTimeoutMs);
+  resetElectionTimeoutMs = () => this.#record('resetElectionTimeoutMs');
+  transferLeadershipTo = (target: PeerId | 'any') => this.#record('transferLeadershipTo', target);
   readCommittedUserLog = () => Promise.resolve({ index: LogIndex(1), data: new Uint8Array() });
   status = (): NodeStatus => ({ ...LEADER_STATUS, ...this.facts });
   origin = () => ({ clusterId: '', lineage: '', incarnation: '' });
-  enterReadonlyMode = () => this.#note('enterReadonlyMode');
-  leaveReadonlyMode = () => this.#note('leaveReadonlyMode');
+  enterReadonlyMode = () => this.#record('enterReadonlyMode');
+  leaveReadonlyMode = () => this.#record('leaveReadonlyMode');
   readonly = (): boolean => false;
 }
 
-type Answer<T> = (error: ServiceError | null, response: T) => void;
+type Callback<T> = (error: ServiceError | null, response: T) => void;
 
 /** Resolves to the response of a call, or rejects with its RaftError. */
-function answerTo<T>(start: (answer: Answer<T>) => unknown): Promise<T> {
+function responseTo<T>(start: (response: Callback<T>) => unknown): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   start((error, response) => {
     if (error === null) resolve(response);
@@ -108,13 +108,13 @@ const client = new CliServiceClient('127.0.0.1:21130', credentials.createInsecur
 const secretServer = new GrpcPort({ clock: systemClock });
 const secretClient = new CliServiceClient('127.0.0.1:21132', credentials.createInsecure());
 const SECRET = { current: () => 'open sesame 12345', accepts: (given: string) => given.length > 3 };
-let setAside: string[] = [];
+let quarantined: string[] = [];
 const disabledClient = new CliServiceClient('127.0.0.1:21131', credentials.createInsecure());
 
 beforeAll(async () => {
   const findNodes = (group: string): readonly RecordingNode[] => (group === 'g' ? nodes : []);
   const joinFresh = (group: string, old: string) => {
-    setAside.push(`${group} ${old}`);
+    quarantined.push(`${group} ${old}`);
     return Promise.resolve();
   };
   server.addService(
@@ -137,7 +137,7 @@ beforeAll(async () => {
 beforeEach(() => {
   node = new RecordingNode(A);
   nodes = [node];
-  setAside = [];
+  quarantined = [];
 });
 
 afterAll(async () => {
@@ -156,7 +156,7 @@ const guardSeen = { expectedConfigurationIndex: LogIndex(0), fence: 7, operation
 const b = '127.0.0.1:8301';
 
 describe('CliService', () => {
-  it.each<[string, (answer: Answer<unknown>) => unknown, unknown[]]>([
+  it.each<[string, (response: Callback<unknown>) => unknown, unknown[]]>([
     [
       'adds a peer',
       (done) => client.addPeer({ groupId, leaderId, peerId: b, guard }, done),
@@ -235,21 +235,21 @@ describe('CliService', () => {
       ['leaveReadonlyMode'],
     ],
   ])('%s', async (_, call, expected) => {
-    await answerTo(call);
+    await responseTo(call);
     expect(node.calls).toEqual([expected]);
     node.failure = new RaftError('ECATCHUP', 'too slow', { leader: B });
-    await expect(answerTo(call)).rejects.toMatchObject({ code: 'ECATCHUP', leader: B });
+    await expect(responseTo(call)).rejects.toMatchObject({ code: 'ECATCHUP', leader: B });
   });
 
   it('returns the voters before and after a change', async () => {
-    const answer = await answerTo<{ oldPeers: string[]; newPeers: string[] }>((done) =>
+    const response = await responseTo<{ oldPeers: string[]; newPeers: string[] }>((done) =>
       client.addPeer({ groupId, leaderId, peerId: b, guard }, done),
     );
-    expect(answer).toEqual({ oldPeers: [A], newPeers: [A, B] });
+    expect(response).toEqual({ oldPeers: [A], newPeers: [A, B] });
   });
 
   it('lists the peers as the leader knows them', async () => {
-    expect(await answerTo((done) => client.listPeers({ groupId }, done))).toEqual({
+    expect(await responseTo((done) => client.listPeers({ groupId }, done))).toEqual({
       peers: [A, B],
       outgoingPeers: [A],
       learners: [C],
@@ -257,25 +257,25 @@ describe('CliService', () => {
       leaderId: A,
     });
     node.failure = new RaftError('EPERM', 'not the leader', { leader: B });
-    const refused = answerTo((done) => client.listPeers({ groupId }, done));
-    await expect(refused).rejects.toMatchObject({ code: 'EPERM', leader: B });
+    const rejected = responseTo((done) => client.listPeers({ groupId }, done));
+    await expect(rejected).rejects.toMatchObject({ code: 'EPERM', leader: B });
   });
 
   it('confirms leadership before a linearizable status and fails if it cannot', async () => {
-    const ask = (linearizable: boolean) =>
-      answerTo((done) => client.getStatus({ groupId, linearizable }, done));
-    await ask(false);
+    const request = (linearizable: boolean) =>
+      responseTo((done) => client.getStatus({ groupId, linearizable }, done));
+    await request(false);
     expect(node.calls).toEqual([]);
-    await ask(true);
+    await request(true);
     expect(node.calls).toEqual([['readIndex']]);
     node.failure = new RaftError('EPERM', 'Not leader');
-    await expect(ask(true)).rejects.toMatchObject({ code: 'EPERM' });
+    await expect(request(true)).rejects.toMatchObject({ code: 'EPERM' });
   });
 
   it('bootstraps the named node and returns its incarnation', async () => {
     const request = { groupId, peerId: A, clusterId: 'c1' };
-    const answer = await answerTo((done) => client.bootstrap(request, done));
-    expect(answer).toEqual({ incarnation: 'disk-a' });
+    const response = await responseTo((done) => client.bootstrap(request, done));
+    expect(response).toEqual({ incarnation: 'disk-a' });
     expect(node.calls).toEqual([['bootstrap', 'c1']]);
   });
 
@@ -303,8 +303,8 @@ describe('CliService', () => {
     ])('%s', async (_name, facts) => {
       node.facts = facts;
       const request = { groupId, peerId: A, oldIncarnation: 'disk-a' };
-      await answerTo((done) => client.joinFresh(request, done));
-      expect(setAside).toEqual(['g disk-a']);
+      await responseTo((done) => client.joinFresh(request, done));
+      expect(quarantined).toEqual(['g disk-a']);
     });
 
     it.each<[string, string, string, Partial<NodeStatus>]>([
@@ -321,9 +321,9 @@ describe('CliService', () => {
     ])('rejects %s with %s', async (_name, code, oldIncarnation, facts) => {
       node.facts = facts;
       const request = { groupId, peerId: A, oldIncarnation };
-      const answer = answerTo((done) => client.joinFresh(request, done));
-      await expect(answer).rejects.toMatchObject({ code, outcome: 'notProposed' });
-      expect(setAside).toEqual([]);
+      const response = responseTo((done) => client.joinFresh(request, done));
+      await expect(response).rejects.toMatchObject({ code, outcome: 'notProposed' });
+      expect(quarantined).toEqual([]);
     });
   });
 
@@ -337,7 +337,7 @@ describe('CliService', () => {
     it('rejects a caller without the secret before any other check', async () => {
       const request = { groupId: 'absent', linearizable: false };
       for (const metadata of [new Metadata(), withSecret('no')]) {
-        const failed = answerTo((done) => secretClient.getStatus(request, metadata, done));
+        const failed = responseTo((done) => secretClient.getStatus(request, metadata, done));
         await expect(failed).rejects.toMatchObject({
           code: 'EACCES',
           cause: { code: status.PERMISSION_DENIED },
@@ -348,23 +348,23 @@ describe('CliService', () => {
 
     it('serves a caller with the secret', async () => {
       const request = { groupId, linearizable: false };
-      const answer = answerTo<{ peerId: string }>((done) =>
+      const response = responseTo<{ peerId: string }>((done) =>
         secretClient.getStatus(request, withSecret('good'), done),
       );
-      expect((await answer).peerId).toBe(A);
+      expect((await response).peerId).toBe(A);
     });
 
     it('serves GetLeader and ListPeers without the secret', async () => {
-      const leader = answerTo((done) => secretClient.getLeader({ groupId }, done));
+      const leader = responseTo((done) => secretClient.getLeader({ groupId }, done));
       expect(await leader).toEqual({ leaderId: A, members: [A, B, C] });
-      const list = answerTo((done) => secretClient.listPeers({ groupId }, done));
+      const list = responseTo((done) => secretClient.listPeers({ groupId }, done));
       expect(await list).toMatchObject({ peers: [A, B] });
     });
   });
 
   it('returns the full status', async () => {
     expect(
-      await answerTo((done) => client.getStatus({ groupId, linearizable: false }, done)),
+      await responseTo((done) => client.getStatus({ groupId, linearizable: false }, done)),
     ).toMatchObject({
       peerId: A,
       state: 'LEADER',
@@ -388,12 +388,12 @@ describe('CliService', () => {
   });
 
   it('rejects everything except GetLeader when disabled', async () => {
-    const change = answerTo((done) =>
+    const change = responseTo((done) =>
       disabledClient.addPeer({ groupId, leaderId, peerId: b, guard }, done),
     );
     await expect(change).rejects.toMatchObject({ code: 'EACCES' });
     expect(node.calls).toEqual([]);
-    const leader = await answerTo((done) => disabledClient.getLeader({ groupId }, done));
+    const leader = await responseTo((done) => disabledClient.getLeader({ groupId }, done));
     expect(leader).toEqual({ leaderId: A, members: [A, B, C] });
   });
 });
@@ -401,7 +401,7 @@ describe('CliService', () => {
 describe('the node that a CliService call selects', () => {
   const snapshotOf = (peer?: string, group = 'g'): Promise<unknown> => {
     const named = peer === undefined ? {} : { peerId: peer };
-    return answerTo((done) => client.snapshot({ groupId: group, ...named }, done));
+    return responseTo((done) => client.snapshot({ groupId: group, ...named }, done));
   };
 
   it('is the only one of the group when none is named', async () => {
@@ -437,14 +437,14 @@ describe('the node that a CliService call selects', () => {
     const lost = new RecordingNode(A1);
     lost.leader = undefined;
     nodes = [lost, node];
-    const ask = (peer?: string): Promise<unknown> =>
-      answerTo((done) =>
+    const request = (peer?: string): Promise<unknown> =>
+      responseTo((done) =>
         client.getLeader({ groupId, ...(peer !== undefined && { peerId: peer }) }, done),
       );
-    expect(await ask()).toEqual({ leaderId: A, members: [A, B, C] });
-    await expect(ask(A1)).rejects.toMatchObject({ code: 'EAGAIN', message: 'Unknown leader' });
+    expect(await request()).toEqual({ leaderId: A, members: [A, B, C] });
+    await expect(request(A1)).rejects.toMatchObject({ code: 'EAGAIN', message: 'Unknown leader' });
     nodes = [];
-    await expect(ask()).rejects.toMatchObject({ code: 'ENOENT' });
+    await expect(request()).rejects.toMatchObject({ code: 'ENOENT' });
   });
 
   it.each([
@@ -455,7 +455,7 @@ describe('the node that a CliService call selects', () => {
     ['a peer without a port', ['127.0.0.1:8300', '127.0.0.1:0']],
     ['too many peers', Array.from({ length: 101 }, (_, at) => `127.0.0.1:${at + 1}`)],
   ])('is not called for a change to %s', async (_, newPeers) => {
-    const change = answerTo((done) =>
+    const change = responseTo((done) =>
       client.changePeers({ groupId, leaderId, newPeers, guard: undefined }, done),
     );
     await expect(change).rejects.toMatchObject({ code: 'EINVAL' });
@@ -466,7 +466,7 @@ describe('the node that a CliService call selects', () => {
     ['negative', { expectedConfigurationIndex: -1 }],
     ['too long', { operationId: 'x'.repeat(257) }],
   ])('is not called with a guard that is %s', async (_, wrong) => {
-    const change = answerTo((done) =>
+    const change = responseTo((done) =>
       client.addPeer({ groupId, leaderId, peerId: b, guard: wrong }, done),
     );
     await expect(change).rejects.toMatchObject({ code: 'EINVAL' });

@@ -12,9 +12,9 @@ const client = new CliServiceClient(`127.0.0.1:${PORT}`, credentials.createInsec
 const ignored = (): void => undefined;
 
 beforeAll(async () => {
-  const told = new Metadata();
-  told.set('where-from', 'here');
-  const origin = (group: string): Metadata | undefined => (group === 'g' ? told : undefined);
+  const metadata = new Metadata();
+  metadata.set('where-from', 'here');
+  const origin = (group: string): Metadata | undefined => (group === 'g' ? metadata : undefined);
   const service = cliService({ findNodes: () => [], version: '1', disabled: false, origin });
   server.addService(CliServiceService, service);
   await server.listen('127.0.0.1', PORT);
@@ -29,8 +29,8 @@ describe('leader and member lookups', () => {
   it.each([
     ['getLeader', () => client.getLeader({ groupId: 'g' }, ignored)],
     ['listPeers', () => client.listPeers({ groupId: 'g' }, ignored)],
-  ])('send the origin metadata, even with an error: %s', async (_, ask) => {
-    const [metadata] = (await once(ask(), 'metadata')) as [Metadata];
+  ])('send the origin metadata, even with an error: %s', async (_, call) => {
+    const [metadata] = (await once(call(), 'metadata')) as [Metadata];
     expect(metadata.get('where-from')).toEqual(['here']);
   });
 });

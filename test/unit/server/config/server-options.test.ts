@@ -24,7 +24,7 @@ function printed(...argv: string[]): string {
   return parsed.text;
 }
 
-function complaint(...argv: string[]): string {
+function usageError(...argv: string[]): string {
   try {
     parseServerFlags(argv, '9.9.9');
   } catch (error) {
@@ -145,10 +145,10 @@ describe('parseServerFlags', () => {
     [['--listen_address=0.0.0.0'], '0.0.0.0'],
     [['--listen_address=[::]', '--tls_mode=require'], '::'],
   ])('requires certificates or --tls_mode=off with %j', (argv, host) => {
-    const said = complaint(...argv);
-    expect(said).toContain(`${host} is not a loopback address`);
-    expect(said).toContain('give the folder with the certificates, or --tls_mode=off');
-    expect(complaint(...argv, '--tls_mode=off')).toBe('');
+    const message = usageError(...argv);
+    expect(message).toContain(`${host} is not a loopback address`);
+    expect(message).toContain('give the folder with the certificates, or --tls_mode=off');
+    expect(usageError(...argv, '--tls_mode=off')).toBe('');
   });
 
   it('reads tls_mode: off in a config file as a string', () => {
@@ -200,12 +200,12 @@ describe('parseServerFlags', () => {
       '--tls_mode=off: conflicts with the other --tls_* flags',
     ],
     [['--tls_path=/tls', '--tls_peer_names=,'], '--tls_peer_names: list the certificate names'],
-  ])('rejects %j', (argv, sentence) => {
-    expect(complaint(...argv)).toContain(sentence);
+  ])('rejects %j', (argv, expected) => {
+    expect(usageError(...argv)).toContain(expected);
   });
 
   it('reports each invalid flag on its own line', () => {
-    expect(complaint('--port=a', '--log_level=b').split('\n')).toHaveLength(2);
+    expect(usageError('--port=a', '--log_level=b').split('\n')).toHaveLength(2);
   });
 
   it.each([
@@ -215,10 +215,10 @@ describe('parseServerFlags', () => {
     ['config: other.yaml', 'unknown flag "config"'],
     ['port: {a: 1}', 'expected a string, a number, true or false'],
     ['port: abc', 'port: expected a whole number'],
-  ])('rejects a config file with %j', (content, sentence) => {
+  ])('rejects a config file with %j', (content, expected) => {
     const path = configFile(content);
-    const said = complaint(`--config=${path}`);
-    expect(said).toContain(path);
-    expect(said).toContain(sentence);
+    const message = usageError(`--config=${path}`);
+    expect(message).toContain(path);
+    expect(message).toContain(expected);
   });
 });

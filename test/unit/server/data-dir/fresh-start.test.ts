@@ -12,7 +12,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { orderFreshStart, quarantineIfOrdered } from '../../../../server/data-dir/fresh-start.ts';
+import {
+  requestFreshStart,
+  quarantineIfRequested,
+} from '../../../../server/data-dir/fresh-start.ts';
 import { Incarnation, silentLogger } from '../../../../server/raft/index.ts';
 import { sealedJson } from '../../../../proto/model/sealed-json.ts';
 
@@ -39,28 +42,28 @@ function writeIdentity(incarnation: string): void {
 }
 
 const sealed = (content: object): string => new TextDecoder().decode(sealedJson(content));
-const order = (): Promise<void> =>
-  orderFreshStart(
+const request = (): Promise<void> =>
+  requestFreshStart(
     { groups: [{ name: 'g', dataPath }], initialState: 'existing' },
     'g',
     Incarnation(OLD),
   );
-const carryOut = (): Promise<void> => quarantineIfOrdered({ name: 'g', dataPath }, silentLogger);
+const execute = (): Promise<void> => quarantineIfRequested({ name: 'g', dataPath }, silentLogger);
 const names = (...path: string[]): string[] => readdirSync(join(dataPath, ...path)).sort();
 const quarantined = (): string[] => names('quarantine', OLD);
 const ALL = ['identity.json', 'log', 'raft_meta', 'snapshot'];
 
 describe('a fresh start', () => {
   it('does nothing without a request', async () => {
-    await carryOut();
+    await execute();
     expect(names()).toEqual(['identity.json', 'log', 'others', 'raft_meta', 'snapshot']);
-    await quarantineIfOrdered({ name: 'g', dataPath: join(base, 'absent') }, silentLogger);
+    await quarantineIfRequested({ name: 'g', dataPath: join(base, 'absent') }, silentLogger);
     expect(existsSync(join(base, 'absent'))).toBe(false);
   });
 
   it('quarantines the identity and Raft state, and nothing else', async () => {
-    await order();
-    await carryOut();
+    await request();
+    await execute();
     expect(names()).toEqual(['lock', 'others', 'quarantine']);
     expect(quarantined()).toEqual(ALL);
     const log = readFileSync(join(dataPath, 'quarantine', OLD, 'log', 'file'), 'utf8');
@@ -70,21 +73,21 @@ describe('a fresh start', () => {
   it.each(ALL.map((_, moved) => moved + 1))(
     'resumes after a crash with %d items moved',
     async (moved) => {
-      await order();
+      await request();
       mkdirSync(join(dataPath, 'quarantine', OLD), { recursive: true });
       for (const name of ['identity.json', 'raft_meta', 'log', 'snapshot'].slice(0, moved)) {
         renameSync(join(dataPath, name), join(dataPath, 'quarantine', OLD, name));
       }
-      await carryOut();
+      await execute();
       expect(names()).toEqual(['lock', 'others', 'quarantine']);
       expect(quarantined()).toEqual(ALL);
     },
   );
 
   it('leaves a directory with a different incarnation unchanged', async () => {
-    await order();
+    await request();
     writeIdentity('disk-2');
-    await carryOut();
+    await execute();
     expect(names()).toEqual(['identity.json', 'lock', 'log', 'others', 'raft_meta', 'snapshot']);
   });
 
@@ -93,8 +96,8 @@ describe('a fresh start', () => {
       mkdirSync(join(dataPath, 'quarantine', name), { recursive: true });
       utimesSync(join(dataPath, 'quarantine', name), 1_000 + age, 1_000 + age);
     }
-    await order();
-    await carryOut();
+    await request();
+    await execute();
     expect(names('quarantine')).toEqual([OLD, 'older']);
   });
 
@@ -104,10 +107,10 @@ describe('a fresh start', () => {
     ['a newer format version', () => sealed({ format: 2, oldIncarnation: OLD })],
     ['a path outside the directory', () => sealed({ format: 1, oldIncarnation: '../up' })],
   ])('fails on an invalid request: %s', async (_what, change) => {
-    await order();
+    await request();
     const path = join(dataPath, 'fresh-start.json');
     writeFileSync(path, change(readFileSync(path, 'utf8')));
-    await expect(carryOut()).rejects.toMatchObject({ code: 'EIO' });
+    await expect(execute()).rejects.toMatchObject({ code: 'EIO' });
     expect(names()).toContain('identity.json');
   });
 });

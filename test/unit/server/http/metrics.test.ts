@@ -13,7 +13,7 @@ const GROUP = { name: 'Atomic', dataPath: tmpdir() };
 /**
  * Returns the status of a leader of `voters`. All peers are healthy unless overridden in `peers`.
  */
-function seen(
+function leaderStatus(
   voters: readonly PeerId[],
   peers: ReadonlyMap<PeerId, Partial<typeof FOLLOWER_STATUS>> = new Map(),
   outgoing?: readonly PeerId[],
@@ -53,7 +53,7 @@ async function samples(metrics: ServerMetrics, name: string): Promise<readonly s
 
 describe('the metrics of a server', () => {
   it('report peer progress only while the node is leader', async () => {
-    let status = seen([A, B], new Map([[B, { lastContactMs: 2_001 }]]));
+    let status = leaderStatus([A, B], new Map([[B, { lastContactMs: 2_001 }]]));
     const metrics = metricsOf(() => status);
     const contact = 'raft_peer_last_contact_seconds';
     expect(await samples(metrics, contact)).toEqual([`{peer="${B}"} 2.001`]);
@@ -64,25 +64,31 @@ describe('the metrics of a server', () => {
   });
 
   it('report a peer that has never responded as unresponsive', async () => {
-    const metrics = metricsOf(() => seen([A, B], new Map([[B, { lastContactMs: undefined }]])));
+    const metrics = metricsOf(() =>
+      leaderStatus([A, B], new Map([[B, { lastContactMs: undefined }]])),
+    );
     expect(await samples(metrics, 'raft_peer_responsive')).toEqual([`{peer="${B}"} 0`]);
     expect(await samples(metrics, 'raft_peer_last_contact_seconds')).toEqual([]);
   });
 
   const silent = { lastContactMs: 60_000 };
   it.each<[number, string, NodeStatus]>([
-    [0, 'a single member', seen([A])],
-    [0, 'two members', seen([A, B])],
-    [1, 'three members', seen([A, B, C])],
-    [0, 'three members, one of them unresponsive', seen([A, B, C], new Map([[C, silent]]))],
+    [0, 'a single member', leaderStatus([A])],
+    [0, 'two members', leaderStatus([A, B])],
+    [1, 'three members', leaderStatus([A, B, C])],
+    [0, 'three members, one of them unresponsive', leaderStatus([A, B, C], new Map([[C, silent]]))],
     [
       0,
       'three members, one of them installing a snapshot',
-      seen([A, B, C], new Map([[C, { installingSnapshot: true }]])),
+      leaderStatus([A, B, C], new Map([[C, { installingSnapshot: true }]])),
     ],
-    [1, 'five members, one of them unresponsive', seen([A, B, C, D, E], new Map([[E, silent]]))],
-    [0, 'a change from two members to five', seen([A, B, C, D, E], new Map(), [A, B])],
-    [0, 'a change from five members to two', seen([A, B], new Map(), [A, B, C, D, E])],
+    [
+      1,
+      'five members, one of them unresponsive',
+      leaderStatus([A, B, C, D, E], new Map([[E, silent]])),
+    ],
+    [0, 'a change from two members to five', leaderStatus([A, B, C, D, E], new Map(), [A, B])],
+    [0, 'a change from five members to two', leaderStatus([A, B], new Map(), [A, B, C, D, E])],
   ])('report a fault tolerance of %d for %s', async (tolerance, _, status) => {
     const found = await samples(
       metricsOf(() => status),

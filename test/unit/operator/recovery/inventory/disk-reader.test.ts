@@ -12,9 +12,11 @@ class ShownDisk {
 
   replica({ verify }: { readonly verify: boolean }): Promise<GetReplicaResponse> {
     if (verify) this.readThrough++;
-    const damage = verify ? this.damage : '';
+    const corruption = verify ? this.damage : '';
     const lastLog = { term: 1, index: this.index };
-    return Promise.resolve(GetReplicaResponse.fromPartial({ damage, verified: verify, lastLog }));
+    return Promise.resolve(
+      GetReplicaResponse.fromPartial({ corruption, verified: verify, lastLog }),
+    );
   }
 }
 
