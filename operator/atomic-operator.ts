@@ -24,14 +24,14 @@ import { GuardCheck } from './recovery/guard-check.ts';
 import { LABELS, OPERATOR } from './resources/names.ts';
 
 const CONTROLLER = 'atomiccluster';
-/** A cluster in trouble is looked at again at least this often. */
+/** Maximum backoff for a cluster whose reconciliation keeps failing. */
 const RETRY_MAX_MS = 30_000;
 const MANAGED = `${LABELS.managedBy}=${OPERATOR}`;
 
 /**
- * Runs the operator until `signal` fires.
+ * Runs the operator until `signal` is aborted.
  *
- * @throws LeadershipLost, or what a part failed with: the process must be replaced then.
+ * @throws LeadershipLost, or the error of a failed component. The process must then be restarted.
  */
 export async function runOperator(
   options: OperatorOptions,
@@ -56,7 +56,7 @@ export async function runOperator(
   }
 }
 
-/** What an operator touches the world with; tests have their own. */
+/** The operator's external dependencies, which tests replace. */
 export type OperatorPorts = {
   readonly api: KubernetesApi;
   readonly clock: Clock;
@@ -65,7 +65,7 @@ export type OperatorPorts = {
   readonly logger: Logger;
 };
 
-/** Puts the parts of an operator together; nothing happens before the manager runs. */
+/** Wires up the operator's components. Nothing starts until the manager runs. */
 export function assembleOperator(
   options: OperatorOptions,
   ports: OperatorPorts,
@@ -116,11 +116,11 @@ type Parts = OperatorPorts & {
   readonly queue: WorkQueue;
   readonly recorder: EventRecorder;
   readonly guard: GuardCheck;
-  /** Unlike that of any other process that ever was. */
+  /** Unique ID of this operator process; never reused. */
   readonly instance: string;
 };
 
-/** As KUBECONFIG says, or as the service account of this pod. */
+/** Creates an API client from KUBECONFIG or from the pod's service account. */
 function connect(metrics: ControllerMetrics): ApiClient {
   const config = new KubeConfig();
   config.loadFromDefault();
@@ -183,7 +183,7 @@ function reflectorsOf(parts: Parts): readonly Reflector<KubernetesObject>[] {
   ];
 }
 
-/** Our own writes of the status ask for nothing. */
+/** Returns whether a change needs reconciling. The operator's own status updates do not. */
 function isAskedFor({ old, current }: Change<KubernetesObject>): boolean {
   if (old === undefined || current === undefined) return true;
   const asked = ({ metadata }: KubernetesObject): string =>

@@ -1,9 +1,9 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { imageName, type ImageName } from './resources/image.ts';
 
-/** How the operator was started. */
+/** The operator's command-line options. */
 export type OperatorOptions = {
-  /** Empty: all namespaces. */
+  /** Namespace to watch; empty for all namespaces. */
   readonly namespace: string;
   readonly image: ImageName;
   readonly leaderElect: boolean;
@@ -12,7 +12,7 @@ export type OperatorOptions = {
   readonly healthPort: number;
   readonly workers: number;
   readonly maxConcurrentRolls: number;
-  /** Somebody vouches that only those approve recoveries who may. */
+  /** The administrator asserts that another mechanism enforces recovery approval permissions. */
   readonly approvalsGuardedElsewhere: boolean;
   readonly logLevel: string;
   readonly logFormat: 'human' | 'json';
@@ -23,18 +23,18 @@ export type OperatorOptions = {
 const WORKERS_MAX = 256;
 const ROLLS_MAX = 10_000;
 
-/** Reads the command line; prints help and ends the process where it asks for that. */
+/** Parses the command line. Prints help or an error and exits the process where appropriate. */
 export function parseOperatorFlags(argv: readonly string[], version: string): OperatorOptions {
   const program = new Command('atomic-operator')
-    .description('Runs AtomicClusters: creates, scales, rolls, heals them.')
+    .description('Manages AtomicClusters: creates, scales, updates and repairs them.')
     .version(version)
     .addOption(
-      new Option('--namespace <name>', 'the one namespace to look after; empty: all')
+      new Option('--namespace <name>', 'namespace to watch; empty for all namespaces')
         .env('WATCH_NAMESPACE')
         .default(''),
     )
     .requiredOption('--image <repository:tag>', 'image of the servers', imageOf)
-    .option('--no-leader-elect', 'run without a Lease: only one process may run')
+    .option('--no-leader-elect', 'run without leader election; only one process may run')
     .addOption(
       new Option('--lease-namespace <name>', 'namespace of the Lease')
         .env('POD_NAMESPACE')
@@ -42,16 +42,21 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
     )
     .option('--lease-name <name>', 'name of the Lease', 'atomicraft-operator')
     .option('--health-port <port>', '/healthz, /readyz, /metrics', wholeNumber(0, 65_535), 8081)
-    .option('--workers <n>', 'clusters looked at at once', wholeNumber(1, WORKERS_MAX), 16)
+    .option(
+      '--workers <n>',
+      'number of clusters reconciled concurrently',
+      wholeNumber(1, WORKERS_MAX),
+      16,
+    )
     .option(
       '--max-concurrent-rolls <n>',
-      'clusters rolled at once only because this operator makes other pods than the one before',
+      'number of clusters that may roll at once after an operator upgrade changes the pod template',
       wholeNumber(1, ROLLS_MAX),
       1,
     )
     .option(
       '--approvals-guarded-elsewhere',
-      'carry out approved recoveries without looking whether the guard policies are in force',
+      'execute approved recoveries without checking that the guard policies are active',
       false,
     )
     .addOption(
@@ -60,7 +65,7 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
         .default('info'),
     )
     .addOption(
-      new Option('--log-format <format>', 'lines for people, or JSON')
+      new Option('--log-format <format>', 'human-readable lines or JSON')
         .choices(['human', 'json'])
         .default('json'),
     )
@@ -71,9 +76,9 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
 
 function imageOf(text: string): ImageName {
   const image = imageName(text);
-  // The colon of a registry's port comes before a slash.
+  // A colon that is followed by a slash belongs to the registry's port, not to a tag.
   if (text.includes(':') && !image.tag.includes('/')) return image;
-  throw new InvalidArgumentError('expected repository:tag, the tag is the default version.');
+  throw new InvalidArgumentError('expected repository:tag; the tag is the default server version.');
 }
 
 function wholeNumber(min: number, max: number): (text: string) => number {

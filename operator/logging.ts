@@ -1,7 +1,7 @@
 import { createLogger, format, transports, type LoggerOptions } from 'winston';
 import type { LogFields, Logger } from './controller/logger.ts';
 
-/** The operator's log on the standard output: JSON lines, or lines for people. */
+/** Creates the operator's logger, which writes JSON or human-readable lines to standard output. */
 export function createOperatorLogger(options: {
   readonly level: string;
   readonly format: 'human' | 'json';

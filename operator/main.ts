@@ -15,9 +15,9 @@ for (const name of ['SIGTERM', 'SIGINT'] as const) {
   });
 }
 
-// Nothing is known about the state after one of these.
+// The process state is unknown after an uncaught exception, so exit.
 process.on('uncaughtException', (error) => {
-  logger.error('a fault in the program stops the operator', {
+  logger.error('uncaught exception, exiting', {
     error: error.stack ?? error.message,
   });
   process.exit(1);
@@ -27,7 +27,7 @@ try {
   await runOperator(options, { logger, signal: stopping.signal });
   process.exit(0);
 } catch (error) {
-  logger.error('the operator ends', {
+  logger.error('the operator failed, exiting', {
     error: error instanceof Error ? error.message : String(error),
   });
   process.exit(1);

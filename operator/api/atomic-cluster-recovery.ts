@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { conditionSchema } from './atomic-cluster.ts';
 
-/** Where AtomicClusterRecoveries live in the API. */
+/** API group, version and names of the AtomicClusterRecovery resource. */
 export const ATOMIC_CLUSTER_RECOVERY = {
   group: 'atomicraft.dev',
   version: 'v1alpha1',
@@ -9,12 +9,12 @@ export const ATOMIC_CLUSTER_RECOVERY = {
   kind: 'AtomicClusterRecovery',
 } as const;
 
-/** The verb on atomicclusterrecoveries that a person needs to approve a plan. */
+/** The RBAC verb on atomicclusterrecoveries that is required to approve a plan. */
 export const APPROVE_VERB = 'approve';
 
 const NAMES_MAX = 32;
 
-/** A CEL rule of the API server. */
+/** Returns a CEL validation rule for the API server. */
 function rule(expression: string, message: string) {
   return { rule: expression, message };
 }
@@ -28,7 +28,7 @@ const names = (description: string) =>
     .default([])
     .meta({ description, 'x-kubernetes-list-type': 'set' });
 
-/** What a person says to a recovery. */
+/** Schema of `spec`: the administrator's decisions about a recovery. */
 export const recoverySpecSchema = z
   .object({
     clusterName: z
@@ -36,13 +36,15 @@ export const recoverySpecSchema = z
       .min(1)
       .max(40)
       .meta({
-        description: 'The AtomicCluster of the same namespace that lost its majority. Immutable.',
+        description:
+          'Name of the AtomicCluster in the same namespace that lost its majority. Immutable.',
         'x-kubernetes-validations': [
-          rule('self == oldSelf', 'clusterName cannot change: make another recovery'),
+          rule('self == oldSelf', 'clusterName is immutable: create another recovery'),
         ],
       }),
     survivors: names(
-      'Members to go on with; default: all whose disk can be read and holds the latest history.',
+      'Members that form the new group. Default: all members with a readable disk in the ' +
+        'latest lineage.',
     ),
     approvedPlanHash: z
       .string()
@@ -50,58 +52,71 @@ export const recoverySpecSchema = z
       .default('')
       .meta({
         description:
-          'Carries the plan with this hash out, once. Needs the verb approve; kubectl atomic recover approve writes it.',
+          'Approves the plan with this hash; can be set once. Requires the approve verb. Set ' +
+          'by kubectl atomic recover approve.',
         'x-kubernetes-validations': [
           rule(
             "oldSelf == '' || self == oldSelf",
-            'a recovery is approved once: make another one for another plan',
+            'a recovery can be approved only once: create another recovery for a different plan',
           ),
         ],
       }),
     acceptUnfenced: names(
-      'Members that may still run somewhere and could form a majority of the old group: clients that reach them directly would see old data.',
+      'Accepts the risk that these members still run and form a majority of the old group. ' +
+        'Clients that connect to them directly would see stale data.',
     ),
     acceptMissing: names(
-      'Members whose disk nobody has read and that are not known to be lost: what only they hold is given up.',
+      'Accepts the loss of data held only by these members, whose disks were not read and ' +
+        'are not known to be lost.',
     ),
-    reopen: z.enum(['Manual', 'Automatic']).default('Manual').meta({
-      description:
-        'Manual: after the reset the group serves reads until resolution says Reopen. Automatic: writes at once.',
-    }),
-    resolution: z.enum(['None', 'Reopen', 'RollBack', 'Abort']).default('None').meta({
-      description:
-        'Reopen: take writes again. RollBack: go back to the old history, while only reads are served. Abort: give the recovery up before anything was reset.',
-    }),
+    reopen: z
+      .enum(['Manual', 'Automatic'])
+      .default('Manual')
+      .meta({
+        description:
+          'Manual: after the reset the group is read-only until resolution is set to Reopen. ' +
+          'Automatic: it accepts writes immediately.',
+      }),
+    resolution: z
+      .enum(['None', 'Reopen', 'RollBack', 'Abort'])
+      .default('None')
+      .meta({
+        description:
+          'Reopen: accept writes again. RollBack: return to the old lineage; possible while ' +
+          'the group is read-only. Abort: cancel the recovery before any reset.',
+      }),
   })
   .meta({
-    description: 'What a person decides.',
+    description: "The administrator's decisions about the recovery.",
     'x-kubernetes-validations': [
       rule(
         "oldSelf.approvedPlanHash == '' || (self.survivors == oldSelf.survivors && self.acceptUnfenced == oldSelf.acceptUnfenced && self.acceptMissing == oldSelf.acceptMissing)",
-        'the plan is approved: survivors and accepted risks cannot change any more; make another recovery',
+        'survivors and accepted risks cannot change after approval: create another recovery',
       ),
     ],
   });
 
-/** Every state of a recovery, in order, and the four ways in which one ends early. */
+/** All recovery states, in order, followed by the states in which a recovery ends early. */
 export const RECOVERY_STATES = {
-  Detected: 'A majority has not taken part for longer than the grace period.',
-  Inventory: 'The disks that can be reached are read.',
-  Incomplete: 'A member that may hold more could not be read; bring it back, or accept its loss.',
-  Planned: 'There is a plan; it waits for approval.',
-  Stale: 'The facts have changed since the plan was made; a new plan is made of them.',
-  Approved: 'A person approved the plan by its hash; the facts are checked again.',
-  Fencing: 'Clients of the old majority are turned away as far as can be.',
-  SafetyCopy: 'The survivors are closed, and each has a copy of its disk.',
-  Resetting: 'The survivors go over to the new lineage.',
-  Verifying: 'The new group must lead and its members must hold the same.',
-  ReadOnly: 'Reads are served; Reopen or RollBack is waited for.',
-  Reopened: 'Writes are taken again.',
-  Rejoining: 'The other members join anew, one by one.',
-  Completed: 'The group has its size again.',
-  Aborted: 'Given up before anything was reset, or not needed any more.',
-  RolledBack: 'The old history is in force again.',
-  Failed: 'It stopped; the message says why and what to do.',
+  Detected: 'A majority has not participated for longer than the grace period.',
+  Inventory: 'The operator is reading the reachable disks.',
+  Incomplete: 'A member that may hold newer data could not be read; restore it or accept its loss.',
+  Planned: 'A plan is waiting for approval.',
+  Stale: 'The cluster has changed since the plan was created; the operator creates a new plan.',
+  Approved:
+    'An administrator approved the plan by its hash; the operator checks that it still applies.',
+  Fencing: 'The operator is cutting off client traffic to the old majority as far as possible.',
+  SafetyCopy: 'The survivors are closed to traffic, and each makes a safety copy of its disk.',
+  Resetting: 'The survivors are committing the reset to the new lineage.',
+  Verifying:
+    'The operator checks that the new group has a leader and that its members hold the same state.',
+  ReadOnly: 'The group serves reads only and waits for Reopen or RollBack.',
+  Reopened: 'The group accepts writes again.',
+  Rejoining: 'The other members are rejoining as new members, one at a time.',
+  Completed: 'The group is back at its desired size.',
+  Aborted: 'The recovery was canceled before any reset, or is no longer needed.',
+  RolledBack: 'The old lineage is active again.',
+  Failed: 'The recovery failed; the message gives the cause and the remedy.',
 } as const;
 
 export type RecoveryState = keyof typeof RECOVERY_STATES;
@@ -115,82 +130,112 @@ const logId = (description: string) =>
     .meta({ description });
 
 const replicaSchema = z.object({
-  name: memberName("The member's pod."),
+  name: memberName("Name of the member's pod."),
   state: z.enum(['Read', 'Corrupt', 'Superseded', 'Empty', 'Starting', 'Silent', 'Lost']).meta({
     description:
-      'Read: its disk was read whole. Starting: wait for it. Silent: it may run somewhere. Lost: its disk is gone.',
+      'Read: its disk was read completely. Starting: wait for it. Silent: it does not ' +
+      'respond but may be running. Lost: its disk is gone.',
   }),
-  reason: z.string().max(512).default('').meta({ description: 'Why it was not read.' }),
-  fenced: z.boolean().meta({ description: 'It certainly serves nobody any more.' }),
-  incarnation: z.string().max(64).optional().meta({ description: 'Identity of its disk.' }),
-  lineage: z.string().max(1024).optional().meta({ description: 'History that it holds.' }),
-  term: z.int().optional().meta({ description: 'Term that it has seen.' }),
-  lastLog: logId('Where its log ends.').optional(),
-  commitIndex: z.int().optional().meta({ description: 'What it knows to be committed.' }),
+  reason: z.string().max(512).default('').meta({ description: 'Why the disk was not read.' }),
+  fenced: z
+    .boolean()
+    .meta({ description: 'Whether the member is known to be unable to serve clients.' }),
+  incarnation: z
+    .string()
+    .max(64)
+    .optional()
+    .meta({ description: "Unique ID of the member's disk." }),
+  lineage: z.string().max(1024).optional().meta({ description: 'Lineage stored on the disk.' }),
+  term: z.int().optional().meta({ description: 'Latest term stored on the disk.' }),
+  lastLog: logId("Last entry of the member's log.").optional(),
+  commitIndex: z
+    .int()
+    .optional()
+    .meta({ description: 'Highest index that the member knows to be committed.' }),
 });
 
 const keptSchema = z
   .object({
     what: z.enum(['Everything', 'UpTo', 'Unknown']).meta({
       description:
-        'Everything that was acknowledged; all of it up to an index; or nobody can say how much.',
+        'Everything: all acknowledged writes are kept. UpTo: all up to an index are kept. ' +
+        'Unknown: no guarantee can be given.',
     }),
     index: z
       .int()
       .optional()
-      .meta({ description: 'All that was acknowledged up to here is kept.' }),
+      .meta({ description: 'All acknowledged writes up to this index are kept.' }),
     seenAt: z.string().optional().meta({
-      description:
-        "All that was acknowledged before this moment, by the operator's clock, is kept.",
+      description: "All writes acknowledged before this time, by the operator's clock, are kept.",
       format: 'date-time',
     }),
   })
-  .meta({ description: 'What is certainly kept of what clients were told of.' });
+  .meta({ description: 'The acknowledged writes that are guaranteed to be kept.' });
 
 const planSchema = z
   .object({
-    hash: z.string().max(64).meta({ description: 'Names the facts and the decision.' }),
-    expiresAt: z.string().meta({ description: 'Not approved after that.', format: 'date-time' }),
-    clusterID: z.string().max(64).meta({ description: 'Of the cluster.' }),
-    lineage: z.string().max(1024).meta({ description: 'The history that was lost.' }),
-    newLineage: z.string().max(1024).meta({ description: 'The history that begins.' }),
-    term: z.int().meta({ description: 'The first term of the new history.' }),
+    hash: z
+      .string()
+      .max(64)
+      .meta({ description: 'Hash of the plan and of the observations it is based on.' }),
+    expiresAt: z
+      .string()
+      .meta({ description: 'Time after which the plan cannot be approved.', format: 'date-time' }),
+    clusterID: z.string().max(64).meta({ description: 'ID of the cluster.' }),
+    lineage: z.string().max(1024).meta({ description: 'The lineage that lost its majority.' }),
+    newLineage: z.string().max(1024).meta({ description: 'The lineage that the recovery starts.' }),
+    term: z.int().meta({ description: 'First term of the new lineage.' }),
     survivors: z
-      .array(memberName('A member that goes on.'))
+      .array(memberName('Name of a surviving member.'))
       .max(NAMES_MAX)
-      .meta({ description: 'The voters of the new group.', 'x-kubernetes-list-type': 'set' }),
-    leader: memberName('The survivor whose log is the longest.'),
-    lastLog: logId('The end of its log: everything up to here is kept, also what was unanswered.'),
-    uncommitted: z
-      .int()
-      .meta({ description: 'Entries that nobody is known to have been told of; they are kept.' }),
-    loss: z.string().max(1024).meta({ description: 'What may be lost, and why not more.' }),
+      .meta({ description: 'Voters of the new group.', 'x-kubernetes-list-type': 'set' }),
+    leader: memberName('The survivor with the longest log.'),
+    lastLog: logId(
+      "Last entry of the leader's log. All entries up to it are kept, including unacknowledged ones.",
+    ),
+    uncommitted: z.int().meta({
+      description: 'Number of entries that are not known to be committed; they are kept.',
+    }),
+    loss: z
+      .string()
+      .max(1024)
+      .meta({ description: 'Explains which writes may be lost and what bounds the loss.' }),
     kept: keptSchema,
-    needsAcceptMissing: names('Members that must be named in acceptMissing.'),
-    needsAcceptUnfenced: names('Members that must be named in acceptUnfenced.'),
+    needsAcceptMissing: names('Members that must be listed in acceptMissing.'),
+    needsAcceptUnfenced: names('Members that must be listed in acceptUnfenced.'),
     losslessAlternatives: z.array(z.string().max(512)).max(16).default([]).meta({
-      description: 'What would bring the group back without any loss.',
+      description: 'Ways to restore the group without losing data.',
       'x-kubernetes-list-type': 'atomic',
     }),
   })
-  .meta({ description: 'What will be done once it is approved.' });
+  .meta({ description: 'The plan that the operator executes after approval.' });
 
-/** What the operator found, plans and does. */
+/** Schema of `status`: the inventory, plan and progress of a recovery. */
 export const recoveryStatusSchema = z
   .object({
-    observedGeneration: z.int().optional().meta({ description: 'Generation last acted on.' }),
+    observedGeneration: z
+      .int()
+      .optional()
+      .meta({ description: 'Most recent generation that the operator has reconciled.' }),
     state: z
       .enum(Object.keys(RECOVERY_STATES) as [RecoveryState, ...RecoveryState[]])
       .optional()
-      .meta({ description: 'How far the recovery is.' }),
-    message: z.string().max(4096).optional().meta({ description: 'What it waits for.' }),
-    since: z.string().optional().meta({ description: 'When it came here.', format: 'date-time' }),
+      .meta({ description: 'Current state of the recovery.' }),
+    message: z
+      .string()
+      .max(4096)
+      .optional()
+      .meta({ description: 'Details of the state, such as what the recovery is waiting for.' }),
+    since: z
+      .string()
+      .optional()
+      .meta({ description: 'Time at which the current state was entered.', format: 'date-time' }),
     replicas: z
       .array(replicaSchema)
       .max(NAMES_MAX)
       .optional()
       .meta({
-        description: 'The members, as the inventory found them.',
+        description: 'Inventory of the members and their disks.',
         'x-kubernetes-list-type': 'map',
         'x-kubernetes-list-map-keys': ['name'],
       }),
@@ -200,12 +245,12 @@ export const recoveryStatusSchema = z
       .max(16)
       .optional()
       .meta({
-        description: 'Conditions by the API conventions.',
+        description: 'Standard Kubernetes conditions.',
         'x-kubernetes-list-type': 'map',
         'x-kubernetes-list-map-keys': ['type'],
       }),
   })
-  .meta({ description: 'What the operator found, plans and does.' });
+  .meta({ description: 'Inventory, plan and progress of the recovery.' });
 
 export type RecoverySpec = z.output<typeof recoverySpecSchema>;
 export type RecoveryStatus = z.output<typeof recoveryStatusSchema>;

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { DURATION_PATTERN } from './duration.ts';
 import { QUANTITY_PATTERN } from './quantity.ts';
 
-/** Where AtomicClusters live in the API. */
+/** API group, version and names of the AtomicCluster resource. */
 export const ATOMIC_CLUSTER = {
   group: 'atomicraft.dev',
   version: 'v1alpha1',
@@ -28,16 +28,16 @@ const stringMap = (description: string) =>
 const flag = (fallback: boolean, description: string) =>
   z.boolean().default(fallback).meta({ description });
 
-/** A CEL rule of the API server. */
+/** Returns a CEL validation rule for the API server. */
 function rule(expression: string, message: string, more: object = {}) {
   return { rule: expression, message, ...more };
 }
 
-/** A duration of the object that has the rule must lie in bounds that a server or a wait can keep. */
+/** Returns a rule that limits a duration field to the range from `least` to `most`, inclusive. */
 function within(field: string, least: string, most: string) {
   return rule(
     `duration(self.${field}) >= duration("${least}") && duration(self.${field}) <= duration("${most}")`,
-    `${field} must lie between ${least} and ${most}`,
+    `${field} must be between ${least} and ${most}`,
   );
 }
 
@@ -48,20 +48,20 @@ const imageSchema = z
       .min(1)
       .max(255)
       .optional()
-      .meta({ description: "Image without tag; default: the operator's own." }),
+      .meta({ description: "Image name without a tag. Default: the operator's own image." }),
     pullPolicy: z
       .enum(['Always', 'IfNotPresent', 'Never'])
       .default('IfNotPresent')
-      .meta({ description: 'When nodes pull the image.' }),
+      .meta({ description: 'Image pull policy.' }),
     pullSecrets: z
       .array(
         z.object({ name: z.string().min(1).max(253).meta({ description: 'Name of a Secret.' }) }),
       )
       .max(16)
       .default([])
-      .meta({ description: 'Secrets of the registry.', 'x-kubernetes-list-type': 'atomic' }),
+      .meta({ description: 'Image pull Secrets.', 'x-kubernetes-list-type': 'atomic' }),
   })
-  .meta({ description: 'Where the image comes from.' });
+  .meta({ description: 'Container image of the servers.' });
 
 const storageSchema = z
   .object({
@@ -71,53 +71,54 @@ const storageSchema = z
       .max(20)
       .default('1Gi')
       .meta({
-        description: "Size of each member's volume, such as 10Gi. May only grow.",
+        description: "Size of each member's volume, such as 10Gi. Can only be increased.",
         'x-kubernetes-validations': [
           rule(
             'quantity(self).compareTo(quantity(oldSelf)) >= 0',
-            'a volume cannot shrink: keep the size, or make a new cluster with smaller volumes',
+            'a volume cannot shrink: keep the size, or create a new cluster with smaller volumes',
           ),
         ],
       }),
-    storageClassName: z
-      .string()
-      .min(1)
-      .max(253)
-      .optional()
-      .meta({ description: "Storage class; default: the cluster's own. Immutable." }),
+    storageClassName: z.string().min(1).max(253).optional().meta({
+      description: 'Storage class of the volumes. Default: the default storage class. Immutable.',
+    }),
     accessMode: z
       .enum(['ReadWriteOnce', 'ReadWriteOncePod'])
       .default('ReadWriteOnce')
       .meta({
         description: 'Access mode of the volumes. Immutable.',
         'x-kubernetes-validations': [
-          rule('self == oldSelf', 'accessMode cannot change: make a new cluster to change it'),
+          rule('self == oldSelf', 'accessMode is immutable: create a new cluster to change it'),
         ],
       }),
     retention: z
       .object({
-        whenDeleted: z
-          .enum(['Retain', 'Delete'])
-          .default('Retain')
-          .meta({ description: 'What becomes of the volumes when the AtomicCluster is deleted.' }),
+        whenDeleted: z.enum(['Retain', 'Delete']).default('Retain').meta({
+          description:
+            'Whether the volumes are retained or deleted when the AtomicCluster is deleted.',
+        }),
         quarantineTTL: duration(
           '168h',
-          'How long the volume of a member that was scaled away is kept.',
+          'How long the volume of a member is kept after a scale-down removed the member.',
         ),
       })
       .prefault({})
-      .meta({ description: 'What becomes of volumes that are not needed any more.' }),
-    onMemberDiskLoss: z.enum(['Replace', 'Manual']).default('Replace').meta({
-      description:
-        'Replace: a member that lost its disk is removed and added anew, while a quorum holds. Manual: it is only reported.',
-    }),
+      .meta({ description: 'Retention of volumes that are no longer needed.' }),
+    onMemberDiskLoss: z
+      .enum(['Replace', 'Manual'])
+      .default('Replace')
+      .meta({
+        description:
+          'Replace: while a quorum exists, a member that lost its disk is removed and added as ' +
+          'a new member. Manual: the loss is only reported.',
+      }),
   })
   .meta({
-    description: 'The volumes of the members.',
+    description: 'Persistent volumes of the members.',
     'x-kubernetes-validations': [
       rule(
         'has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)',
-        'storageClassName cannot change: make a new cluster to change it',
+        'storageClassName is immutable: create a new cluster to change it',
       ),
     ],
   });
@@ -126,19 +127,23 @@ const raftSchema = z
   .object({
     electionTimeout: duration(
       '1s',
-      'A member without a leader for this long, up to half as much more, campaigns.',
+      'A member starts an election after a random time between 1 and 1.5 times this value ' +
+        'without contact with a leader.',
     ),
-    snapshotInterval: duration('30s', 'Time between snapshots, if anything changed; 0s: none.'),
-    leaderLease: flag(false, 'Allow reads under the leader lease; unsafe if nodes are suspended.'),
+    snapshotInterval: duration(
+      '30s',
+      'Time between snapshots, if the state has changed; 0s disables them.',
+    ),
+    leaderLease: flag(false, 'Allow lease-based reads; unsafe if nodes can be suspended.'),
     mapEntriesMax: z
       .int()
       .min(1)
       .max(134 * MEGABYTE)
       .default(16_777_216)
-      .meta({ description: 'Counters the group may hold.' }),
+      .meta({ description: 'Maximum number of counters.' }),
   })
   .meta({
-    description: 'Settings of the Raft group; a change restarts the members one by one.',
+    description: 'Raft settings. Changing them causes a rolling restart.',
     'x-kubernetes-validations': [
       within('electionTimeout', '100ms', '1m'),
       within('snapshotInterval', '0s', '240h'),
@@ -156,60 +161,75 @@ const certificateNames = (who: string) =>
     )
     .max(16)
     .optional()
-    .meta({ description: `Names in the certificates of ${who}; * stands for a part of a name.` });
+    .meta({ description: `Certificate names of ${who}; * matches a part of a name.` });
 
 const tlsSchema = z
   .object({
-    secretName: z.string().min(1).max(253).meta({
-      description:
-        'Secret with tls.crt, tls.key and ca.crt. The certificate is for the name *.NAME-peer.NAMESPACE.svc, servers and clients.',
-    }),
-    mode: z.enum(['Require', 'Prefer']).default('Require').meta({
-      description:
-        'Require: who connects must show a certificate. Prefer: also without TLS, for as long as clients change over.',
-    }),
+    secretName: z
+      .string()
+      .min(1)
+      .max(253)
+      .meta({
+        description:
+          'Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must be valid ' +
+          'for *.NAME-peer.NAMESPACE.svc, for both server and client authentication.',
+      }),
+    mode: z
+      .enum(['Require', 'Prefer'])
+      .default('Require')
+      .meta({
+        description:
+          'Require: every connection must present a certificate. Prefer: plaintext is accepted ' +
+          'too, for use while clients migrate.',
+      }),
     adminNames: certificateNames('administrators, who may use `atomic admin`'),
-    clientNames: certificateNames('clients; without any, whoever has a certificate may count'),
+    clientNames: certificateNames('clients (if unset, any valid certificate may use the counters)'),
   })
   .optional()
   .meta({
     description:
-      'Encryption between members and with clients; absent: none. A running group changes over without an outage.',
+      'TLS between members and for clients; disabled if absent. A running group migrates ' +
+      'without an outage.',
   });
 
 const podSchema = z
   .object({
     resources: z
       .object({
-        requests: stringMap('Least resources, such as cpu: 500m, memory: 256Mi.').optional(),
-        limits: stringMap('Most resources.').optional(),
+        requests: stringMap('Resource requests, such as cpu: 500m, memory: 256Mi.').optional(),
+        limits: stringMap('Resource limits.').optional(),
       })
       .prefault({})
       .meta({ description: 'Resources of the server container.' }),
-    nodeSelector: stringMap('Labels that a node must have.').optional(),
+    nodeSelector: stringMap('Node selector of the pods.').optional(),
     tolerations: z
       .array(
-        z
-          .record(z.string(), z.unknown())
-          .meta({ 'x-kubernetes-preserve-unknown-fields': true, description: 'As in a pod.' }),
+        z.record(z.string(), z.unknown()).meta({
+          'x-kubernetes-preserve-unknown-fields': true,
+          description: 'A toleration, as in a pod spec.',
+        }),
       )
       .max(32)
       .default([])
       .meta({
-        description: 'Taints to tolerate, as in a pod.',
+        description: 'Tolerations of the pods.',
         'x-kubernetes-list-type': 'atomic',
       }),
     affinity: z.record(z.string(), z.unknown()).optional().meta({
-      description: 'Affinity, as in a pod.',
+      description: 'Affinity, as in a pod spec.',
       'x-kubernetes-preserve-unknown-fields': true,
     }),
-    priorityClassName: z.string().max(253).optional().meta({ description: 'Priority class.' }),
-    labels: stringMap('More labels of the pods.').optional(),
-    annotations: stringMap('More annotations of the pods.').optional(),
+    priorityClassName: z
+      .string()
+      .max(253)
+      .optional()
+      .meta({ description: 'Priority class of the pods.' }),
+    labels: stringMap('Additional labels of the pods.').optional(),
+    annotations: stringMap('Additional annotations of the pods.').optional(),
   })
-  .meta({ description: 'What the pods have beyond what the operator gives them.' });
+  .meta({ description: 'Pod settings in addition to those that the operator sets.' });
 
-/** What a person asks for. */
+/** Schema of `spec`: the desired state of an AtomicCluster. */
 export const atomicClusterSpecSchema = z
   .object({
     replicas: z
@@ -217,9 +237,12 @@ export const atomicClusterSpecSchema = z
       .max(REPLICAS_MAX)
       .default(3)
       .meta({
-        description: 'Voters of the group: 1 to 9, best odd. Change it with kubectl scale.',
+        description: 'Number of voters: 1 to 9, preferably odd. Can be changed with kubectl scale.',
         'x-kubernetes-validations': [
-          rule('self >= 1', 'replicas 0 is not a size: set spec.hibernate: true'),
+          rule(
+            'self >= 1',
+            'replicas must be at least 1: to stop all pods, set spec.hibernate: true',
+          ),
         ],
       }),
     version: z
@@ -229,52 +252,57 @@ export const atomicClusterSpecSchema = z
       .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]*$/)
       .optional()
       .meta({
-        description: "Version to run, the image's tag. Default: the operator's, chosen once.",
+        description:
+          "Version to run (the image tag). Default: the operator's version when the cluster was created.",
       }),
     image: imageSchema.prefault({}),
     storage: storageSchema.prefault({}),
     raft: raftSchema.prefault({}),
     memberLossGracePeriod: duration(
       '5m',
-      'How long a member must be absent, its node or volume gone, before it is replaced.',
+      "How long a member's node or volume must be gone before the member is replaced.",
     ),
     updateStrategy: z
       .object({
-        type: z.enum(['LeaderLast', 'OnDelete']).default('LeaderLast').meta({
-          description:
-            'LeaderLast: members restart one by one, the leader last. OnDelete: whoever deletes a pod restarts it.',
+        type: z
+          .enum(['LeaderLast', 'OnDelete'])
+          .default('LeaderLast')
+          .meta({
+            description:
+              'LeaderLast: members restart one at a time, the leader last. OnDelete: a member ' +
+              'is updated only when its pod is deleted.',
+          }),
+        minReadySeconds: z.int().min(0).max(3600).default(0).meta({
+          description: 'How long a restarted member must participate before the next one restarts.',
         }),
-        minReadySeconds: z
-          .int()
-          .min(0)
-          .max(3600)
-          .default(0)
-          .meta({ description: 'How long a restarted member must take part before the next.' }),
         canaryDeadline: duration(
           '120s',
-          'How soon the first restarted member must take part; otherwise the roll is undone.',
+          'Time within which the first restarted member must participate; otherwise the ' +
+            'update is rolled back.',
         ),
       })
       .prefault({})
       .meta({
-        description: 'How changes reach running members.',
+        description: 'How changes are rolled out to running members.',
         'x-kubernetes-validations': [within('canaryDeadline', '10s', '24h')],
       }),
     lifecycle: z
       .object({
-        drainTimeout: duration('20s', 'How long a stopping server may answer what is under way.'),
+        drainTimeout: duration(
+          '20s',
+          'How long a stopping server may take to finish requests in progress.',
+        ),
       })
       .prefault({})
       .meta({
-        description: 'How members stop.',
+        description: 'Shutdown settings of the members.',
         'x-kubernetes-validations': [within('drainTimeout', '0s', '10m')],
       }),
     disruption: z
       .object({
-        podDisruptionBudget: z
-          .enum(['Enabled', 'Disabled'])
-          .default('Enabled')
-          .meta({ description: 'Whether evictions must leave a quorum.' }),
+        podDisruptionBudget: z.enum(['Enabled', 'Disabled']).default('Enabled').meta({
+          description: 'Whether a PodDisruptionBudget keeps evictions from breaking the quorum.',
+        }),
         spread: z
           .object({
             hosts: z
@@ -287,10 +315,10 @@ export const atomicClusterSpecSchema = z
               .meta({ description: 'Whether members must run in different zones.' }),
           })
           .prefault({})
-          .meta({ description: 'Where members run.' }),
+          .meta({ description: 'Topology spread of the members.' }),
       })
       .prefault({})
-      .meta({ description: 'What protects the quorum against planned and unplanned losses.' }),
+      .meta({ description: 'Protection of the quorum against planned and unplanned disruptions.' }),
     pod: podSchema.prefault({}),
     tls: tlsSchema,
     service: z
@@ -302,151 +330,195 @@ export const atomicClusterSpecSchema = z
         annotations: stringMap('Annotations of the client Service.').optional(),
       })
       .prefault({})
-      .meta({ description: 'How clients reach the group.' }),
+      .meta({ description: 'The Service that clients connect to.' }),
     networkPolicy: z
       .object({
-        enabled: flag(true, 'Allow only members, the operator and clients to connect.'),
-      })
-      .prefault({})
-      .meta({ description: 'Who may connect.' }),
-    monitoring: z
-      .object({
-        serviceMonitor: z
-          .enum(['Enabled', 'Disabled'])
-          .default('Disabled')
-          .meta({ description: 'Make a ServiceMonitor; needs the Prometheus operator.' }),
-      })
-      .prefault({})
-      .meta({ description: 'How the group is watched.' }),
-    disasterRecovery: z
-      .object({
-        mode: z.enum(['PlanOnly', 'Disabled']).default('PlanOnly').meta({
-          description:
-            'PlanOnly: a lost majority leads to an AtomicClusterRecovery with a plan, which only a person has carried out. Disabled: it is only reported.',
-        }),
-        quorumLossGracePeriod: duration(
-          '5m',
-          'How long a majority must be gone before its loss is reported.',
+        enabled: flag(
+          true,
+          'Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and health ports.',
         ),
       })
       .prefault({})
-      .meta({ description: 'What happens when a majority is gone.' }),
+      .meta({ description: 'NetworkPolicy of the pods.' }),
+    monitoring: z
+      .object({
+        serviceMonitor: z.enum(['Enabled', 'Disabled']).default('Disabled').meta({
+          description: 'Whether to create a ServiceMonitor; requires the Prometheus operator.',
+        }),
+      })
+      .prefault({})
+      .meta({ description: 'Monitoring settings.' }),
+    disasterRecovery: z
+      .object({
+        mode: z
+          .enum(['PlanOnly', 'Disabled'])
+          .default('PlanOnly')
+          .meta({
+            description:
+              'PlanOnly: after the loss of a majority the operator creates an ' +
+              'AtomicClusterRecovery, whose plan runs only if an administrator approves it. ' +
+              'Disabled: the loss is only reported.',
+          }),
+        quorumLossGracePeriod: duration(
+          '5m',
+          'How long a majority must be unavailable before its loss is reported.',
+        ),
+      })
+      .prefault({})
+      .meta({ description: 'Handling of the loss of a majority.' }),
     hibernate: flag(false, 'Stop all pods; disks and membership are kept.'),
-    paused: flag(false, 'The operator only watches.'),
+    paused: flag(false, 'Stop making changes; the operator only updates the status.'),
   })
   .meta({
-    description: 'What the cluster is to be.',
+    description: 'Desired state of the cluster.',
     'x-kubernetes-validations': [
       rule(
         "has(self.tls) || !has(oldSelf.tls) || oldSelf.tls.mode == 'Prefer'",
-        'members that require TLS would not hear those without: set tls.mode: Prefer, wait for the condition MembersUpToDate, then remove tls',
+        'members that require TLS cannot communicate with plaintext members: set tls.mode: ' +
+          'Prefer, wait for the condition MembersUpToDate, then remove tls',
       ),
     ],
   });
 
 export const conditionSchema = z.object({
-  type: z.string().max(64).meta({ description: 'Name of the condition.' }),
-  status: z.enum(['True', 'False', 'Unknown']).meta({ description: 'Whether it holds.' }),
-  observedGeneration: z.int().optional().meta({ description: 'Generation it was judged at.' }),
+  type: z.string().max(64).meta({ description: 'Type of the condition.' }),
+  status: z.enum(['True', 'False', 'Unknown']).meta({ description: 'Status of the condition.' }),
+  observedGeneration: z
+    .int()
+    .optional()
+    .meta({ description: 'Generation for which the condition was computed.' }),
   lastTransitionTime: z
     .string()
-    .meta({ description: 'When it last changed.', format: 'date-time' }),
-  reason: z.string().max(64).meta({ description: 'Why, in one word.' }),
-  message: z.string().max(4096).meta({ description: 'Why, and what to do.' }),
+    .meta({ description: 'Time of the last change of status.', format: 'date-time' }),
+  reason: z.string().max(64).meta({ description: 'Machine-readable reason for the status.' }),
+  message: z.string().max(4096).meta({ description: 'Human-readable cause and remedy.' }),
 });
 
 const memberSchema = z.object({
-  name: z.string().max(63).meta({ description: "The member's pod." }),
-  incarnation: z.string().max(64).optional().meta({ description: 'Identity of its disk.' }),
+  name: z.string().max(63).meta({ description: "Name of the member's pod." }),
+  incarnation: z
+    .string()
+    .max(64)
+    .optional()
+    .meta({ description: "Unique ID of the member's disk." }),
   role: z
     .enum(['Leader', 'Follower', 'Learner', 'None'])
-    .meta({ description: 'Its part in the group.' }),
+    .meta({ description: 'Raft role of the member.' }),
   state: z
     .enum([
       ...(['Participating', 'Lagging', 'Joining', 'Removed'] as const),
       ...(['DiskLost', 'DiskCorrupt', 'Unreachable'] as const),
     ])
-    .meta({ description: 'What the operator sees of it.' }),
-  votes: z.boolean().meta({ description: 'Whether it is a voter.' }),
-  version: z.string().max(128).optional().meta({ description: 'The version it runs.' }),
-  node: z.string().max(253).optional().meta({ description: 'The node it runs on.' }),
+    .meta({ description: 'Observed state of the member.' }),
+  votes: z.boolean().meta({ description: 'Whether the member is a voter.' }),
+  version: z.string().max(128).optional().meta({ description: 'Version that the member runs.' }),
+  node: z.string().max(253).optional().meta({ description: 'Node that the member runs on.' }),
 });
 
-/** What the operator sees. It is a cache: the disks are the truth. */
+/** Schema of `status`. The status is only a cache; the members' disks are the source of truth. */
 export const atomicClusterStatusSchema = z
   .object({
-    observedGeneration: z.int().optional().meta({ description: 'Generation last acted on.' }),
-    clusterID: z.string().max(64).optional().meta({ description: 'Kept on every disk.' }),
+    observedGeneration: z
+      .int()
+      .optional()
+      .meta({ description: 'Most recent generation that the operator has reconciled.' }),
+    clusterID: z
+      .string()
+      .max(64)
+      .optional()
+      .meta({ description: 'Unique ID of the cluster, stored on every disk.' }),
     lineage: z
       .object({
-        id: z.string().max(1024).meta({ description: 'History of the group.' }),
-        sequence: z.int().meta({ description: 'Grows by one at each reset_peers.' }),
+        id: z.string().max(1024).meta({ description: 'ID of the lineage.' }),
+        sequence: z.int().meta({ description: 'Incremented by each reset_peers.' }),
       })
       .optional()
-      .meta({ description: 'Which history the members belong to.' }),
-    replicas: z.int().optional().meta({ description: 'Pods that exist.' }),
-    readyReplicas: z.int().optional().meta({ description: 'Members that take part.' }),
-    updatedReplicas: z.int().optional().meta({ description: 'Pods of the current revision.' }),
-    voters: z.int().optional().meta({ description: 'Voters of the group.' }),
-    leader: z.string().max(63).optional().meta({ description: 'Pod of the leader.' }),
+      .meta({ description: 'The lineage that the members belong to.' }),
+    replicas: z.int().optional().meta({ description: 'Number of pods.' }),
+    readyReplicas: z.int().optional().meta({ description: 'Number of participating members.' }),
+    updatedReplicas: z
+      .int()
+      .optional()
+      .meta({ description: 'Number of pods at the current revision.' }),
+    voters: z.int().optional().meta({ description: 'Number of voters.' }),
+    leader: z.string().max(63).optional().meta({ description: "Name of the leader's pod." }),
     term: z.int().optional().meta({ description: "The leader's term." }),
-    quorum: z.int().optional().meta({ description: 'Voters that must agree.' }),
-    faultTolerance: z.int().optional().meta({ description: 'Voters that may fail now.' }),
-    configurationIndex: z.int().optional().meta({ description: 'Index of the membership.' }),
-    version: z.string().max(128).optional().meta({ description: 'Version that is asked for.' }),
-    selector: z.string().max(1024).optional().meta({ description: 'Selects the pods.' }),
-    endpoint: z.string().max(320).optional().meta({ description: 'Where clients connect.' }),
+    quorum: z.int().optional().meta({ description: 'Number of voters in a quorum.' }),
+    faultTolerance: z
+      .int()
+      .optional()
+      .meta({ description: 'Number of additional voter failures that the group can tolerate.' }),
+    configurationIndex: z
+      .int()
+      .optional()
+      .meta({ description: 'Log index of the current configuration.' }),
+    version: z.string().max(128).optional().meta({ description: 'Desired version.' }),
+    selector: z.string().max(1024).optional().meta({ description: 'Label selector of the pods.' }),
+    endpoint: z
+      .string()
+      .max(320)
+      .optional()
+      .meta({ description: 'Address that clients connect to.' }),
     watermark: z
       .object({
         term: z.int().meta({ description: 'Term.' }),
-        commitIndex: z.int().meta({ description: 'Everything up to here was committed.' }),
+        commitIndex: z.int().meta({ description: 'All entries up to this index were committed.' }),
         lineage: z
           .string()
           .max(1024)
           .optional()
-          .meta({ description: 'In this history; older operators did not note it.' }),
-        observedAt: z.string().meta({ description: 'When.', format: 'date-time' }),
+          .meta({ description: 'Lineage of the index; not recorded by older operators.' }),
+        observedAt: z
+          .string()
+          .meta({ description: 'Time of the observation.', format: 'date-time' }),
       })
       .optional()
-      .meta({ description: 'Bounds what a disaster may lose.' }),
+      .meta({
+        description: 'Last recorded commit position; bounds the data loss of a disaster recovery.',
+      }),
     lastGoodRevision: z
       .string()
       .max(253)
       .optional()
-      .meta({ description: 'Revision that all members last ran well.' }),
+      .meta({ description: 'Last revision at which all members were healthy.' }),
     failedTemplate: z
       .string()
       .max(64)
       .optional()
-      .meta({ description: 'Hash of the template that failed; not tried again.' }),
+      .meta({ description: 'Hash of the pod template whose rollout failed; it is not retried.' }),
     members: z
       .array(memberSchema)
       .max(32)
       .optional()
       .meta({
-        description: 'The members, by pod.',
+        description: 'Members, by pod name.',
         'x-kubernetes-list-type': 'map',
         'x-kubernetes-list-map-keys': ['name'],
       }),
     operation: z
       .object({
-        type: z.string().max(64).meta({ description: 'What is being done.' }),
-        message: z.string().max(1024).meta({ description: 'The step, and what it waits for.' }),
-        startedAt: z.string().meta({ description: 'Since when.', format: 'date-time' }),
+        type: z.string().max(64).meta({ description: 'Type of the operation.' }),
+        message: z
+          .string()
+          .max(1024)
+          .meta({ description: 'Current step and what it is waiting for.' }),
+        startedAt: z
+          .string()
+          .meta({ description: 'Start time of the operation.', format: 'date-time' }),
       })
       .optional()
-      .meta({ description: 'What is under way.' }),
+      .meta({ description: 'The operation in progress.' }),
     conditions: z
       .array(conditionSchema)
       .max(32)
       .optional()
       .meta({
-        description: 'Conditions by the API conventions.',
+        description: 'Standard Kubernetes conditions.',
         'x-kubernetes-list-type': 'map',
         'x-kubernetes-list-map-keys': ['type'],
       }),
   })
-  .meta({ description: 'What the operator sees.' });
+  .meta({ description: 'Observed state of the cluster.' });
 
 export type AtomicClusterSpec = z.output<typeof atomicClusterSpecSchema>;
 export type AtomicClusterStatus = z.output<typeof atomicClusterStatusSchema>;

@@ -1,211 +1,222 @@
 /**
- * Every condition of an AtomicCluster with every reason it can have, and what each means: the one
- * list behind status, events, metrics and the reference documentation.
+ * All conditions of an AtomicCluster with their reasons and meanings. This is the single source for
+ * the status, events, metrics and the reference documentation.
  */
 export const CONDITIONS = {
   Ready: {
-    meaning: 'A leader serves, and every member is there, takes part and runs what spec asks for.',
+    meaning: 'A leader is serving, and every member participates and matches the spec.',
     reasons: {
-      Running: 'Everything is as the spec asks.',
+      Running: 'The cluster matches the spec.',
       Creating: 'The group does not exist yet.',
       Scaling: 'Members are being added or removed.',
       Rolling: 'Members are being restarted with a new version or settings.',
       Replacing: 'A member that lost its disk is being replaced.',
-      MembersMissing: 'Some members do not take part.',
-      NoLeader: 'No member leads with a quorum behind it.',
-      QuorumLost: 'A majority of the members has been gone for longer than the grace period.',
-      Recovering: 'A lost majority is being replaced by what a person approved.',
-      Hibernated: 'The pods are off by spec.hibernate; disks and membership are kept.',
-      Paused: 'spec.paused stops the operator; what is seen may be out of date.',
-      Stalled: 'The operator cannot go on by itself; the condition Stalled says why.',
-      Unknown: 'The operator could not look.',
+      MembersMissing: 'Some members are not participating.',
+      NoLeader: 'No leader is confirmed by a quorum.',
+      QuorumLost:
+        'A majority of the members has been unavailable for longer than the grace period.',
+      Recovering: 'An approved recovery from the loss of a majority is in progress.',
+      Hibernated: 'spec.hibernate has stopped the pods; disks and membership are kept.',
+      Paused: 'spec.paused is set; the status may be out of date.',
+      Stalled: "The operator needs an administrator's intervention; see the Stalled condition.",
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   Available: {
     meaning: 'A leader has just been confirmed by a quorum: reads and writes are served.',
     reasons: {
-      Leader: 'A leader answered a linearizable read.',
-      NoLeader: 'No member leads with a quorum behind it.',
+      Leader: 'A leader served a linearizable read.',
+      NoLeader: 'No leader is confirmed by a quorum.',
       Creating: 'The group does not exist yet.',
-      Hibernated: 'The pods are off by spec.hibernate.',
-      Unknown: 'The operator could not look.',
+      Hibernated: 'spec.hibernate has stopped the pods.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   Degraded: {
-    meaning: 'Fewer members may fail now than the size of the group is meant for.',
+    meaning: 'The group tolerates fewer failures than its desired size should allow.',
     reasons: {
-      AllMembersParticipate: 'Every voter takes part.',
-      MembersMissing: 'Some voters do not take part.',
-      ToleranceZero: 'A group of one or two voters stands no failure.',
-      NoLeader: 'No member leads with a quorum behind it.',
+      AllMembersParticipate: 'Every voter is participating.',
+      MembersMissing: 'Some voters are not participating.',
+      ToleranceZero: 'A group of one or two voters tolerates no failure.',
+      NoLeader: 'No leader is confirmed by a quorum.',
       Creating: 'The group does not exist yet.',
-      Hibernated: 'The pods are off by spec.hibernate.',
-      Unknown: 'The operator could not look.',
+      Hibernated: 'spec.hibernate has stopped the pods.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   Reconciling: {
-    meaning: 'The operator is changing something, or waits for its effect (kstatus).',
+    meaning: 'The operator is making a change or waiting for it to take effect (kstatus).',
     reasons: {
-      Converged: 'Nothing is left to do.',
-      Operation: 'An operation is under way; status.operation says which.',
-      Waiting: 'An operation waits at a gate; the message says which and since when.',
-      Paused: 'spec.paused stops the operator.',
-      Stalled: 'The operator cannot go on by itself.',
+      Converged: 'The observed state matches the desired state.',
+      Operation: 'An operation is in progress; see status.operation.',
+      Waiting: 'An operation is waiting for a precondition; the message names it.',
+      Paused: 'spec.paused is set.',
+      Stalled: "The operator needs an administrator's intervention.",
     },
   },
   Stalled: {
-    meaning: 'The operator cannot go on by itself (kstatus).',
+    meaning: "The operator cannot continue without an administrator's intervention (kstatus).",
     reasons: {
-      Progressing: 'Nothing is in the way.',
-      SpecInvalid: 'The spec contradicts itself.',
-      ForeignDisks: 'Disks of another cluster were found under the names of this one.',
-      LineageInconsistent: 'Members belong to different clusters or histories.',
-      RolloutFailed: 'The first member with the new template did not take part in time.',
-      QuorumLost: 'A majority is gone for longer than the grace period; a person must decide.',
+      Progressing: 'Reconciliation is not blocked.',
+      SpecInvalid: 'The spec is inconsistent.',
+      ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
+      LineageInconsistent: 'Members belong to different clusters or lineages.',
+      RolloutFailed: 'The first member with the new template did not participate in time.',
+      QuorumLost:
+        'A majority has been unavailable for longer than the grace period; an administrator ' +
+        'must decide how to recover.',
       OperatorConflict: 'Another operator has claimed this cluster.',
-      ForeignObject: 'An object of a name that the cluster needs belongs to somebody else.',
-      Rejected: 'Kubernetes refused an object that the spec asks for.',
+      ForeignObject: 'An object with a name that the cluster needs has another owner.',
+      Rejected: 'Kubernetes rejected an object that the spec requires.',
     },
   },
   QuorumLost: {
-    meaning: 'A majority of the voters has been gone for longer than the grace period.',
+    meaning: 'A majority of the voters has been unavailable for longer than the grace period.',
     reasons: {
-      QuorumPresent: 'A quorum takes part.',
-      MajorityMissing: 'Too few voters take part; nothing destructive is done.',
-      WithinGracePeriod: 'No leader is known, but not for long enough to call it lost.',
-      Hibernated: 'The pods are off by spec.hibernate.',
+      QuorumPresent: 'A quorum is participating.',
+      MajorityMissing:
+        'Too few voters are participating; the operator takes no destructive action.',
+      WithinGracePeriod: 'No leader is known, but the grace period has not expired.',
+      Hibernated: 'spec.hibernate has stopped the pods.',
       Creating: 'The group does not exist yet.',
     },
   },
   RecoveryRequired: {
     meaning:
-      'A majority is gone for longer than the grace period: bring members back, or approve a recovery.',
+      'A majority has been unavailable for longer than the grace period: restore members or ' +
+      'approve a recovery.',
     reasons: {
-      NotNeeded: 'A quorum takes part, or is not known to be lost.',
-      MajorityLost: 'A majority is lost and no recovery is under way.',
-      Planning: 'An AtomicClusterRecovery looks at the disks; the message names it.',
-      Incomplete: 'There is no plan yet: a disk could not be read; the message says what to do.',
-      PlanReady: 'A plan waits for approval; the message names it.',
-      Running: 'An approved recovery is being carried out; the message names it and its state.',
-      ReadOnly: 'Only reads are served until a person says Reopen or RollBack.',
+      NotNeeded: 'A quorum is participating, or is not known to be lost.',
+      MajorityLost: 'A majority is lost and no recovery is in progress.',
+      Planning: 'An AtomicClusterRecovery is inspecting the disks; the message names it.',
+      Incomplete:
+        'There is no plan yet because a disk could not be read; the message gives the remedy.',
+      PlanReady: 'A plan is waiting for approval; the message names it.',
+      Running: 'An approved recovery is in progress; the message gives its name and state.',
+      ReadOnly: 'The group is read-only until an administrator chooses Reopen or RollBack.',
     },
   },
   LineageConsistent: {
-    meaning: 'All disks belong to one cluster and one history of it.',
+    meaning: 'All disks belong to the same cluster and lineage.',
     reasons: {
-      SingleLineage: 'All disks that were seen agree.',
-      MultipleLineages: 'Disks of different clusters or histories were seen.',
-      Unknown: 'No disk could be seen.',
+      SingleLineage: 'All observed disks agree.',
+      MultipleLineages: 'Disks of different clusters or lineages were observed.',
+      Unknown: 'No disk could be observed.',
     },
   },
   MembersUpToDate: {
-    meaning: 'All pods run what the spec asks for.',
+    meaning: 'All pods run the template that the spec defines.',
     reasons: {
       UpToDate: 'All pods run the current revision.',
       Outdated: 'Some pods run an older revision.',
-      RolledBack: 'The last revision failed; the one before it is in force.',
-      Unknown: 'The StatefulSet has not been looked at by its controller yet.',
+      RolledBack: 'The last revision failed; the previous revision is active.',
+      Unknown: 'The StatefulSet controller has not observed the StatefulSet yet.',
     },
   },
   StorageReady: {
-    meaning: 'Every member has its volume, of the size that the spec asks for.',
+    meaning: 'Every member has a volume of the desired size.',
     reasons: {
       Bound: 'All volumes are bound.',
       Pending: 'Some volumes are not bound yet.',
-      Growing: 'Volumes are being grown, or wait for it; the message says which and for what.',
+      Growing:
+        'Volumes are being expanded or are waiting for expansion; the message gives details.',
       ExpansionRejected:
-        'Kubernetes refuses to grow volumes: the storage class must allow it, the quota have room.',
-      Unknown: 'No volume could be seen.',
+        'Kubernetes rejected a volume expansion: the storage class must allow it and the ' +
+        'quota must suffice.',
+      Unknown: 'No volume could be observed.',
     },
   },
   SpreadDegraded: {
-    meaning: 'The loss of one node would lose the quorum.',
+    meaning: 'The failure of a single node would break the quorum.',
     reasons: {
-      Spread: 'No node holds enough voters to lose the quorum.',
-      OneNode: 'One node holds so many voters that its loss would lose the quorum.',
+      Spread: 'No node runs so many voters that its failure would break the quorum.',
+      OneNode: 'One node runs so many voters that its failure would break the quorum.',
     },
   },
   TLSReady: {
-    meaning: 'Members speak TLS, with the certificate that the Secret of spec.tls holds.',
+    meaning: 'Members use TLS with the certificate in the Secret that spec.tls names.',
     reasons: {
       CertificateActive:
-        'Every member shows the certificate; the message says until when it is valid.',
-      Disabled: 'The spec asks for none.',
-      SecretMissing: 'There is no such Secret; members that run without TLS go on so.',
+        'Every member presents the certificate; the message gives its expiry time.',
+      Disabled: 'spec.tls is not set.',
+      SecretMissing: 'The Secret does not exist; members that run without TLS continue to do so.',
       CertificateInvalid:
-        'The certificate cannot be used: the message says why. Members go on with what they have.',
-      Switching: 'Some members do not speak TLS yet, so the others accept both.',
-      Renewing: 'Some members still show another certificate than that of the Secret.',
-      Unknown: 'The operator has not looked yet.',
+        'The certificate cannot be used; the message gives the cause. Members keep their ' +
+        'current certificate.',
+      Switching: 'Some members do not use TLS yet, so the others accept both TLS and plaintext.',
+      Renewing: 'Some members still present a different certificate from the one in the Secret.',
+      Unknown: 'The operator has not checked the certificates yet.',
     },
   },
   Monitored: {
-    meaning: 'A ServiceMonitor tells Prometheus of the members.',
+    meaning: 'A ServiceMonitor configures Prometheus to scrape the members.',
     reasons: {
-      Created: 'The ServiceMonitor is as it should be.',
-      Disabled: 'The spec asks for none.',
-      CRDMissing: 'Kubernetes does not know the kind: the Prometheus operator is not installed.',
-      ForeignObject: 'A ServiceMonitor of this name belongs to somebody else.',
-      Rejected: 'Kubernetes refused the ServiceMonitor.',
-      Unknown: 'The operator has not looked yet.',
+      Created: 'The ServiceMonitor exists and is up to date.',
+      Disabled: 'The spec does not enable a ServiceMonitor.',
+      CRDMissing:
+        'The ServiceMonitor CRD does not exist: the Prometheus operator is not installed.',
+      ForeignObject: 'A ServiceMonitor with this name has another owner.',
+      Rejected: 'Kubernetes rejected the ServiceMonitor.',
+      Unknown: 'The operator has not checked the ServiceMonitor yet.',
     },
   },
   Paused: {
-    meaning: 'spec.paused stops the operator.',
+    meaning: 'spec.paused keeps the operator from making changes.',
     reasons: {
-      Paused: 'The operator only watches.',
-      Active: 'The operator works.',
+      Paused: 'The operator only updates the status.',
+      Active: 'The operator reconciles the cluster.',
     },
   },
   Hibernated: {
-    meaning: 'The pods are off; disks and membership are kept.',
+    meaning: 'The pods are stopped; disks and membership are kept.',
     reasons: {
-      Hibernated: 'All pods are gone.',
-      Hibernating: 'Pods are being stopped.',
-      Awake: 'The cluster runs.',
+      Hibernated: 'All pods have terminated.',
+      Hibernating: 'Pods are terminating.',
+      Awake: 'The cluster is running.',
     },
   },
 } as const satisfies Conditions;
 
-/** Every condition of an AtomicClusterRecovery, as `CONDITIONS` has those of an AtomicCluster. */
+/** All conditions of an AtomicClusterRecovery, in the same form as `CONDITIONS`. */
 export const RECOVERY_CONDITIONS = {
   Planned: {
-    meaning: 'There is a plan; status.plan holds it and what must be accepted for it.',
+    meaning: 'A plan exists; status.plan holds it and lists the risks that must be accepted.',
     reasons: {
-      PlanCreated: 'The plan is made of what was seen last.',
-      Inspecting: 'The disks are being looked at.',
+      PlanCreated: 'The plan is based on the latest observation.',
+      Inspecting: 'The operator is inspecting the disks.',
       Incomplete:
-        'A member that may hold more could not be read: bring it back or accept its loss.',
-      Stale: 'The facts have changed since; a new plan is made.',
-      NotNeeded: 'A majority takes part: there is nothing to recover.',
-      Rejected: 'No plan can be made of what spec asks for; the message says why.',
+        'A member that may hold newer data could not be read: restore it or accept its loss.',
+      Stale: 'The cluster has changed since the plan was created; the operator creates a new plan.',
+      NotNeeded: 'A majority is participating, so no recovery is needed.',
+      Rejected: 'No plan can satisfy the spec; the message gives the cause.',
     },
   },
   Approved: {
-    meaning: 'A person who may has approved exactly this plan, and all that it needs is accepted.',
+    meaning:
+      'An authorized administrator has approved this exact plan and accepted all of its risks.',
     reasons: {
       Approved: 'spec.approvedPlanHash is the hash of this plan.',
-      Waiting: 'Nobody has approved a plan.',
-      WrongHash: 'spec.approvedPlanHash is not the hash of this plan: make another recovery.',
-      Expired: 'The plan had expired when it was approved: make another recovery.',
-      FactsChanged: 'What the plan was made of has changed since: make another recovery.',
+      Waiting: 'No plan has been approved.',
+      WrongHash: 'spec.approvedPlanHash is not the hash of this plan: create another recovery.',
+      Expired: 'The plan had expired when it was approved: create another recovery.',
+      FactsChanged: 'The cluster has changed since the plan was created: create another recovery.',
       NotAccepted:
-        'acceptMissing or acceptUnfenced lacks a member that the plan names: make another recovery.',
-      ApprovalUnguarded:
-        'Nothing makes sure that only those approve who may: the guard policies are missing.',
+        'acceptMissing or acceptUnfenced lacks a member that the plan requires: create ' +
+        'another recovery.',
+      ApprovalUnguarded: 'Approval permissions are not enforced: the guard policies are missing.',
     },
   },
   Completed: {
-    meaning: 'The group serves in its new history and has its size again.',
+    meaning: 'The group is serving in its new lineage and is back at its desired size.',
     reasons: {
-      Completed: 'The group has its size again.',
-      Waiting: 'Nothing has been reset so far.',
-      Running: 'The plan is being carried out.',
-      ReadOnly: 'Only reads are served until a person says Reopen or RollBack.',
-      Rejoining: 'Reads and writes are served; the other members join anew.',
-      Aborted: 'Given up before anything was reset, or not needed any more.',
-      RolledBack: 'The old history is in force again.',
-      Failed: 'It stopped; the message says why and what to do.',
+      Completed: 'The group is back at its desired size.',
+      Waiting: 'No member has been reset yet.',
+      Running: 'The plan is being executed.',
+      ReadOnly: 'The group is read-only until an administrator chooses Reopen or RollBack.',
+      Rejoining: 'Reads and writes are served; the other members are rejoining as new members.',
+      Aborted: 'The recovery was canceled before any reset, or is no longer needed.',
+      RolledBack: 'The old lineage is active again.',
+      Failed: 'The recovery failed; the message gives the cause and the remedy.',
     },
   },
 } as const satisfies Conditions;
@@ -216,5 +227,5 @@ type Conditions = Readonly<
 
 export type ConditionType = keyof typeof CONDITIONS;
 
-/** The reasons that one condition may have. */
+/** The valid reasons of condition type `T`. */
 export type ReasonOf<T extends ConditionType> = keyof (typeof CONDITIONS)[T]['reasons'] & string;

@@ -1,7 +1,7 @@
 import type { AtomicClusterStatus } from './atomic-cluster.ts';
 import type { ConditionType } from './condition-reasons.ts';
 
-/** A condition as the status of an AtomicCluster has it; undefined: it was never judged. */
+/** Returns a condition from the status of an AtomicCluster, or undefined if it was never set. */
 export function conditionOf(
   status: Pick<AtomicClusterStatus, 'conditions'> | undefined,
   type: ConditionType,

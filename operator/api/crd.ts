@@ -13,21 +13,22 @@ import { strictSchema, structuralSchema } from './structural-schema.ts';
 
 const NAME_LENGTH_MAX = 40;
 
-/** `a-peer` is the name of a Service of cluster `a`, `a-0` that of its first member. */
+/** Suffixes of generated names: cluster `a` has a Service `a-peer` and a member `a-0`. */
 const TAKEN = '-(peer|leader|read|auth|[0-9]+)$';
 
-/** Kubernetes has a Service, or in each namespace a ServiceAccount, of these names. */
+/** Names of the built-in `default` ServiceAccount and `kubernetes` Service. */
 const RESERVED = ['default', 'kubernetes'];
 
 const clusterRules = [
   {
     rule: `!self.metadata.name.matches('${TAKEN}')`,
     message:
-      'a name that ends in -peer, -leader, -read, -auth or a number belongs to the objects of another cluster: choose another one',
+      'a name that ends in -peer, -leader, -read, -auth or a number can collide with the ' +
+      'objects of another cluster: choose another name',
   },
   {
     rule: `!(self.metadata.name in [${RESERVED.map((name) => `'${name}'`).join(', ')}])`,
-    message: `${RESERVED.join(' and ')} are names of objects of Kubernetes itself: choose another one`,
+    message: `${RESERVED.join(' and ')} are names of built-in Kubernetes objects: choose another name`,
   },
   {
     rule: `self.metadata.name.size() <= ${String(NAME_LENGTH_MAX)} && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')`,
@@ -35,7 +36,7 @@ const clusterRules = [
   },
 ];
 
-/** The CustomResourceDefinition of AtomicCluster, from the same source as its types. */
+/** Returns the CustomResourceDefinition of AtomicCluster, generated from its zod schemas. */
 export function atomicClusterDefinition(): object {
   return definitionOf({
     resource: ATOMIC_CLUSTER,
@@ -62,7 +63,7 @@ export function atomicClusterDefinition(): object {
   });
 }
 
-/** The CustomResourceDefinition of AtomicClusterRecovery. */
+/** Returns the CustomResourceDefinition of AtomicClusterRecovery. */
 export function atomicClusterRecoveryDefinition(): object {
   return definitionOf({
     resource: ATOMIC_CLUSTER_RECOVERY,
@@ -72,7 +73,7 @@ export function atomicClusterRecoveryDefinition(): object {
     schema: {
       type: 'object',
       description:
-        'The recovery of an AtomicCluster whose majority is lost: a plan, and a word on it.',
+        'The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.',
       required: ['spec'],
       properties: {
         ...OBJECT_FIELDS,
@@ -83,7 +84,7 @@ export function atomicClusterRecoveryDefinition(): object {
   });
 }
 
-/** The spec of an AtomicCluster alone, for the values of the chart: unknown fields are refused. */
+/** Returns the JSON Schema of an AtomicCluster spec for chart values. It rejects unknown fields. */
 export function specJsonSchema(): object {
   return strictSchema(atomicClusterSpecSchema);
 }

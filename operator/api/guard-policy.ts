@@ -6,13 +6,13 @@ import {
 } from './atomic-cluster-recovery.ts';
 import { ATOMIC_CLUSTER } from './atomic-cluster.ts';
 
-/** Name of the policy that guards approvals, and of its binding: one for all operators. */
+/** Name of the approval policy and of its binding. All operator installations share them. */
 export const APPROVALS_GUARD = 'atomicraft-recovery-approvals';
 
-/** Name of the role of those who may approve. */
+/** Name of the ClusterRole that permits approving recoveries. */
 export const APPROVER_ROLE = 'atomicraft-recovery-approver';
 
-/** A policy of the API server, and what puts it into force. */
+/** A ValidatingAdmissionPolicy and the binding that activates it. */
 export type Guard = { readonly policy: GuardObject; readonly binding: GuardObject };
 
 export type GuardObject = {
@@ -24,7 +24,7 @@ export type GuardObject = {
 
 const PART_OF = { 'app.kubernetes.io/part-of': 'atomicraft' };
 
-/** Fields of a spec by which a person approves, and what each holds where nobody has said anything. */
+/** The spec fields that express an approval, each with its default value as a CEL literal. */
 const APPROVING = {
   approvedPlanHash: "''",
   acceptUnfenced: '[]',
@@ -34,8 +34,9 @@ const APPROVING = {
 } as const;
 
 /**
- * Only who has the verb `approve` may say what a recovery is to do. The verb stands for a judgement:
- * writing an object alone, as the role edit lets many people and programs, must not lose data.
+ * Returns the policy that requires the `approve` verb to change the approval fields of a recovery.
+ * Write access alone, which the `edit` role gives to many users and programs, must not be enough to
+ * discard data.
  */
 export function approvalsGuard(): Guard {
   const { group, plural } = ATOMIC_CLUSTER_RECOVERY;
@@ -48,7 +49,7 @@ export function approvalsGuard(): Guard {
       resourceRules: [ruleOf(group, plural, ['CREATE', 'UPDATE'])],
     },
     variables: [
-      // To give up what has not begun loses nothing: whoever may write the object may do so.
+      // Aborting a recovery that has not started loses no data, so write access is sufficient.
       {
         name: 'abandons',
         expression: `${after('resolution')} == 'Abort' && ${before('resolution')} == 'None'`,
@@ -65,14 +66,17 @@ export function approvalsGuard(): Guard {
     validations: [
       {
         expression: `!variables.approves || authorizer.group('${group}').resource('${plural}').namespace(request.namespace).name(object.metadata.?name.orValue('')).check('${APPROVE_VERB}').allowed()`,
-        message: `${fields.join(', ')}: only who has the verb ${APPROVE_VERB} on ${plural} may say this; an administrator gives it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=${APPROVER_ROLE} --user=YOU`,
+        message:
+          `changing ${fields.join(', ')} requires the verb ${APPROVE_VERB} on ${plural}; an ` +
+          'administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE ' +
+          `--clusterrole=${APPROVER_ROLE} --user=YOU`,
         reason: 'Forbidden',
       },
     ],
   });
 }
 
-/** The role of those who may approve, for people: no operator has it. */
+/** Returns the ClusterRole for users who may approve recoveries. The operator does not have it. */
 export function approverRole(): object {
   const rule = (plural: string, verbs: readonly string[]): object => ({
     apiGroups: [ATOMIC_CLUSTER.group],
@@ -91,13 +95,16 @@ export function approverRole(): object {
   };
 }
 
-/** States in which disks are closed, or have gone over: the recovery knows the way on, and back. */
+/** States in which disks are closed or already reset. Only the recovery can finish or undo that. */
 const HALFWAY = ['SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'] satisfies RecoveryState[];
 
-/** Kubernetes deletes what belongs to a cluster or a namespace that goes away altogether. */
+/** Kubernetes controllers that delete the dependents of a deleted cluster or namespace. */
 const CLEANERS = ['system:kube-controller-manager', 'system:serviceaccount:kube-system:'];
 
-/** A recovery that is halfway is not deleted: its cluster would stay closed, or read-only. */
+/**
+ * Returns the policy that forbids deleting a recovery in progress, which would leave its cluster
+ * closed or read-only.
+ */
 export function halfwayGuard(): Guard {
   const { group, plural } = ATOMIC_CLUSTER_RECOVERY;
   const states = HALFWAY.map((state) => `'${state}'`).join(', ');
@@ -112,7 +119,8 @@ export function halfwayGuard(): Guard {
       {
         expression: `!(oldObject.?status.?state.orValue('') in [${states}])`,
         message:
-          'this recovery is halfway, and nobody else knows the way on or back: end it first with kubectl atomic recover reopen, rollback or abort',
+          'cannot delete a recovery that is in progress: finish it first with kubectl atomic ' +
+          'recover reopen, rollback or abort',
         reason: 'Forbidden',
       },
     ],
@@ -120,15 +128,15 @@ export function halfwayGuard(): Guard {
 }
 
 /**
- * Nobody but the operator changes how many pods a StatefulSet of ours has: a member that is merely
- * stopped still counts for the quorum. They let everything pass that they cannot judge, since they
- * see StatefulSets that are none of ours: what they prevent is a mistake that loses nothing.
+ * Returns the policies that let only the operator change the replica count of its StatefulSets,
+ * because a member that is merely stopped still counts towards the quorum. They fail open: they
+ * also see unrelated StatefulSets, and the mistake that they prevent loses no data.
  */
 export function replicasGuards({
   prefix,
   operator,
 }: {
-  /** What the names of the policies begin with. */
+  /** Prefix of the policy names. */
   readonly prefix: string;
   /** The user name of the operator. */
   readonly operator: string;
@@ -158,20 +166,20 @@ export function replicasGuards({
         ...EVERYWHERE,
         resourceRules: [ruleOf('apps', 'statefulsets/scale', ['UPDATE'])],
       },
-      // A scale has no labels of its own; its selector holds those of the pods.
+      // A Scale object has no labels; its selector contains the labels of the pods.
       matchConditions: [
         {
           name: 'is-ours',
           expression: `oldObject.?status.?selector.orValue('').contains('${LABELS.cluster}=')`,
         },
       ],
-      // A scale leaves out what is 0.
+      // A Scale object omits `replicas` when it is 0.
       validations: unchanged(0),
     }),
   ];
 }
 
-/** What the API server would fill in: what it has must be comparable to what is here. */
+/** The API server's defaults, written out so that a stored policy can be compared with this one. */
 const EVERYWHERE = { matchPolicy: 'Equivalent', namespaceSelector: {}, objectSelector: {} };
 
 function guardOf(name: string, spec: GuardObject['spec']): Guard {
@@ -198,12 +206,12 @@ function ruleOf(group: string, resource: string, operations: readonly string[]):
   };
 }
 
-/** What a request says in a field. */
+/** Returns a CEL expression for the value of a field in the request. */
 function after(field: keyof typeof APPROVING): string {
   return `object.spec.?${field}.orValue(${APPROVING[field]})`;
 }
 
-/** What was said there before. */
+/** Returns a CEL expression for the value of a field before the request. */
 function before(field: keyof typeof APPROVING): string {
   const nothing = APPROVING[field];
   return `(oldObject == null ? ${nothing} : oldObject.spec.?${field}.orValue(${nothing}))`;

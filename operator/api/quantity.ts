@@ -14,10 +14,10 @@ const FACTORS: Readonly<Record<string, number>> = {
   Ei: 2 ** 60,
 };
 
-/** What a size in a spec looks like, as Kubernetes writes whole quantities. */
+/** Syntax of a size in a spec: a Kubernetes quantity with a whole number. */
 export const QUANTITY_PATTERN = '^[1-9][0-9]{0,14}(k|M|G|T|Ki|Mi|Gi|Ti)?$';
 
-/** Bytes of a quantity. @throws RangeError when it is none. */
+/** Converts a quantity to bytes. @throws RangeError if the syntax is invalid. */
 export function quantityBytes(text: string): number {
   const [, amount, suffix = ''] = /^(\d+(?:\.\d+)?)([kMGTPE]|[KMGTPE]i)?$/.exec(text) ?? [];
   const factor = FACTORS[suffix];
@@ -27,12 +27,12 @@ export function quantityBytes(text: string): number {
   return Number(amount) * factor;
 }
 
-/** As quantityBytes; undefined for what is missing or has a form that sizes never have. */
+/** Like `quantityBytes`, but returns undefined for a missing or unparsable quantity. */
 export function bytesOf(text: string | undefined): number | undefined {
   try {
     return text === undefined ? undefined : quantityBytes(text);
   } catch {
-    // Whoever does not know a size leaves it alone.
+    // Callers leave a volume of unknown size unchanged.
     return undefined;
   }
 }

@@ -2,12 +2,14 @@ import { z } from 'zod';
 
 type Schema = Readonly<Record<string, unknown>>;
 
-/** What a person writes, as the API server takes it (a structural schema), and what is beside it. */
+/**
+ * Converts the input type of a zod schema to a Kubernetes structural schema, with `more` merged in.
+ */
 export function structuralSchema(schema: z.ZodType, more: Schema = {}): Schema {
   return withWholeDefaults(adapted({ ...jsonSchema(schema, 'openapi-3.0'), ...more }) as Schema);
 }
 
-/** What a person writes, as a schema that knows nothing of Kubernetes and refuses unknown fields. */
+/** Converts the input type of a zod schema to a plain JSON Schema that rejects unknown fields. */
 export function strictSchema(schema: z.ZodType): Schema {
   return strict(adapted(jsonSchema(schema, 'draft-2020-12'))) as Schema;
 }
@@ -36,9 +38,10 @@ function adapted(value: unknown): unknown {
 
 function isWanted(key: string, field: unknown): boolean {
   if (key === '$schema' || key === 'propertyNames') return false;
-  // Without it unknown fields are pruned, or kept where a flag beside it says so.
+  // Without this keyword the API server prunes unknown fields, unless
+  // `x-kubernetes-preserve-unknown-fields` is set.
   if (key === 'additionalProperties') return !isEmptyOrFalse(field);
-  // What any whole number satisfies.
+  // Omit the safe-integer bounds that zod adds to every integer.
   const bound = key === 'minimum' || key === 'maximum';
   return !(bound && Math.abs(Number(field)) === Number.MAX_SAFE_INTEGER);
 }
@@ -48,7 +51,10 @@ function isEmptyOrFalse(schema: unknown): boolean {
   return Object.keys(schema).length === 0;
 }
 
-/** The API server checks the default of an object before it fills in the defaults of its fields. */
+/**
+ * Expands the default of each object to include the defaults of its fields, because the API server
+ * validates an object's default before it applies those.
+ */
 function withWholeDefaults(schema: Schema): Schema {
   const properties = schema['properties'] as Readonly<Record<string, Schema>> | undefined;
   if (properties === undefined) return schema;

@@ -13,10 +13,10 @@ import {
 const REQUEST_TIMEOUT_MS = 30_000;
 const LIST_PAGE_OBJECTS = 500;
 const MILLISECONDS = 1_000;
-/** Each watch holds one for as long as it lasts. */
+/** Maximum number of connections. Each open watch holds one. */
 const CONNECTIONS_MAX = 64;
 
-/** One request as it goes out; `query` values that are undefined are left out. */
+/** An HTTP request to the API server. Undefined `query` values are omitted. */
 export type ApiRequest = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
@@ -34,11 +34,11 @@ export type ListOptions = {
   readonly labelSelector?: string | undefined;
 };
 
-/** What the controllers ask of the API server; the tests have one in memory. */
+/** The API server operations that controllers use. Tests have an in-memory implementation. */
 export type KubernetesApi = {
-  /** Undefined when there is no such object. */
+  /** Returns the object, or undefined if it does not exist. */
   get<T extends KubernetesObject>(type: ResourceType, key: ObjectKey): Promise<T | undefined>;
-  /** All objects, asked for page by page. */
+  /** Returns all matching objects, fetched page by page. */
   list<T extends KubernetesObject>(
     type: ResourceType,
     options?: ListOptions,
@@ -54,7 +54,7 @@ export type KubernetesApi = {
       readonly dryRun?: boolean;
     },
   ): Promise<T>;
-  /** A JSON merge patch of an object, or of a subresource of it such as `status`. */
+  /** Applies a JSON merge patch to an object or to a subresource such as `status`. */
   patch<T extends KubernetesObject>(
     type: ResourceType,
     key: ObjectKey,
@@ -64,7 +64,7 @@ export type KubernetesApi = {
       readonly fieldManager?: string;
     },
   ): Promise<T>;
-  /** Succeeds too when the object is gone. Preconditions that do not hold are a conflict. */
+  /** Deletes an object; succeeds if it is already gone. A failed precondition is a conflict. */
   delete(
     type: ResourceType,
     key: ObjectKey,
@@ -73,15 +73,15 @@ export type KubernetesApi = {
       readonly propagationPolicy?: 'Orphan' | 'Background' | 'Foreground';
     },
   ): Promise<void>;
-  /** Asks for the eviction of a pod; 429 means that a disruption budget forbids it now. */
+  /** Evicts a pod. Status 429 means that a disruption budget currently forbids the eviction. */
   evict(
     pod: ObjectKey,
     options: { readonly uid: string; readonly dryRun?: boolean },
   ): Promise<void>;
   /**
-   * Lines of a watch as they come; ends when the server ends it or `signal` fires.
+   * Yields watch events until the server closes the watch or `signal` is aborted.
    *
-   * @throws ApiError when it cannot be opened or breaks.
+   * @throws ApiError if the watch cannot be opened or is interrupted.
    */
   watch(
     type: ResourceType,
@@ -98,17 +98,17 @@ export type WatchEvent = {
   readonly object: KubernetesObject & { readonly code?: number; readonly reason?: string };
 };
 
-/** Called after every request, for metrics: the HTTP status, 0 when there was no answer. */
+/** Called after every request with its HTTP status, or 0 if there was no response. For metrics. */
 export type RequestObserver = (request: ApiRequest, code: number) => void;
 
 /**
- * The API server over HTTPS, objects as the JSON that it sends. Typed clients drop fields that are
- * newer than they are, which must not happen to objects that are written back.
+ * An API server client that passes objects through as raw JSON. Typed clients drop fields that they
+ * do not know, which would lose data when an object is written back.
  */
 export class ApiClient implements KubernetesApi {
   readonly #config: KubeConfig;
   readonly #observe: RequestObserver;
-  /** One that keeps connections for each that the configuration makes. */
+  /** A keep-alive agent for each agent that the kubeconfig creates. */
   readonly #agents = new WeakMap<object, Agent>();
 
   constructor(config: KubeConfig, observe: RequestObserver = () => undefined) {
@@ -146,7 +146,7 @@ export class ApiClient implements KubernetesApi {
         path: pathOf(type, namespace),
         query: { labelSelector, limit: String(LIST_PAGE_OBJECTS), continue: next },
       });
-      // The server leaves out what all items have in common.
+      // The API server omits `apiVersion` and `kind` from list items.
       items.push(...page.items.map((item) => ({ ...typed, ...item })));
       next = page.metadata.continue;
       if (next === undefined || next === '') {
@@ -256,7 +256,7 @@ export class ApiClient implements KubernetesApi {
     yield* linesOf(response);
   }
 
-  /** One request and its JSON answer. @throws ApiError for anything but success. */
+  /** Sends a request and returns its JSON response. @throws ApiError on any failure. */
   async request<T>(request: ApiRequest, timeoutMs = REQUEST_TIMEOUT_MS): Promise<T> {
     const signal = AbortSignal.timeout(timeoutMs);
     const text = await textOf(await this.#send(request, signal));
@@ -264,11 +264,11 @@ export class ApiClient implements KubernetesApi {
       return JSON.parse(text) as T;
     } catch (cause) {
       const where = `${request.method} ${request.path}`;
-      throw new ApiError(`${where}: the answer is not JSON`, { code: 0, cause });
+      throw new ApiError(`${where}: the response is not JSON`, { code: 0, cause });
     }
   }
 
-  /** Resolves with a successful response, whose body is still to be read. */
+  /** Resolves with a successful response whose body has not been read yet. */
   async #send(request: ApiRequest, signal: AbortSignal): Promise<IncomingMessage> {
     const cluster = this.#config.getCurrentCluster();
     if (cluster === null) {
@@ -288,19 +288,19 @@ export class ApiClient implements KubernetesApi {
     throw errorOf(response, request, await textOf(response));
   }
 
-  /** What the configuration says of certificates and tokens; it may run a program to get them. */
+  /** Returns the certificates and tokens from the kubeconfig, which may run a credential plugin. */
   async #credentials(): Promise<RequestOptions> {
     const options: RequestOptions = {};
     try {
       await this.#config.applyToHTTPSOptions(options);
     } catch (cause) {
       const why = cause instanceof Error ? cause.message : String(cause);
-      throw new ApiError(`the kubeconfig gives no credentials: ${why}`, { code: 0, cause });
+      throw new ApiError(`cannot get credentials from the kubeconfig: ${why}`, { code: 0, cause });
     }
     return options;
   }
 
-  /** The configuration's agent makes a connection for each request, which costs milliseconds. */
+  /** Returns a keep-alive agent. The kubeconfig's own agent connects per request, which is slow. */
   #keepingAgent(given: RequestOptions['agent']): RequestOptions['agent'] {
     if (!(given instanceof Agent) || given.constructor !== Agent) return given;
     const known = this.#agents.get(given);
@@ -338,12 +338,12 @@ async function textOf(response: IncomingMessage): Promise<string> {
   try {
     for await (const part of response) parts.push(part as Buffer);
   } catch (cause) {
-    throw new ApiError('the API server broke off its answer', { code: 0, cause });
+    throw new ApiError("the API server's response was interrupted", { code: 0, cause });
   }
   return Buffer.concat(parts).toString('utf8');
 }
 
-/** The JSON values of a stream with one on each line. */
+/** Parses a stream of newline-delimited JSON. */
 async function* linesOf(response: IncomingMessage): AsyncIterable<WatchEvent> {
   response.setEncoding('utf8');
   let rest = '';
@@ -354,7 +354,7 @@ async function* linesOf(response: IncomingMessage): AsyncIterable<WatchEvent> {
       yield* lines.filter((line) => line !== '').map((line) => JSON.parse(line) as WatchEvent);
     }
   } catch (cause) {
-    throw new ApiError('the watch broke off', { code: 0, cause });
+    throw new ApiError('the watch was interrupted', { code: 0, cause });
   } finally {
     response.destroy();
   }
@@ -370,7 +370,7 @@ function errorOf(response: IncomingMessage, request: ApiRequest, text: string): 
   });
 }
 
-/** The API server answers with a Status object; proxies in front of it with anything. */
+/** Parses an error body. The API server sends a Status object, but a proxy may send any text. */
 function statusOf(text: string): { readonly message: string; readonly reason: string } {
   try {
     const status = JSON.parse(text) as { readonly message?: string; readonly reason?: string };

@@ -1,11 +1,11 @@
-/** A request that the API server refused, or that did not reach it (`code` 0). */
+/** A request that the API server rejected, or that got no response (`code` 0). */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
-  /** HTTP status; 0 when there was no answer. */
+  /** HTTP status; 0 if there was no response. */
   readonly code: number;
   /** The API's machine-readable reason, such as `Conflict`; empty when there is none. */
   readonly reason: string;
-  /** How long the server asks to wait before the next attempt. */
+  /** Delay before the next attempt, from the Retry-After header. */
   readonly retryAfterMs: number | undefined;
 
   constructor(
@@ -23,12 +23,12 @@ export class ApiError extends Error {
     this.retryAfterMs = details.retryAfterMs;
   }
 
-  /** The object changed or exists already: look again, then decide again. */
+  /** True if the object has changed or already exists. The caller should observe it again. */
   get isConflict(): boolean {
     return this.code === 409;
   }
 
-  /** The resource version is too old for the server: list again. */
+  /** True if the resource version has expired. The caller should list again. */
   get isGone(): boolean {
     return this.code === 410 || this.reason === 'Expired';
   }

@@ -1,14 +1,14 @@
-/** Time and timers as the controllers see them; tests have their own. */
+/** Time and timers for controllers. Tests substitute a manual clock. */
 export type Clock = {
-  /** Milliseconds of a clock that only goes forward; the origin means nothing. */
+  /** Returns monotonic milliseconds since an arbitrary origin. */
   now(): number;
   /** Runs `callback` once after `delayMs`; the returned function cancels it. */
   after(delayMs: number, callback: () => void): () => void;
-  /** The time of day: for what people read, never for decisions. */
+  /** Returns the wall-clock time. For display only; it can jump. */
   wallTime(): Date;
 };
 
-/** The process's clocks. Timers keep the process alive: whoever waits for one is at work. */
+/** The real clock. Its pending timers keep the process alive. */
 export const systemClock: Clock = {
   now: () => performance.now(),
   after(delayMs, callback) {
@@ -20,7 +20,7 @@ export const systemClock: Clock = {
   wallTime: () => new Date(),
 };
 
-/** Resolves after `delayMs`, or as soon as `signal` fires. */
+/** Resolves after `delayMs`, or as soon as `signal` is aborted. */
 export function delay(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted || delayMs <= 0) return Promise.resolve();
   return new Promise((resolve) => {

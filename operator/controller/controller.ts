@@ -6,17 +6,17 @@ const WORKERS = 1;
 const RECONCILE_TIMEOUT_MS = 60_000;
 
 export type ReconcileContext = {
-  /** Fires at the deadline of this run and when leadership is lost: write nothing after it. */
+  /** Aborted at the reconciliation's deadline or on loss of leadership. Do not write afterwards. */
   readonly signal: AbortSignal;
   /** Adds the object and the reconcile id to every line. */
   readonly logger: Logger;
   readonly reconcileId: string;
 };
 
-/** `requeueAfterMs`: look at the object again then, whether or not it changes. */
+/** `requeueAfterMs` schedules another reconciliation even if the object does not change. */
 export type ReconcileResult = { readonly requeueAfterMs?: number };
 
-/** Brings one object nearer to what it should be. A throw means: try again, later and later. */
+/** Moves one object towards its desired state. If it throws, it is retried with backoff. */
 export type Reconcile = (key: string, context: ReconcileContext) => Promise<ReconcileResult>;
 
 export type ReconcileOutcome = 'success' | 'requeue_after' | 'error' | 'timeout';
@@ -30,18 +30,18 @@ export type ControllerOptions = {
   readonly name: string;
   readonly queue: WorkQueue;
   readonly reconcile: Reconcile;
-  /** How many keys are in work at once. Default 1. */
+  /** Number of keys reconciled concurrently. Default 1. */
   readonly workers?: number;
-  /** After this long the signal of a reconcile fires. Default 60,000. */
+  /** Time after which a reconciliation's signal is aborted. Default 60,000. */
   readonly reconcileTimeoutMs?: number;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Makes ids that tell one run from another in the log. */
+  /** Generates the ID that identifies a reconciliation in the log. */
   readonly newReconcileId: () => string;
   readonly metrics?: ReconcileMetrics;
 };
 
-/** Takes keys from a queue and reconciles them, each by one worker at a time. */
+/** Reconciles the keys from a queue. No key is processed by two workers at once. */
 export class Controller {
   readonly name: string;
   readonly #options: ControllerOptions;
@@ -54,10 +54,10 @@ export class Controller {
   }
 
   /**
-   * Works until one of two signals fires, and ends when nothing is in work any more.
+   * Runs until either signal is aborted, and resolves when all reconciliations have finished.
    *
-   * @param stop takes no further key and lets what is in work finish.
-   * @param lost the same, and aborts what is in work: another may be at it already.
+   * @param stop stops taking keys and lets running reconciliations finish.
+   * @param lost also aborts running reconciliations, because another leader may have taken over.
    */
   async run(stop: AbortSignal, lost: AbortSignal = new AbortController().signal): Promise<void> {
     const ending = AbortSignal.any([stop, lost]);
@@ -108,7 +108,7 @@ export class Controller {
       outcome = deadline.signal.aborted ? 'timeout' : 'error';
       this.#queue.addRateLimited(key);
       const failures = this.#queue.failures(key);
-      logger.error('reconcile failed, trying again', { error: describe(error), failures });
+      logger.error('reconcile failed, retrying', { error: describe(error), failures });
     } finally {
       deadline.cancel();
       metrics?.finished(outcome, (clock.now() - startedAt) / 1000);
@@ -119,7 +119,7 @@ export class Controller {
     const { clock, reconcileTimeoutMs = RECONCILE_TIMEOUT_MS } = this.#options;
     const controller = new AbortController();
     const cancel = clock.after(reconcileTimeoutMs, () => {
-      logger.warn('reconcile takes too long, aborting it', { reconcileTimeoutMs });
+      logger.warn('reconcile timed out, aborting it', { reconcileTimeoutMs });
       controller.abort(new Error(`reconcile took longer than ${reconcileTimeoutMs} ms`));
     });
     return { signal: controller.signal, cancel };

@@ -5,18 +5,18 @@ import { keyText, type KubernetesObject, type ResourceType } from './kubernetes-
 import { microTime } from './kubernetes-time.ts';
 import type { Logger } from './logger.ts';
 
-/** The API's limits. */
+/** Limits of the Events API. */
 const NOTE_BYTES_MAX = 1024;
 const INSTANCE_LENGTH_MAX = 128;
 const NAME_LENGTH_MAX = 253;
 const SERIES_MS = 10 * 60_000;
 const BURST = 25;
 const REFILL_MS = 5 * 60_000;
-/** Events not yet sent; further ones are dropped and counted. */
+/** Maximum number of unsent events. Further events are dropped and counted. */
 const PENDING_MAX = 1_000;
-/** Series and buckets remembered; the oldest are forgotten, which costs a repeated event at most. */
+/** Maximum number of cached series or buckets. Evicting the oldest at worst duplicates an event. */
 const REMEMBERED_MAX = 4_096;
-/** Where events about objects without a namespace live. */
+/** Namespace for events about cluster-scoped objects. */
 const DEFAULT_NAMESPACE = 'default';
 
 export const EVENTS: ResourceType = {
@@ -48,14 +48,14 @@ type ObjectReference = {
 };
 
 export type RecordedEvent = {
-  /** The object it is about, with `apiVersion` and `kind`. */
+  /** The object that the event is about, with `apiVersion` and `kind`. */
   readonly regarding: KubernetesObject;
   readonly type: 'Normal' | 'Warning';
-  /** Why, for machines: `QuorumLost`. */
+  /** Machine-readable reason, such as `QuorumLost`. */
   readonly reason: string;
-  /** What was done or tried, for machines: `Scale`. */
+  /** Machine-readable action that was taken or attempted, such as `Scale`. */
   readonly action: string;
-  /** For people; cut to 1 kB. */
+  /** Human-readable message; truncated to 1 kB. */
   readonly note: string;
 };
 
@@ -65,15 +65,15 @@ export type EventRecorderOptions = {
   readonly api: Pick<KubernetesApi, 'create' | 'patch'>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Such as `example.com/operator`. */
+  /** Name of the controller, such as `example.com/operator`. */
   readonly reportingController: string;
   /** The pod's name. */
   readonly reportingInstance: string;
-  /** Makes the part of a name that tells events about one object apart. */
+  /** Generates the suffix that makes the names of one object's events unique. */
   readonly newSuffix: () => string;
-  /** Events about one object that may come at once. Default 25. */
+  /** Maximum burst of events per object. Default 25. */
   readonly burst?: number;
-  /** Pause after which an object may have one more. Default 5 minutes. */
+  /** Interval at which an object's budget grows by one event. Default 5 minutes. */
   readonly refillMs?: number;
   readonly metrics?: EventMetrics;
 };
@@ -82,9 +82,9 @@ type Series = { name: string; count: number; lastAt: number };
 type Bucket = { tokens: number; at: number };
 
 /**
- * Tells people what happened, as events.k8s.io/v1 Events. The same about the same object within
- * ten minutes raises the count of the first. Sent in the background, one after another: an event
- * that cannot be sent is logged and counted, never thrown.
+ * Records events.k8s.io/v1 Events. An identical event for the same object within ten minutes
+ * increments the count of the first. Events are sent sequentially in the background; a failure is
+ * logged and counted, never thrown.
  */
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
@@ -111,7 +111,7 @@ export class EventRecorder {
     this.#sending = this.#sending.then(() => this.#send(event, series, time));
   }
 
-  /** Resolves when all events so far were sent or failed. */
+  /** Resolves when all events recorded so far have been sent or have failed. */
   flush(): Promise<void> {
     return this.#sending;
   }
@@ -126,7 +126,7 @@ export class EventRecorder {
     return series;
   }
 
-  /** A token bucket for each object. */
+  /** Takes a token from the object's bucket. Returns false if the bucket is empty. */
   #mayTell({ metadata }: KubernetesObject): boolean {
     const { clock, burst = BURST, refillMs = REFILL_MS } = this.#options;
     const now = clock.now();
@@ -135,7 +135,7 @@ export class EventRecorder {
     const refilled = Math.floor((now - bucket.at) / refillMs);
     const tokens = Math.min(burst, bucket.tokens + refilled);
     const isAllowed = tokens > 0;
-    // Parts of a refill that is under way are kept.
+    // Keep the progress towards the next token.
     const at = tokens === burst ? now : bucket.at + refilled * refillMs;
     remember(this.#buckets, key, { tokens: isAllowed ? tokens - 1 : 0, at });
     return isAllowed;
@@ -152,13 +152,13 @@ export class EventRecorder {
       this.#options.metrics?.failed();
       const { regarding, reason } = event;
       const fields = { object: keyText(regarding.metadata), reason, error: String(error) };
-      this.#options.logger.warn('an event could not be recorded', fields);
+      this.#options.logger.warn('cannot record an event', fields);
     } finally {
       this.#pending--;
     }
   }
 
-  /** False when the first event of the series is gone from the server. */
+  /** Updates the count of a series. Returns false if its first event no longer exists. */
   async #continue({ regarding }: RecordedEvent, series: Series, time: string): Promise<boolean> {
     const body = { series: { count: series.count, lastObservedTime: time } };
     const key = { namespace: namespaceOf(regarding), name: series.name };
@@ -204,13 +204,13 @@ function nameOf({ metadata }: KubernetesObject, suffix: string): string {
   return `${metadata.name.slice(0, NAME_LENGTH_MAX - suffix.length - 1)}.${suffix}`;
 }
 
-/** At most `bytesMax` bytes of UTF-8, no character cut in two. */
+/** Truncates text to at most `bytesMax` bytes of UTF-8, at a character boundary. */
 function cut(text: string, bytesMax: number): string {
   const bytes = new TextEncoder().encodeInto(text, new Uint8Array(bytesMax));
   return text.slice(0, bytes.read);
 }
 
-/** Sets an entry as the newest and forgets the oldest beyond the bound. */
+/** Inserts an entry as the newest and evicts the oldest if the map exceeds its limit. */
 function remember<V>(map: Map<string, V>, key: string, value: V): void {
   map.delete(key);
   map.set(key, value);

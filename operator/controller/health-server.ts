@@ -6,16 +6,16 @@ const TIMEOUT_MS = 10_000;
 const CONNECTIONS_MAX = 100;
 const TEXT = 'text/plain; charset=utf-8';
 
-/** Something that can be unwell; a Reflector or a Manager. */
+/** A component that reports its health, such as a Reflector or a Manager. */
 export type HealthCheck = {
-  /** What is wrong, undefined when nothing is. */
+  /** Returns a description of the problem, or undefined if the component is healthy. */
   problem(): string | undefined;
 };
 
 export type HealthServerOptions = {
-  /** When one of these has a problem, the process should be restarted. */
+  /** Liveness checks. If one fails, the process should be restarted. */
   readonly live: readonly HealthCheck[];
-  /** When one of these has a problem, the process cannot work yet. */
+  /** Readiness checks. If one fails, the process is not ready yet. */
   readonly ready: readonly HealthCheck[];
   readonly metrics: () => Promise<{ readonly contentType: string; readonly body: string }>;
   readonly logger: Logger;
@@ -38,7 +38,7 @@ export class HealthServer {
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
-  /** Returns the port, which is a free one for 0. @throws what the system says. */
+  /** Listens and returns the bound port; 0 picks a free one. @throws the system's listen error. */
   async listen(port: number, address?: string): Promise<number> {
     this.#server.listen(port, address);
     await once(this.#server, 'listening');
@@ -49,7 +49,7 @@ export class HealthServer {
     return typeof bound === 'object' && bound !== null ? bound.port : port;
   }
 
-  /** Stops at once. */
+  /** Closes the server and all its connections immediately. */
   async close(): Promise<void> {
     if (!this.#server.listening) return;
     const closed = once(this.#server, 'close');

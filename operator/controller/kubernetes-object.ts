@@ -1,4 +1,4 @@
-/** What every Kubernetes object carries; all else is read field by field, as the server sent it. */
+/** The fields common to all Kubernetes objects. Other fields are kept as the server sent them. */
 export type KubernetesObject = {
   readonly apiVersion?: string;
   readonly kind?: string;
@@ -28,7 +28,7 @@ export type OwnerReference = {
   readonly blockOwnerDeletion?: boolean;
 };
 
-/** Where objects of one kind live in the API. */
+/** Identifies a kind of resource in the API. */
 export type ResourceType = {
   /** Empty for the core group. */
   readonly group: string;
@@ -37,10 +37,10 @@ export type ResourceType = {
   readonly kind: string;
 };
 
-/** Names one object; cluster-wide kinds have no namespace. */
+/** Identifies one object. Cluster-scoped objects have no namespace. */
 export type ObjectKey = { readonly namespace?: string; readonly name: string };
 
-/** `namespace/name`, as queues and logs call an object. */
+/** Returns `namespace/name`, the key of an object in queues and logs. */
 export function keyText({ namespace, name }: ObjectKey): string {
   return namespace === undefined ? name : `${namespace}/${name}`;
 }
@@ -49,7 +49,7 @@ export function apiVersionOf({ group, version }: ResourceType): string {
   return group === '' ? version : `${group}/${version}`;
 }
 
-/** The path of a kind, of all namespaces or of one, or of one object of it. */
+/** Returns the URL path of a collection, in one or all namespaces, or of a single object. */
 export function pathOf(type: ResourceType, namespace?: string, name?: string): string {
   const base = type.group === '' ? `/api/${type.version}` : `/apis/${apiVersionOf(type)}`;
   const inNamespace = namespace === undefined ? '' : `/namespaces/${encodeURIComponent(namespace)}`;

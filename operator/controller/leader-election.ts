@@ -13,7 +13,7 @@ import type { Logger } from './logger.ts';
 const LEASE_DURATION_MS = 15_000;
 const RENEW_DEADLINE_MS = 10_000;
 const RETRY_PERIOD_MS = 2_000;
-/** Candidates wait up to this much longer, so that they do not all come at once. */
+/** Candidates add up to this multiple of the retry period, so that they do not retry together. */
 const RETRY_JITTER = 1.2;
 
 export const LEASES: ResourceType = {
@@ -33,7 +33,7 @@ export type Lease = KubernetesObject & {
   };
 };
 
-/** Another may lead by now: whoever worked under the Lease must stop at once. */
+/** Another process may be the leader now, so all work under the Lease must stop immediately. */
 export class LeadershipLost extends Error {
   override readonly name = 'LeadershipLost';
 }
@@ -41,16 +41,18 @@ export class LeadershipLost extends Error {
 export type LeaderElectionOptions = {
   readonly api: Pick<KubernetesApi, 'get' | 'create' | 'patch'>;
   readonly lease: ObjectKey;
-  /** Unlike that of any other process that ever was: the pod's name and something random. */
+  /** Unique ID of this process, never reused: the pod name and a random suffix. */
   readonly identity: string;
-  /** How long others wait for a holder that shows no life. Default 15,000. */
+  /** How long candidates wait for a holder that does not renew. Default 15,000. */
   readonly leaseDurationMs?: number;
-  /** How long the holder goes on without a renewal; below the duration. Default 10,000. */
+  /**
+   * How long the holder keeps leading without a renewal; less than the duration. Default 10,000.
+   */
   readonly renewDeadlineMs?: number;
-  /** Pause between attempts. Default 2,000. */
+  /** Delay between attempts. Default 2,000. */
   readonly retryPeriodMs?: number;
   readonly clock: Clock;
-  /** A number from 0 to below 1. */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics?: { leading(isLeading: boolean): void };
@@ -62,11 +64,11 @@ type Attempt =
   | { readonly type: 'failed' };
 
 /**
- * Lets one of several processes work, by a Lease. It saves double work; it cannot exclude that two
- * are at work for a moment, so what must not happen twice needs a fence of its own.
+ * Elects one of several processes by a Lease. This avoids duplicate work but cannot rule out two
+ * leaders for a moment, so operations that must not run twice need their own fencing.
  *
- * Whether a holder is alive is judged by this process's monotonic clock alone: its Lease must have
- * changed within the Lease's duration. The times written in it are for people.
+ * Expiry is measured only by this process's monotonic clock: a holder is alive if its Lease changed
+ * within the lease duration. The timestamps in the Lease are informational.
  */
 export class LeaderElection {
   readonly #options: LeaderElectionOptions;
@@ -75,7 +77,7 @@ export class LeaderElection {
   readonly #leaseDurationMs: number;
   readonly #renewDeadlineMs: number;
   readonly #retryPeriodMs: number;
-  /** The last state of the Lease that differed from the one before, and when it was seen. */
+  /** The last observed content of the Lease, and when it was first observed. */
   #observed = { record: '', at: 0 };
 
   /** @throws RangeError unless retry period < renew deadline < lease duration. */
@@ -97,12 +99,11 @@ export class LeaderElection {
   }
 
   /**
-   * Waits for the Lease, runs `onLeading` under it and gives it back when that ends. `signal` ends
-   * the waiting; once leading, it is for `onLeading` to heed it, under a Lease that is renewed
-   * until the last of its work is done.
+   * Acquires the Lease, runs `onLeading`, and releases the Lease afterwards. `signal` cancels the
+   * acquisition; after that `onLeading` must handle it, and the Lease is renewed until it returns.
    *
-   * @param onLeading gets a signal that fires when leadership is lost.
-   * @throws LeadershipLost without waiting for `onLeading`; and what `onLeading` throws.
+   * @param onLeading receives a signal that is aborted when leadership is lost.
+   * @throws LeadershipLost without waiting for `onLeading`; any error of `onLeading`.
    */
   async run(signal: AbortSignal, onLeading: (lost: AbortSignal) => Promise<void>): Promise<void> {
     this.#options.metrics?.leading(false);
@@ -123,7 +124,7 @@ export class LeaderElection {
     tenure.over.abort();
     this.#options.metrics?.leading(false);
     if (!tenure.lost.aborted) {
-      // A renewal under way must not come after the release; if it hangs, the deadline ends it.
+      // A renewal in progress must finish before the release. The deadline bounds the wait.
       await Promise.race([renewing, tenure.failed.catch(() => undefined)]);
     }
     const isHeld = !tenure.lost.aborted;
@@ -131,7 +132,9 @@ export class LeaderElection {
     if (isHeld) await this.#release();
   }
 
-  /** When the attempt that took the Lease began; undefined when `signal` fired first. */
+  /**
+   * Returns the start time of the successful attempt, or undefined if `signal` was aborted first.
+   */
   async #acquire(signal: AbortSignal): Promise<number | undefined> {
     let knownHolder: string | undefined;
     while (!signal.aborted) {
@@ -139,7 +142,10 @@ export class LeaderElection {
       if (attempt.type === 'held') return attempt.startedAt;
       if (attempt.type === 'foreign' && attempt.holder !== knownHolder) {
         knownHolder = attempt.holder;
-        this.#logger.info('another leads, waiting', { ...this.#fields(), holder: knownHolder });
+        this.#logger.info('another process is the leader, waiting', {
+          ...this.#fields(),
+          holder: knownHolder,
+        });
       }
       const jitter = 1 + RETRY_JITTER * this.#options.random();
       await delay(this.#clock, this.#retryPeriodMs * jitter, signal);
@@ -157,14 +163,14 @@ export class LeaderElection {
     }
   }
 
-  /** Takes or renews the Lease, if nobody else holds it. Never throws. */
+  /** Acquires or renews the Lease unless another process holds it. Never throws. */
   async #attempt(): Promise<Attempt> {
     const startedAt = this.#clock.now();
     const failed = { type: 'failed' } as const;
     const abandoned = Promise.withResolvers<Attempt>();
-    // A single answer that does not come must not cost the Lease.
+    // Time out early, so that one lost response leaves time for another attempt.
     const cancel = this.#clock.after(this.#renewDeadlineMs / 2, () => {
-      this.#logger.warn('no answer about the Lease, trying again', this.#fields());
+      this.#logger.warn('the Lease request timed out, retrying', this.#fields());
       abandoned.resolve(failed);
     });
     const isLate = (): boolean => this.#clock.now() - startedAt >= this.#renewDeadlineMs;
@@ -176,15 +182,15 @@ export class LeaderElection {
     } catch (error) {
       const isRace = error instanceof ApiError && error.isConflict;
       const fields = { ...this.#fields(), error: String(error) };
-      if (isRace) this.#logger.debug('another was faster with the Lease', fields);
-      else this.#logger.warn('the Lease could not be read or written', fields);
+      if (isRace) this.#logger.debug('another process updated the Lease first', fields);
+      else this.#logger.warn('cannot read or write the Lease', fields);
       return failed;
     } finally {
       cancel();
     }
   }
 
-  /** The other holder, or undefined when the Lease is ours now. */
+  /** Returns the identity of another holder, or undefined if this process now holds the Lease. */
   async #takeUnlessHeld(): Promise<string | undefined> {
     const { api, lease: key, identity } = this.#options;
     const lease = await api.get<Lease>(LEASES, key);
@@ -227,7 +233,7 @@ export class LeaderElection {
     await this.#options.api.patch(LEASES, this.#options.lease, { body });
   }
 
-  /** Empties the holder, so that the next need not wait for the Lease to expire. */
+  /** Clears the holder, so that the next leader need not wait for the Lease to expire. */
   async #release(): Promise<void> {
     const { api, lease: key, identity } = this.#options;
     const giveBack = async (): Promise<void> => {
@@ -235,14 +241,14 @@ export class LeaderElection {
       if (lease?.spec?.holderIdentity !== identity) return;
       const renewTime = microTime(this.#clock.wallTime());
       await this.#write(lease, { holderIdentity: '', leaseDurationSeconds: 1, renewTime });
-      this.#logger.info('gave the Lease back', this.#fields());
+      this.#logger.info('released the Lease', this.#fields());
     };
     const waiting = new AbortController();
     try {
       await Promise.race([giveBack(), delay(this.#clock, this.#renewDeadlineMs, waiting.signal)]);
     } catch (error) {
       const fields = { ...this.#fields(), error: String(error) };
-      this.#logger.warn('the Lease could not be given back, it will expire', fields);
+      this.#logger.warn('cannot release the Lease, it will expire', fields);
     } finally {
       waiting.abort();
     }
@@ -253,13 +259,13 @@ export class LeaderElection {
   }
 }
 
-/** One time in office: it ends by itself unless it is extended before the deadline. */
+/** One period of leadership. It expires unless it is extended before the deadline. */
 class Tenure {
-  /** Fires when the work under the Lease is done. */
+  /** Aborted when the work under the Lease is done. */
   readonly over = new AbortController();
   /** Rejects with LeadershipLost. */
   readonly failed: Promise<never>;
-  /** Fires when the tenure is over or lost. */
+  /** Aborted when the tenure is over or lost. */
   readonly ending: AbortSignal;
   readonly #clock: Clock;
   readonly #deadlineMs: number;
@@ -280,7 +286,7 @@ class Tenure {
     return this.#lost.signal;
   }
 
-  /** @param renewedAt when the request of the renewal was sent: others count from later. */
+  /** @param renewedAt when the renewal was sent. Other processes start their timers later. */
   extend(renewedAt: number): void {
     this.#disarm();
     const leftMs = renewedAt + this.#deadlineMs - this.#clock.now();
@@ -291,7 +297,7 @@ class Tenure {
 
   lose(why: string): void {
     this.disarm();
-    const error = new LeadershipLost(`leadership is lost: ${why}`);
+    const error = new LeadershipLost(`leadership lost: ${why}`);
     this.#lost.abort(error);
     this.#failed.reject(error);
   }

@@ -1,4 +1,4 @@
-/** Where controllers write what people read; main passes its own. */
+/** The logging interface of controllers. The application supplies the implementation. */
 export type Logger = {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -16,7 +16,7 @@ export const silentLogger: Logger = {
   error: () => undefined,
 };
 
-/** A logger that adds `fields` to every line. */
+/** Returns a logger that adds `fields` to every line. */
 export function loggerWith(logger: Logger, fields: LogFields): Logger {
   return {
     debug: (message, more) => {

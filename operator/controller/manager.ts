@@ -1,14 +1,14 @@
 import type { LeaderElection } from './leader-election.ts';
 import type { Logger } from './logger.ts';
 
-/** Fills stores from the API server until its signal fires; a Reflector. */
+/** Fills stores from the API server until its signal is aborted. Implemented by Reflector. */
 export type Source = {
   readonly name: string;
   readonly synced: Promise<void>;
   run(signal: AbortSignal): Promise<void>;
 };
 
-/** Works from `run` until `stop` or `lost` fires and its last work is done; a Controller. */
+/** Runs until `stop` or `lost` is aborted and its work has drained. Implemented by Controller. */
 export type Worker = {
   readonly name: string;
   run(stop: AbortSignal, lost: AbortSignal): Promise<void>;
@@ -17,14 +17,15 @@ export type Worker = {
 export type ManagerOptions = {
   readonly sources: readonly Source[];
   readonly workers: readonly Worker[];
-  /** Without one the workers start at once. */
+  /** Without an election the workers start as soon as the sources are synced. */
   readonly election?: Pick<LeaderElection, 'run'>;
   readonly logger: Logger;
 };
 
 /**
- * Runs sources, and workers once all sources are synced and this process leads. On shutdown the
- * workers drain while the sources still run and the Lease is still held; then it is given back.
+ * Runs the sources, and starts the workers once all sources are synced and this process is the
+ * leader. On shutdown the workers drain while the sources still run; the Lease is released after
+ * that.
  */
 export class Manager {
   readonly #options: ManagerOptions;
@@ -34,15 +35,15 @@ export class Manager {
     this.#options = options;
   }
 
-  /** Why this process could not do its work yet if it led; undefined when it could. */
+  /** Returns why this process is not ready to lead, or undefined if it is ready. */
   problem(): string | undefined {
-    return this.#isSynced ? undefined : 'the first lists from the API server are not complete';
+    return this.#isSynced ? undefined : 'the initial lists from the API server are not complete';
   }
 
   /**
-   * Ends when `signal` has fired and everything is shut down.
+   * Resolves when `signal` has been aborted and everything has shut down.
    *
-   * @throws LeadershipLost, or the error of the first part that failed or ended unasked.
+   * @throws LeadershipLost, or the error of the first component that failed or exited unexpectedly.
    */
   async run(signal: AbortSignal): Promise<void> {
     const { sources, logger } = this.#options;
@@ -79,7 +80,7 @@ export class Manager {
 
 type Part = { readonly name: string; run(signal: AbortSignal): Promise<void> };
 
-/** Parts that should run until they are told to end; the first that does not ends the others. */
+/** Supervises long-running components. The first one to fail or exit early stops the others. */
 class Parts {
   readonly #failed = new AbortController();
   readonly #logger: Logger;
@@ -88,18 +89,18 @@ class Parts {
     this.#logger = logger;
   }
 
-  /** Fires, with the error as its reason, when a part failed or ended unasked. */
+  /** Aborted, with the error as its reason, when a component fails or exits unexpectedly. */
   get failed(): AbortSignal {
     return this.#failed.signal;
   }
 
-  /** Runs a part to its end. Never throws. */
+  /** Runs a component until it exits. Never throws. */
   async run(part: Part, signal: AbortSignal): Promise<void> {
     try {
       await part.run(signal);
-      if (!signal.aborted) throw new Error(`${part.name} ended although nothing asked it to`);
+      if (!signal.aborted) throw new Error(`${part.name} exited unexpectedly`);
     } catch (error) {
-      this.#logger.error('a part of the operator failed', {
+      this.#logger.error('an operator component failed', {
         part: part.name,
         error: String(error),
       });
@@ -108,7 +109,7 @@ class Parts {
   }
 }
 
-/** Resolves when `promise` does or `signal` fires. */
+/** Resolves when `promise` resolves or `signal` is aborted. */
 async function settledOrAborted(promise: Promise<unknown>, signal: AbortSignal): Promise<void> {
   const aborted = Promise.withResolvers<undefined>();
   const abort = (): void => {

@@ -9,14 +9,14 @@ const SECONDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 300]
 
 /** The metrics of a controller process, under the names that controller-runtime uses. */
 export type ControllerMetrics = {
-  /** For metrics of the application. */
+  /** Registry to which the application adds its own metrics. */
   readonly registry: Registry;
   readonly queue: (name: string) => QueueMetrics;
   readonly controller: (name: string) => ReconcileMetrics;
   readonly reflector: (resource: string) => ReflectorMetrics;
   readonly election: (name: string) => { leading(isLeading: boolean): void };
   readonly events: EventMetrics;
-  /** `host` as in the address of the API server. */
+  /** `host` is the host part of the API server's address. */
   readonly requests: (host: string) => RequestObserver;
   readonly text: () => Promise<{ readonly contentType: string; readonly body: string }>;
 };
@@ -43,7 +43,7 @@ type Description<L extends string> = {
   readonly registers: Registry[];
 };
 
-/** Describes metrics that have the labels `labelNames`. */
+/** Returns a function that describes metrics with the labels `labelNames`. */
 function labelled<L extends string>(registry: Registry, labelNames: L[]) {
   return (name: string, help: string): Description<L> => ({
     name,
@@ -55,15 +55,15 @@ function labelled<L extends string>(registry: Registry, labelNames: L[]) {
 
 function queueMetrics(registry: Registry): ControllerMetrics['queue'] {
   const of = labelled(registry, ['name']);
-  const depth = new Gauge(of('workqueue_depth', 'Keys that wait.'));
+  const depth = new Gauge(of('workqueue_depth', 'Number of keys waiting in the queue.'));
   const adds = new Counter(of('workqueue_adds_total', 'Keys added.'));
-  const retries = new Counter(of('workqueue_retries_total', 'Keys added again after a failure.'));
+  const retries = new Counter(of('workqueue_retries_total', 'Keys requeued after a failure.'));
   const waited = new Histogram({
-    ...of('workqueue_queue_duration_seconds', 'How long a key waited.'),
+    ...of('workqueue_queue_duration_seconds', 'Time that a key waited in the queue.'),
     buckets: SECONDS,
   });
   const worked = new Histogram({
-    ...of('workqueue_work_duration_seconds', 'How long a key was in work.'),
+    ...of('workqueue_work_duration_seconds', 'Time spent processing a key.'),
     buckets: SECONDS,
   });
   return (name) => {
@@ -92,13 +92,15 @@ function queueMetrics(registry: Registry): ControllerMetrics['queue'] {
 function reconcileMetrics(registry: Registry): ControllerMetrics['controller'] {
   const of = labelled(registry, ['controller']);
   const ofResult = labelled(registry, ['controller', 'result']);
-  const total = new Counter(ofResult('controller_runtime_reconcile_total', 'Reconciles.'));
-  const errors = new Counter(
-    of('controller_runtime_reconcile_errors_total', 'Reconciles that failed.'),
+  const total = new Counter(
+    ofResult('controller_runtime_reconcile_total', 'Reconciliations by result.'),
   );
-  const active = new Gauge(of('controller_runtime_active_workers', 'Reconciles under way.'));
+  const errors = new Counter(
+    of('controller_runtime_reconcile_errors_total', 'Failed reconciliations.'),
+  );
+  const active = new Gauge(of('controller_runtime_active_workers', 'Reconciliations in progress.'));
   const time = new Histogram({
-    ...of('controller_runtime_reconcile_time_seconds', 'How long a reconcile took.'),
+    ...of('controller_runtime_reconcile_time_seconds', 'Duration of a reconciliation.'),
     buckets: SECONDS,
   });
   return (controller) => {
@@ -120,10 +122,10 @@ function reconcileMetrics(registry: Registry): ControllerMetrics['controller'] {
 
 function reflectorMetrics(registry: Registry): ControllerMetrics['reflector'] {
   const of = labelled(registry, ['resource']);
-  const lists = new Counter(of('reflector_lists_total', 'Complete lists.'));
+  const lists = new Counter(of('reflector_lists_total', 'Completed list requests.'));
   const failures = new Counter(of('reflector_failures_total', 'Lists and watches that failed.'));
   const handlers = new Counter(
-    of('reflector_handler_failures_total', 'Changes on which a handler failed.'),
+    of('reflector_handler_failures_total', 'Changes for which a handler threw an error.'),
   );
   return (resource) => {
     for (const count of [lists, failures, handlers]) count.inc({ resource }, 0);
@@ -143,7 +145,9 @@ function reflectorMetrics(registry: Registry): ControllerMetrics['reflector'] {
 
 function electionMetrics(registry: Registry): ControllerMetrics['election'] {
   const of = labelled(registry, ['name']);
-  const master = new Gauge(of('leader_election_master_status', '1 while this process leads.'));
+  const master = new Gauge(
+    of('leader_election_master_status', '1 while this process is the leader.'),
+  );
   return (name) => ({
     leading: (isLeading) => {
       master.set({ name }, Number(isLeading));
@@ -154,7 +158,12 @@ function electionMetrics(registry: Registry): ControllerMetrics['election'] {
 function eventMetrics(registry: Registry): EventMetrics {
   const of = labelled(registry, []);
   const failed = new Counter(of('event_failures_total', 'Events that could not be sent.'));
-  const dropped = new Counter(of('event_drops_total', 'Events beyond the rate of one object.'));
+  const dropped = new Counter(
+    of(
+      'event_drops_total',
+      'Events dropped by the per-object rate limit or because the send queue was full.',
+    ),
+  );
   return {
     failed: () => {
       failed.inc();

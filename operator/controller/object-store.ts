@@ -1,21 +1,21 @@
 import { keyText, type KubernetesObject } from './kubernetes-object.ts';
 
-/** The values under which an index finds an object. */
+/** Returns the values under which an object is indexed. */
 export type Index<T> = (object: T) => readonly string[];
 
-/** What happened to one object; without `current` it was deleted. */
+/** A change to one object. `current` is undefined if the object was deleted. */
 export type Change<T> = { readonly old: T | undefined; readonly current: T | undefined };
 
 export type KeyedChange<T> = Change<T> & { readonly key: string };
 
 /**
- * Objects of one kind by `namespace/name` and by secondary indexes. `metadata.managedFields` is
- * left out: it is most of an object's size and nobody reads it.
+ * Stores objects of one kind by `namespace/name` and by secondary indexes. Drops
+ * `metadata.managedFields`, which makes up most of an object's size and is never read.
  */
 export class ObjectStore<T extends KubernetesObject> {
   readonly #objects = new Map<string, T>();
   readonly #indexes: ReadonlyMap<string, Index<T>>;
-  /** By index name, then by value. */
+  /** Object keys by index name, then by indexed value. */
   readonly #keys: ReadonlyMap<string, Map<string, Set<string>>>;
 
   constructor(indexes: Readonly<Record<string, Index<T>>> = {}) {
@@ -35,14 +35,14 @@ export class ObjectStore<T extends KubernetesObject> {
     return [...this.#objects.values()];
   }
 
-  /** @throws RangeError when there is no index of that name. */
+  /** Returns the objects with this value in an index. @throws RangeError for an unknown index. */
   byIndex(name: string, value: string): readonly T[] {
     const index = this.#keys.get(name);
     if (index === undefined) throw new RangeError(`the store has no index named ${name}`);
     return [...(index.get(value) ?? [])].flatMap((key) => this.#objects.get(key) ?? []);
   }
 
-  /** Keeps `object` in place of what had its key. */
+  /** Inserts or replaces an object. */
   set(object: T): KeyedChange<T> {
     const key = keyText(object.metadata);
     const current = withoutManagedFields(object);
@@ -58,7 +58,7 @@ export class ObjectStore<T extends KubernetesObject> {
     return { key, old, current };
   }
 
-  /** Forgets an object and returns what it was. */
+  /** Removes an object and returns it. */
   delete(key: string): T | undefined {
     const old = this.#objects.get(key);
     if (old === undefined) return undefined;
@@ -73,7 +73,7 @@ export class ObjectStore<T extends KubernetesObject> {
     return old;
   }
 
-  /** Keeps exactly `objects` and tells what changed by that. */
+  /** Replaces the store's contents with `objects` and returns the resulting changes. */
   replace(objects: readonly T[]): readonly KeyedChange<T>[] {
     const present = new Set(objects.map(({ metadata }) => keyText(metadata)));
     const gone = [...this.#objects.keys()].filter((key) => !present.has(key));

@@ -9,12 +9,12 @@ const WATCH_SECONDS_MIN = 290;
 const WATCH_SECONDS_MAX = 590;
 const BACKOFF_MIN_MS = 800;
 const BACKOFF_MAX_MS = 30_000;
-/** A watch that ends sooner without an event was refused, whatever the server called it. */
+/** A watch that ends sooner than this without an event counts as a failure, whatever its status. */
 const SHORT_WATCH_MS = 1_000;
 const STALL_FACTOR = 1.5;
 const SILENCE_FACTOR = 3;
 
-/** Told of every change, after the store holds it. Should do no more than add keys to queues. */
+/** Called for every change after the store is updated. It should only add keys to queues. */
 export type ChangeHandler<T> = (key: string, change: Change<T>) => void;
 
 export type ReflectorMetrics = {
@@ -30,20 +30,20 @@ export type ReflectorOptions<T extends KubernetesObject> = ListOptions & {
   readonly store: ObjectStore<T>;
   readonly handlers?: readonly ChangeHandler<T>[];
   readonly clock: Clock;
-  /** A number from 0 to below 1. */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics?: ReflectorMetrics;
 };
 
 /**
- * Keeps a store in agreement with the API server, by a list and then watches for as long as it
- * runs. Whatever fails is tried again: only the signal ends it.
+ * Keeps a store in sync with the API server by listing and then watching. Every failure is retried;
+ * only the abort signal stops it.
  */
 export class Reflector<T extends KubernetesObject> {
   readonly name: string;
   readonly store: ObjectStore<T>;
-  /** Resolves when the first list is in the store and the handlers were told of it. */
+  /** Resolves when the first list is in the store and the handlers have been notified. */
   readonly synced: Promise<void>;
   readonly #options: ReflectorOptions<T>;
   readonly #clock: Clock;
@@ -63,21 +63,24 @@ export class Reflector<T extends KubernetesObject> {
     this.#contactAt = this.#clock.now();
   }
 
-  /** Milliseconds since the server last answered a list, sent an event or ended a watch. */
+  /**
+   * Returns the milliseconds since the server last returned a list, sent an event or closed a
+   * watch.
+   */
   lastContactMs(): number {
     return this.#clock.now() - this.#contactAt;
   }
 
-  /** Why this reflector cannot be trusted to see changes any more; undefined when all is well. */
+  /** Returns why this reflector may be missing changes, or undefined if it is healthy. */
   problem(): string | undefined {
     const silentMs = this.lastContactMs();
     if (silentMs <= SILENCE_FACTOR * this.#watchTimeoutMs) return undefined;
     return `no contact with the API server about ${this.name} for ${Math.round(silentMs / 1000)} s`;
   }
 
-  /** Ends when `signal` fires. @throws Error when it runs already. */
+  /** Runs until `signal` is aborted. @throws Error if it is already running. */
   async run(signal: AbortSignal): Promise<void> {
-    if (this.#isRunning) throw new Error(`the reflector of ${this.name} runs already`);
+    if (this.#isRunning) throw new Error(`the reflector of ${this.name} is already running`);
     this.#isRunning = true;
     this.#contactAt = this.#clock.now();
     try {
@@ -97,7 +100,9 @@ export class Reflector<T extends KubernetesObject> {
     }
   }
 
-  /** The resource version of the list; undefined when `signal` fired first. */
+  /**
+   * Lists all objects. Returns the resource version, or undefined if `signal` was aborted first.
+   */
   async #list(signal: AbortSignal): Promise<string | undefined> {
     const { api, type, namespace, labelSelector, metrics } = this.#options;
     const list = await unlessAborted(api.list<T>(type, { namespace, labelSelector }), signal);
@@ -136,7 +141,8 @@ export class Reflector<T extends KubernetesObject> {
     if (stall.signal.aborted) throw new Error('the watch stalled');
     this.#contactAt = this.#clock.now();
     if (events > 0) return;
-    if (this.#clock.now() - startedAt < SHORT_WATCH_MS) throw new Error('the watch ended at once');
+    if (this.#clock.now() - startedAt < SHORT_WATCH_MS)
+      throw new Error('the watch ended immediately');
     this.#failures = 0;
   }
 
@@ -164,14 +170,14 @@ export class Reflector<T extends KubernetesObject> {
       } catch (error) {
         metrics?.handlerFailed();
         logger.error(
-          'a handler failed on a change',
+          'a change handler failed',
           this.#fields({ object: key, error: String(error) }),
         );
       }
     }
   }
 
-  /** How long to wait before the next attempt. */
+  /** Records a failure and returns the delay in milliseconds before the next attempt. */
   #pauseAfter(error: unknown): number {
     const { logger, random, metrics } = this.#options;
     const isGone = error instanceof ApiError && error.isGone;
@@ -185,10 +191,7 @@ export class Reflector<T extends KubernetesObject> {
     const backoffMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** failures * (1 + random()));
     const askedMs = error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0;
     const pauseMs = Math.max(backoffMs, askedMs);
-    logger.warn(
-      'list or watch failed, trying again',
-      this.#fields({ error: String(error), pauseMs }),
-    );
+    logger.warn('list or watch failed, retrying', this.#fields({ error: String(error), pauseMs }));
     return pauseMs;
   }
 
@@ -203,7 +206,7 @@ type StatusObject = {
   readonly message?: string;
 };
 
-/** A signal that fires when nobody called `restart` for `durationMs`. */
+/** Aborts its signal if `restart` is not called for `durationMs`. */
 class StallTimer {
   readonly #clock: Clock;
   readonly #durationMs: number;
@@ -236,7 +239,7 @@ class StallTimer {
   }
 }
 
-/** What `promise` brings, or undefined when `signal` fires first. */
+/** Resolves with the result of `promise`, or with undefined if `signal` is aborted first. */
 async function unlessAborted<V>(promise: Promise<V>, signal: AbortSignal): Promise<V | undefined> {
   const aborted = Promise.withResolvers<undefined>();
   const abort = (): void => {

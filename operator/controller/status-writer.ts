@@ -2,12 +2,12 @@ import { isDeepStrictEqual } from 'node:util';
 import type { KubernetesApi } from './api-client.ts';
 import type { KubernetesObject, ResourceType } from './kubernetes-object.ts';
 
-/** A condition as Kubernetes' API conventions have it. */
+/** A condition as defined by the Kubernetes API conventions. */
 export type Condition = {
   readonly type: string;
   readonly status: 'True' | 'False' | 'Unknown';
   readonly observedGeneration?: number | undefined;
-  /** When `status` took its present value. */
+  /** Time of the last change of `status`. */
   readonly lastTransitionTime: string;
   /** One word in CamelCase. */
   readonly reason: string;
@@ -16,7 +16,7 @@ export type Condition = {
 
 export type NewCondition = Omit<Condition, 'lastTransitionTime'>;
 
-/** `current` with the times of those in `old` whose status is the same; `now` for the others. */
+/** Adds transition times to `current`: the time in `old` if the status is unchanged, else `now`. */
 export function mergeConditions(
   old: readonly Condition[],
   current: readonly NewCondition[],
@@ -30,10 +30,10 @@ export function mergeConditions(
 }
 
 /**
- * Makes `status` the whole status of an object; writes nothing when it is that already. Returns
- * the object as the server has it then: pass that to the next call.
+ * Replaces the status of an object, skipping the write if it is unchanged. Returns the updated
+ * object, which should be passed to the next call.
  *
- * @throws ApiError, a conflict when the object is not the newest: look again first.
+ * @throws ApiError; a conflict if `object` is stale.
  */
 export async function writeStatus<T extends KubernetesObject & { readonly status?: unknown }>(
   api: Pick<KubernetesApi, 'patch'>,
@@ -61,7 +61,9 @@ export async function writeStatus<T extends KubernetesObject & { readonly status
   return api.patch<T>(type, key, { body, subresource: 'status', fieldManager });
 }
 
-/** `wanted` with a null for each field that only `present` has: a merge patch deletes those. */
+/**
+ * Returns `desired` with null for each field that only `present` has, so a merge patch deletes it.
+ */
 function withNulls(present: unknown, wanted: unknown): unknown {
   if (!isMap(present) || !isMap(wanted)) return wanted;
   const gone = Object.keys(present).filter((name) => !(name in wanted));
@@ -78,7 +80,7 @@ function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** What arrives at the server: fields that are undefined do not. */
+/** Returns a value as the server receives it, without undefined fields. */
 function plain(value: unknown): unknown {
   return JSON.parse(JSON.stringify(value));
 }

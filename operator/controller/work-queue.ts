@@ -3,7 +3,7 @@ import type { Clock } from './clock.ts';
 const BASE_DELAY_MS = 5;
 const MAX_DELAY_MS = 300_000;
 
-/** What a queue tells about itself; durations in seconds, as Prometheus wants them. */
+/** Metrics callbacks of a queue. Durations are in seconds, the Prometheus convention. */
 export type QueueMetrics = {
   added(depth: number): void;
   taken(waitedSeconds: number, depth: number): void;
@@ -15,7 +15,7 @@ export type WorkQueueOptions = {
   readonly clock: Clock;
   /** Delay of the first rate-limited add of a key; each further one doubles it. Default 5. */
   readonly baseDelayMs?: number;
-  /** The longest delay of a rate-limited add. Default 300,000. */
+  /** Maximum delay of a rate-limited add. Default 300,000. */
   readonly maxDelayMs?: number;
   readonly metrics?: QueueMetrics;
 };
@@ -23,20 +23,20 @@ export type WorkQueueOptions = {
 type Pending = { readonly at: number; readonly cancel: () => void };
 
 /**
- * Keys of objects to look at, after client-go's workqueue: a key waits at most once however often
- * it is added, is never handed out while it is in work, and one added meanwhile comes again after
- * `done`. Its bound is thus the number of objects; nothing is ever refused.
+ * A queue of object keys, modeled on client-go's workqueue. A key is queued at most once and is
+ * never handed out while it is being processed; if it is added during that time, it is requeued
+ * after `done`. The size is thus bounded by the number of objects, and no add is rejected.
  */
 export class WorkQueue {
   readonly #clock: Clock;
   readonly #baseDelayMs: number;
   readonly #maxDelayMs: number;
   readonly #metrics: QueueMetrics | undefined;
-  /** Keys ready to be taken and since when, oldest first. */
+  /** Ready keys with the time at which they were added, oldest first. */
   readonly #ready = new Map<string, number>();
-  /** Keys in work and since when. */
+  /** Keys being processed, with their start times. */
   readonly #processing = new Map<string, number>();
-  /** Keys added while they were in work. */
+  /** Keys added while they were being processed. */
   readonly #again = new Set<string>();
   readonly #delayed = new Map<string, Pending>();
   readonly #failures = new Map<string, number>();
@@ -51,12 +51,12 @@ export class WorkQueue {
     this.#metrics = metrics;
   }
 
-  /** Keys that are ready and wait for a worker. */
+  /** Number of keys waiting for a worker. */
   get length(): number {
     return this.#ready.size;
   }
 
-  /** Makes `key` ready, unless it is. Ignored after shutdown. */
+  /** Queues `key` unless it is already queued. Ignored after shutdown. */
   add(key: string): void {
     if (this.#isShutDown || this.#ready.has(key)) return;
     if (this.#processing.has(key)) {
@@ -69,7 +69,7 @@ export class WorkQueue {
     if (taker !== undefined) taker(this.#take());
   }
 
-  /** Adds `key` after `delayMs`; of several such requests the earliest counts. */
+  /** Adds `key` after `delayMs`. If several delays are pending, the earliest applies. */
   addAfter(key: string, delayMs: number): void {
     if (this.#isShutDown) return;
     if (delayMs <= 0) {
@@ -95,17 +95,17 @@ export class WorkQueue {
     this.addAfter(key, Math.min(this.#maxDelayMs, this.#baseDelayMs * 2 ** failures));
   }
 
-  /** The next rate-limited add of `key` is its first again. */
+  /** Resets the backoff of `key`. */
   forget(key: string): void {
     this.#failures.delete(key);
   }
 
-  /** Rate-limited adds of `key` since it was last forgotten. */
+  /** Returns the number of rate-limited adds of `key` since the last `forget`. */
   failures(key: string): number {
     return this.#failures.get(key) ?? 0;
   }
 
-  /** The next key, to be given back with `done`; undefined once the queue is shut down. */
+  /** Resolves with the next key, which must be passed to `done`, or undefined after shutdown. */
   get(): Promise<string | undefined> {
     if (this.#isShutDown) return Promise.resolve(undefined);
     if (this.#ready.size > 0) return Promise.resolve(this.#take());
@@ -114,7 +114,7 @@ export class WorkQueue {
     });
   }
 
-  /** Ends the work on a key got from `get`. */
+  /** Marks a key returned by `get` as processed. */
   done(key: string): void {
     const since = this.#processing.get(key);
     if (since === undefined) return;
@@ -124,7 +124,7 @@ export class WorkQueue {
     this.#resolveIfDrained();
   }
 
-  /** Hands out nothing any more: what waits is dropped, what is in work goes on. */
+  /** Stops handing out keys. Queued keys are dropped; keys being processed are unaffected. */
   shutDown(): void {
     this.#isShutDown = true;
     for (const { cancel } of this.#delayed.values()) cancel();
@@ -135,7 +135,7 @@ export class WorkQueue {
     this.#resolveIfDrained();
   }
 
-  /** Resolves when the queue is shut down and nothing is in work. */
+  /** Resolves when the queue is shut down and no key is being processed. */
   drained(): Promise<void> {
     return this.#drained.promise;
   }

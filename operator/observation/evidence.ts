@@ -9,14 +9,14 @@ import {
   votersNeededFirst,
 } from './membership.ts';
 
-/** Whoever has not looked for this long cannot say that a fact has held meanwhile. */
+/** After a longer gap between observations, no fact is assumed to have held during the gap. */
 const GAP_MAX_MS = 15_000;
 
-/** Facts that a plan acts on only after they have held for a while. */
+/** Keys of facts that the planner acts on only after they have held for some time. */
 export const diskLostFact = (ordinal: number, incarnation: string): string =>
   `diskLost:${String(ordinal)}:${incarnation}`;
 export const diskDamagedFact = (ordinal: number, { incarnation }: DiskDamage): string =>
-  `diskDamaged:${String(ordinal)}:${incarnation}`;
+  `diskCorrupt:${String(ordinal)}:${incarnation}`;
 export const absentFact = (ordinal: number): string => `absent:${String(ordinal)}`;
 export const claimLostFact = ({ ordinal, uid }: ClaimView): string =>
   `claimLost:${String(ordinal)}:${uid}`;
@@ -24,7 +24,7 @@ export const participatesFact = ({ ordinal, uid }: PodView): string =>
   `participates:${String(ordinal)}:${uid}`;
 export const canaryFact = (revision: string): string => `canary:${revision}`;
 
-/** The facts that are seen in this pass. */
+/** Returns the keys of the facts that hold in this observation. */
 export function factsSeen(observed: Omit<Observed, 'facts' | 'recovery'>): ReadonlySet<string> {
   const looked = { ...observed, facts: new Map<string, Fact>(), recovery: undefined };
   const lost = observed.claims.filter(({ lost }) => lost).map(claimLostFact);
@@ -32,14 +32,14 @@ export function factsSeen(observed: Omit<Observed, 'facts' | 'recovery'>): Reado
 }
 
 /**
- * How long each fact has held without a break. The memory is lost when the operator restarts: the
- * waits then begin anew. So they do after a gap between two looks.
+ * Tracks how long each fact has held without interruption. The timers restart when the operator
+ * restarts and after a gap between two observations.
  */
 export class FactMemory {
   readonly #seen = new Map<string, { readonly sinceMs: number; passes: number }>();
   #lookedAtMs = -Infinity;
 
-  /** Takes in one pass; `nowMs` is monotonic. */
+  /** Records the facts of one observation and returns their durations. `nowMs` is monotonic. */
   note(seen: ReadonlySet<string>, nowMs: number): ReadonlyMap<string, Fact> {
     if (nowMs - this.#lookedAtMs > GAP_MAX_MS) this.#seen.clear();
     this.#lookedAtMs = nowMs;
@@ -74,15 +74,15 @@ function groupFacts(observed: Observed): readonly string[] {
   ];
 }
 
-/** A moment without a leader does not make more of them. */
+/** Falls back on the recorded voter count, so that a brief loss of the leader keeps the fact. */
 function fewVoters({ group, status, spec }: Observed): readonly string[] {
   const voters = group?.voters.length ?? status.voters ?? Infinity;
   return voters < votersNeededFirst(spec) ? ['fewVoters'] : [];
 }
 
-/** All pods that have a node answer, and they are a quorum: a leader would have been seen. */
+/** Returns whether all scheduled pods respond and form a quorum, so they should elect a leader. */
 function areAllThere({ pods, statefulSet }: Observed): boolean {
-  // One that only tells of its damaged disk is known to take no part.
+  // A server that reports a corrupt disk counts as responding: it is known not to participate.
   const answer = pods.every(
     ({ report, damage, node, deleting }) =>
       !deleting && (report !== undefined || damage !== undefined || node === undefined),
@@ -106,29 +106,29 @@ function voterFacts(observed: Observed): readonly string[] {
   });
 }
 
-/** Nothing of it can be running anywhere: no node has the pod. */
+/** Returns whether the pod is unscheduled and unresponsive, so its server cannot be running. */
 function isNowhere({ node, report }: PodView): boolean {
   return node === undefined && report === undefined;
 }
 
-/** The disk of a voter without a pod that runs is gone, or was on a node that is. */
+/** Returns the absence fact of a voter without a running pod if its volume or that node is gone. */
 function absence({ claims }: Observed, { ordinal, participating }: VoterView): readonly string[] {
   const claim = claims.find((one) => one.ordinal === ordinal);
   return !participating && claim?.lost === true ? [absentFact(ordinal)] : [];
 }
 
-/** Pods of the newest revision run, or should, and not one of them takes part. */
+/** Returns the canary fact if pods of the newest revision exist and none of them participates. */
 function rollFacts(observed: Observed): readonly string[] {
   const { statefulSet, spec, pods, group } = observed;
   const revision = statefulSet?.updateRevision;
   if (revision === undefined || spec.hibernate) return [];
-  // Others than voters say nothing about the template, unless voters wait for them.
+  // Non-voters count as canaries only if there is no leader or the group is waiting for them.
   const areAllHeard = group === undefined || needsVotersFirst(observed);
   const updated = pods.filter(
     (pod) =>
       pod.revision === revision && (areAllHeard || voterOf(observed, pod.ordinal) !== undefined),
   );
-  // Newcomers join together: one that runs waits for one that does not, and cannot be blamed.
+  // New members join together, so one that is waiting for another has not failed.
   const someWait = updated.some(({ report }) => report === undefined);
   const works = (pod: PodView): boolean => {
     if (group === undefined) return pod.report !== undefined;

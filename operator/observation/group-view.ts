@@ -2,12 +2,12 @@ import type { ReplicaStatus } from '../../client/index.ts';
 import { ordinalOfPeer, type ClusterName } from '../resources/names.ts';
 import type { GroupView, MemberReport, VoterView } from './observed.ts';
 
-/** A member that has not answered its leader for this long does not take part. */
+/** A member that has not responded to its leader for this long is not participating. */
 const CONTACT_MAX_MS = 3_000;
-/** How far behind the end of the log a member may be and still count as taking part. */
+/** Maximum number of entries by which a participating member may lag behind the commit index. */
 const LAG_MAX_ENTRIES = 1_000;
 
-/** What a server says of its own disk. */
+/** Extracts a server's report about its own disk from its status. */
 export function memberReport(cluster: ClusterName, status: ReplicaStatus): MemberReport {
   return {
     incarnation: status.incarnation,
@@ -24,7 +24,7 @@ export function memberReport(cluster: ClusterName, status: ReplicaStatus): Membe
   };
 }
 
-/** The group as its confirmed leader describes it. */
+/** Builds the view of the group from the status of its confirmed leader. */
 export function groupView(cluster: ClusterName, status: ReplicaStatus): GroupView {
   const committed = status.configurationIndex === status.committedConfigurationIndex;
   const { followers, peers } = status;
@@ -44,11 +44,11 @@ export function groupView(cluster: ClusterName, status: ReplicaStatus): GroupVie
   };
 }
 
-/** @throws RangeError for a voter that is none of this cluster's pods. */
+/** @throws RangeError if the voter is not one of this cluster's pods. */
 function voterView(cluster: ClusterName, status: ReplicaStatus, peer: string): VoterView {
   const ordinal = ordinalOfPeer(cluster, peer);
   if (ordinal === undefined) {
-    throw new RangeError(`the group has a voter ${peer}, which is no pod of this cluster`);
+    throw new RangeError(`voter ${peer} of the group is not a pod of this cluster`);
   }
   if (peer === status.peerId) {
     const { incarnation, lastIndex } = status;
@@ -70,7 +70,7 @@ function takesPart(follower: Follower, commitIndex: number): boolean {
   return isClose && hasAnswered(follower);
 }
 
-/** It has answered its leader just now. */
+/** Returns whether the follower has responded to its leader recently. */
 export function hasAnswered({ lastContactMs }: Pick<Follower, 'lastContactMs'>): boolean {
   return lastContactMs >= 0 && lastContactMs <= CONTACT_MAX_MS;
 }

@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import type { atomicClusterSpecSchema, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 
-/** The fields of Kubernetes objects that the operator reads, all of which may be missing. */
+/** This and the following types list the fields that the operator reads. Any may be missing. */
 export type AtomicClusterObject = KubernetesObject & {
   readonly spec?: z.input<typeof atomicClusterSpecSchema>;
   readonly status?: AtomicClusterStatus;
@@ -30,7 +30,7 @@ export type PodObject = KubernetesObject & {
   readonly spec?: PodSpec;
   readonly status?: {
     readonly phase?: string;
-    /** Why it failed as a whole. */
+    /** Why the pod as a whole failed. */
     readonly reason?: string;
     readonly message?: string;
     readonly podIP?: string;
@@ -91,24 +91,24 @@ export type NodeObject = KubernetesObject & {
   };
 };
 
-/** Whether Kubernetes says that a pod, or a node, is ready; false also for one that does not exist. */
+/** Returns whether a pod or node has the condition Ready. False if the object does not exist. */
 export function isReady(object: PodObject | NodeObject | undefined): boolean {
   const conditions = object?.status?.conditions ?? [];
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
 }
 
-/** The nodes that exist, by the label that volumes name them with. */
+/** The hostname labels of the existing nodes, by which volumes refer to them. */
 export type HostNames = Pick<ReadonlySet<string>, 'has'>;
 
-/** Everything of one cluster, as the API server has it. */
+/** The Kubernetes objects of one cluster. */
 export type ClusterObjects = {
   readonly cluster: AtomicClusterObject;
   readonly statefulSet: StatefulSetObject | undefined;
   readonly pods: readonly PodObject[];
   readonly claims: readonly ClaimObject[];
-  /** By name; undefined where the operator may not look (an installation in one namespace). */
+  /** Volumes by name; undefined in a single-namespace installation, which may not read them. */
   readonly volumes: Pick<ReadonlyMap<string, VolumeObject>, 'get'> | undefined;
   readonly nodes: HostNames | undefined;
-  /** The same by their names, which pods have. */
+  /** Nodes by object name, by which pods refer to them. */
   readonly nodesByName: Pick<ReadonlyMap<string, NodeObject>, 'get'> | undefined;
 };

@@ -12,12 +12,13 @@ import {
 } from './kubernetes-objects.ts';
 import type { ClaimView, PodView, StatefulSetView } from './observed.ts';
 
-/** A node may take so long to say that a pod has ended. */
+/** Time that a node may take to report the termination of a pod. */
 const END_MARGIN_MS = 30_000;
 const NEVER_ENDS =
-  'it should have ended long ago: wait for its node; if the node is off for good, delete the Node, or taint it node.kubernetes.io/out-of-service=nodeshutdown:NoExecute';
+  'its termination is overdue: wait for its node; if the node is permanently down, delete ' +
+  'the Node, or taint it node.kubernetes.io/out-of-service=nodeshutdown:NoExecute';
 
-/** Waiting for these passes by itself. */
+/** Container waiting reasons that resolve by themselves. */
 const NORMAL_WAITS = new Set(['ContainerCreating', 'PodInitializing']);
 
 export function statefulSetView(
@@ -25,7 +26,7 @@ export function statefulSetView(
 ): StatefulSetView | undefined {
   if (object === undefined) return undefined;
   const { metadata, spec, status } = object;
-  // What an older generation led to says nothing about the template that was just applied.
+  // The revision of an older generation does not describe the template that was just applied.
   const current = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0);
   return {
     uid: metadata.uid ?? '',
@@ -41,7 +42,7 @@ function claimSizeOf({ spec }: StatefulSetObject): string | undefined {
   return sizeOf(spec?.volumeClaimTemplates?.[0]);
 }
 
-/** A pod without what only its server can say; undefined for pods that are no member's. */
+/** Returns the Kubernetes part of a pod's view, or undefined if the pod is not a member's. */
 export function podView(
   name: string,
   pod: PodObject,
@@ -77,11 +78,13 @@ export function claimView(objects: ClusterObjects, claim: ClaimObject): ClaimVie
   };
 }
 
-/** Why a pod does not run, in the words of the scheduler or of the node; or why it does not end. */
+/**
+ * Returns why a pod does not run, as the scheduler or kubelet reports it, or does not terminate.
+ */
 function troubleOf(pod: PodObject, now: Date): string | undefined {
   const { conditions, containerStatuses } = pod.status ?? {};
   const { deletionTimestamp } = pod.metadata;
-  // The time that it names is the end of what the pod was given.
+  // The deletion timestamp is the end of the pod's grace period.
   if (deletionTimestamp !== undefined) {
     const lateMs = now.getTime() - Date.parse(deletionTimestamp);
     return lateMs < END_MARGIN_MS ? undefined : NEVER_ENDS;
@@ -113,13 +116,16 @@ function sizeOf(claim: Pick<ClaimObject, 'spec'> | undefined): string | undefine
   return claim?.spec?.resources?.requests?.storage;
 }
 
-/** What a claim says of its growth, that which a person may have to mend first. */
+/**
+ * Descriptions of a claim's resize conditions. Errors come first, as they may need an
+ * administrator.
+ */
 const GROWTH_CONDITIONS = {
-  ControllerResizeError: 'the storage driver cannot grow it',
-  NodeResizeError: 'its node cannot grow its file system',
+  ControllerResizeError: 'the storage driver cannot expand it',
+  NodeResizeError: 'its node cannot expand its file system',
   FileSystemResizePending:
-    'its volume has grown, its file system grows when its pod starts or while it runs',
-  Resizing: 'the storage driver is growing it',
+    'its volume was expanded; its file system is resized when its pod starts or while it runs',
+  Resizing: 'the storage driver is expanding it',
 } as const;
 
 function growthOf({ status }: ClaimObject): string | undefined {
@@ -137,7 +143,7 @@ function isLost({ volumes, nodes }: ClusterObjects, { spec, status }: ClaimObjec
   return volume !== undefined && nodes !== undefined && isOnLostNode(volume, nodes);
 }
 
-/** A volume that only some nodes can use, none of which exists. */
+/** Returns whether the volume is restricted to nodes that no longer exist. */
 function isOnLostNode({ spec }: VolumeObject, nodes: HostNames): boolean {
   const terms = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   const hosts = terms.map(({ matchExpressions = [] }) =>

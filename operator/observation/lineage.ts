@@ -3,18 +3,20 @@ import { resetsOf, supersedes } from '../../client/index.ts';
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { Observed } from './observed.ts';
 
-/** The history that the plan of a recovery begins is not certain to stay before this. */
+/** Recovery states in which the new lineage can no longer be rolled back. */
 const KEPT_IN = new Set<RecoveryState>(['Reopened', 'Rejoining', 'Completed']);
-/** Clients are led to the history that the plan begins, whether or not anybody serves it yet. */
+/**
+ * Recovery states in which clients are routed to the new lineage, even if no member serves it yet.
+ */
 const LED_TO_NEW_IN = new Set<RecoveryState>([
   ...(['Fencing', 'SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'] as const),
   ...KEPT_IN,
 ]);
 
 /**
- * The history that the cluster is known by. A group that a planned reset has led on is followed once
- * the plan can no longer be taken back, also when nobody is left to lead it: the next recovery goes on
- * from its disks. A plain reset_peers never is.
+ * Returns the cluster's active lineage. The lineage of a planned reset becomes active once it can
+ * no longer be rolled back, even without a leader, because the next recovery starts from its disks.
+ * The lineage of a plain reset_peers never becomes active.
  */
 export function lineageOf(observed: Observed): string | undefined {
   const { group, recovery } = observed;
@@ -24,17 +26,17 @@ export function lineageOf(observed: Observed): string | undefined {
 }
 
 /**
- * The history that the plan of a recovery begins. What was taken back is nobody's any more: a disk that
- * still holds it was thought to be gone.
+ * Returns the lineage that the recovery starts, or undefined after a rollback. A disk that still
+ * holds a rolled-back lineage was presumed lost.
  */
 export function lineageBegun({ recovery }: Observed): string | undefined {
   return recovery?.state === 'RolledBack' ? undefined : recovery?.newLineage;
 }
 
 /**
- * What was seen, without a group that the history in force has gone on from. A majority that was cut off
- * during a recovery can come back while nobody of the new history answers. What it says of members and
- * disks is void: it would have those of the new history removed.
+ * Drops the observed group if the active lineage has superseded it. A majority that was partitioned
+ * during a recovery can return while no member of the new lineage responds. Trusting its view of
+ * members and disks would remove the members of the new lineage.
  */
 export function withoutOutlived<Looked extends Omit<Observed, 'facts' | 'recovery'>>(
   looked: Looked,
@@ -47,8 +49,8 @@ export function withoutOutlived<Looked extends Omit<Observed, 'facts' | 'recover
 }
 
 /**
- * What the status says, unless that history was taken back since. Disks that are in it have begun it once
- * more: the same plan can be made again.
+ * Returns the lineage in the status, unless it has been rolled back since. If disks report it
+ * anyway, it was started again, because the same plan can be created twice.
  */
 function notedLineage({ status, recovery, pods }: Observed): string | undefined {
   const noted = status.lineage?.id;
@@ -57,7 +59,7 @@ function notedLineage({ status, recovery, pods }: Observed): string | undefined 
   return seen.includes(recovery.lineage) && !seen.includes(noted) ? recovery.lineage : noted;
 }
 
-/** The newest history on the disks of the cluster, which tell it when the status was lost. */
+/** Returns the newest lineage on the cluster's disks, for use when the status was lost. */
 function lineageOnDisks(observed: Observed): string | undefined {
   const clusterId = clusterIdOf(observed);
   return newest(
@@ -68,7 +70,7 @@ function lineageOnDisks(observed: Observed): string | undefined {
   );
 }
 
-/** Of those that the first one has led to, the last. */
+/** Returns the newest of the lineages that descend from the first defined one. */
 function newest(lineages: readonly (string | undefined)[]): string | undefined {
   return lineages.reduce(
     (best, one) =>
@@ -77,7 +79,9 @@ function newest(lineages: readonly (string | undefined)[]): string | undefined {
   );
 }
 
-/** The id of the group; its volumes tell it when the status was lost, unless they are of several. */
+/**
+ * Returns the cluster ID. If the status was lost, uses the claims' annotation if they all agree.
+ */
 export function clusterIdOf({ status, group, claims, statefulSet }: Observed): string | undefined {
   const known = status.clusterID ?? group?.clusterId;
   if (known !== undefined || statefulSet === undefined) return known;
@@ -86,8 +90,9 @@ export function clusterIdOf({ status, group, claims, statefulSet }: Observed): s
 }
 
 /**
- * The history whose members clients are led to; undefined before the first reset, when there is only
- * one. While a recovery is under way that is the new one: members of the old are served no more.
+ * Returns the lineage that clients are routed to, or undefined before the first reset, when there
+ * is only one. During a recovery this is the new lineage; members of the old one get no more
+ * traffic.
  */
 export function lineageServed(observed: Observed): string | undefined {
   const { recovery } = observed;
@@ -98,7 +103,7 @@ export function lineageServed(observed: Observed): string | undefined {
   return known === undefined || resetsOf(known) === 0 ? undefined : known;
 }
 
-/** A lineage as the value of a label, which may not be as long as a path. */
+/** Hashes a lineage to a label value, because a lineage path can exceed the label length limit. */
 export function lineageLabel(lineage: string): string {
   return createHash('sha256').update(lineage).digest('hex').slice(0, 16);
 }

@@ -7,10 +7,10 @@ import type {
   VoterView,
 } from './observed.ts';
 
-/** From so many voters on, one may be missing without an outage. */
+/** Smallest number of voters that tolerates one failure. */
 export const SPARE_VOTERS_MIN = 3;
 
-/** How many of `voters` must agree. */
+/** Returns the size of a majority of `voters`. */
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
@@ -19,12 +19,12 @@ export function participating(group: GroupView): readonly VoterView[] {
   return group.voters.filter((voter) => voter.participating);
 }
 
-/** Voters that may fail now without the group losing its quorum. */
+/** Returns how many more voters can fail before the group loses its quorum. */
 export function faultTolerance(group: GroupView): number {
   return participating(group).length - quorumOf(group.voters.length);
 }
 
-/** Whether those that take part, without `ordinals`, can still decide for a group of `voters`. */
+/** Returns whether the participating voters other than `ordinals` are a quorum of `voters`. */
 export function decidesWithout(
   group: GroupView,
   ordinals: readonly number[],
@@ -34,7 +34,7 @@ export function decidesWithout(
   return others.length >= quorumOf(voters);
 }
 
-/** The one with the longest log. */
+/** Returns the ordinal of the voter with the highest match index. */
 export function bestOf(
   voters: readonly { readonly ordinal: number; readonly matchIndex: number }[],
 ): number | undefined {
@@ -52,17 +52,17 @@ export function voterOf({ group }: Observed, ordinal: number): VoterView | undef
   return group?.voters.find((voter) => voter.ordinal === ordinal);
 }
 
-/** A volume that holds the data of another cluster: not ours to mark, still less to delete. */
+/** Returns whether a claim holds another cluster's data and so must not be annotated or deleted. */
 export function isForeignClaim({ clusterId }: ClaimView, own: string | undefined): boolean {
   return clusterId !== undefined && clusterId !== own;
 }
 
-/** The learner whose disk the server of a pod has. */
+/** Returns the learner with the same incarnation as the pod's disk. */
 export function learnerOf({ group }: Observed, { report }: PodView): LearnerView | undefined {
   return group?.learners.find(({ incarnation }) => incarnation === report?.incarnation);
 }
 
-/** No voter can be spared, and more of them are asked for: the others come first. */
+/** Returns whether the group tolerates no failure and is due to grow, which takes priority. */
 export function needsVotersFirst({ group, spec }: Pick<Observed, 'group' | 'spec'>): boolean {
   return group !== undefined && group.voters.length < votersNeededFirst(spec);
 }
@@ -71,16 +71,16 @@ export function votersNeededFirst({ replicas }: Observed['spec']): number {
   return Math.min(SPARE_VOTERS_MIN, replicas);
 }
 
-/** A pod's server answers from a disk that the group does not know as its voter's. */
+/** Returns whether the pod reports a different incarnation from the one bound to its voter. */
 export function hasLostDisk(voter: VoterView, pod: PodView | undefined): boolean {
   const incarnation = pod?.report?.incarnation;
   return incarnation !== undefined && voter.incarnation !== '' && incarnation !== voter.incarnation;
 }
 
 /**
- * How many pods the members need: one more than the highest ordinal among them. The leader knows;
- * without one the reports do, of which none may be the newest, then what was noted, then the
- * volumes. Rather one too many: those that are not needed end when a leader says so.
+ * Returns the number of pods that the members need: their highest ordinal plus one. The sources, in
+ * order, are the leader, the members' reports (all of which may be stale), and the status and
+ * claims. Overestimating is safe, because surplus pods are stopped once there is a leader.
  */
 export function podsNeeded(observed: Observed): number {
   const { group, pods, status } = observed;
@@ -91,13 +91,13 @@ export function podsNeeded(observed: Observed): number {
   return Math.max(noted.length, podsOfClaims(observed));
 }
 
-/** How many pods make use of all volumes that are not set aside; at least one. */
+/** Returns the number of pods needed to use all claims that are not quarantined; at least one. */
 export function podsOfClaims({ claims }: Observed): number {
   const kept = claims.filter(({ quarantinedAt }) => quarantinedAt === undefined);
   return afterLast(kept.map(({ ordinal }) => ordinal));
 }
 
-/** How many ordinals there are up to the last of these; at least one. */
+/** Returns the highest ordinal plus one; at least one. */
 export function afterLast(ordinals: readonly number[]): number {
   return Math.max(0, ...ordinals) + 1;
 }

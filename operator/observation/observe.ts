@@ -10,14 +10,14 @@ import type { DiskDamage, Observed, PodView } from './observed.ts';
 import { wantedTls } from './pod-tls.ts';
 import type { Replicas } from './replicas.ts';
 
-/** What a pass knows beside what the plan is made from, and beside what a recovery makes of it. */
+/** The planner's input, without facts and recovery, plus the data needed to execute an action. */
 export type Observation = Omit<Observed, 'facts' | 'recovery'> & {
   readonly template: PodTemplate;
-  /** Addresses of pods that may be called, by ordinal. */
+  /** IP addresses of the running pods, by ordinal. */
   readonly addresses: ReadonlyMap<number, string>;
 };
 
-/** Looks at everything of one cluster: Kubernetes from `objects`, the group from its servers. */
+/** Observes one cluster: Kubernetes state from `objects`, Raft state by querying its servers. */
 export async function observe(
   objects: ClusterObjects,
   {
@@ -34,10 +34,10 @@ export async function observe(
     readonly fence: number | undefined;
     readonly monitored: Observed['monitored'];
     readonly certificate?: Observed['certificate'];
-    /** The recovery that goes on, or ended last, as it stands before this pass. */
+    /** The current or most recent recovery, as it was before this reconciliation. */
     readonly recovery?: Observed['recovery'];
     readonly growthRefused: (size: string) => string | undefined;
-    /** The image for a version and repository of the spec. */
+    /** Returns the server image for the version and repository in the spec. */
     readonly image: (spec: Observed['spec'], status: Observed['status']) => string;
     readonly now: Date;
   },
@@ -79,7 +79,7 @@ export async function observe(
 type Servers = {
   readonly addresses: ReadonlyMap<number, string>;
   readonly statuses: ReadonlyMap<number, ReplicaStatus>;
-  /** Of servers that live and cannot start from their disks. */
+  /** Reports of servers that are running but cannot start from their disks. */
   readonly damages: ReadonlyMap<number, DiskDamage>;
   readonly leader: ReplicaStatus | undefined;
 };
@@ -100,7 +100,7 @@ async function askServers({ cluster, pods }: ClusterObjects, replicas: Replicas)
   await Promise.all(
     [...addresses].map(async ([ordinal, ip]) => {
       const status = await replicas.status(ip);
-      // A pod's address may be another's by now.
+      // The IP address may have been reassigned to another pod.
       if (status === undefined || ordinalOfPeer(name, status.peerId) !== ordinal) return;
       if (!('corruption' in status)) statuses.set(ordinal, status);
       else damages.set(ordinal, { incarnation: status.incarnation, reason: status.corruption });
@@ -111,8 +111,8 @@ async function askServers({ cluster, pods }: ClusterObjects, replicas: Replicas)
 }
 
 /**
- * The word of the leader with the highest term, if a quorum stands behind it. A majority that a reset
- * has left behind may still lead: the history that has gone on comes first.
+ * Returns the status of the leader with the highest term, if a quorum confirms it. The newer
+ * lineage takes precedence, because a majority that a reset superseded may still have a leader.
  */
 async function confirmedLeader(
   statuses: ReadonlyMap<number, ReplicaStatus>,

@@ -2,7 +2,7 @@ import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 import type { CertificateView } from './pod-tls.ts';
 
-/** All that a plan is made from: plain data, read just before. */
+/** The complete input of the planner: plain data, read at the start of the reconciliation. */
 export type Observed = {
   readonly namespace: string;
   readonly name: string;
@@ -10,39 +10,39 @@ export type Observed = {
   readonly deleting: boolean;
   readonly spec: AtomicClusterSpec;
   readonly status: AtomicClusterStatus;
-  /** What a person answered to ForeignDisks: the id of the cluster to take over. */
+  /** ID of the cluster whose volumes an administrator chose to adopt after ForeignDisks. */
   readonly adoptClusterId: string | undefined;
-  /** Hash of the pod template that the spec asks for. */
+  /** Hash of the desired pod template. */
   readonly templateHash: string;
   readonly statefulSet: StatefulSetView | undefined;
   readonly pods: readonly PodView[];
   readonly claims: readonly ClaimView[];
-  /** What the leader says, confirmed by a quorum; undefined when nobody answers as leader. */
+  /** The group as reported by a quorum-confirmed leader; undefined if there is none. */
   readonly group: GroupView | undefined;
-  /** The fence that this operator has claimed, undefined before it has. */
+  /** The fence that this operator has claimed; undefined until it has claimed one. */
   readonly fence: number | undefined;
-  /** Why Kubernetes has lately refused to grow a volume to the size that the spec asks for. */
+  /** Why Kubernetes recently rejected expanding a volume to the desired size. */
   readonly growthRefused: string | undefined;
-  /** What became of the ServiceMonitor, if one is wanted and was looked at. */
+  /** State of the ServiceMonitor, if it is enabled and has been checked. */
   readonly monitored: Monitored | undefined;
-  /** What was last seen of the certificates, if the spec asks for TLS and the operator has looked. */
+  /** Result of the last certificate check, if TLS is enabled and has been checked. */
   readonly certificate?: CertificateView | undefined;
-  /** The recovery that is under way, or ended last; undefined when there is none. */
+  /** The current or most recent recovery; undefined if there is none. */
   readonly recovery?: RecoveryView | undefined;
-  /** How long each of the facts of evidence.ts has held without a break. */
+  /** How long each fact (see evidence.ts) has held without interruption. */
   readonly facts: ReadonlyMap<string, Fact>;
   /** Wall clock, ISO 8601. */
   readonly now: string;
 };
 
-/** An AtomicClusterRecovery of this cluster, as far as it concerns everything else. */
+/** The parts of an AtomicClusterRecovery that the cluster's planner needs. */
 export type RecoveryView = {
   readonly name: string;
   readonly state: RecoveryState;
   readonly message: string;
-  /** The history that its plan goes on from. */
+  /** The lineage that the recovery plan starts from. */
   readonly lineage: string | undefined;
-  /** The history that its plan begins. */
+  /** The lineage that the recovery plan creates. */
   readonly newLineage: string | undefined;
 };
 
@@ -51,7 +51,7 @@ export type Monitored = {
   readonly message: string;
 };
 
-/** Something that was seen in every one of the last `passes` looks, for `heldMs`. */
+/** A fact that held in each of the last `observations` observations, for `heldMs` in total. */
 export type Fact = { readonly heldMs: number; readonly passes: number };
 
 export type StatefulSetView = {
@@ -59,9 +59,9 @@ export type StatefulSetView = {
   readonly replicas: number;
   /** Hash of the template that was last applied. */
   readonly templateHash: string;
-  /** Revision of that template; undefined until the controller has seen it. */
+  /** Revision of that template; undefined until the StatefulSet controller has observed it. */
   readonly updateRevision: string | undefined;
-  /** Size of the volumes that it makes, as Kubernetes writes it. */
+  /** Size in the volume claim template, as a Kubernetes quantity. */
   readonly claimSize: string | undefined;
   readonly deleting: boolean;
 };
@@ -73,33 +73,33 @@ export type PodView = {
   readonly ready: boolean;
   readonly deleting: boolean;
   readonly node: string | undefined;
-  /** Why it does not run, in words: unschedulable, an image that cannot be pulled, a crash. */
+  /** Why the pod does not run, for example a scheduling failure, an image pull error or a crash. */
   readonly trouble: string | undefined;
-  /** What its server says of its disk; undefined when it does not answer. */
+  /** The server's report about its disk; undefined if the server does not respond. */
   readonly report: MemberReport | undefined;
-  /** Its server lives and cannot start from its disk; undefined: it can, or does not answer. */
+  /** Set if the server responds but cannot start from its disk. */
   readonly damage: DiskDamage | undefined;
 };
 
-/** A disk that no server can start from. */
+/** Describes a disk from which a server cannot start. */
 export type DiskDamage = {
-  /** Empty when not even that can be read. */
+  /** Empty if the incarnation is unreadable too. */
   readonly incarnation: string;
-  /** In the words of the server. */
+  /** The server's error message. */
   readonly reason: string;
 };
 
-/** What a server says of its own disk, with or without a leader. */
+/** A server's report about its own disk. It is available without a leader. */
 export type MemberReport = {
   readonly incarnation: string;
-  /** Empty on a disk that has joined no cluster. */
+  /** Empty if the disk has not joined a cluster. */
   readonly clusterId: string;
   readonly lineage: string;
   readonly joined: boolean;
   readonly lastIndex: number;
   readonly committedIndex: number;
   readonly configurationIndex: number;
-  /** Ordinals of the voters in its latest configuration, those that are leaving included. */
+  /** Ordinals of the voters in the latest configuration, including outgoing voters. */
   readonly voters: readonly number[];
   readonly version: string;
 };
@@ -109,16 +109,16 @@ export type ClaimView = {
   readonly uid: string;
   readonly bound: boolean;
   readonly deleting: boolean;
-  /** The cluster whose data it holds, as far as the operator has noted. */
+  /** ID of the cluster whose data the volume holds, from the operator's annotation. */
   readonly clusterId: string | undefined;
-  /** ISO 8601; set while its member is scaled away. */
+  /** ISO 8601; set after a scale-down has removed the member. */
   readonly quarantinedAt: string | undefined;
-  /** Its volume is gone, or can only be used on a node that is. */
+  /** True if the volume is gone or is restricted to a node that is gone. */
   readonly lost: boolean;
-  /** What was asked for, and what it has; undefined when Kubernetes does not say. */
+  /** Requested size and actual capacity; undefined if Kubernetes does not report them. */
   readonly requestedBytes: number | undefined;
   readonly capacityBytes: number | undefined;
-  /** What its growth waits for, in words. */
+  /** Describes what the volume expansion is waiting for. */
   readonly growth: string | undefined;
 };
 
@@ -126,29 +126,29 @@ export type GroupView = {
   readonly clusterId: string;
   readonly lineage: string;
   readonly term: number;
-  /** Ordinal; undefined for a leader that is none of our pods. */
+  /** Ordinal of the leader; undefined if it is not one of this cluster's pods. */
   readonly leader: number | undefined;
   readonly commitIndex: number;
   readonly configurationIndex: number;
-  /** The configuration is committed and not joint. */
+  /** True if the configuration is committed and not joint. */
   readonly stable: boolean;
   readonly fence: number;
   readonly voters: readonly VoterView[];
-  /** Members outside of the configuration that the leader is bringing up to date. */
+  /** Members outside the configuration that the leader is catching up. */
   readonly learners: readonly LearnerView[];
 };
 
 export type LearnerView = {
   readonly incarnation: string;
-  /** It has answered the leader just now. */
+  /** True if the learner has responded to the leader recently. */
   readonly answers: boolean;
 };
 
 export type VoterView = {
   readonly ordinal: number;
-  /** The disk that the configuration binds; empty when none is bound yet. */
+  /** The incarnation that the configuration binds to this voter; empty if none is bound yet. */
   readonly incarnation: string;
   readonly matchIndex: number;
-  /** It answers the leader and is close to the end of the log. */
+  /** True if the voter responds to the leader and is close to the end of the log. */
   readonly participating: boolean;
 };

@@ -6,7 +6,7 @@ import type { ClusterObjects, PodSpec } from './kubernetes-objects.ts';
 const UNUSABLE = ['SecretMissing', 'CertificateInvalid'] as const;
 const USABLE = ['CertificateActive', 'Switching', 'Renewing'] as const;
 
-/** What was last seen of the certificates, under a reason of the condition TLSReady. */
+/** Result of the last certificate check, with a reason of the TLSReady condition. */
 export type CertificateView = {
   readonly reason: (typeof UNUSABLE | typeof USABLE)[number] & ReasonOf<'TLSReady'>;
   readonly message: string;
@@ -17,8 +17,9 @@ export function isCertificateReason(reason: string): reason is CertificateView['
 }
 
 /**
- * How the pods are to speak TLS. While some run without, the others must understand both: a running
- * group changes over by two rounds of restarts. A Secret that is of no use changes nothing.
+ * Returns the desired TLS settings of the pods. While some pods use plaintext, the others must
+ * accept both, so a running group migrates in two rolling restarts. An unusable Secret leaves the
+ * settings unchanged.
  */
 export function wantedTls(
   { statefulSet, pods }: Pick<ClusterObjects, 'statefulSet' | 'pods'>,
@@ -28,7 +29,7 @@ export function wantedTls(
   if (tls === undefined) return undefined;
   const { secretName } = tls;
   const mode = tls.mode === 'Require' ? 'require' : 'prefer';
-  // The first pods wait for the Secret: they must not begin without.
+  // The first pods wait for the Secret, so that a new cluster never starts in plaintext.
   if (statefulSet === undefined) return { secretName, mode };
   const present = presentTls(statefulSet.spec?.template?.spec);
   if (!USABLE.some((reason) => reason === certificate?.reason)) return present;
@@ -36,7 +37,7 @@ export function wantedTls(
   return { secretName, mode: isWhole ? mode : 'prefer' };
 }
 
-/** How the server of a pod speaks TLS; undefined: it does not. */
+/** Returns the TLS settings in a pod spec, or undefined if the pod does not use TLS. */
 export function presentTls(spec: PodSpec | undefined): PodTls | undefined {
   const volume = spec?.volumes?.find(({ name }) => name === TLS_VOLUME);
   if (volume === undefined) return undefined;

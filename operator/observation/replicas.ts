@@ -9,15 +9,15 @@ import { GROUP, PORTS } from '../resources/names.ts';
 
 const STATUS_TIMEOUT_MS = 1_000;
 const CONFIRM_TIMEOUT_MS = 2_000;
-/** What a server refuses everything with that can only tell what is on its disk. */
+/** Error code with which a server in inspection mode rejects all calls except disk inspection. */
 const UNUSABLE_DISK = 'EIO';
 
-/** One server, as the operator calls it. */
+/** The operator's client for one server. */
 export type Replica = Pick<ReplicaClient, keyof ReplicaClient>;
 
 /**
- * Makes what calls the server at `host:port`; the secret is asked for at every call. `tls`: undefined
- * for a server without.
+ * Creates a client for the server at `host:port`. `authSecret` is called for every request; `tls`
+ * is undefined for a plaintext server.
  */
 export type ConnectReplica = (
   address: string,
@@ -28,20 +28,20 @@ export type ConnectReplica = (
 export const connectReplica: ConnectReplica = (address, authSecret, tls) =>
   new ReplicaClient({ address, group: GROUP, authSecret, tls });
 
-/** What a server says that cannot start from its disk. */
+/** The report of a server that cannot start from its disk. */
 export type InspectedReplica = GetReplicaResponse;
 
-/** What such a server refuses everything else with. */
+/** Returns the error with which such a server rejects all other calls. */
 export function unusableDisk(damage: string): MembershipError {
   return new MembershipError(UNUSABLE_DISK, damage, { number: 0, outcome: 'notProposed' });
 }
 
-/** `host:port` of the server in the pod with this address. */
+/** Returns `host:port` of the server in the pod with this IP address. */
 export function addressOf(ip: string): string {
   return `${ip.includes(':') ? `[${ip}]` : ip}:${String(PORTS.grpc)}`;
 }
 
-/** The servers of one cluster by their pods' addresses. Owns the connections. */
+/** Clients for the servers of one cluster, by pod IP address. Owns the connections. */
 export class Replicas implements Disposable {
   readonly #clients = new Map<string, Replica>();
   readonly #connect: (address: string, withTls: boolean) => Replica;
@@ -51,16 +51,16 @@ export class Replicas implements Disposable {
     this.#connect = connect;
   }
 
-  /** Says at which addresses servers speak TLS. */
+  /** Sets the IP addresses whose servers use TLS. */
   speakTls(ips: ReadonlySet<string>): void {
-    // Another pod may have the address of one that spoke otherwise.
+    // Drop a client whose TLS setting changed: its address may now belong to another pod.
     this.#keep((ip) => this.#withTls.has(ip) === ips.has(ip));
     this.#withTls = ips;
   }
 
   /**
-   * What the server at `ip` says of itself; of one that cannot start from its disk, what it says of
-   * that; undefined when it does not answer.
+   * Returns the status of the server at `ip`, its disk report if it cannot start from its disk, or
+   * undefined if it does not respond.
    */
   async status(ip: string): Promise<ReplicaStatus | InspectedReplica | undefined> {
     const server = this.at(ip);
@@ -68,19 +68,19 @@ export class Replicas implements Disposable {
     try {
       return await server.status({ linearizable: false, timeoutMs });
     } catch (error) {
-      // Silence is an observation: the plan decides what follows from it.
+      // A missing response is a valid observation; the planner decides what it means.
       const isInspected = error instanceof MembershipError && error.code === UNUSABLE_DISK;
       if (!isInspected) return undefined;
     }
     return server.replica({ verify: false, timeoutMs }).catch(() => undefined);
   }
 
-  /** As `status`, by a leader that a quorum has just confirmed; undefined from anybody else. */
+  /** Returns the status of the server at `ip` only if a quorum has just confirmed it as leader. */
   async confirmed(ip: string): Promise<ReplicaStatus | undefined> {
     try {
       return await this.at(ip).status({ linearizable: true, timeoutMs: CONFIRM_TIMEOUT_MS });
     } catch {
-      // As above.
+      // As in `status`, a missing response is a valid observation.
       return undefined;
     }
   }
@@ -93,7 +93,7 @@ export class Replicas implements Disposable {
     return client;
   }
 
-  /** Forgets servers whose pods are gone. */
+  /** Closes the clients of all servers that are not in `ips`. */
   keepOnly(ips: ReadonlySet<string>): void {
     this.#keep((ip) => ips.has(ip));
   }

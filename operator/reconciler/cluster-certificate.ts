@@ -8,15 +8,15 @@ import type { PodObject } from '../observation/kubernetes-objects.ts';
 import { presentTls, type CertificateView } from '../observation/pod-tls.ts';
 import type { Replicas } from '../observation/replicas.ts';
 
-/** Secret and members are looked at again no sooner than after this long. */
+/** Minimum interval between checks of the Secret and the members' certificates. */
 const LOOK_AGAIN_MS = 60_000;
-/** The same while something is amiss or changes. */
+/** The interval while the certificate is unusable or being changed. */
 const LOOK_SOON_MS = 10_000;
 const SHOW_TIMEOUT_MS = 1_000;
 
 /**
- * The certificate of the members of one cluster, as its Secret has it: the operator calls them with it,
- * and compares what they show.
+ * Caches the member certificate of one cluster from its Secret. The operator authenticates to the
+ * members with it and compares it with the certificates that they present.
  */
 export class ClusterCertificate {
   readonly #cluster: ClusterName;
@@ -29,19 +29,19 @@ export class ClusterCertificate {
     this.#cluster = cluster;
   }
 
-  /** The last one that could be used. @throws Error before there is one. */
+  /** Returns the last usable certificate. @throws Error if there has been none. */
   current(): TlsIdentity {
     if (this.#identity === undefined)
-      throw new Error('there is no certificate to call members with');
+      throw new Error('cannot connect to members: no usable certificate has been loaded');
     return this.#identity;
   }
 
-  /** What was seen last; undefined before that. */
+  /** Result of the last check; undefined before the first. */
   get view(): CertificateView | undefined {
     return this.#view;
   }
 
-  /** Reads the Secret, unless it has just been read. `nowMs` is monotonic. */
+  /** Reads the Secret, unless it was read recently. `nowMs` is monotonic. */
   async read(api: Pick<KubernetesApi, 'get'>, secretName: string, nowMs: number): Promise<void> {
     const pauseMs = this.#view?.reason === 'CertificateActive' ? LOOK_AGAIN_MS : LOOK_SOON_MS;
     if (secretName === this.#secretName && nowMs - this.#readAtMs < pauseMs) return;
@@ -52,7 +52,7 @@ export class ClusterCertificate {
     this.#view = this.#takeOver(secret);
   }
 
-  /** Says how the members are called, and after each reading what they show. */
+  /** Selects TLS or plaintext for each member and, once per read, checks their certificates. */
   async compare(
     pods: readonly PodObject[],
     replicas: Pick<Replicas, 'at' | 'speakTls'>,
@@ -62,18 +62,21 @@ export class ClusterCertificate {
     this.#view ??= await compared(this.#identity, pods, replicas);
   }
 
-  /** Who also speaks without is called so for as long as there is nothing to show. */
+  /**
+   * Returns whether to call a pod over TLS. Mode `prefer` gets plaintext until a certificate is
+   * loaded.
+   */
   #isCalled({ spec }: PodObject): boolean {
     const tls = presentTls(spec);
     return tls?.mode === 'require' || (tls !== undefined && this.#identity !== undefined);
   }
 
-  /** Takes over what the Secret holds; undefined: it is good. */
+  /** Loads the certificate from the Secret. Returns the problem, or undefined if it is usable. */
   #takeOver(secret: SecretObject | undefined): CertificateView | undefined {
     const what = `the Secret ${this.#secretName}`;
     const names = memberCertificateName(this.#cluster);
     if (secret === undefined) {
-      const advice = `make it with tls.crt, tls.key and ca.crt, for the name ${names}`;
+      const advice = `create it with tls.crt, tls.key and ca.crt, for the name ${names}`;
       return { reason: 'SecretMissing', message: `${what} does not exist: ${advice}` };
     }
     try {
@@ -93,24 +96,24 @@ async function compared(
 ): Promise<CertificateView> {
   const plain = pods.filter(({ spec }) => presentTls(spec) === undefined);
   if (plain.length > 0) {
-    return { reason: 'Switching', message: `without TLS so far: ${namesOf(plain)}` };
+    return { reason: 'Switching', message: `not using TLS yet: ${namesOf(plain)}` };
   }
   const shown = await Promise.all(pods.map((pod) => shownBy(pod, replicas)));
   const others = pods.filter((_, at) => (shown[at] ?? fingerprint256) !== fingerprint256);
   if (others.length > 0) {
-    const message = `still with another certificate: ${namesOf(others)}; members take a new one over within two minutes`;
+    const message = `still using a different certificate: ${namesOf(others)}; members load a new one within two minutes`;
     return { reason: 'Renewing', message };
   }
   return { reason: 'CertificateActive', message: `the certificate is valid until ${validTo}` };
 }
 
-/** The fingerprint of the certificate that a member shows; undefined when it does not answer. */
+/** Returns the fingerprint of a member's certificate, or undefined if it does not respond. */
 async function shownBy(
   pod: PodObject,
   replicas: Pick<Replicas, 'at'>,
 ): Promise<string | undefined> {
   const [ip] = ipOf(pod);
-  // Silence is told elsewhere.
+  // Other conditions report unresponsive members.
   return ip === undefined
     ? undefined
     : replicas

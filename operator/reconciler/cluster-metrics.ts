@@ -8,10 +8,10 @@ import type { ClusterStores } from './cluster-stores.ts';
 import type { AtomicClusterObject } from '../observation/kubernetes-objects.ts';
 
 const SECONDS = 1_000;
-/** However often metrics are read, the API server is asked for them no more than that. */
+/** Scrapes query the API server for the guard policies at most once in this interval. */
 const GUARD_MAX_AGE_MS = 300 * SECONDS;
 
-/** A value with labels beside those of the cluster; undefined: nothing to say. */
+/** A value with labels in addition to the cluster's. An undefined value is not exported. */
 type Sample = {
   readonly labels?: Readonly<Record<string, string>>;
   readonly value: number | undefined;
@@ -24,11 +24,11 @@ type ClusterGauge = {
   readonly samples: (cluster: AtomicClusterObject) => readonly Sample[];
 };
 
-/** What the status of a cluster says. */
+/** Gauges derived from the spec and status of a cluster. */
 const STATUS_GAUGES: readonly ClusterGauge[] = [
   {
     name: 'atomic_cluster_condition',
-    help: '1 for the status and reason that each condition has.',
+    help: '1 for the current status and reason of each condition.',
     labelNames: ['type', 'status', 'reason'],
     samples: ({ status }) =>
       (status?.conditions ?? []).map(({ type, status: is, reason }) => ({
@@ -38,24 +38,24 @@ const STATUS_GAUGES: readonly ClusterGauge[] = [
   },
   {
     name: 'atomic_cluster_desired_members',
-    help: 'Members that the spec asks for.',
+    help: 'Desired number of members.',
     samples: ({ spec }) => [
       { value: atomicClusterSpecSchema.shape.replicas.parse(spec?.replicas) },
     ],
   },
   {
     name: 'atomic_cluster_participating_members',
-    help: 'Members that take part.',
+    help: 'Number of participating members.',
     samples: ({ status }) => [{ value: status?.readyReplicas }],
   },
   {
     name: 'atomic_cluster_watermark_index',
-    help: 'Everything up to here is known to have been committed.',
+    help: 'Highest log index that the operator has recorded as committed.',
     samples: ({ status }) => [{ value: status?.watermark?.commitIndex }],
   },
   {
     name: 'atomic_cluster_watermark_timestamp_seconds',
-    help: 'When the watermark was noted.',
+    help: 'Time at which the watermark was recorded.',
     samples: ({ status }) => {
       const { observedAt } = status?.watermark ?? {};
       return [{ value: observedAt === undefined ? undefined : Date.parse(observedAt) / SECONDS }];
@@ -70,8 +70,8 @@ export type ClusterMetricsOptions = {
 };
 
 /**
- * What the operator tells of each cluster, as metrics; read at each scrape, so that nothing is left
- * of a cluster that is gone. Only the operator that works tells: what another one knows may be old.
+ * Exports per-cluster metrics. They are computed at each scrape, so a deleted cluster leaves no
+ * series behind. Only the leading operator exports them, because a standby's data may be stale.
  */
 export class ClusterMetrics implements Worker {
   readonly name = 'cluster metrics';
@@ -83,7 +83,7 @@ export class ClusterMetrics implements Worker {
     for (const gauge of STATUS_GAUGES) this.#addOfClusters(gauge);
     this.#addOfClusters({
       name: 'atomic_recovery_state',
-      help: '1 for the state that the newest recovery of a cluster is in.',
+      help: '1 for the current state of the newest recovery of a cluster.',
       labelNames: ['recovery', 'state'],
       samples: (cluster) => {
         const newest = [...options.stores.recoveriesOf(cluster)].sort(byAge).at(-1);
@@ -108,7 +108,7 @@ export class ClusterMetrics implements Worker {
       name,
       help,
       registers: [registry],
-      // Those that the samples of a cluster's members have, too.
+      // The same labels as on the metrics of the cluster's members.
       labelNames: ['namespace', 'atomicraft_dev_cluster', ...labelNames],
       collect: () => {
         gauge.reset();
@@ -127,7 +127,7 @@ export class ClusterMetrics implements Worker {
   #addGuarded(): void {
     const gauge: Gauge = new Gauge({
       name: 'atomic_recovery_approvals_guarded',
-      help: '0 when nothing makes sure that only those approve recoveries who may.',
+      help: '0 if recovery approval permissions are not enforced, otherwise 1.',
       registers: [this.#options.registry],
       collect: async () => {
         const isGuarded = this.#isWorking ? await this.#isGuarded() : undefined;
@@ -141,7 +141,7 @@ export class ClusterMetrics implements Worker {
     try {
       return (await this.#options.guard.problem(GUARD_MAX_AGE_MS)) === undefined;
     } catch {
-      // The API server does not answer, which other metrics tell.
+      // Other metrics report an unreachable API server.
       return undefined;
     }
   }

@@ -33,7 +33,7 @@ import type {
 const BY_CLUSTER = 'cluster';
 const BY_HOST = 'host';
 
-/** `namespace/name` of the cluster that an object is labelled with. */
+/** Returns `namespace/name` of the cluster in an object's label. */
 export function clusterKeyOf({ metadata }: KubernetesObject): string | undefined {
   const name = metadata.labels?.[LABELS.cluster];
   return name === undefined ? undefined : keyText({ ...metadata, name });
@@ -55,7 +55,7 @@ function hostNames(nodes: ObjectStore<KubernetesObject>): HostNames {
   return { has: (host) => nodes.byIndex(BY_HOST, host).length > 0 };
 }
 
-/** `namespace/name` of the cluster that a recovery is for. */
+/** Returns `namespace/name` of the cluster that a recovery refers to. */
 export function clusterKeyOfRecovery({ metadata, spec }: RecoveryObject): string | undefined {
   return spec === undefined ? undefined : keyText({ ...metadata, name: spec.clusterName });
 }
@@ -68,17 +68,17 @@ function recoveriesByCluster(): ObjectStore<RecoveryObject> {
   return new ObjectStore<RecoveryObject>({ [BY_CLUSTER]: index });
 }
 
-/** What the operator knows of Kubernetes; reflectors keep it up to date. */
+/** The operator's caches of Kubernetes objects. Reflectors keep them up to date. */
 export class ClusterStores {
   readonly clusters = new ObjectStore<AtomicClusterObject>();
   readonly recoveries = recoveriesByCluster();
   readonly statefulSets = byCluster<StatefulSetObject>();
   readonly pods = byCluster<PodObject>();
   readonly claims = byCluster<ClaimObject>();
-  /** Undefined where the operator may not look: an installation in one namespace. */
+  /** Undefined in a single-namespace installation, which may not read cluster-scoped objects. */
   readonly nodes: ObjectStore<KubernetesObject> | undefined;
   readonly volumes: ObjectStore<VolumeObject> | undefined;
-  /** The kinds that only follow from a spec, by plural. */
+  /** Stores of the kinds that are derived from the spec alone, by plural name. */
   readonly others: ReadonlyMap<string, ObjectStore<KubernetesObject>>;
 
   constructor({ clusterWide }: { readonly clusterWide: boolean }) {
@@ -87,7 +87,7 @@ export class ClusterStores {
     this.others = new Map(FOLLOWING.map(({ plural }) => [plural, byCluster()]));
   }
 
-  /** The namespaced kinds that belong to clusters, each with its store. */
+  /** Returns the namespaced kinds that belong to clusters, each with its store. */
   owned(): readonly {
     readonly type: ResourceType;
     readonly store: ObjectStore<KubernetesObject>;
@@ -103,7 +103,7 @@ export class ClusterStores {
     ];
   }
 
-  /** The kinds without namespace, where the operator may look. */
+  /** Returns the cluster-scoped kinds that the operator may read, each with its store. */
   clusterWide(): readonly {
     readonly type: ResourceType;
     readonly store: ObjectStore<KubernetesObject>;
@@ -116,14 +116,14 @@ export class ClusterStores {
     ];
   }
 
-  /** Everything of one cluster. */
+  /** Returns the cached objects of one cluster. */
   objectsOf(cluster: AtomicClusterObject): ClusterObjects {
     const key = keyText(cluster.metadata);
     const { name } = cluster.metadata;
     return {
       cluster,
       statefulSet: this.statefulSets.get(key),
-      // A pod of a StatefulSet that was replaced keeps its name and labels.
+      // Select by label and name: pods keep both when their StatefulSet is recreated.
       pods: this.pods
         .byIndex(BY_CLUSTER, key)
         .filter(({ metadata }) => metadata.name.startsWith(podName(name, 0).slice(0, -1))),
@@ -134,7 +134,7 @@ export class ClusterStores {
     };
   }
 
-  /** Those that a former cluster of this name has left are not its own. */
+  /** Returns the cluster's recoveries, excluding those of a former cluster of the same name. */
   recoveriesOf({ metadata }: AtomicClusterObject): readonly RecoveryObject[] {
     const isOwn = (owner: OwnerReference): boolean =>
       owner.kind !== ATOMIC_CLUSTER.kind || owner.uid === metadata.uid;
@@ -143,7 +143,7 @@ export class ClusterStores {
       .filter((one) => one.metadata.ownerReferences?.every(isOwn) ?? true);
   }
 
-  /** The objects of one cluster that only follow from its spec. */
+  /** Returns the cluster's objects that are derived from its spec alone. */
   followingOf(cluster: AtomicClusterObject): readonly {
     readonly type: ResourceType;
     readonly object: KubernetesObject;

@@ -28,16 +28,16 @@ import {
 export type MaintenanceTools = OwnerTools & {
   readonly stores: ClusterStores;
   readonly objects: ClusterObjects;
-  /** Takes what is refused. */
+  /** Collects rejected writes. */
   readonly attempts: Attempts;
 };
 
 /**
- * Brings what follows from spec and group into agreement with them: Services, the disruption
- * budget, labels of pods, marks and owners of volumes. Writes only what differs, and one whatever
- * becomes of another.
+ * Reconciles the objects derived from the spec and the group: Services, the disruption budget, pod
+ * labels, and the annotations and owners of claims. Writes only what differs; a rejected write does
+ * not block the others.
  *
- * @throws ApiError when the API server is not there.
+ * @throws ApiError if the API server is unreachable.
  */
 export async function maintain(observed: Observed, tools: MaintenanceTools): Promise<void> {
   const wanted = wantedObjects(observed, tools.owner);
@@ -48,7 +48,7 @@ export async function maintain(observed: Observed, tools: MaintenanceTools): Pro
   await markClaims(observed, tools);
 }
 
-/** One that a former cluster left behind, with its pods, is this cluster's from now on. */
+/** Adopts a StatefulSet, and thus its pods, that a former cluster orphaned. */
 async function keepStatefulSet(tools: MaintenanceTools): Promise<void> {
   const { objects, owner, attempts } = tools;
   const { statefulSet } = objects;
@@ -67,7 +67,7 @@ async function keepWanted(wanted: readonly WantedObject[], tools: MaintenanceToo
   }
 }
 
-/** A setting turned them off, or their member is gone. */
+/** Deletes objects that the spec has disabled or whose member no longer exists. */
 async function removeUnwanted(
   wanted: readonly WantedObject[],
   { api, stores, objects, owner, attempts }: MaintenanceTools,
@@ -104,7 +104,7 @@ async function labelPods(
   }
 }
 
-/** A volume tells whose data it holds, as soon as there is a group that can have put some there. */
+/** Annotates claims with the cluster ID once a group exists, and sets their owner for retention. */
 async function markClaims(
   { namespace, name, group, claims, spec, status }: Observed,
   { api, owner, objects, attempts }: MaintenanceTools,
@@ -118,10 +118,10 @@ async function markClaims(
     const key = { namespace, name: claimName(name, ordinal) };
     const live = objects.claims.find(({ metadata }) => metadata.name === key.name);
     const isOwned = isControlledBy(live, owner.uid);
-    // It goes with a former cluster, or is somebody else's.
+    // The claim will be deleted with a former cluster, or has another owner.
     if (!isOwned && live !== undefined && controllerOf(live) !== undefined) continue;
     const marks = noted === undefined && clusterId !== undefined;
-    // What nobody has marked yet may be anybody's.
+    // A claim without the annotation may hold another cluster's data.
     if (!marks && (noted === undefined || isOwned === owned)) continue;
     const annotations = marks ? { [ANNOTATIONS.clusterId]: clusterId } : {};
     const ownerReferences = owned ? [owner] : [];
@@ -132,7 +132,10 @@ async function markClaims(
   }
 }
 
-/** Another object may have its name by now, or none: the next pass sees that. */
+/**
+ * Runs a patch and ignores that the object was deleted or replaced; the next reconciliation sees
+ * it.
+ */
 async function unlessReplaced(patch: () => Promise<unknown>): Promise<void> {
   try {
     await patch();

@@ -43,28 +43,31 @@ import { statusOf, type ComputedStatus } from '../cluster/status/status.ts';
 
 const LOOK_AGAIN_MS = 200;
 const RETRY_MS = 1_000;
-/** A storage class may allow growth by then, a quota may have room. */
+/** Delay before a rejected volume expansion is retried; the storage class or quota may change. */
 const GROW_AGAIN_MS = 300_000;
 const NOTE_LENGTH_MAX = 500;
 
-/** What a reconciler is made of. */
+/** Dependencies and settings of a `ClusterReconciler`. */
 export type ReconcilerOptions = {
   readonly api: KubernetesApi;
   readonly stores: ClusterStores;
   readonly recorder: Pick<EventRecorder, 'event'>;
   readonly clock: Clock;
   readonly connect: ConnectReplica;
-  /** Unlike that of any other process that ever was. */
+  /** Unique ID of this operator process; never reused. */
   readonly instance: string;
-  /** The image of servers for which the spec names none. */
+  /** Server image to use when the spec names none. */
   readonly image: ImageName;
-  /** How many clusters may be rolled at once only because this operator makes other pods. */
+  /**
+   * Maximum number of clusters that roll at once because an operator upgrade changed their
+   * template.
+   */
   readonly maxConcurrentRolls: number;
-  /** Whether the API server lets only those approve a recovery who may. */
+  /** Checks that the API server enforces the permission to approve recoveries. */
   readonly guard: Pick<GuardCheck, 'unguarded'>;
 };
 
-/** What is remembered of a cluster from one pass to the next; losing it costs time only. */
+/** Per-cluster state kept between reconciliations. Losing it only causes delays. */
 type Memory = {
   readonly uid: string;
   readonly facts: FactMemory;
@@ -78,10 +81,10 @@ type Memory = {
   monitor: MonitorMemory | undefined;
 };
 
-/** That Kubernetes would not grow a volume to this size, and why; it is asked again later. */
+/** A rejected expansion to `size`. It is retried after `untilMs`. */
 type GrowthRefusal = { readonly size: string; readonly message: string; readonly untilMs: number };
 
-/** What the parts of one pass share. */
+/** State shared by the steps of one reconciliation. */
 type Pass = {
   readonly memory: Memory;
   readonly objects: ClusterObjects;
@@ -90,7 +93,7 @@ type Pass = {
   readonly attempts: Attempts;
 };
 
-/** Brings AtomicClusters to what their specs ask for: observe, plan, execute, tell. */
+/** Reconciles AtomicClusters with their specs: observe, plan, execute, update the status. */
 export class ClusterReconciler {
   readonly #options: ReconcilerOptions;
   readonly #memories = new Map<string, Memory>();
@@ -101,7 +104,7 @@ export class ClusterReconciler {
     this.#rollSlots = new RollSlots(options.maxConcurrentRolls);
   }
 
-  /** One pass over the cluster with the key `namespace/name`. */
+  /** Reconciles the cluster with the key `namespace/name` once. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
     const cluster = this.#options.stores.clusters.get(key);
     if (cluster === undefined) {
@@ -112,7 +115,7 @@ export class ClusterReconciler {
       return await this.#pass(cluster, this.#memoryOf(key, cluster), context);
     } catch (error) {
       if (error instanceof StaleObservation || (error instanceof ApiError && error.isConflict)) {
-        context.logger.debug('looking again', { reason: error.message });
+        context.logger.debug('observation is stale, reconciling again', { reason: error.message });
         return { requeueAfterMs: LOOK_AGAIN_MS };
       }
       await this.#tellUnknown(cluster, error);
@@ -130,7 +133,8 @@ export class ClusterReconciler {
     const attempts = new Attempts(memory.troubles, clock.now());
     const owner = controllerFor(cluster);
     const { statefulSet } = objects;
-    // Nothing of a deleted cluster may pass to the one that has its name now, but what is left to stay.
+    // Wait for garbage collection: a new cluster may inherit only retained objects of a deleted
+    // one.
     if (statefulSet !== undefined && isOfFormer(statefulSet, owner)) {
       await this.#tellUnknown(cluster, new LeavingObject(STATEFUL_SETS, statefulSet));
       return { requeueAfterMs: RETRY_MS };
@@ -166,7 +170,7 @@ export class ClusterReconciler {
     return { requeueAfterMs: Math.min(requeueAfterMs, next.requeueAfterMs) };
   }
 
-  /** A recovery comes before everything else: what it does decides what may be done beside it. */
+  /** Reconciles recoveries. This runs first, because their state limits what the planner may do. */
   async #recover(
     observation: Observation,
     facts: ReadonlyMap<string, Fact>,
@@ -216,7 +220,7 @@ export class ClusterReconciler {
     });
   }
 
-  /** What could not be written is told: in the status, and once by an event. */
+  /** Reports write failures in the plan's status, and each new one in an event. */
   #tellTroubles(next: Plan, { memory, objects, attempts }: Pass): Plan {
     for (const { reason, message: note } of attempts.news) {
       const name = reason === 'Rejected' ? 'ObjectRejected' : reason;
@@ -250,12 +254,12 @@ export class ClusterReconciler {
     await attempts.write(`Secret ${name}`, async () => {
       const made = await memory.secret.keep({ api: this.#options.api, owner });
       if (made === undefined) return;
-      const content = made === 'same' ? 'the same content' : 'another content, for all members';
+      const content = made === 'same' ? 'the same content' : 'new content for all members';
       this.#record(cluster, {
         type: 'Warning',
         reason: 'SecretMissing',
         action: 'CreateSecret',
-        note: `the Secret ${name} was gone: it was made again with ${content}`,
+        note: `the Secret ${name} was missing and has been recreated with ${content}`,
       });
     });
   }
@@ -282,7 +286,7 @@ export class ClusterReconciler {
     });
   }
 
-  /** Carries the action out; what is refused for a reason is told and tried again. */
+  /** Executes the plan's action. A failure is reported in the returned plan and retried later. */
   async #act(observation: Observation, next: Plan, pass: Pass): Promise<Plan> {
     const { action } = next;
     if (action === undefined) return next;
@@ -314,7 +318,7 @@ export class ClusterReconciler {
         const untilMs = this.#options.clock.now() + GROW_AGAIN_MS;
         memory.growthRefusal = { size: action.size, message: error.message, untilMs };
       }
-      logger.warn(`${action.type} did not succeed`, { error: error.message });
+      logger.warn(`${action.type} failed`, { error: error.message });
       this.#event(cluster, action, { type: 'Warning', note: error.message });
       return refusedPlan(next, error);
     }
@@ -344,7 +348,7 @@ export class ClusterReconciler {
     await this.#write(cluster, { ...statusOf(observed, next), version }, observed.generation);
   }
 
-  /** Whoever could not look must not go on saying that all is well. */
+  /** Sets the conditions to Unknown when reconciliation fails. */
   async #tellUnknown(cluster: AtomicClusterObject, error: unknown): Promise<void> {
     const message = error instanceof Error ? error.message : String(error);
     const unknown = unknownConditions(message.slice(0, NOTE_LENGTH_MAX));
@@ -359,7 +363,7 @@ export class ClusterReconciler {
         generation,
       );
     } catch {
-      // The error that led here is the one to be told.
+      // Ignore this failure; the caller reports the original error.
     }
   }
 
@@ -411,7 +415,9 @@ export class ClusterReconciler {
   }
 }
 
-/** Without its StatefulSet a pod that still has one for its controller ends by itself. */
+/**
+ * Hides the pods of a former cluster's deleted StatefulSet, which garbage collection will remove.
+ */
 function withoutFormerPods(objects: ClusterObjects): ClusterObjects {
   const { cluster, statefulSet, pods } = objects;
   const isNew = statefulSet === undefined && cluster.status?.clusterID === undefined;
@@ -424,7 +430,7 @@ function controllerFor(cluster: AtomicClusterObject): OwnerReference {
   return { ...ownerOf(cluster), controller: true, blockOwnerDeletion: true };
 }
 
-/** What the API server refuses for good, a person must mend; all else passes. */
+/** Returns the plan after a failed action: stalled if the rejection is permanent, else retrying. */
 function refusedPlan(next: Plan, error: Error): Plan {
   const { operation, stalled } = next;
   const rest = {
@@ -444,19 +450,21 @@ function refusalOf({ growthRefusal }: Memory, size: string, nowMs: number): stri
   return growthRefusal.message;
 }
 
-/** The same request will be refused again, until somebody changes something else. */
+/** Returns whether a retry will be rejected too until an administrator changes something. */
 function isForGood({ code }: ApiError): boolean {
   return code === 403 || code === 422;
 }
 
-/** An object that Kubernetes does not want: a person must change the spec, or the permissions. */
+/**
+ * Returns whether the rejection requires an administrator to change the spec or the permissions.
+ */
 function isRefusedForGood({ action }: Plan, error: Error): error is ApiError {
   if (!(error instanceof ApiError)) return false;
   const applies = action?.type === 'createStatefulSet' || action?.type === 'applyTemplate';
   return error.code === 403 || (applies && (error.code === 400 || error.code === 422));
 }
 
-/** The fields of an action as a log has them. */
+/** Returns the fields of an action as strings for logging. */
 function flat(action: Action): Readonly<Record<string, string>> {
   const fields = Object.entries(action).filter(([name]) => name !== 'type');
   return Object.fromEntries(fields.map(([name, value]) => [name, String(value)]));

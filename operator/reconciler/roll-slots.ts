@@ -4,20 +4,24 @@ import { plan } from '../cluster/plan/plan.ts';
 import { LOOK_IDLE_MS } from '../cluster/plan/waiting.ts';
 
 /**
- * Lets only some clusters at once be rolled for no other reason than that a new operator makes
- * other pods: if they are worse, most clusters never get them. What a person changes is not held up.
+ * Limits how many clusters roll at once because an operator upgrade changed their pod template, so
+ * that a bad template reaches few clusters. Changes to a spec are not limited.
  */
 export class RollSlots {
   readonly #max: number;
   readonly #holders = new Set<string>();
-  /** The template that each cluster already lacked when it was first looked at, if it did. */
+  /**
+   * For each cluster, the hash of the template that was already pending when it was first observed.
+   */
   readonly #inherited = new Map<string, string | undefined>();
 
   constructor(max: number) {
     this.#max = max;
   }
 
-  /** The plan for the cluster with this key; while it waits for its turn, without the new template. */
+  /**
+   * Returns the plan for the cluster with this key. It omits the new template until a slot is free.
+   */
   plan(key: string, observed: Observed): Plan {
     const isInherited = this.#isInherited(key, observed);
     const next = plan(observed);
@@ -34,7 +38,7 @@ export class RollSlots {
     this.#inherited.delete(key);
   }
 
-  /** Everything else goes on, but for what would bring the template along. */
+  /** Plans as if the template were unchanged, and skips actions that would apply it. */
   #without(observed: Observed): Plan {
     const templateHash = observed.statefulSet?.templateHash ?? observed.templateHash;
     const next = plan({ ...observed, templateHash });
@@ -43,7 +47,7 @@ export class RollSlots {
 
   #isInherited(key: string, observed: Observed): boolean {
     const { statefulSet, templateHash, status, generation } = observed;
-    // What no operator has acted on yet is a person's change.
+    // A generation that no operator has reconciled yet is a user's change.
     const wasTold = status.observedGeneration === generation;
     const lacks =
       statefulSet !== undefined &&
@@ -51,14 +55,14 @@ export class RollSlots {
       status.failedTemplate !== templateHash;
     if (!this.#inherited.has(key)) {
       this.#inherited.set(key, lacks && wasTold ? templateHash : undefined);
-      // In the middle of a roll that another operator has begun.
+      // A previous operator instance started this rolling update.
       if (!lacks && isRolling(observed)) this.#holders.add(key);
     }
     return lacks && this.#inherited.get(key) === templateHash;
   }
 }
 
-/** All members run the newest template and take part, or it is a person's turn. */
+/** Returns whether the slot can be freed: the update is complete, or cannot continue on its own. */
 function isOver(observed: Observed, { stalled }: Plan): boolean {
   const { group, spec, deleting } = observed;
   if (stalled !== undefined || spec.paused || spec.hibernate || deleting) return true;
@@ -66,7 +70,7 @@ function isOver(observed: Observed, { stalled }: Plan): boolean {
   return isWhole && !isRolling(observed);
 }
 
-/** Until the StatefulSet controller has seen the template nobody knows which pods have it. */
+/** All pods count as outdated until the StatefulSet controller has observed the template. */
 function isRolling({ statefulSet, templateHash, pods }: Observed): boolean {
   if (statefulSet?.templateHash !== templateHash) return false;
   return pods.some(({ revision }) => revision !== statefulSet.updateRevision);

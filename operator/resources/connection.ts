@@ -4,10 +4,11 @@ import { clientAddress, commonLabels, connectionName, type ClusterName } from '.
 import { memberCertificateName } from './tls.ts';
 
 /**
- * What clients need, under the names that `atomic` reads from its environment: a pod takes it whole
- * with `envFrom`. One that knows the lineage is safe from an old majority from its first call on.
+ * Returns the ConfigMap of client settings, keyed by the environment variables that `atomic` reads,
+ * for use with `envFrom`. A client that knows the lineage is protected from a superseded majority
+ * from its first call.
  *
- * @param origin - undefined before there is a group.
+ * @param origin - undefined until the group exists.
  */
 export function connection(
   cluster: ClusterName & { readonly spec: Pick<AtomicClusterSpec, 'tls'> },

@@ -1,15 +1,15 @@
 import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 
-/** An image without and with its tag. */
+/** An image reference, split into repository and tag. */
 export type ImageName = { readonly repository: string; readonly tag: string };
 
-/** Splits an image at its tag; a text without one is all tag. */
+/** Splits an image reference at its last colon. Text without a colon is treated as a tag. */
 export function imageName(text: string): ImageName {
   const colon = text.lastIndexOf(':');
   return { repository: text.slice(0, Math.max(0, colon)), tag: text.slice(colon + 1) };
 }
 
-/** The image that the servers of a cluster run: `own`, the operator's, where nothing else is said. */
+/** Returns the server image of a cluster. `own`, the operator's image, supplies the defaults. */
 export function serverImage(
   { image, version }: Pick<AtomicClusterSpec, 'image' | 'version'>,
   status: Pick<AtomicClusterStatus, 'version'>,

@@ -1,31 +1,34 @@
 import type { ObjectMeta } from '../controller/kubernetes-object.ts';
 
-/** The one Raft group of a cluster. */
+/** Name of the single Raft group of a cluster. */
 export const GROUP = 'Atomic';
 
-/** Ports of every pod: counters, peers and administration; status page and metrics; probes. */
+/**
+ * Pod ports: `grpc` for clients, peers and admin; `http` for status and metrics; `health` for
+ * probes.
+ */
 export const PORTS = { grpc: 8100, http: 8200, health: 8300 } as const;
 
 export const OPERATOR = 'atomicraft-operator';
 
 export const LABELS = {
-  /** Kubernetes' own: who makes and changes an object. */
+  /** Standard Kubernetes label for the tool that manages an object. */
   managedBy: 'app.kubernetes.io/managed-by',
   cluster: 'atomicraft.dev/cluster',
-  /** leader or follower: what a pod was last seen to be. */
+  /** The pod's last observed role: leader or follower. */
   role: 'atomicraft.dev/role',
-  /** "true" on pods that are voters: what the disruption budget counts. */
+  /** "true" on pods that are voters. The disruption budget selects on it. */
   voter: 'atomicraft.dev/voter',
-  /** On pods that were seen to hold it: a hash of the history that clients are led to. */
+  /** Hash of the lineage that clients are routed to, on pods that reported that lineage. */
   lineage: 'atomicraft.dev/lineage',
-  /** On what reads a volume: the name of its Job. */
+  /** On volume reader Jobs and their pods: the name of the Job. */
   reader: 'atomicraft.dev/reader',
 } as const;
 
-/** Kubernetes' own: what volumes and spread constraints call a node. */
+/** Standard Kubernetes label by which volumes and spread constraints identify a node. */
 export const HOST_LABEL = 'kubernetes.io/hostname';
 
-/** What volumes call a node: a label, which need not be its name. */
+/** Returns a node's hostname label, which can differ from its name. */
 export function hostOf({ name, labels }: Pick<ObjectMeta, 'name' | 'labels'>): string {
   return labels?.[HOST_LABEL] ?? name;
 }
@@ -33,15 +36,17 @@ export function hostOf({ name, labels }: Pick<ObjectMeta, 'name' | 'labels'>): s
 export const ANNOTATIONS = {
   /** On the StatefulSet: hash of the pod template that was applied. */
   template: 'atomicraft.dev/template',
-  /** On volumes: the cluster whose data they hold. */
+  /** On claims: ID of the cluster whose data they hold. */
   clusterId: 'atomicraft.dev/cluster-id',
-  /** On volumes of members that were scaled away: since when. */
+  /** On claims: the time at which they were quarantined after a scale-down. */
   quarantinedAt: 'atomicraft.dev/quarantined-at',
-  /** On an AtomicCluster, by a person: take over retained volumes of this cluster. */
+  /**
+   * Set by an administrator on an AtomicCluster to adopt the retained volumes of this cluster ID.
+   */
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
 } as const;
 
-/** What names everything that belongs to one cluster. */
+/** Namespace and name of a cluster, from which the names of its objects are derived. */
 export type ClusterName = { readonly namespace: string; readonly name: string };
 
 export const peerServiceName = (name: string): string => `${name}-peer`;
@@ -53,7 +58,7 @@ export const podName = (name: string, ordinal: number): string => `${name}-${Str
 export const claimName = (name: string, ordinal: number): string =>
   `data-${name}-${String(ordinal)}`;
 
-/** Labels that select the pods of a cluster; they never change. */
+/** Returns the labels that select the pods of a cluster. They must never change. */
 export function selectorLabels(name: string): Readonly<Record<string, string>> {
   return {
     'app.kubernetes.io/name': 'atomicraft',
@@ -62,7 +67,7 @@ export function selectorLabels(name: string): Readonly<Record<string, string>> {
   };
 }
 
-/** Labels of everything that belongs to a cluster. */
+/** Returns the labels of all objects that belong to a cluster. */
 export function commonLabels(name: string): Readonly<Record<string, string>> {
   return {
     ...selectorLabels(name),
@@ -72,7 +77,9 @@ export function commonLabels(name: string): Readonly<Record<string, string>> {
   };
 }
 
-/** Labels of what reads a volume: none by which Services and StatefulSet know a member. */
+/**
+ * Returns the labels of a volume reader. They do not match the Service or StatefulSet selectors.
+ */
 export function readerLabels(name: string, job: string): Readonly<Record<string, string>> {
   return {
     'app.kubernetes.io/component': 'reader',
@@ -83,37 +90,39 @@ export function readerLabels(name: string, job: string): Readonly<Record<string,
   };
 }
 
-/** The Service of one member, whose address outlives its pods; it has their name. */
+/**
+ * Returns the name of a member's Service, which gives it a stable address. It equals the pod name.
+ */
 export function memberServiceName(name: string, ordinal: number): string {
   return podName(name, ordinal);
 }
 
 /**
- * Where the member of an ordinal is reached: `host:port`. The host is a Service of its own: the name
- * of a pod leads to where the pod was before for as long as name servers remember.
+ * Returns `host:port` of a member. The host is a per-member Service, because DNS caches keep
+ * resolving a pod's name to its previous IP address after a restart.
  */
 export function peerAddress({ namespace, name }: ClusterName, ordinal: number): string {
   return `${memberServiceName(name, ordinal)}.${namespace}.svc:${String(PORTS.grpc)}`;
 }
 
-/** Where clients of a cluster begin: `host:port` of their Service. */
+/** Returns `host:port` of the cluster's client Service. */
 export function clientAddress({ namespace, name }: ClusterName): string {
   return `${name}.${namespace}.svc:${String(PORTS.grpc)}`;
 }
 
-/** The peer id of an ordinal, in the form that servers report. */
+/** Returns the peer ID of an ordinal, in the form that servers report. */
 export function peerId(cluster: ClusterName, ordinal: number): string {
   return `${peerAddress(cluster, ordinal)}:0:0`;
 }
 
-/** The ordinal of a pod or claim name, or undefined when it is none of this cluster. */
+/** Returns the ordinal in a pod or claim name, or undefined if the name is not `prefix-N`. */
 export function ordinalOf(prefix: string, text: string): number | undefined {
   if (!text.startsWith(`${prefix}-`)) return undefined;
   const digits = text.slice(prefix.length + 1);
   return /^(0|[1-9]\d{0,5})$/.test(digits) ? Number(digits) : undefined;
 }
 
-/** The ordinal of a peer id, or undefined when no pod of this cluster has it. */
+/** Returns the ordinal of a peer ID, or undefined if it is not a pod of this cluster. */
 export function ordinalOfPeer(cluster: ClusterName, peer: string): number | undefined {
   const [host = '', port] = peer.split(':');
   const [pod = ''] = host.split('.');

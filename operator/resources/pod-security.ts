@@ -1,6 +1,6 @@
 const NON_ROOT_USER = 65_532;
 
-/** What the level `restricted` of Kubernetes asks of a pod. */
+/** Pod security context that satisfies the `restricted` Pod Security Standard. */
 export const RESTRICTED_POD = {
   runAsNonRoot: true,
   runAsUser: NON_ROOT_USER,
@@ -8,7 +8,7 @@ export const RESTRICTED_POD = {
   seccompProfile: { type: 'RuntimeDefault' },
 } as const;
 
-/** What it asks of a container, which cannot write outside of its volumes either. */
+/** Container security context for the same standard, with a read-only root filesystem. */
 export const RESTRICTED_CONTAINER = {
   allowPrivilegeEscalation: false,
   capabilities: { drop: ['ALL'] },

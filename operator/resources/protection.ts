@@ -5,9 +5,10 @@ import { commonLabels, LABELS, PORTS, selectorLabels, type ClusterName } from '.
 type WithSpec = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
 
 /**
- * Lets evictions take no more voters than leave a quorum of the larger of today's and tomorrow's
- * group; but one may go if today's has a quorum then, or nothing could be rolled before tomorrow. A
- * single voter may be evicted: nothing could protect it, and nodes must be drained.
+ * Returns a PodDisruptionBudget that preserves a quorum of the larger of the current and the
+ * desired group. It still allows one eviction if the current group keeps its quorum; otherwise no
+ * update could roll out before scaling ends. A sole voter may be evicted, because nothing can
+ * protect it and nodes must remain drainable.
  */
 export function disruptionBudget(
   { namespace, name }: ClusterName,
@@ -26,7 +27,9 @@ export function disruptionBudget(
   };
 }
 
-/** Pods have no business with the API server. */
+/**
+ * Returns the pods' ServiceAccount. It mounts no token, because servers never call the API server.
+ */
 export function serviceAccount(
   { namespace, name }: ClusterName,
   owner: OwnerReference,
@@ -37,7 +40,10 @@ export function serviceAccount(
   };
 }
 
-/** Only the ports of the product; what peers and administrators say is guarded by the secret. */
+/**
+ * Returns a NetworkPolicy that opens only the server's ports. The shared secret authenticates peers
+ * and administrators.
+ */
 export function networkPolicy({ namespace, name }: ClusterName, owner: OwnerReference): WithSpec {
   const port = (number: number) => ({ port: number, protocol: 'TCP' });
   return {

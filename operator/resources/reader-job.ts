@@ -3,14 +3,14 @@ import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-
 import { claimName, readerLabels, type ClusterName } from './names.ts';
 import { RESTRICTED_CONTAINER, RESTRICTED_POD } from './pod-security.ts';
 
-/** Reading takes seconds; what cannot even start by then is given up. */
+/** Reading takes seconds, so a Job that has not finished by this deadline is abandoned. */
 const DEADLINE_SECONDS = 180;
-/** As long as a plan may need what was read. */
+/** How long a finished Job is kept, because a plan may still need its result. */
 const KEPT_SECONDS = 3_600;
-/** It may be that the server finds no room because of what it asks for. */
+/** Small requests, so that the reader can be scheduled even where the server's pod does not fit. */
 const REQUESTS = { cpu: '10m', memory: '64Mi' };
 const MESSAGE_FILE = '/dev/termination-log';
-/** A node that is to take in nobody new has its disks still. */
+/** Toleration for a cordoned node, whose disks are still readable. */
 const CORDONED = {
   key: 'node.kubernetes.io/unschedulable',
   operator: 'Exists',
@@ -18,8 +18,8 @@ const CORDONED = {
 };
 
 /**
- * A Job that reads the volume of a member, once, and leaves what it found in the status of its pod.
- * The volume is mounted read-only, and nothing about the pod lets it act on the cluster.
+ * Returns a Job that reads a member's volume once and writes the result to its pod's termination
+ * message. The volume is mounted read-only, and the pod has no credentials for the cluster.
  */
 export function readerJob(
   { namespace, name, spec }: ClusterName & { readonly spec: AtomicClusterSpec },

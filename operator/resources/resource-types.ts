@@ -63,7 +63,7 @@ export const ADMISSION_POLICY_BINDINGS = admission(
   'ValidatingAdmissionPolicyBinding',
 );
 
-/** Whether whoever asks may do something. */
+/** Checks the caller's own permissions. */
 export const SUBJECT_ACCESS_REVIEWS: ResourceType = {
   group: 'authorization.k8s.io',
   version: 'v1',
@@ -71,7 +71,7 @@ export const SUBJECT_ACCESS_REVIEWS: ResourceType = {
   kind: 'SelfSubjectAccessReview',
 };
 
-/** Of the Prometheus operator: not every cluster serves it. */
+/** Defined by the Prometheus operator, which may not be installed. */
 export const SERVICE_MONITORS: ResourceType = {
   group: 'monitoring.coreos.com',
   version: 'v1',

@@ -1,21 +1,21 @@
 import { identityFrom, type TlsIdentity } from '../../client/index.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
 
-/** The Secret of a cluster, as the API server has it. */
+/** A Secret as the API server returns it, with base64-encoded values. */
 export type SecretObject = KubernetesObject & { readonly data?: Readonly<Record<string, string>> };
 
 /**
- * The secret to show to servers; empty when there is none. It has two lines while it is exchanged: the
- * first is sent, both are accepted.
+ * Returns the shared secret to send to servers, or an empty string if there is none. During
+ * rotation the value has two lines: the first is sent, and both are accepted.
  */
 export function secretToSend(object: SecretObject | undefined): string {
   return textIn(object, 'secret').split('\n')[0]?.trim() ?? '';
 }
 
 /**
- * The certificate, key and authorities in a Secret of the type kubernetes.io/tls.
+ * Returns the certificate, key and CA certificates in a Secret of type kubernetes.io/tls.
  *
- * @throws Error that says why they are of no use to the servers with these names.
+ * @throws Error with the cause if they are not usable for servers with these names.
  */
 export function identityIn(object: SecretObject | undefined, names: string): TlsIdentity {
   const [cert, key, ca] = [
@@ -26,7 +26,7 @@ export function identityIn(object: SecretObject | undefined, names: string): Tls
   return identityFrom({ cert, key, ca }, names);
 }
 
-/** Empty when there is nothing under the key. */
+/** Returns the decoded value of a key, or an empty string if it is missing. */
 function textIn(object: SecretObject | undefined, key: string): string {
   return Buffer.from(object?.data?.[key] ?? '', 'base64').toString('utf8');
 }

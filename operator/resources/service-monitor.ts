@@ -2,8 +2,8 @@ import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-
 import { commonLabels, LABELS, selectorLabels, type ClusterName } from './names.ts';
 
 /**
- * Tells Prometheus of all members, ready or not: of the Services of a cluster only the one for the
- * StatefulSet has the port. Samples carry the name of the cluster.
+ * Returns a ServiceMonitor that scrapes all members, ready or not, through the headless Service,
+ * the only one with the `http` port. Samples are labeled with the cluster name.
  */
 export function serviceMonitor(
   { namespace, name }: ClusterName,

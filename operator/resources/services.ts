@@ -21,8 +21,8 @@ const httpPort = { name: 'http', port: PORTS.http, targetPort: 'http', protocol:
 const POD_NAME = 'statefulset.kubernetes.io/pod-name';
 
 /**
- * The Services of a cluster: one for each member, for members `0..members - 1`; for clients, for the
- * leader alone, for followers; and the one without address that the StatefulSet wants.
+ * Returns the Services of a cluster: one per member `0..members - 1`, the StatefulSet's headless
+ * Service, and one each for all clients, the leader and the followers.
  */
 export function services(
   cluster: ClusterName & { readonly spec: AtomicClusterSpec },
@@ -33,7 +33,7 @@ export function services(
   }: {
     readonly members: number;
     readonly owner: OwnerReference;
-    /** Label of the history that clients are led to; undefined before there is a second one. */
+    /** Label value of the lineage that clients are routed to; undefined before the first reset. */
     readonly lineage: string | undefined;
   },
 ): readonly Service[] {
@@ -62,7 +62,7 @@ export function services(
         publishNotReadyAddresses: true,
       }),
     ),
-    // Peers must find one another before they are ready: only together can they become so.
+    // Peers must resolve each other before they are ready, because readiness requires a quorum.
     service(peerServiceName(name), {
       clusterIP: 'None',
       publishNotReadyAddresses: true,

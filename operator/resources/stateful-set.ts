@@ -18,25 +18,25 @@ import { RESTRICTED_CONTAINER, RESTRICTED_POD } from './pod-security.ts';
 import { memberCertificateName, TLS_FOLDER, TLS_VOLUME, type PodTls } from './tls.ts';
 
 const SECONDS = 1_000;
-/** What a pod's end takes beside answering what is under way. */
+/** Termination grace period in addition to the drain timeout. */
 const STOP_MARGIN_SECONDS = 25;
-/** Endpoints forget a pod that ends before it stops taking calls. */
+/** Delay before shutdown, so that the pod is removed from endpoints before it stops serving. */
 const ENDPOINT_DRAIN_SECONDS = 2;
-/** A restart may replay a long log: ten minutes at one probe a second. */
+/** A restart may replay a long log, so allow ten minutes at one probe per second. */
 const STARTUP_PROBES_MAX = 600;
-/** Name servers may tell of a pod that came back where it was before for half a minute. */
+/** Allows for DNS caches, which may return a restarted pod's old address for 30 seconds. */
 const CATCH_UP_TIMEOUT_MS = 45_000;
 
-/** What the pods of a cluster are made from. */
+/** The inputs of a cluster's pod template. */
 export type PodSource = ClusterName & {
   readonly spec: AtomicClusterSpec;
   /** Repository and tag. */
   readonly image: string;
-  /** Absent: the servers speak without TLS. */
+  /** Absent if the servers use plaintext. */
   readonly tls?: PodTls | undefined;
 };
 
-/** Who may read the files of a Secret: the user of the server. */
+/** Secret files are readable only by their owner and the server's group. */
 const SECRET_FILE_MODE = 0o440;
 
 export type PodTemplate = {
@@ -47,7 +47,7 @@ export type PodTemplate = {
   readonly spec: Readonly<Record<string, unknown>>;
 };
 
-/** The pods of a cluster; equal sources give equal templates, so that nothing restarts for nothing. */
+/** Returns the pod template. Equal inputs give equal templates, which avoids needless restarts. */
 export function podTemplate(source: PodSource): PodTemplate {
   const { name, spec, tls } = source;
   const { pod, disruption } = spec;
@@ -89,14 +89,16 @@ export function podTemplate(source: PodSource): PodTemplate {
   };
 }
 
-/** Names the content of a template: what the StatefulSet was last given. */
+/**
+ * Returns the hash of a template, which identifies the template last applied to the StatefulSet.
+ */
 export function templateHash(template: PodTemplate): string {
   return createHash('sha256').update(JSON.stringify(template)).digest('hex').slice(0, 16);
 }
 
 /**
- * The StatefulSet without its number of replicas, which a field manager of its own sets: applying
- * this never starts or stops a pod.
+ * Returns the StatefulSet without `replicas`, which a separate field manager sets, so that applying
+ * it never starts or stops a pod.
  */
 export function statefulSet(
   { namespace, name, spec }: Omit<PodSource, 'image'>,
@@ -108,7 +110,7 @@ export function statefulSet(
   }: {
     readonly hash: string;
     readonly owner: OwnerReference;
-    /** Size of the volumes that it makes. */
+    /** Size in the volume claim template. */
     readonly claimSize: string;
   },
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
@@ -152,15 +154,15 @@ function graceSeconds(spec: AtomicClusterSpec): number {
 
 function spreadOver(
   topologyKey: string,
-  wish: AtomicClusterSpec['disruption']['spread']['hosts'],
+  policy: AtomicClusterSpec['disruption']['spread']['hosts'],
   name: string,
 ): readonly object[] {
-  if (wish === 'Ignored') return [];
+  if (policy === 'Ignored') return [];
   return [
     {
       maxSkew: 1,
       topologyKey,
-      whenUnsatisfiable: wish === 'Required' ? 'DoNotSchedule' : 'ScheduleAnyway',
+      whenUnsatisfiable: policy === 'Required' ? 'DoNotSchedule' : 'ScheduleAnyway',
       labelSelector: { matchLabels: selectorLabels(name) },
     },
   ];
@@ -184,7 +186,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
     ],
     env: [
       { name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
-      // For people who call the client inside a pod.
+      // For administrators who run the client inside a pod.
       { name: 'ATOMIC_CONF', value: clientAddress({ namespace, name }) },
       { name: 'ATOMIC_AUTH_SECRET_FILE', value: '/etc/atomicraft/auth/secret' },
       ...(tls ? tlsEnvironment(tls, names) : []),
@@ -229,7 +231,7 @@ function tlsFlags(
   ];
 }
 
-/** For the client inside a pod, as above. */
+/** Returns the TLS environment variables for running the client inside a pod. */
 function tlsEnvironment({ mode }: PodTls, names: string): readonly object[] {
   return [
     { name: 'ATOMIC_TLS_PATH', value: TLS_FOLDER },
@@ -244,7 +246,7 @@ function probeOf(service: 'startup' | 'liveness' | 'readiness'): object {
 
 function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly string[] {
   const { raft, lifecycle } = spec;
-  // The name of a pod is that of its Service too.
+  // Each member's Service has the same name as its pod.
   const host = `$(POD_NAME).${namespace}.svc`;
   return [
     `--port=${String(PORTS.grpc)}`,
@@ -255,7 +257,7 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
     `--group=${GROUP}`,
     '--data_path=/data/atomic',
     '--initial_state=existing',
-    // Whoever looks after the cluster sees what is wrong, where a crash loop would only be silent.
+    // A server with a corrupt disk stays up and reports the cause instead of crash-looping.
     '--inspect_on_corruption',
     '--auth_secret_file=/etc/atomicraft/auth/secret',
     `--election_timeout_ms=${String(durationMs(raft.electionTimeout))}`,

@@ -1,18 +1,18 @@
 import { peerServiceName, type ClusterName } from './names.ts';
 
-/** The volume with the certificates, and where it is in a pod. */
+/** Name and mount path of the certificate volume. */
 export const TLS_VOLUME = 'tls';
 export const TLS_FOLDER = '/etc/atomicraft/tls';
 
-/** How the pods of a cluster speak TLS. */
+/** TLS settings of a cluster's pods. */
 export type PodTls = {
   /** The Secret with `tls.crt`, `tls.key` and `ca.crt`. */
   readonly secretName: string;
-  /** `prefer`: also without, while others do not speak it. */
+  /** `prefer` also accepts plaintext, for use while other pods do not use TLS. */
   readonly mode: 'prefer' | 'require';
 };
 
-/** The name that the certificate of every member has, whatever other names are in it. */
+/** Returns the name that every member's certificate must contain. It may contain others too. */
 export function memberCertificateName({ namespace, name }: ClusterName): string {
   return `*.${peerServiceName(name)}.${namespace}.svc`;
 }

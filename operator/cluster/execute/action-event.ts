@@ -1,18 +1,18 @@
 import { claimName } from '../../resources/names.ts';
 import type { Action, Plan } from '../plan/action.ts';
 
-/** What the event about an action says to whoever describes the cluster. */
+/** Returns the message of the event that reports an action, as shown by `kubectl describe`. */
 export function noteOf(name: string, action: Action, operation: Plan['operation']): string {
   if (operation !== undefined) return operation.message;
   switch (action.type) {
     case 'claimFence':
-      return 'this operator speaks for the group from now on';
+      return 'this operator instance now manages the group';
     case 'quarantineClaim':
-      return `${claimName(name, action.ordinal)} is set aside: its member was scaled away`;
+      return `${claimName(name, action.ordinal)} is quarantined: a scale-down removed its member`;
     case 'releaseClaim':
       return `${claimName(name, action.ordinal)} is in use again`;
     case 'deleteClaim':
-      return `${claimName(name, action.ordinal)} was set aside long enough`;
+      return `the quarantine of ${claimName(name, action.ordinal)} has expired`;
     default:
       return action.type;
   }

@@ -37,19 +37,19 @@ import {
 import type { Replicas } from '../../observation/replicas.ts';
 import { StaleObservation } from '../../observation/stale-observation.ts';
 
-/** Owns the number of replicas, so that applying the rest never touches it. */
+/** Separate field manager for `spec.replicas`, so that applying other fields never changes it. */
 const SCALE_MANAGER = `${OPERATOR}-scale`;
 const CALL_TIMEOUT_MS = 5_000;
-/** A change waits for newcomers to catch up; what takes longer is asked for again. */
+/** A membership change waits for new members to catch up. It is retried after this timeout. */
 const CHANGE_TIMEOUT_MS = 10_000;
 
-/** What carrying out an action needs. */
+/** Dependencies of `execute`. */
 export type ExecutionTools = {
   readonly api: KubernetesApi;
   readonly replicas: Replicas;
   readonly owner: OwnerReference;
   readonly instance: string;
-  /** The fence that the group has accepted from this operator. */
+  /** Called with the fence after the group has accepted it from this operator. */
   readonly fenceClaimed: (fence: number) => void;
   readonly resourceVersions: {
     readonly cluster: string | undefined;
@@ -58,11 +58,10 @@ export type ExecutionTools = {
 };
 
 /**
- * Carries out one action. Every call either carries the version that was looked at or can be
- * repeated without harm.
+ * Executes one action. Every request either carries the observed version or is idempotent.
  *
- * @throws StaleObservation when what was looked at has changed since; ForeignObject when the
- * StatefulSet is somebody else's; ApiError, MembershipError.
+ * @throws StaleObservation if an object changed after it was observed; ForeignObject if the
+ * StatefulSet has another owner; ApiError, MembershipError.
  */
 export async function execute(
   action: Action,
@@ -80,10 +79,10 @@ export async function execute(
 
 type LiveStatefulSet = KubernetesObject & { readonly spec?: { readonly template?: unknown } };
 
-/** With the StatefulSet as it is now, which is as it was seen. */
+/** Dependencies plus the live StatefulSet, which was confirmed to match the observation. */
 type ConfirmedTools = ExecutionTools & { readonly live: LiveStatefulSet | undefined };
 
-/** The caches may lag behind: nothing is done on what is no longer so. */
+/** Checks the observation against the API server, because the caches may lag. */
 async function confirm(
   seen: Observation,
   { api, owner, resourceVersions }: ExecutionTools,
@@ -97,11 +96,12 @@ async function confirm(
     cluster?.metadata.resourceVersion === resourceVersions.cluster &&
     set?.metadata.resourceVersion === resourceVersions.statefulSet;
   if (set !== undefined) await confirmOwner(set, { api, owner });
-  if (!same) throw new StaleObservation('the cluster or its StatefulSet has just changed');
+  if (!same)
+    throw new StaleObservation('the cluster or its StatefulSet changed after it was observed');
   return set;
 }
 
-/** Without its labels the caches do not know it: nothing would ever change. */
+/** Checks the owner and restores missing labels, without which the caches never see the object. */
 async function confirmOwner(set: KubernetesObject, tools: OwnerTools): Promise<void> {
   const { owner } = tools;
   if (standingOf(set, owner) === 'foreign') throw new ForeignObject(STATEFUL_SETS, set);
@@ -177,14 +177,14 @@ async function changeStatefulSet(
   }
 }
 
-/** The template of an older revision, as the StatefulSet controller has kept it. */
+/** Restores the pod template of an older revision from its ControllerRevision. */
 async function rollBack(
   { revision, failedTemplate }: ActionOf<'rollBack'>,
   seen: Observation,
   { api, owner, live }: Pick<ConfirmedTools, 'api' | 'owner' | 'live'>,
 ): Promise<void> {
   const key = { namespace: seen.namespace, name: seen.name };
-  // First what failed: a crash in between must not try it again.
+  // Record the failed template first, so that it is not retried after a crash.
   const body = { status: { failedTemplate } };
   await api.patch(ATOMIC_CLUSTER, key, { body, subresource: 'status' });
   type Revision = KubernetesObject & {
@@ -195,7 +195,8 @@ async function rollBack(
     name: revision,
   });
   const template = kept?.data?.spec?.template;
-  if (template === undefined) throw new Error(`the revision ${revision} does not exist any more`);
+  if (template === undefined)
+    throw new Error(`cannot roll back: revision ${revision} no longer exists`);
   const { metadata, spec } = template;
   const hash = `rolled-back-to-${revision}`;
   const object = statefulSet(
@@ -207,15 +208,15 @@ async function rollBack(
 }
 
 /**
- * Makes the template of a StatefulSet that exists what it is to be: what it has beyond that goes,
- * whoever put it there. The number of replicas stays.
+ * Replaces the pod template of an existing StatefulSet, removing fields that other managers added.
+ * The number of replicas is unchanged.
  */
 async function replaceTemplate(
   api: KubernetesApi,
   wanted: ReturnType<typeof statefulSet>,
   live: LiveStatefulSet | undefined,
 ): Promise<void> {
-  if (live === undefined) throw new StaleObservation('the StatefulSet is gone');
+  if (live === undefined) throw new StaleObservation('the StatefulSet no longer exists');
   const { uid, resourceVersion } = live.metadata;
   const metadata = { ...wanted.metadata, uid, resourceVersion };
   const template = replacement(wanted.spec['template'], live.spec?.template);
@@ -230,7 +231,7 @@ async function callServer(
 ): Promise<void> {
   const serverOf = (ordinal: number | undefined) => {
     const ip = ordinal === undefined ? undefined : seen.addresses.get(ordinal);
-    if (ip === undefined) throw new StaleObservation('the server has no address any more');
+    if (ip === undefined) throw new StaleObservation('the server no longer has an address');
     return replicas.at(ip);
   };
   switch (action.type) {
@@ -264,7 +265,9 @@ async function callServer(
   }
 }
 
-/** From now on a group lives on it: whoever finds it empty must not begin another one. */
+/**
+ * Annotates the first claim with the cluster ID, so that an empty disk is never bootstrapped again.
+ */
 async function markFirstClaim(
   { namespace, name }: ClusterName,
   clusterId: string,
@@ -308,7 +311,7 @@ async function changePodOrClaim(
   }
 }
 
-/** Volumes grow one after the other: the cache may not know yet that one was asked to. */
+/** Checks the live claim sizes: volumes expand one at a time, and the cache may miss a request. */
 async function confirmSizes(
   { namespace, name, claims }: Observation,
   api: KubernetesApi,
@@ -318,7 +321,7 @@ async function confirmSizes(
   for (const { uid, requestedBytes } of claims) {
     const live = items.find(({ metadata }) => metadata.uid === uid);
     if (bytesOf(live?.spec?.resources?.requests?.storage) !== requestedBytes)
-      throw new StaleObservation('a volume was asked to grow just now');
+      throw new StaleObservation('a volume expansion was requested after the observation');
   }
 }
 
@@ -327,7 +330,9 @@ function wholeStatefulSet(seen: Observation, owner: OwnerReference) {
   return statefulSet(seen, template, { hash, owner, claimSize: claimSizeOf(seen) });
 }
 
-/** A StatefulSet that exists keeps its size: Kubernetes refuses to change it. */
+/**
+ * Returns the claim size. An existing StatefulSet keeps its own, because the field is immutable.
+ */
 function claimSizeOf({ statefulSet: live, spec }: Observation): string {
   return live?.claimSize ?? spec.storage.size;
 }

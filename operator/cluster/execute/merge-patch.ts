@@ -1,6 +1,6 @@
 /**
- * What a merge patch (RFC 7386) must say so that `live` becomes `wanted` and keeps nothing else.
- * Defaults are taken out, too: the API server puts them in again.
+ * Returns the merge patch (RFC 7386) that turns `live` into exactly `desired`. It also removes
+ * defaulted fields, which the API server then restores.
  */
 export function replacement(wanted: unknown, live: unknown): unknown {
   if (!isMap(wanted) || !isMap(live)) return wanted;

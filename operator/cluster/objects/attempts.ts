@@ -3,33 +3,33 @@ import type { Plan } from '../plan/action.ts';
 import { ForeignObject, LeavingObject } from './ownership.ts';
 import { LOOK_LATER_MS } from '../plan/waiting.ts';
 
-/** What could not be written is tried again after this long. */
+/** Delay before a rejected write is retried. */
 export const AGAIN_MS = 10_000;
-/** Answers that say nothing of the request: too many, not now, not in time. */
+/** HTTP statuses of transient failures: conflict, throttling, unavailability and timeout. */
 const PASSING = [409, 429, 503, 504];
 
-/** Why an object is not as it should be. */
+/** The reason why an object could not be written. */
 export type Trouble = {
-  /** Leaving and Passing: nobody has to do anything. */
-  readonly reason: 'ForeignObject' | 'Rejected' | 'Leaving' | 'Passing';
+  /** `Terminating` and `Transient` resolve without an administrator's intervention. */
+  readonly reason: 'ForeignObject' | 'Rejected' | 'Terminating' | 'Transient';
   readonly message: string;
-  /** Monotonic milliseconds. */
+  /** Earliest time of the next attempt, in monotonic milliseconds. */
   readonly againAtMs: number;
 };
 
-/** By what could not be written, such as `Service counters`. */
+/** Write failures by object description, such as `Service counters`. */
 export type Troubles = ReadonlyMap<string, Trouble>;
 
 /**
- * The writes of one pass that must not stop each other: what is refused is noted, to be told, and
- * tried again after a while.
+ * Runs the independent writes of one reconciliation. A rejected write does not block the others: it
+ * is recorded for the status and retried after a delay.
  */
 export class Attempts {
   readonly #before: Troubles;
   readonly #nowMs: number;
   readonly #troubles = new Map<string, Trouble>();
 
-  /** `before`: of the last pass; `nowMs` is monotonic. */
+  /** `before` holds the failures of the previous reconciliation; `nowMs` is monotonic. */
   constructor(before: Troubles, nowMs: number) {
     this.#before = before;
     this.#nowMs = nowMs;
@@ -39,7 +39,7 @@ export class Attempts {
     return this.#troubles;
   }
 
-  /** Those for a person that the last pass did not have. */
+  /** Failures that need an administrator and did not occur in the previous reconciliation. */
   get news(): readonly Trouble[] {
     return [...this.#troubles]
       .filter(([what, { reason }]) => {
@@ -48,7 +48,7 @@ export class Attempts {
       .map(([, trouble]) => trouble);
   }
 
-  /** @throws that the API server is not there, and what is no answer of it. */
+  /** Runs a write unless its retry delay is pending. @throws as `failed` does. */
   async write(what: string, write: () => Promise<unknown>): Promise<void> {
     const known = this.#before.get(what);
     if (known !== undefined && this.#nowMs < known.againAtMs) {
@@ -62,11 +62,12 @@ export class Attempts {
     }
   }
 
-  /** Notes a failure. @throws the error, unless it is an answer of the API server. */
+  /** Records a failure. @throws the error unless it is an API response or an ownership conflict. */
   failed(what: string, error: unknown): void {
     const reason = reasonOf(error);
     if (reason === undefined || !(error instanceof Error)) throw error;
-    // What is about to go is heard of when it is gone; what passes may have passed in the next pass.
+    // The watch reports when a terminating object is gone, and a transient failure may be over by
+    // the next reconciliation, so neither needs a delay.
     const againAtMs = isForPerson(reason) ? this.#nowMs + AGAIN_MS : this.#nowMs;
     this.#troubles.set(what, { reason, message: error.message, againAtMs });
   }
@@ -74,16 +75,16 @@ export class Attempts {
 
 function reasonOf(error: unknown): Trouble['reason'] | undefined {
   if (error instanceof ForeignObject) return 'ForeignObject';
-  if (error instanceof LeavingObject) return 'Leaving';
+  if (error instanceof LeavingObject) return 'Terminating';
   if (!(error instanceof ApiError) || error.code === 0) return undefined;
-  return PASSING.includes(error.code) ? 'Passing' : 'Rejected';
+  return PASSING.includes(error.code) ? 'Transient' : 'Rejected';
 }
 
 function isForPerson(reason: Trouble['reason']): reason is 'ForeignObject' | 'Rejected' {
   return reason === 'ForeignObject' || reason === 'Rejected';
 }
 
-/** The plan, which says too what could not be written. */
+/** Returns the plan with the write failures added to its operation or stall reason. */
 export function withTroubles(plan: Plan, troubles: Troubles): Plan {
   const known = [...troubles.values()];
   const waiting = known.find(({ reason }) => !isForPerson(reason));

@@ -8,17 +8,18 @@ import { SECRETS } from '../../resources/resource-types.ts';
 import type { OwnerTools } from './ownership.ts';
 
 const SECRET_BYTES = 32;
-/** The Secret is read again no sooner than after this long. */
+/** Minimum interval between reads of the Secret. */
 const READ_AGAIN_MS = 10_000;
 
 /**
- * What peers and administrators of one cluster must know, as its Secret has it. The operator may
- * not watch Secrets, so it reads this one when it has a reason to. Nothing of it is ever logged.
+ * Caches the shared secret that authenticates the peers and administrators of one cluster. The
+ * operator has no permission to watch Secrets, so it reads this one on demand. The value is never
+ * logged.
  */
 export class AuthSecret {
   readonly #cluster: ClusterName;
   #text = '';
-  /** It was looked for, and was not there. */
+  /** True if the last read found no Secret. */
   #isMissing = false;
   #readAtMs = -Infinity;
   #isDoubted = false;
@@ -27,12 +28,12 @@ export class AuthSecret {
     this.#cluster = cluster;
   }
 
-  /** The one to show to servers; empty before there is one. */
+  /** The secret to send to servers; empty until it is known. */
   get text(): string {
     return this.#text;
   }
 
-  /** Reads it, unless it is known and works, or has just been read. `nowMs` is monotonic. */
+  /** Reads the Secret, unless the cached value works or was just read. `nowMs` is monotonic. */
   async read(api: KubernetesApi, nowMs: number): Promise<void> {
     if (this.#text !== '' && !this.#isDoubted) return;
     if (nowMs - this.#readAtMs < READ_AGAIN_MS) return;
@@ -43,16 +44,20 @@ export class AuthSecret {
     if (text !== '') this.#text = text;
   }
 
-  /** Some pod does not run, does not answer or refuses us: it may be for the lack of the secret. */
+  /**
+   * Marks the cached value as suspect while a pod is down, unresponsive or rejects the operator.
+   */
   doubt(isDoubted: boolean): void {
     this.#isDoubted = isDoubted;
   }
 
   /**
-   * Makes the Secret again when it was found to be gone. One that somebody else has made is used, and
-   * stays theirs, as does one that a former cluster left behind: the operator may not change Secrets.
+   * Recreates the Secret if it was found missing. An existing Secret, created by a user or left by
+   * a former cluster, is used but not adopted, because the operator has no permission to update
+   * Secrets.
    *
-   * @returns what was made: the same secret again, or another one.
+   * @returns whether the recreated Secret has the same or another value; undefined if none was
+   * created.
    */
   async keep(tools: OwnerTools): Promise<'same' | 'another' | undefined> {
     if (!this.#isMissing) return undefined;
@@ -74,7 +79,7 @@ export class AuthSecret {
   }
 }
 
-/** Makes the Secret of a new cluster: drawn once. If it exists, whoever made it was first. */
+/** Creates the Secret of a new cluster with a random value. An existing Secret is kept. */
 export async function ensureSecret(
   api: KubernetesApi,
   cluster: ClusterName,
@@ -99,7 +104,7 @@ function secretObject({ namespace, name }: ClusterName, owner: OwnerReference, s
   };
 }
 
-/** Whether it did not exist before. */
+/** Creates the Secret. Returns false if it already exists. */
 async function createSecret(
   api: KubernetesApi,
   object: ReturnType<typeof secretObject>,

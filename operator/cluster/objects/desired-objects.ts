@@ -18,10 +18,10 @@ import { lineageLabel, lineageOf, lineageServed } from '../../observation/lineag
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { podsNeeded, voterOf } from '../../observation/membership.ts';
 
-/** An object that is to exist as it stands here, whatever else is in it. */
+/** An object that must exist with these fields. The live object may have additional fields. */
 export type WantedObject = { readonly type: ResourceType; readonly object: KubernetesObject };
 
-/** What a cluster has beside its pods: nothing in it can hurt the group. */
+/** Returns the supporting objects of a cluster. Writing them cannot harm the Raft group. */
 export function wantedObjects(observed: Observed, owner: OwnerReference): readonly WantedObject[] {
   const { spec, group } = observed;
   const voters = group?.voters.length ?? observed.status.voters ?? 0;
@@ -44,7 +44,7 @@ export function wantedObjects(observed: Observed, owner: OwnerReference): readon
   ];
 }
 
-/** What clients that begin now may rely on: no history that a recovery may still take back. */
+/** Returns the cluster ID and lineage for new clients; never a lineage that may be rolled back. */
 function originOf(observed: Observed): Parameters<typeof connection>[1] {
   const lineage = lineageOf(observed);
   const clusterId = observed.status.clusterID ?? observed.group?.clusterId;
@@ -56,25 +56,27 @@ function lineageLabelOf(observed: Observed): string | undefined {
   return served === undefined ? undefined : lineageLabel(served);
 }
 
-/** How many members there are, may be soon, or still have a pod. */
+/** Returns an upper bound on the number of members: current, desired, or still having a pod. */
 function membersAtMost(observed: Observed): number {
   const { spec, statefulSet, pods } = observed;
   const ofPods = pods.map(({ ordinal }) => ordinal + 1);
   return Math.max(spec.replicas, statefulSet?.replicas ?? 0, podsNeeded(observed), ...ofPods);
 }
 
-/** The labels by which Services and the disruption budget find a pod. */
+/**
+ * Returns the labels by which Services and the disruption budget select a pod. Null removes one.
+ */
 export function wantedPodLabels(
   observed: Observed,
   { ordinal, report }: PodView,
 ): Readonly<Record<string, string | null>> | undefined {
   const { group } = observed;
-  // What its disk was seen to hold, now: nothing else leads clients to it.
+  // Route clients to a pod only if its disk currently reports the served lineage.
   const lineage = lineageServed(observed);
   const holds = report !== undefined && report.lineage === lineage;
   const label = holds ? lineageLabel(report.lineage) : null;
   const ofLineage = { [LABELS.lineage]: lineage === undefined ? null : label };
-  // Without a leader nothing is known of roles: what was last known stays.
+  // Roles are unknown without a leader, so keep the existing role labels.
   if (group === undefined) return ofLineage;
   const votes = voterOf(observed, ordinal) !== undefined;
   const role = group.leader === ordinal ? 'leader' : 'follower';
@@ -85,7 +87,7 @@ export function wantedPodLabels(
   };
 }
 
-/** Whether everything in `wanted` stands in `live` with the same value. */
+/** Returns whether every field of `desired` has the same value in `live`. */
 export function isContained(wanted: unknown, live: unknown): boolean {
   if (typeof wanted !== 'object' || wanted === null) return wanted === live;
   if (Array.isArray(wanted)) {

@@ -12,13 +12,13 @@ import {
   type OwnerTools,
 } from './ownership.ts';
 
-/** What is not watched is looked at so often: the kind may be served by then, the object gone. */
+/** ServiceMonitors are not watched, so poll: the CRD may be installed or the object deleted. */
 const LOOK_AGAIN_MS = 300_000;
 
-/** What nobody wants and could not be removed yet. */
+/** Value of `desired` while a disabled ServiceMonitor could not be deleted yet. */
 const LEFT = 'none';
 
-/** What became of the ServiceMonitor when it was last looked at. */
+/** Result of the last check of the ServiceMonitor. */
 export type MonitorMemory = {
   readonly wanted: string;
   readonly monitored: Monitored | undefined;
@@ -28,8 +28,8 @@ export type MonitorMemory = {
 const GONE: MonitorMemory = { wanted: '', monitored: undefined, lookAgainMs: 0 };
 
 /**
- * Makes the ServiceMonitor that the spec asks for, or removes it. A cluster that does not know the
- * kind, or refuses it, is no reason for anything else to stop: that is told.
+ * Creates, updates or deletes the ServiceMonitor according to the spec. A missing CRD or a
+ * rejection is reported in the result and does not block the rest of the reconciliation.
  */
 export async function keepServiceMonitor(
   observed: Observed,
@@ -51,7 +51,7 @@ export async function keepServiceMonitor(
   return { wanted, monitored, lookAgainMs };
 }
 
-/** What could not be removed is still remembered, and tried again. */
+/** Deletes the ServiceMonitor. A failed deletion is remembered and retried. */
 async function withoutMonitor(
   observed: Observed,
   tools: OwnerTools & { readonly attempts: Attempts; readonly nowMs: number },
@@ -63,16 +63,16 @@ async function withoutMonitor(
   return attempts.troubles.has(what) ? { wanted: LEFT, monitored, lookAgainMs } : GONE;
 }
 
-/** Undefined while that of a former cluster is about to go. */
+/** Applies the ServiceMonitor. Returns undefined while one of a former cluster is terminating. */
 async function make(
   object: ReturnType<typeof serviceMonitor>,
   tools: OwnerTools,
 ): Promise<Monitored | undefined> {
   try {
-    // It is not watched: what there is must be asked for.
+    // ServiceMonitors are not cached, so read the live object.
     const live = await tools.api.get(SERVICE_MONITORS, object.metadata);
     await keepObject({ type: SERVICE_MONITORS, object }, live, tools);
-    return { reason: 'Created', message: 'the ServiceMonitor tells Prometheus of all members' };
+    return { reason: 'Created', message: 'the ServiceMonitor selects all members' };
   } catch (error) {
     if (error instanceof LeavingObject) return undefined;
     if (error instanceof ForeignObject) return { reason: 'ForeignObject', message: error.message };
@@ -80,7 +80,10 @@ async function make(
     if (error.code !== 404) return { reason: 'Rejected', message: error.message };
     const advice =
       'install the Prometheus operator, or set spec.monitoring.serviceMonitor: Disabled';
-    return { reason: 'CRDMissing', message: `there is no monitoring.coreos.com/v1: ${advice}` };
+    return {
+      reason: 'CRDMissing',
+      message: `monitoring.coreos.com/v1 is not available: ${advice}`,
+    };
   }
 }
 
@@ -92,7 +95,9 @@ async function remove({ namespace, name }: Observed, { api, owner }: OwnerTools)
   await api.delete(SERVICE_MONITORS, key, { preconditions: { uid } });
 }
 
-/** The status still tells what an operator before this one has made. */
+/**
+ * Returns whether the status shows that a previous operator instance created the ServiceMonitor.
+ */
 function wasMade({ status }: Observed): boolean {
   return conditionOf(status, 'Monitored')?.status === 'True';
 }

@@ -9,28 +9,32 @@ import {
 import { commonLabels, LABELS, OPERATOR } from '../../resources/names.ts';
 import { isContained, type WantedObject } from './desired-objects.ts';
 
-/** No object has it: an apply with this version creates an object, or is a conflict. */
+/**
+ * A resource version that no object has: an apply with it either creates the object or conflicts.
+ */
 const NO_VERSION = '1';
 
-/** What writing the objects of one cluster needs. */
+/** Dependencies for writing the objects of one cluster. */
 export type OwnerTools = { readonly api: KubernetesApi; readonly owner: OwnerReference };
 
 /**
- * Whose an object is, as Kubernetes' own controllers have it: that of its controller. One without a
- * controller may be taken over if it carries the cluster's labels, as what was left behind by
- * `kubectl delete --cascade=orphan` does.
+ * The ownership of an object, decided by its controller reference as in Kubernetes' own
+ * controllers. An object without a controller can be adopted if it has the cluster's labels, as
+ * objects left by `kubectl delete --cascade=orphan` do.
  */
-export type Standing = 'ours' | 'adoptable' | 'leaving' | 'foreign';
+export type Standing = 'ours' | 'adoptable' | 'terminating' | 'foreign';
 
 export function standingOf(object: KubernetesObject, owner: OwnerReference): Standing {
   if (object.metadata.deletionTimestamp !== undefined || isOfFormer(object, owner))
-    return 'leaving';
+    return 'terminating';
   const controller = controllerOf(object);
   if (controller === undefined) return hasLabels(object, owner.name) ? 'adoptable' : 'foreign';
   return controller.uid === owner.uid ? 'ours' : 'foreign';
 }
 
-/** Kubernetes has yet to collect what a deleted cluster of this name has left. */
+/**
+ * Returns whether the object belongs to a deleted cluster of the same name and awaits collection.
+ */
 export function isOfFormer(object: KubernetesObject, owner: OwnerReference): boolean {
   const controller = controllerOf(object);
   if (controller === undefined || controller.uid === owner.uid) return false;
@@ -45,7 +49,7 @@ export function isControlledBy(object: KubernetesObject | undefined, uid: string
   return object !== undefined && controllerOf(object)?.uid === uid;
 }
 
-/** An object of somebody else has a name that the cluster needs. */
+/** Thrown when an object with a name that the cluster needs has another owner. */
 export class ForeignObject extends Error {
   override readonly name = 'ForeignObject';
 
@@ -53,48 +57,49 @@ export class ForeignObject extends Error {
     const controller = controllerOf(object);
     const whose =
       controller === undefined
-        ? 'nothing controls it, and it lacks the labels of this cluster'
-        : `${controller.kind} ${controller.name} controls it`;
+        ? 'it has no controller and lacks the labels of this cluster'
+        : `it is controlled by ${controller.kind} ${controller.name}`;
     const advice = 'delete or rename it, or give the AtomicCluster another name';
     super(
-      `${kind} ${keyText(object.metadata)} is somebody else's: ${whose}; it is left alone: ${advice}`,
+      `${kind} ${keyText(object.metadata)} does not belong to this cluster and is left ` +
+        `unchanged: ${whose}; ${advice}`,
     );
   }
 }
 
-/** An object is about to go by itself; another one takes its place then. */
+/** Thrown when an object is being deleted. The operator recreates it once it is gone. */
 export class LeavingObject extends Error {
-  override readonly name = 'LeavingObject';
+  override readonly name = 'TerminatingObject';
 
   constructor({ kind }: ResourceType, { metadata }: KubernetesObject) {
-    super(`waiting for the end of a former ${kind} ${keyText(metadata)}`);
+    super(`waiting for the deletion of a former ${kind} ${keyText(metadata)}`);
   }
 }
 
-/** @throws ForeignObject, LeavingObject unless the cluster may write to it. */
+/** @throws ForeignObject or TerminatingObject unless the cluster may write to the object. */
 function mustBeWritable(type: ResourceType, object: KubernetesObject, owner: OwnerReference): void {
   const standing = standingOf(object, owner);
   if (standing === 'foreign') throw new ForeignObject(type, object);
-  if (standing === 'leaving') throw new LeavingObject(type, object);
+  if (standing === 'terminating') throw new LeavingObject(type, object);
 }
 
-/** Whether nothing is to be written: it is ours, and as it should be. */
+/** Returns whether the live object is owned by this cluster and needs no update. */
 export function isKept(
   { object }: WantedObject,
   live: KubernetesObject | undefined,
   owner: OwnerReference,
 ): boolean {
   if (live === undefined || standingOf(live, owner) !== 'ours') return false;
-  // It may have further owners.
+  // The object may have additional owners.
   const { ownerReferences = [] } = live.metadata;
   return isContained({ ...object, metadata: { ...object.metadata, ownerReferences } }, live);
 }
 
 /**
- * Creates an object, or makes it what it should be if it is this cluster's. `seen`: as a cache has
- * it, which knows only objects with the label of this operator.
+ * Creates an object, or updates it if it belongs to this cluster. `cached` comes from a cache that
+ * holds only objects with this operator's label.
  *
- * @throws ForeignObject, LeavingObject, ApiError; a conflict when it is not as it was seen.
+ * @throws ForeignObject, TerminatingObject, ApiError (a conflict if `cached` is stale).
  */
 export async function keepObject(
   wanted: WantedObject,
@@ -111,7 +116,10 @@ export async function keepObject(
   await tools.api.apply(type, { ...object, metadata }, { fieldManager: OPERATOR });
 }
 
-/** By the same kind of write as all later ones, which can then take back every field of it. */
+/**
+ * Creates an object by server-side apply, so that later applies can remove any of its fields.
+ * Returns false if it exists.
+ */
 async function create({ type, object }: WantedObject, { api }: OwnerTools): Promise<boolean> {
   const metadata = { ...object.metadata, resourceVersion: NO_VERSION };
   try {
@@ -124,9 +132,9 @@ async function create({ type, object }: WantedObject, { api }: OwnerTools): Prom
 }
 
 /**
- * Gives an object the owner and the labels of this cluster, and leaves the rest of it.
+ * Sets this cluster's owner reference and labels on an object and changes nothing else.
  *
- * @throws ForeignObject, LeavingObject, ApiError; a conflict when it is not as it was seen.
+ * @throws ForeignObject, TerminatingObject, ApiError (a conflict if `object` is stale).
  */
 export async function takeOver(
   type: ResourceType,
@@ -141,7 +149,9 @@ export async function takeOver(
   await api.patch(type, object.metadata, { body: { metadata }, fieldManager: OPERATOR });
 }
 
-/** Whether an object carries the labels that say whose it is, by which the caches find it too. */
+/**
+ * Returns whether an object has the cluster's ownership labels, which the caches also select on.
+ */
 export function hasLabels({ metadata }: KubernetesObject, cluster: string): boolean {
   const { labels = {} } = metadata;
   return labels[LABELS.managedBy] === OPERATOR && labels[LABELS.cluster] === cluster;

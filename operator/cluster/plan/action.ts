@@ -1,8 +1,7 @@
-/** The one side effect of a pass. Each can be repeated, and does nothing when it was done. */
+/** The single side effect of a reconciliation. Every action is idempotent. */
 export type Action =
   /**
-   * Writes the id of a cluster that is about to begin into status, before anything else: a new one
-   * unless one is given.
+   * Records the cluster ID in the status before the bootstrap. Generates an ID unless one is given.
    */
   | { readonly type: 'recordClusterId'; readonly clusterId?: string }
   | { readonly type: 'createStatefulSet'; readonly replicas: number }
@@ -19,21 +18,21 @@ export type Action =
     }
   | { readonly type: 'transferLeader'; readonly to: number }
   | { readonly type: 'applyTemplate' }
-  /** Puts an older revision back in force and notes the template that failed. */
+  /** Restores an older revision and records the template that failed. */
   | { readonly type: 'rollBack'; readonly revision: string; readonly failedTemplate: string }
   | { readonly type: 'evictPod'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'deletePod'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'quarantineClaim'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'releaseClaim'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'deleteClaim'; readonly ordinal: number; readonly uid: string }
-  /** Asks for a larger volume. */
+  /** Requests a volume expansion. */
   | {
       readonly type: 'growClaim';
       readonly ordinal: number;
       readonly uid: string;
       readonly size: string;
     }
-  /** Its pods stay, and belong to the StatefulSet that the next pass creates. */
+  /** Deletes the StatefulSet but not its pods, which the recreated StatefulSet adopts. */
   | { readonly type: 'orphanPods'; readonly uid: string };
 
 export type OperationType =
@@ -48,7 +47,7 @@ export type OperationType =
   | 'Grow'
   | 'Recover';
 
-/** What comes next, and why nothing does. */
+/** The next action, or the reason why there is none. */
 export type Plan = {
   readonly action?: Action;
   readonly operation?: { readonly type: OperationType; readonly message: string };
@@ -63,6 +62,6 @@ export type Plan = {
       | 'Rejected';
     readonly message: string;
   };
-  /** Look again after this long even if nothing is heard. */
+  /** Delay before the next reconciliation if no watch event arrives earlier. */
   readonly requeueAfterMs: number;
 };

@@ -5,15 +5,16 @@ import { planCure } from './presence.ts';
 import { LOOK_SOON_MS, waiting } from './waiting.ts';
 
 /**
- * From nothing to a group of one: pods start for the disks there are, and when all of them are
- * seen to be empty the id of the cluster is noted and the first one is told to begin. What the
- * disks say decides; the status only says what was begun.
+ * Plans the creation of a one-member group: start pods for the existing volumes, verify that all
+ * disks are empty, record the cluster ID, then bootstrap the first member. The disks decide; the
+ * status only records that a bootstrap was started.
  */
 export function planBootstrap(observed: Observed): Plan | undefined {
   const { status, statefulSet, group, claims } = observed;
   if (group !== undefined || status.lineage !== undefined) return undefined;
   if (statefulSet === undefined) return planFirstPods(observed);
-  // A volume is marked once a group lives on it: it is brought back, and never begun again.
+  // A volume is annotated once it holds a group. Such a group is restarted, never bootstrapped
+  // again.
   const hasLived = claims.some(({ clusterId }) => clusterId !== undefined);
   if (hasLived || observed.pods.some(({ report }) => hasMembers(report))) return undefined;
   if (statefulSet.replicas < podsOfClaims(observed)) return undefined;
@@ -46,7 +47,7 @@ function planFirstMember({ status: { clusterID } }: Observed): Plan {
   if (clusterID === undefined) return recordClusterId(undefined);
   return {
     action: { type: 'bootstrap', clusterId: clusterID },
-    operation: { type: 'Bootstrap', message: 'the first member begins the group' },
+    operation: { type: 'Bootstrap', message: 'bootstrapping the first member' },
     requeueAfterMs: LOOK_SOON_MS,
   };
 }
@@ -54,7 +55,7 @@ function planFirstMember({ status: { clusterID } }: Observed): Plan {
 function recordClusterId(clusterId: string | undefined): Plan {
   return {
     action: { type: 'recordClusterId', ...(clusterId !== undefined && { clusterId }) },
-    operation: { type: 'Bootstrap', message: 'noting the id of the cluster' },
+    operation: { type: 'Bootstrap', message: 'recording the cluster ID' },
     requeueAfterMs: LOOK_SOON_MS,
   };
 }
@@ -63,7 +64,7 @@ function hasMembers(report: MemberReport | undefined): boolean {
   return report !== undefined && report.voters.length > 0;
 }
 
-/** A disk on which the bootstrap for `clusterId` was interrupted counts as empty. */
+/** Returns whether a disk is empty. An interrupted bootstrap of `clusterId` counts as empty. */
 function isEmpty(report: MemberReport, clusterId: string | undefined): boolean {
   return (report.clusterId === '' || report.clusterId === clusterId) && report.lastIndex === 0;
 }
@@ -77,7 +78,7 @@ function foreignDisks({ claims, name, status }: Observed, reported = ''): Plan {
   const adopt =
     first === undefined
       ? ''
-      : `to take them over, kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first}; `;
-  const message = `volumes data-${name}-* ${found} exist: ${adopt}to begin anew, delete them`;
+      : `to adopt them, run kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first}; `;
+  const message = `volumes data-${name}-* ${found} exist: ${adopt}to start empty, delete them`;
   return { stalled: { reason: 'ForeignDisks', message }, requeueAfterMs: 10_000 };
 }

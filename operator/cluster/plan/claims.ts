@@ -5,8 +5,8 @@ import { isForeignClaim, podOf, voterOf } from '../../observation/membership.ts'
 import { LOOK_SOON_MS } from './waiting.ts';
 
 /**
- * The volume of a member that was scaled away is kept for a while, marked, and then deleted; when
- * its ordinal votes again, the mark goes.
+ * Quarantines the volume of a member that a scale-down removed and deletes it after the TTL.
+ * Releases the volume if its ordinal becomes a voter again.
  */
 export function planClaims(observed: Observed): Plan | undefined {
   const { claims, group, statefulSet } = observed;

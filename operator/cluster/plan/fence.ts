@@ -2,10 +2,13 @@ import type { Plan } from './action.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { LOOK_SOON_MS } from './waiting.ts';
 
-/** How long another operator's claim is respected before it is taken over. */
+/** How long this operator waits before it takes the fence back from another operator. */
 const CONFLICT_MS = 60_000;
 
-/** Nothing is changed before the group has accepted this operator as the newest one. */
+/**
+ * Claims the fence. No membership change happens until the group accepts this operator as the
+ * newest.
+ */
 export function planFence({ group, fence, facts }: Observed): Plan | undefined {
   if (group === undefined || fence === group.fence) return undefined;
   const lost = fence !== undefined && group.fence > fence;
@@ -21,7 +24,7 @@ export function planFence({ group, fence, facts }: Observed): Plan | undefined {
   };
 }
 
-/** A membership change is finished before anything else begins. */
+/** Waits for a membership change in progress to finish before any other step starts. */
 export function planChangeInFlight({ group }: Observed): Plan | undefined {
   return group === undefined || group.stable ? undefined : { requeueAfterMs: LOOK_SOON_MS };
 }

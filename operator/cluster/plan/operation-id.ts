@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 
 /**
- * Names a membership change by what it does: whoever decides for it again, after a crash or in
- * place of another operator, repeats the same operation instead of beginning a second one.
+ * Derives the ID of a membership change from its content. An operator that plans the same change
+ * again, after a crash or a failover, retries the operation instead of starting a second one.
  */
 export function operationId(
   clusterId: string,

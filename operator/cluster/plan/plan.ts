@@ -11,7 +11,7 @@ import { planScale } from './scale.ts';
 import { planVolumes } from './volumes.ts';
 import { LOOK_IDLE_MS } from './waiting.ts';
 
-/** First come the conditions of everything else; whatever has something to say ends the pass. */
+/** Planning steps in priority order, preconditions first. The first to return a plan wins. */
 const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planNothing,
   planHibernation,
@@ -31,8 +31,8 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
 ];
 
 /**
- * Decides the single next step from what is to what is asked for. Pure: a crash at any moment, and
- * the next look leads to the same step again or to the one after it.
+ * Returns the next step from the observed state towards the desired state. The function is pure, so
+ * after a crash the next observation yields the same step or the one after it.
  */
 export function plan(observed: Observed): Plan {
   for (const step of STEPS) {
@@ -42,15 +42,16 @@ export function plan(observed: Observed): Plan {
   return withFailedRollout(observed, { requeueAfterMs: LOOK_IDLE_MS });
 }
 
-/** Nothing is changed while the cluster is being deleted, or when a person said so. */
+/** Plans no change while the cluster is being deleted or is paused. */
 function planNothing({ deleting, spec }: Observed): Plan | undefined {
   return deleting || spec.paused ? { requeueAfterMs: LOOK_IDLE_MS } : undefined;
 }
 
-/** A template that failed is not tried again; this is said until the spec changes. */
+/** Reports a failed rollout until the spec changes. The failed template is not retried. */
 function withFailedRollout({ status, templateHash }: Observed, plan: Plan): Plan {
   if (plan.stalled !== undefined || status.failedTemplate !== templateHash) return plan;
   const message =
-    'the first member with the new template did not take part in time; the template before it is in force: correct the spec';
+    'the first member with the new template did not participate in time, so the previous ' +
+    'template was restored: correct the spec';
   return { ...plan, stalled: { reason: 'RolloutFailed', message } };
 }

@@ -9,10 +9,10 @@ import { LOOK_IDLE_MS, LOOK_LATER_MS, LOOK_SOON_MS } from './waiting.ts';
 
 const NO_LEADER = {
   type: 'Repair',
-  message: 'no member leads with a quorum behind it',
+  message: 'no leader is confirmed by a quorum',
 } as const;
 
-/** Pods off, or back on with all members at once: one alone would find no quorum. */
+/** Stops all pods for hibernation. `planPods` later restarts them together, to form a quorum. */
 export function planHibernation(observed: Observed): Plan | undefined {
   const { spec, statefulSet } = observed;
   if (!spec.hibernate || statefulSet === undefined) return undefined;
@@ -24,7 +24,9 @@ export function planHibernation(observed: Observed): Plan | undefined {
   };
 }
 
-/** Every member has a pod: whoever scaled the StatefulSet by hand, or deleted it, is overruled. */
+/**
+ * Ensures that every member has a pod, undoing a manual scale-down or deletion of the StatefulSet.
+ */
 export function planPods(observed: Observed): Plan | undefined {
   const { statefulSet } = observed;
   const needed = podsNeeded(observed);
@@ -33,7 +35,7 @@ export function planPods(observed: Observed): Plan | undefined {
     message: `the members need ${String(needed)} pods`,
   } as const;
   if (statefulSet === undefined) {
-    // Pods of a StatefulSet that was deleted may still vote in a change that is under way.
+    // Pods of a deleted StatefulSet may still vote in a membership change that is in progress.
     const replicas = Math.max(needed, afterLast(observed.pods.map(({ ordinal }) => ordinal)));
     const action = { type: 'createStatefulSet', replicas } as const;
     return { action, operation, requeueAfterMs: LOOK_SOON_MS };
@@ -44,7 +46,7 @@ export function planPods(observed: Observed): Plan | undefined {
   return { action, operation, requeueAfterMs: LOOK_SOON_MS };
 }
 
-/** All disks belong to one cluster and one history; otherwise nothing at all is done. */
+/** Stalls the cluster unless all disks belong to the same cluster and lineage. */
 export function planLineage(observed: Observed): Plan | undefined {
   const { group, pods, status, name } = observed;
   const clusterId = status.clusterID ?? group?.clusterId;
@@ -54,7 +56,7 @@ export function planLineage(observed: Observed): Plan | undefined {
   const strange = (own: string): boolean =>
     own !== '' &&
     known.length > 0 &&
-    // One that the history in force has gone on from stands apart without anything being wrong.
+    // A lineage that the active one has superseded is expected and is not an inconsistency.
     !known.some((expected) => own === expected || supersedes(expected, own));
   const odd = pods.find(
     ({ report }) =>
@@ -64,13 +66,16 @@ export function planLineage(observed: Observed): Plan | undefined {
   const groupOdd = group !== undefined && (foreign(group.clusterId) || strange(group.lineage));
   if (odd === undefined && !groupOdd) return undefined;
   const who = odd === undefined ? 'the leader' : `${name}-${String(odd.ordinal)}`;
-  const message = `${who} belongs to another cluster or history than ${clusterId ?? ''}; nothing is changed: look at it with atomic admin status`;
+  const message =
+    `${who} does not belong to cluster ${clusterId ?? ''} or to its lineage, so the operator ` +
+    'makes no changes: inspect it with atomic admin status';
   return { stalled: { reason: 'LineageInconsistent', message }, requeueAfterMs: LOOK_IDLE_MS };
 }
 
 /**
- * Without a leader nothing is removed, replaced or scaled. Pods that do not run and have an old
- * template are the exception: only their end brings the template that may mend them. Volumes may grow.
+ * Plans for a group without a leader, in which no member is removed, replaced or added. Only two
+ * repairs are allowed: restarting broken pods with a new template that may fix them, and expanding
+ * volumes.
  */
 export function planWithoutLeader(observed: Observed): Plan | undefined {
   const { group, spec, facts } = observed;
@@ -82,7 +87,8 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
     return { operation: NO_LEADER, requeueAfterMs: LOOK_LATER_MS };
   }
   const message =
-    'a majority of the members has not taken part for longer than the grace period: bring their nodes and volumes back; nothing destructive is done';
+    'a majority of the members has not participated for longer than the grace period: ' +
+    'restore their nodes and volumes; the operator takes no destructive action';
   return {
     stalled: { reason: 'QuorumLost', message },
     operation: NO_LEADER,
@@ -90,7 +96,7 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
   };
 }
 
-/** A new template for pods that do not run with the one they have, or run and never get on. */
+/** Rolls out a new template to pods that fail to run, or that run but never elect a leader. */
 export function planCure(observed: Observed): Plan | undefined {
   const { statefulSet, pods, templateHash, status } = observed;
   if (statefulSet === undefined) return undefined;
@@ -108,13 +114,13 @@ export function planCure(observed: Observed): Plan | undefined {
   return { action, operation: NO_LEADER, requeueAfterMs: LOOK_LATER_MS };
 }
 
-/** All pods that run have answered for long, so that a leader would have been seen. */
+/** Returns whether all running pods have responded for long enough to have elected a leader. */
 function isStuck({ spec, facts }: Observed): boolean {
   const heldMs = facts.get('noLeaderOfAll')?.heldMs ?? 0;
   return heldMs >= durationMs(spec.updateStrategy.canaryDeadline);
 }
 
-/** Its server does not answer, and it is known why not. */
+/** Returns whether the pod's server is unresponsive for a known reason. */
 export function isBroken({ report, deleting, trouble }: PodView): boolean {
   return report === undefined && !deleting && trouble !== undefined;
 }

@@ -5,14 +5,16 @@ import type { GroupView, Observed, VoterView } from '../../observation/observed.
 import { decidesWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
 import { gate, LOOK_SOON_MS } from './waiting.ts';
 
-/** A disk that is not what a voter had must have been seen this long, and more than once. */
+/**
+ * How long a lost or corrupt disk must be observed, at least twice, before its voter is removed.
+ */
 export const PROOF_MS = 30_000;
 const PROOF_PASSES = 2;
 
 /**
- * A voter whose disk is gone has forgotten its votes and what it acknowledged, and one whose disk is
- * damaged cannot be relied on for them: it is removed, by a quorum of those that can, and comes back
- * later as a new member (scale.ts).
+ * Plans the removal of a voter whose disk is lost or corrupt, because its votes and
+ * acknowledgements can no longer be trusted. A quorum of healthy voters removes it, and it later
+ * rejoins as a new member (scale.ts).
  */
 export function planReplacement(observed: Observed): Plan | undefined {
   const { group, spec, fence, facts } = observed;
@@ -39,12 +41,12 @@ function lossOf(observed: Observed, voter: VoterView): Loss | undefined {
   }
   if (pod?.damage !== undefined) {
     const fact = diskDamagedFact(ordinal, pod.damage);
-    return { fact, afterMs: PROOF_MS, text: `the disk of ${name} is damaged` };
+    return { fact, afterMs: PROOF_MS, text: `the disk of ${name} is corrupt` };
   }
   const fact = absentFact(ordinal);
   if (!observed.facts.has(fact)) return undefined;
   const afterMs = durationMs(observed.spec.memberLossGracePeriod);
-  return { fact, afterMs, text: `the volume of ${name}, or the node that it was on, is gone` };
+  return { fact, afterMs, text: `the volume of ${name}, or its node, is gone` };
 }
 
 function planRemoval(
@@ -60,10 +62,10 @@ function planRemoval(
 ): Plan {
   const { voter, why, proven, fence, policy } = loss;
   if (policy.storage.onMemberDiskLoss === 'Manual') {
-    const advice = 'onMemberDiskLoss is Manual: nothing is done';
+    const advice = 'onMemberDiskLoss is Manual, so the member is not replaced';
     return gate('Replace', `${why}; ${advice}`);
   }
-  if (!proven) return gate('Replace', `${why}: waiting until this has held for long enough`);
+  if (!proven) return gate('Replace', `${why}: waiting to confirm that this persists`);
   if (!decidesWithout(group, [voter.ordinal], group.voters.length)) {
     return gate('Replace', `${why}, and the other members have no quorum to remove it`);
   }

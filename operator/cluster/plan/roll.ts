@@ -17,25 +17,25 @@ import { gate, LOOK_LATER_MS, LOOK_SOON_MS } from './waiting.ts';
 const SECONDS = 1_000;
 
 /**
- * A template that fails with its first pod is taken back before a second one gets it. Pods that
- * others re-create meanwhile, in a drain or after a crash, then get the good one too.
+ * Rolls back a template that fails on its first pod, before a second pod gets it. Pods recreated in
+ * the meantime, by a drain or after a crash, then also get the working template.
  */
 export function planRollBack(observed: Observed): Plan | undefined {
   const { statefulSet, status, spec, pods } = observed;
   const revision = statefulSet?.updateRevision;
-  // A status that was lost says nothing: then it is what those have that do take part.
+  // If the status was lost, use the revision of a participating voter.
   const other = pods.find(
     (pod) => pod.revision !== revision && voterOf(observed, pod.ordinal)?.participating,
   );
   const lastGoodRevision = status.lastGoodRevision ?? other?.revision;
   if (statefulSet === undefined || revision === undefined) return undefined;
   if (lastGoodRevision === undefined || lastGoodRevision === revision) return undefined;
-  // A newer template than the failing one may be the cure.
+  // A template that is newer than the failing one may fix the problem.
   if (statefulSet.templateHash !== observed.templateHash) return undefined;
   const begun = statefulSet.templateHash === status.failedTemplate;
   if (!begun && !hasFailed(observed, revision)) return undefined;
   const { canaryDeadline } = spec.updateStrategy;
-  const message = `the first member with the new template did not take part in ${canaryDeadline}`;
+  const message = `the first member with the new template did not participate within ${canaryDeadline}`;
   return {
     action: {
       type: 'rollBack',
@@ -53,15 +53,15 @@ function hasFailed(observed: Observed, revision: string): boolean {
   return firstOnly && isOverdue(observed, revision);
 }
 
-/** No member with this revision has taken part for so long that none will. */
+/** Returns whether the canary deadline expired with no member of this revision participating. */
 function isOverdue({ facts, spec }: Observed, revision: string): boolean {
   const heldMs = facts.get(canaryFact(revision))?.heldMs ?? 0;
   return heldMs >= durationMs(spec.updateStrategy.canaryDeadline);
 }
 
 /**
- * Brings a new template to the members one by one: those that do not run first, the leader last,
- * the next only when all that have it take part.
+ * Plans a rolling update, one member at a time: non-participating members first, the leader last.
+ * The next member restarts only when all updated members participate.
  */
 export function planRoll(observed: Observed): Plan | undefined {
   const { group, statefulSet, status, templateHash, spec } = observed;
@@ -77,12 +77,12 @@ export function planRoll(observed: Observed): Plan | undefined {
   if (ending !== undefined) {
     const { ordinal, trouble } = ending;
     const why = trouble === undefined ? '' : `: ${trouble}`;
-    return gate('Roll', `waiting for ${observed.name}-${String(ordinal)} to end${why}`);
+    return gate('Roll', `waiting for ${observed.name}-${String(ordinal)} to terminate${why}`);
   }
   return planNextPod(observed, group, { statefulSet, outdated, revision });
 }
 
-/** The template alone restarts nothing, but whoever loses a pod now gets the new one. */
+/** Plans the template update. It restarts no pod, but any pod recreated afterwards uses it. */
 function planTemplate(
   observed: Observed,
   group: GroupView,
@@ -94,7 +94,7 @@ function planTemplate(
   const cure = failed || observed.pods.some(isBroken);
   if (!cure && mayGrowFirst(observed)) return undefined;
   if (missing.length > 0 && !cure) {
-    // It may still have a template that was taken back.
+    // A non-participating pod may still run a template that was rolled back.
     const odd = missing
       .map(({ ordinal }) => podOf(observed, ordinal))
       .find(
@@ -107,16 +107,16 @@ function planTemplate(
     const isOurs = updateRevision !== undefined && spec.updateStrategy.type !== 'OnDelete';
     if (odd !== undefined && isOurs) return planRestart(observed, odd, 'deletePod');
     const names = missing.map(({ ordinal }) => `${observed.name}-${String(ordinal)}`).join(', ');
-    return gate('Roll', `waiting for ${names} to take part before a new template is rolled out`);
+    return gate('Roll', `waiting for ${names} to participate before rolling out a new template`);
   }
   return {
     action: { type: 'applyTemplate' },
-    operation: { type: 'Roll', message: 'handing the new template to the StatefulSet' },
+    operation: { type: 'Roll', message: 'applying the new template to the StatefulSet' },
     requeueAfterMs: LOOK_SOON_MS,
   };
 }
 
-/** More voters are on their way, on the template that is known to work: scale.ts has the word. */
+/** Returns whether scale.ts should first add voters, using the template that is known to work. */
 function mayGrowFirst(observed: Observed): boolean {
   const heldMs = observed.facts.get('fewVoters')?.heldMs ?? 0;
   const { canaryDeadline } = observed.spec.updateStrategy;
@@ -135,7 +135,7 @@ function planNextPod(
   const { outdated, revision } = roll;
   const idle = outdated.find(({ ordinal }) => isIdle(observed, group, ordinal));
   if (idle !== undefined) return planRestart(observed, idle, 'deletePod');
-  // Newcomers have the new template by now: they are the first to prove it.
+  // New members already use the new template, so they serve as the canary.
   if (needsVotersFirst(observed)) return undefined;
   const waitingFor = notSettled(observed, revision);
   if (waitingFor !== undefined) return waitingFor;
@@ -153,14 +153,17 @@ function planNextPod(
   return planRestart(observed, next, voters >= SPARE_VOTERS_MIN ? 'evictPod' : 'deletePod');
 }
 
-/** It takes no part, and others have a quorum: whoever lags may still be needed for that. */
+/**
+ * Returns whether a pod can restart freely: it is not a voter, or it does not participate and the
+ * others form a quorum. A lagging voter may still be needed for the quorum.
+ */
 function isIdle(observed: Observed, group: GroupView, ordinal: number): boolean {
   const voter = voterOf(observed, ordinal);
   if (voter === undefined) return true;
   return !voter.participating && decidesWithout(group, [ordinal], group.voters.length);
 }
 
-/** All pods that have the new template, and all that are being restarted, must take part first. */
+/** Returns a waiting plan until every voter participates and every updated pod is ready. */
 function notSettled(observed: Observed, revision: string): Plan | undefined {
   const { group, name } = observed;
   for (const { ordinal } of group?.voters ?? []) {
@@ -171,14 +174,14 @@ function notSettled(observed: Observed, revision: string): Plan | undefined {
   return undefined;
 }
 
-/** What is still missing of a member; undefined when it is as it should be. */
+/** Returns the reason to wait for a member, or undefined if there is none. */
 function unsettled(observed: Observed, ordinal: number, revision: string): string | undefined {
   const { facts, spec } = observed;
   const pod = podOf(observed, ordinal);
   if (pod === undefined) return 'it has no pod yet';
-  if (pod.deleting) return pod.trouble ?? 'it is being stopped';
+  if (pod.deleting) return pod.trouble ?? 'it is terminating';
   if (voterOf(observed, ordinal)?.participating !== true) {
-    return pod.trouble ?? 'it does not take part yet';
+    return pod.trouble ?? 'it is not participating yet';
   }
   if (pod.revision !== revision) return undefined;
   const heldMs = facts.get(participatesFact(pod))?.heldMs ?? 0;
@@ -193,8 +196,8 @@ function planLeader(observed: Observed, group: GroupView, revision: string): Pla
   const heir = bestOf(heirs);
   const leader = group.leader === undefined ? undefined : podOf(observed, group.leader);
   if (heir === undefined && leader !== undefined) return planRestart(observed, leader, 'deletePod');
-  if (heir === undefined) return gate('Roll', 'waiting for the pod of the leader');
-  const message = `leadership moves to ${observed.name}-${String(heir)}, which is up to date`;
+  if (heir === undefined) return gate('Roll', "waiting for the leader's pod");
+  const message = `transferring leadership to ${observed.name}-${String(heir)}, which is up to date`;
   return {
     action: { type: 'transferLeader', to: heir },
     operation: { type: 'Roll', message },

@@ -14,7 +14,10 @@ import {
 } from '../../observation/membership.ts';
 import { gate, LOOK_SOON_MS, waiting } from './waiting.ts';
 
-/** One step towards the wanted number of voters, or one member back that was removed. */
+/**
+ * Returns the next step towards the desired number of voters, or towards re-adding a removed
+ * member.
+ */
 export function planScale(observed: Observed): Plan | undefined {
   const { group, spec, fence } = observed;
   if (group === undefined || fence === undefined) return undefined;
@@ -23,24 +26,24 @@ export function planScale(observed: Observed): Plan | undefined {
   return planGap(observed, group, fence) ?? planSurplusPods(observed, group);
 }
 
-/** Two at once keep the number of voters odd: no step makes the group weaker than it was. */
+/** Returns the next group size. Steps of two keep it odd, so that no step weakens the group. */
 function stepTowards(voters: number, target: number): number {
   const odd = voters % 2 === 1;
   if (target > voters) return odd && target >= voters + 2 ? voters + 2 : voters + 1;
   return odd && target <= voters - 2 ? voters - 2 : voters - 1;
 }
 
-/** The pod first, its empty disk then joins as a learner and votes once it has caught up. */
+/** Plans a scale-up: start the pod, which joins as a learner and becomes a voter once caught up. */
 function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
   const { spec, statefulSet, name } = observed;
   const present = group.voters.map(({ ordinal }) => ordinal);
   const next = stepTowards(present.length, spec.replicas);
   const newcomers = freeOrdinals(present, next - present.length);
   const healthy = participating(group).length;
-  // The newcomers count as down: the others must be able to decide for the larger group. Groups of
-  // one or two have nobody to spare: there newcomers are caught up first anyway.
+  // Count new members as down: the current voters must form a quorum of the larger group. Groups of
+  // one or two tolerate no failure; there the new members catch up first in any case.
   if (next >= SPARE_VOTERS_MIN && present.length > 1 && healthy < quorumOf(next)) {
-    const text = `only ${String(healthy)} of ${String(present.length)} voters take part`;
+    const text = `only ${String(healthy)} of ${String(present.length)} voters are participating`;
     return gate('ScaleUp', `${text}: waiting for a quorum of ${String(next)}`);
   }
   const pods = afterLast([...present, ...newcomers]);
@@ -59,7 +62,9 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
   return { action, operation, requeueAfterMs: LOOK_SOON_MS };
 }
 
-/** What must happen before a pod outside of the group can be added; undefined when it can be. */
+/**
+ * Returns the step required before a pod can join the group, or undefined if it is ready to join.
+ */
 function planNewcomer(observed: Observed, ordinal: number): Plan | undefined {
   const pod = podOf(observed, ordinal);
   const name = `${observed.name}-${String(ordinal)}`;
@@ -69,7 +74,7 @@ function planNewcomer(observed: Observed, ordinal: number): Plan | undefined {
   if (report === undefined || pod === undefined || pod.deleting) {
     return planMissingNewcomer(observed, ordinal, pod);
   }
-  // A disk that was a member before must not come back as what it was.
+  // A former member's disk must not rejoin with its old identity and data.
   if (!report.joined || learnerOf(observed, pod) !== undefined) {
     return planKeptClaim(observed, ordinal);
   }
@@ -83,19 +88,22 @@ function planFreshStart(
 ): Plan {
   return {
     action: { type: 'joinFresh', ordinal, incarnation },
-    operation: { type: 'ScaleUp', message: `${name} puts its old data aside` },
+    operation: { type: 'ScaleUp', message: `${name} is quarantining its old data` },
     requeueAfterMs: LOOK_SOON_MS,
   };
 }
 
-/** What cannot be read is kept beside the new data; a person may want to look at it. */
+/** Plans a fresh start for a corrupt disk. The unreadable data is kept for later inspection. */
 function planDamagedNewcomer(name: string, ordinal: number, damage: DiskDamage): Plan {
   if (damage.incarnation !== '') return planFreshStart(name, ordinal, damage);
-  const text = `the disk of ${name} cannot be used, nor be set aside: ${damage.reason}`;
+  const text = `the disk of ${name} cannot be used or quarantined: ${damage.reason}`;
   return gate('ScaleUp', `${text}; delete its volume claim and its pod to give it a new one`);
 }
 
-/** Its volume counts again before it votes: without a leader, volumes tell which pods are needed. */
+/**
+ * Releases a quarantined claim before its member votes: without a leader, the claims determine
+ * which pods are needed.
+ */
 function planKeptClaim({ claims, name }: Observed, ordinal: number): Plan | undefined {
   const claim = claims.find((one) => one.ordinal === ordinal);
   if (claim?.quarantinedAt === undefined || claim.deleting) return undefined;
@@ -106,7 +114,7 @@ function planKeptClaim({ claims, name }: Observed, ordinal: number): Plan | unde
   };
 }
 
-/** The volume of a pod that can never be scheduled again makes room for a new one. */
+/** Waits for a missing pod, or deletes its claim if a lost volume makes it unschedulable. */
 function planMissingNewcomer(observed: Observed, ordinal: number, pod: PodView | undefined): Plan {
   const name = `${observed.name}-${String(ordinal)}`;
   const claim = observed.claims.find((one) => one.ordinal === ordinal);
@@ -115,19 +123,22 @@ function planMissingNewcomer(observed: Observed, ordinal: number, pod: PodView |
   }
   const { heldMs = 0 } = observed.facts.get(claimLostFact(claim)) ?? {};
   if (heldMs < durationMs(observed.spec.memberLossGracePeriod)) {
-    return gate('ScaleUp', `the volume of ${name}, or its node, is gone: waiting to be sure`);
+    return gate(
+      'ScaleUp',
+      `the volume of ${name}, or its node, is gone: waiting for the grace period`,
+    );
   }
   return {
     action: { type: 'deleteClaim', ordinal, uid: claim.uid },
     operation: {
       type: 'Replace',
-      message: `${name} gets a new volume: the one it had, or its node, is gone`,
+      message: `replacing the volume of ${name}: the volume, or its node, is gone`,
     },
     requeueAfterMs: LOOK_SOON_MS,
   };
 }
 
-/** Leadership moves off, the peers leave the group, and only then do their pods end. */
+/** Plans a scale-down: transfer leadership, remove the members, and only then stop their pods. */
 function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
   const { spec, name } = observed;
   const present = group.voters.map(({ ordinal }) => ordinal).sort((a, b) => a - b);
@@ -136,16 +147,16 @@ function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
   const staying = present.slice(0, next);
   if (!decidesWithout(group, victims, staying.length)) {
     const text = `${names(name, staying)} would have no quorum without ${names(name, victims)}`;
-    return gate('ScaleDown', `${text}: waiting for them to take part`);
+    return gate('ScaleDown', `${text}: waiting for them to participate`);
   }
   const operation = { type: 'ScaleDown', message: `removing ${names(name, victims)}` } as const;
   if (group.leader !== undefined && victims.includes(group.leader)) {
     const heirs = participating(group).filter(({ ordinal }) => staying.includes(ordinal));
     const to = bestOf(heirs);
-    if (to === undefined) return gate('ScaleDown', 'waiting for a member that can lead');
+    if (to === undefined) return gate('ScaleDown', 'waiting for a member that can become leader');
     return {
       action: { type: 'transferLeader', to },
-      operation: { ...operation, message: `leadership moves to ${name}-${String(to)}` },
+      operation: { ...operation, message: `transferring leadership to ${name}-${String(to)}` },
       requeueAfterMs: LOOK_SOON_MS,
     };
   }
@@ -154,7 +165,9 @@ function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
   return { action, operation, requeueAfterMs: LOOK_SOON_MS };
 }
 
-/** The last member gives its place to an ordinal in between that has none: pods end from the top. */
+/**
+ * Replaces the highest member with a free lower ordinal: a StatefulSet removes pods from the top.
+ */
 function planGap(observed: Observed, group: GroupView, fence: number): Plan | undefined {
   const { name } = observed;
   const present = group.voters.map(({ ordinal }) => ordinal).sort((a, b) => a - b);
@@ -167,14 +180,14 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
   if (healthy.length < needed) {
     return gate(
       'ScaleUp',
-      `waiting for ${names(name, staying)} before ${names(name, [last])} leaves`,
+      `waiting for ${names(name, staying)} before removing ${names(name, [last])}`,
     );
   }
   for (const ordinal of newcomers) {
     const step = planNewcomer(observed, ordinal);
     if (step !== undefined) return step;
   }
-  const message = `${names(name, newcomers)} takes the place of ${names(name, [last])}`;
+  const message = `replacing ${names(name, [last])} with ${names(name, newcomers)}`;
   const to = group.leader === last ? bestOf(healthy) : undefined;
   const voters = [...staying, ...newcomers].sort((a, b) => a - b);
   const { configurationIndex } = group;
@@ -185,18 +198,18 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
   return { action, operation: { type: 'ScaleUp', message }, requeueAfterMs: LOOK_SOON_MS };
 }
 
-/** Pods beyond the members end: their peers have left, or never came in. */
+/** Stops pods above the highest member, whose servers have left the group or never joined it. */
 function planSurplusPods({ statefulSet, name }: Observed, group: GroupView): Plan | undefined {
   const needed = afterLast(group.voters.map(({ ordinal }) => ordinal));
   if (statefulSet === undefined || statefulSet.replicas <= needed) return undefined;
   return {
     action: { type: 'setReplicas', replicas: needed },
-    operation: { type: 'ScaleDown', message: `stopping pods from ${name}-${String(needed)} on` },
+    operation: { type: 'ScaleDown', message: `stopping ${name}-${String(needed)} and higher pods` },
     requeueAfterMs: LOOK_SOON_MS,
   };
 }
 
-/** The lowest ordinals that no voter has. */
+/** Returns the lowest `count` ordinals that no voter uses. */
 function freeOrdinals(present: readonly number[], count: number): readonly number[] {
   const free: number[] = [];
   for (let ordinal = 0; free.length < count; ordinal++) {

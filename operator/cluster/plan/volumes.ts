@@ -5,28 +5,28 @@ import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { LOOK_IDLE_MS, LOOK_SOON_MS } from './waiting.ts';
 
 /**
- * Brings volumes to the size that the spec asks for, one after the other and never to a smaller
- * one, while members go on; then the StatefulSet, which would make new ones of the old size.
+ * Expands the volumes to the desired size, one at a time and while members keep running; never
+ * shrinks them. Then updates the StatefulSet, which would otherwise create volumes of the old size.
  */
 export function planVolumes(observed: Observed): Plan | undefined {
   const { spec, growthRefused, name } = observed;
   const late = lateClaims(observed);
   const growing = late.find(isGrowing);
   if (growing !== undefined) {
-    const text = growing.growth ?? 'waiting for the storage driver to grow it';
+    const text = growing.growth ?? 'waiting for the storage driver to expand it';
     return wait(`${claimName(name, growing.ordinal)}: ${text}`);
   }
   const [first] = late;
   if (first === undefined) return planClaimSize(observed);
   if (growthRefused !== undefined) {
-    const message = `the volumes cannot grow to ${spec.storage.size}: ${growthRefused}`;
+    const message = `cannot expand the volumes to ${spec.storage.size}: ${growthRefused}`;
     return { stalled: { reason: 'Rejected', message }, requeueAfterMs: LOOK_IDLE_MS };
   }
   const next = late.find(({ bound }) => bound);
   if (next === undefined) return wait(`${claimName(name, first.ordinal)} is not bound yet`);
   const { ordinal, uid } = next;
   const { size } = spec.storage;
-  const message = `${claimName(name, ordinal)} is to grow to ${size}`;
+  const message = `expanding ${claimName(name, ordinal)} to ${size}`;
   return {
     action: { type: 'growClaim', ordinal, uid, size },
     operation: { type: 'Grow', message },
@@ -35,15 +35,15 @@ export function planVolumes(observed: Observed): Plan | undefined {
 }
 
 /**
- * One more volume to grow, if there is one: servers whose disks are full have ended, and find a leader
- * only once there is room.
+ * Returns the next volume expansion, if any. Servers exit when their disks are full and can elect a
+ * leader only once they have free space.
  */
 export function planRoom(observed: Observed): Plan | undefined {
   const next = planVolumes(observed);
   return next?.action?.type === 'growClaim' ? next : undefined;
 }
 
-/** The volumes in use that are smaller than the spec asks for. */
+/** Returns the claims in use that are smaller than the desired size. */
 export function lateClaims({
   claims,
   spec,
@@ -62,16 +62,16 @@ function isGrowing({ bound, requestedBytes = 0, capacityBytes }: ClaimView): boo
 }
 
 /**
- * The size of new volumes cannot be changed in a StatefulSet: it is deleted without its pods, and
- * created again (presence.ts). Only when everything else is as it should be: what is created has
- * the template of the spec, and until then nobody replaces a pod.
+ * Plans a new claim template size. The field is immutable, so the StatefulSet is deleted without
+ * its pods and recreated (presence.ts). This waits for a healthy, up-to-date cluster: the new
+ * StatefulSet uses the spec's template, and no pod is replaced until it exists.
  */
 function planClaimSize(observed: Observed): Plan | undefined {
   const { statefulSet, spec, group, pods, claims, templateHash } = observed;
   const present = bytesOf(statefulSet?.claimSize);
   if (statefulSet === undefined || present === undefined) return undefined;
   if (present >= quantityBytes(spec.storage.size)) return undefined;
-  // A volume that has not been heard of yet may be too small.
+  // A claim that has not been observed yet may be too small.
   const hasVolume = (ordinal: number) => claims.some((claim) => claim.ordinal === ordinal);
   const isWhole =
     group?.voters.every(({ ordinal, participating }) => participating && hasVolume(ordinal)) ===
@@ -81,14 +81,14 @@ function planClaimSize(observed: Observed): Plan | undefined {
   );
   if (!isWhole || !isCalm || statefulSet.templateHash !== templateHash) {
     return wait(
-      'all members must take part, with volumes that are known, before the StatefulSet is made anew',
+      'all members must participate and have known volumes before the StatefulSet is recreated',
     );
   }
   return {
     action: { type: 'orphanPods', uid: statefulSet.uid },
     operation: {
       type: 'Grow',
-      message: 'making the StatefulSet anew, so that new volumes get the size',
+      message: 'recreating the StatefulSet so that new volumes get the new size',
     },
     requeueAfterMs: LOOK_SOON_MS,
   };

@@ -1,23 +1,25 @@
 import type { OperationType, Plan } from './action.ts';
 import type { PodView } from '../../observation/observed.ts';
 
-/** While something is under way. */
+/** Requeue delay while an operation is in progress. */
 export const LOOK_SOON_MS = 500;
-/** While something outside is waited for. */
+/** Requeue delay while waiting for an external event. */
 export const LOOK_LATER_MS = 1_000;
-/** When nothing is to be done: how soon a new leader or a silent member is noticed. */
+/**
+ * Requeue delay when idle. It bounds how soon a new leader or an unresponsive member is noticed.
+ */
 export const LOOK_IDLE_MS = 5_000;
 
-/** A pod is waited for; says what it waits for itself. */
+/** Returns a plan that waits for a pod and reports why the pod is not ready. */
 export function waiting(type: OperationType, name: string, pod: PodView | undefined): Plan {
   const state =
     pod === undefined
       ? 'does not exist yet'
-      : (pod.trouble ?? (pod.deleting ? 'is being stopped' : 'does not answer yet'));
+      : (pod.trouble ?? (pod.deleting ? 'is terminating' : 'is not responding yet'));
   return gate(type, `waiting for pod ${name}: ${state}`);
 }
 
-/** Nothing may be done now; the message says what is waited for. */
+/** Returns a plan without an action. `message` describes what the operation is waiting for. */
 export function gate(type: OperationType, message: string): Plan {
   return { operation: { type, message }, requeueAfterMs: LOOK_LATER_MS };
 }

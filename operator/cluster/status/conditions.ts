@@ -6,10 +6,10 @@ import type { GroupView, Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, quorumOf } from '../../observation/membership.ts';
 import { lateClaims } from '../plan/volumes.ts';
 
-/** What a recovery tells may be longer than what a condition may say beside it. */
+/** Messages copied from a recovery are truncated to this length to fit in a condition. */
 const MESSAGE_LENGTH_MAX = 2_048;
 
-/** A condition as it is now, without since when. */
+/** A condition without its transition time. */
 export type ConditionState = {
   readonly [T in ConditionType]: {
     readonly type: T;
@@ -19,7 +19,7 @@ export type ConditionState = {
   };
 }[ConditionType];
 
-/** Every condition of a cluster that could be looked at. */
+/** Computes all conditions of a cluster that was observed successfully. */
 export function conditionsOf(observed: Observed, plan: Plan): readonly ConditionState[] {
   return [
     ready(observed, plan),
@@ -40,7 +40,7 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
   ];
 }
 
-/** What is said when the operator could not look at all: it must not go on saying "ready". */
+/** Returns the conditions for a cluster that could not be observed, which must not stay Ready. */
 export function unknownConditions(message: string): readonly ConditionState[] {
   return [
     { type: 'Ready', status: 'Unknown', reason: 'Unknown', message },
@@ -49,7 +49,7 @@ export function unknownConditions(message: string): readonly ConditionState[] {
   ];
 }
 
-/** Members go on while their volumes grow. */
+/** Reason of Ready=False during each operation. Members stay ready while volumes expand. */
 const READY_DURING: Readonly<Record<Exclude<OperationType, 'Grow'>, ReasonOf<'Ready'>>> = {
   Bootstrap: 'Creating',
   ScaleUp: 'Scaling',
@@ -71,7 +71,7 @@ function ready(observed: Observed, plan: Plan): ConditionState {
     message,
   });
   if (isAsleep(observed)) {
-    return no('Hibernated', 'the pods are off: set spec.hibernate: false');
+    return no('Hibernated', 'the pods are stopped: to start them, set spec.hibernate: false');
   }
   if (plan.stalled?.reason === 'QuorumLost') return no('QuorumLost', plan.stalled.message);
   if (plan.stalled !== undefined) return no('Stalled', plan.stalled.message);
@@ -79,14 +79,16 @@ function ready(observed: Observed, plan: Plan): ConditionState {
     const { type, message } = plan.operation;
     return no(group === undefined ? withoutLeader(observed) : READY_DURING[type], message);
   }
-  if (group === undefined) return no(withoutLeader(observed), 'no member leads with a quorum');
+  if (group === undefined) return no(withoutLeader(observed), 'no leader is confirmed by a quorum');
   const lack = lackOf(group, spec);
   if (lack !== undefined) return no(...lack);
-  const message = `${String(group.voters.length)} members take part`;
+  const message = `${String(group.voters.length)} members are participating`;
   return { type: 'Ready', status: 'True', reason: spec.paused ? 'Paused' : 'Running', message };
 }
 
-/** What is not as the spec asks although a leader serves, and nothing is under way. */
+/**
+ * Returns how the group differs from the spec while it has a leader and no operation is running.
+ */
 function lackOf(
   group: GroupView,
   { replicas, paused }: Observed['spec'],
@@ -94,14 +96,14 @@ function lackOf(
   const voters = group.voters.length;
   const present = participating(group).length;
   if (present < voters) {
-    return ['MembersMissing', `${String(present)} of ${String(voters)} members take part`];
+    return ['MembersMissing', `${String(present)} of ${String(voters)} members are participating`];
   }
   if (voters === replicas) return undefined;
-  const text = `${String(voters)} members take part, spec asks for ${String(replicas)}`;
+  const text = `${String(voters)} members are participating, ${String(replicas)} are desired`;
   return [paused ? 'Paused' : 'Scaling', text];
 }
 
-/** A paused operator turns nobody off. */
+/** Also checks for a leader, because a paused operator does not stop the pods. */
 function isAsleep({ spec, group }: Observed): boolean {
   return spec.hibernate && group === undefined;
 }
@@ -113,11 +115,11 @@ function withoutLeader({ status }: Observed): 'Creating' | 'NoLeader' {
 function available(observed: Observed): ConditionState {
   const { group, spec, name } = observed;
   if (group !== undefined) {
-    const message = `${name}-${String(group.leader ?? '?')} leads in term ${String(group.term)}`;
+    const message = `${name}-${String(group.leader ?? '?')} is the leader in term ${String(group.term)}`;
     return { type: 'Available', status: 'True', reason: 'Leader', message };
   }
   const reason = spec.hibernate ? 'Hibernated' : withoutLeader(observed);
-  const message = spec.hibernate ? 'the pods are off' : 'no member leads with a quorum';
+  const message = spec.hibernate ? 'the pods are stopped' : 'no leader is confirmed by a quorum';
   return { type: 'Available', status: 'False', reason, message };
 }
 
@@ -125,7 +127,7 @@ function degraded(observed: Observed): ConditionState {
   const { group, spec } = observed;
   if (group === undefined) {
     const reason = spec.hibernate ? 'Hibernated' : withoutLeader(observed);
-    const message = spec.hibernate ? 'the pods are off' : 'no member leads with a quorum';
+    const message = spec.hibernate ? 'the pods are stopped' : 'no leader is confirmed by a quorum';
     return { type: 'Degraded', status: spec.hibernate ? 'False' : 'True', reason, message };
   }
   const tolerance = faultTolerance(group);
@@ -147,7 +149,7 @@ function reconciling({ spec }: Observed, { operation, stalled, action }: Plan): 
   });
   if (spec.paused) return no('Paused', 'spec.paused is set');
   if (stalled !== undefined) return no('Stalled', stalled.message);
-  if (operation === undefined) return no('Converged', 'nothing is left to do');
+  if (operation === undefined) return no('Converged', 'the cluster matches its spec');
   const reason = action === undefined ? 'Waiting' : 'Operation';
   const message = `${operation.type}: ${operation.message}`;
   return { type: 'Reconciling', status: 'True', reason, message };
@@ -155,7 +157,7 @@ function reconciling({ spec }: Observed, { operation, stalled, action }: Plan): 
 
 function stalled({ stalled: why }: Plan): ConditionState {
   if (why === undefined) {
-    const message = 'nothing is in the way';
+    const message = 'reconciliation is not blocked';
     return { type: 'Stalled', status: 'False', reason: 'Progressing', message };
   }
   return { type: 'Stalled', status: 'True', reason: why.reason, message: why.message };
@@ -169,8 +171,8 @@ function quorumLost(observed: Observed, plan: Plan): ConditionState {
     reason,
     message,
   });
-  if (group !== undefined) return no('QuorumPresent', 'a quorum takes part');
-  if (spec.hibernate) return no('Hibernated', 'the pods are off');
+  if (group !== undefined) return no('QuorumPresent', 'a quorum is participating');
+  if (spec.hibernate) return no('Hibernated', 'the pods are stopped');
   if (status.lineage === undefined) return no('Creating', 'the group does not exist yet');
   if (plan.stalled?.reason !== 'QuorumLost')
     return no('WithinGracePeriod', 'no leader is known at present');
@@ -178,7 +180,7 @@ function quorumLost(observed: Observed, plan: Plan): ConditionState {
   return { type: 'QuorumLost', status: 'True', reason: 'MajorityMissing', message };
 }
 
-/** None for a recovery that has ended: it tells nothing of what is needed now. */
+/** Reason of RecoveryRequired in each state. A finished recovery has none: it no longer applies. */
 const REQUIRED_DURING: Readonly<Record<RecoveryState, ReasonOf<'RecoveryRequired'> | undefined>> = {
   Detected: 'Planning',
   Inventory: 'Planning',
@@ -208,10 +210,10 @@ function recoveryRequired({ recovery, name, namespace }: Observed, plan: Plan): 
     return { type, status: 'True', reason, message: told.slice(0, MESSAGE_LENGTH_MAX) };
   }
   if (plan.stalled?.reason !== 'QuorumLost') {
-    const message = 'a majority takes part, or is not known to be lost';
+    const message = 'a majority is participating, or is not known to be lost';
     return { type, status: 'False', reason: 'NotNeeded', message };
   }
-  const advice = `bring members back, or make a plan: kubectl atomic recover plan ${name} -n ${namespace}`;
+  const advice = `restore members, or create a plan: kubectl atomic recover plan ${name} -n ${namespace}`;
   const message = (told === '' ? advice : `${advice}; ${told}`).slice(0, MESSAGE_LENGTH_MAX);
   return { type, status: 'True', reason: 'MajorityLost', message };
 }
@@ -222,21 +224,21 @@ function lineageConsistent({ pods }: Observed, { stalled: why }: Plan): Conditio
     return { type, status: 'False', reason: 'MultipleLineages', message: why.message };
   }
   if (!pods.some(({ report }) => report !== undefined)) {
-    return { type, status: 'Unknown', reason: 'Unknown', message: 'no server answers' };
+    return { type, status: 'Unknown', reason: 'Unknown', message: 'no server responds' };
   }
-  const message = 'all disks that were seen belong to one history';
+  const message = 'all observed disks belong to the same lineage';
   return { type, status: 'True', reason: 'SingleLineage', message };
 }
 
 function membersUpToDate({ statefulSet, pods, status, templateHash }: Observed): ConditionState {
   const type = 'MembersUpToDate';
   if (status.failedTemplate === templateHash) {
-    const message = 'the last change failed and was taken back';
+    const message = 'the last change failed and was rolled back';
     return { type, status: 'False', reason: 'RolledBack', message };
   }
   const revision = statefulSet?.updateRevision;
   if (revision === undefined) {
-    const message = 'the StatefulSet has not been looked at yet';
+    const message = 'the StatefulSet controller has not observed the StatefulSet yet';
     return { type, status: 'Unknown', reason: 'Unknown', message };
   }
   const outdated = pods.filter((pod) => pod.revision !== revision).length;
@@ -259,18 +261,22 @@ function storageReady(observed: Observed, { operation }: Plan): ConditionState {
   if (waiting === 0 && late.length > 0) {
     const { size } = spec.storage;
     if (growthRefused !== undefined) {
-      const message = `${late.join(', ')} cannot grow to ${size}: ${growthRefused}`;
+      const message = `cannot expand ${late.join(', ')} to ${size}: ${growthRefused}`;
       return { type, status: 'False', reason: 'ExpansionRejected', message };
     }
-    const message = `${late.join(', ')} are smaller than ${size}: ${operation?.message ?? 'they grow when nothing else is to be done'}`;
+    const message =
+      `${late.join(', ')} are smaller than ${size}: ` +
+      `${operation?.message ?? 'they are expanded after all other operations'}`;
     return { type, status: 'False', reason: 'Growing', message };
   }
   if (waiting === 0) {
     return { type, status: 'True', reason: 'Bound', message: `${String(used.length)} volumes` };
   }
   const { storageClassName } = spec.storage;
-  const storageClass = storageClassName === undefined ? 'by default' : `"${storageClassName}"`;
-  const message = `${String(waiting)} volumes are not bound, of the storage class ${storageClass}: look at the events of the claims`;
+  const storageClass = storageClassName === undefined ? '(default)' : `"${storageClassName}"`;
+  const message =
+    `${String(waiting)} volumes of storage class ${storageClass} are not bound: check the ` +
+    'events of the claims';
   return { type, status: 'False', reason: 'Pending', message };
 }
 
@@ -278,10 +284,10 @@ function spreadDegraded({ group, pods }: Observed): ConditionState {
   const type = 'SpreadDegraded';
   const crowded = group === undefined ? undefined : crowdedNode(group, pods);
   if (crowded === undefined) {
-    const message = 'no single node holds the quorum in its hands';
+    const message = 'no single node failure would break the quorum';
     return { type, status: 'False', reason: 'Spread', message };
   }
-  const message = `the loss of node ${crowded} would lose the quorum`;
+  const message = `the failure of node ${crowded} would break the quorum`;
   return { type, status: 'True', reason: 'OneNode', message };
 }
 
@@ -292,7 +298,7 @@ function crowdedNode(group: GroupView, pods: Observed['pods']): string | undefin
     if (node !== undefined) voters.set(node, (voters.get(node) ?? 0) + 1);
   }
   const tolerated = group.voters.length - quorumOf(group.voters.length);
-  // A group that stands no loss at all is told so by Degraded.
+  // The Degraded condition already reports a group that tolerates no failure.
   if (tolerated === 0) return undefined;
   return [...voters].find(([, count]) => count > tolerated)?.[0];
 }
@@ -304,7 +310,7 @@ function tlsReady({ spec, certificate }: Observed): ConditionState {
     return { type, status: 'False', reason: 'Disabled', message };
   }
   if (certificate === undefined) {
-    const message = 'the certificates have not been looked at yet';
+    const message = 'the certificates have not been checked yet';
     return { type, status: 'Unknown', reason: 'Unknown', message };
   }
   const { reason, message } = certificate;
@@ -318,7 +324,7 @@ function monitored({ spec, monitored: known }: Observed): ConditionState {
     return { type, status: 'False', reason: 'Disabled', message };
   }
   if (known === undefined) {
-    const message = 'the ServiceMonitor has not been looked at yet';
+    const message = 'the ServiceMonitor has not been checked yet';
     return { type, status: 'Unknown', reason: 'Unknown', message };
   }
   const { reason, message } = known;
@@ -328,15 +334,21 @@ function monitored({ spec, monitored: known }: Observed): ConditionState {
 function paused({ spec }: Observed): ConditionState {
   return spec.paused
     ? { type: 'Paused', status: 'True', reason: 'Paused', message: 'spec.paused is set' }
-    : { type: 'Paused', status: 'False', reason: 'Active', message: 'the operator works' };
+    : {
+        type: 'Paused',
+        status: 'False',
+        reason: 'Active',
+        message: 'the operator is reconciling the cluster',
+      };
 }
 
 function hibernated({ spec, pods }: Observed): ConditionState {
   const type = 'Hibernated';
-  if (!spec.hibernate) return { type, status: 'False', reason: 'Awake', message: 'it runs' };
+  if (!spec.hibernate)
+    return { type, status: 'False', reason: 'Awake', message: 'the cluster is running' };
   if (pods.length > 0) {
-    const message = `${String(pods.length)} pods are being stopped`;
+    const message = `${String(pods.length)} pods are terminating`;
     return { type, status: 'False', reason: 'Hibernating', message };
   }
-  return { type, status: 'True', reason: 'Hibernated', message: 'the pods are off' };
+  return { type, status: 'True', reason: 'Hibernated', message: 'the pods are stopped' };
 }

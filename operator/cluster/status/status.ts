@@ -15,14 +15,14 @@ import {
 
 const WATERMARK_INTERVAL_MS = 30_000;
 
-/** The status without the times of its conditions, which depend on what was there before. */
+/** The status without the conditions' transition times, which depend on the previous status. */
 export type ComputedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
   readonly conditions: readonly ConditionState[];
 };
 
 /**
- * What is told of a cluster. It changes only when something happened: values that always move, such
- * as indexes, belong to the metrics.
+ * Computes the status of a cluster. It changes only when something happens; values that change
+ * constantly, such as indexes, are exported as metrics instead.
  */
 export function statusOf(observed: Observed, plan: Plan): ComputedStatus {
   const { name, namespace, status, group, pods, statefulSet } = observed;
@@ -57,11 +57,11 @@ function lineageStatus(observed: Observed): Pick<AtomicClusterStatus, 'lineage'>
 function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
   const { group, name, status } = observed;
   const noted = status.configurationIndex;
-  // Another history has indexes of its own.
+  // Indexes of different lineages are not comparable.
   const isKept = noted !== undefined && status.lineage?.id === lineageOf(observed);
   const kept = isKept ? { configurationIndex: noted } : {};
   if (group === undefined) {
-    // What the group in force was last seen to be; who leads is not known.
+    // Report the last recorded size of the active group; the leader is unknown.
     const voters = notedVoters(observed).length;
     return { ...(voters > 0 && { voters, quorum: quorumOf(voters) }), ...kept };
   }
@@ -77,8 +77,8 @@ function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
 }
 
 /**
- * Whether the group that is seen is that of the cluster. As long as a recovery may still go back, who
- * belonged to the group before stays noted: another plan would be made of it.
+ * Returns whether the observed group is in the cluster's active lineage. While a recovery can still
+ * be rolled back, the status keeps the previous membership, which another plan would be based on.
  */
 function isInForce(observed: Observed): boolean {
   const { group } = observed;
@@ -86,8 +86,8 @@ function isInForce(observed: Observed): boolean {
 }
 
 /**
- * How far the group was known to be committed, for whoever must judge a disaster. Another history has
- * indexes of its own; one that is not in force yet may still be rolled back, and is not noted.
+ * Returns the last known commit position, which bounds the loss in a disaster recovery. Each
+ * lineage has its own indexes; a lineage that may still be rolled back is not recorded.
  */
 function watermarkOf({ group, status, now }: Observed): Pick<AtomicClusterStatus, 'watermark'> {
   const { watermark } = status;
@@ -111,7 +111,7 @@ function revisionsOf(observed: Observed): Partial<AtomicClusterStatus> {
   };
 }
 
-/** Every voter takes part, on a pod of the current revision. */
+/** Returns whether every voter participates and runs the current revision. */
 function runsWell({ group, pods, statefulSet }: Observed): boolean {
   const revision = statefulSet?.updateRevision;
   if (group === undefined || revision === undefined) return false;
@@ -129,7 +129,9 @@ function membersOf(observed: Observed): MemberState[] {
   return [...ordinals].sort((a, b) => a - b).map((ordinal) => memberOf(observed, ordinal));
 }
 
-/** A voter whose pod is gone still is one as long as no leader says otherwise. */
+/**
+ * Returns the voters recorded in the status. They remain voters until a leader reports otherwise.
+ */
 function notedVoters({ name, status }: Observed): readonly number[] {
   const voters = (status.members ?? []).filter(({ votes }) => votes);
   return voters.map((member) => Number(member.name.slice(name.length + 1)));
@@ -176,7 +178,7 @@ function stateOf(
   if (pod?.report === undefined) return 'Unreachable';
   if (voter === undefined) {
     if (!pod.report.joined) return 'Joining';
-    // Only a leader knows who has been removed.
+    // Only a leader knows which members were removed.
     return observed.group === undefined ? 'Lagging' : 'Removed';
   }
   return hasLostDisk(voter, pod) ? 'DiskLost' : 'Lagging';

@@ -28,14 +28,14 @@ type ServiceObject = KubernetesObject & {
 const CLUSTERS = 10;
 const SECONDS = 1_000;
 const MINUTES = 60 * SECONDS;
-/** After so long the watermarks, too, have been written for the last time. */
+/** Time after which all writes, including the last watermark update, have happened. */
 const QUIET_MS = 40 * SECONDS;
 
-describe('an operator of many clusters', () => {
+describe('an operator with many clusters', () => {
   const clock = new FakeClock();
   let kubernetes: FakeKubernetes;
   let operator: RunningOperator;
-  /** API calls of each pass over the first cluster. */
+  /** Number of API calls in each reconciliation of the first cluster. */
   let calls: number[];
 
   beforeEach(async () => {
@@ -63,7 +63,7 @@ describe('an operator of many clusters', () => {
     expect(await stepUntilSettled(kubernetes, clock, count)).toBe(count);
   }
 
-  it('writes nothing while they are well', async () => {
+  it('writes nothing while the clusters are healthy', async () => {
     await created(CLUSTERS);
     await clock.advance(QUIET_MS);
     const { length } = kubernetes.api.requests;
@@ -71,11 +71,11 @@ describe('an operator of many clusters', () => {
     await clock.advance(5 * MINUTES);
     expect(kubernetes.members.calls).toBeGreaterThan(asked + CLUSTERS * 50);
     const verbs = kubernetes.api.requests.slice(length).map(({ verb }) => verb);
-    // Watches that the server ends from time to time are opened again.
+    // The operator reopens the watches that the server closes periodically.
     expect(verbs.filter((verb) => verb !== 'watch')).toEqual([]);
   });
 
-  it('writes nothing when it has to list everything again', async () => {
+  it('writes nothing after a relist', async () => {
     await created(CLUSTERS);
     await clock.advance(QUIET_MS);
     const { length } = kubernetes.api.writes;
@@ -90,21 +90,21 @@ describe('an operator of many clusters', () => {
     expect(kubernetes.api.writes).toHaveLength(length);
   });
 
-  it('needs few API calls for each pass', () => {
+  it('makes few API calls per reconciliation', () => {
     const [first = 0, ...others] = calls;
-    // The first one makes eleven objects beside the pods.
+    // The first reconciliation creates eleven objects in addition to the pods.
     expect(first).toBeLessThanOrEqual(17);
     expect(Math.max(...others)).toBeLessThanOrEqual(7);
   });
 
-  it('looks after one that is changed while others rest', async () => {
+  it('reconciles a changed cluster while the others are idle', async () => {
     await created(CLUSTERS);
     kubernetes.applyClusters(1, { replicas: 5 });
     await clock.advance(30 * SECONDS);
     expect(kubernetes.cluster(0)?.status?.voters).toBe(5);
   });
 
-  it('removes what a setting turns off, and the Services of members that are gone', async () => {
+  it('deletes disabled objects and the Services of removed members', async () => {
     const services = () => kubernetes.api.peekAll(SERVICES).map(({ metadata }) => metadata.name);
     expect(services()).toContain('c0-2');
     const foreign = {
@@ -117,7 +117,7 @@ describe('an operator of many clusters', () => {
     expect(kubernetes.api.peekAll(NETWORK_POLICIES)).toEqual([]);
   });
 
-  it('leads the Services of leader and followers to the right pods', async () => {
+  it('points the leader and follower Services at the right pods', async () => {
     const found = async (name: string): Promise<readonly string[]> => {
       const service = await kubernetes.api.get<ServiceObject>(SERVICES, {
         namespace: 'demo',
@@ -138,12 +138,12 @@ describe('an operator of many clusters', () => {
     expect(await found('c0-read')).toEqual(['c0-0', 'c0-1']);
   });
 
-  describe('that is to be monitored', () => {
+  describe('with monitoring enabled', () => {
     const enabled = { monitoring: { serviceMonitor: 'Enabled' } } as const;
     const condition = () => kubernetes.condition('Monitored');
     const monitors = () => kubernetes.api.peekAll(SERVICE_MONITORS);
 
-    it('gets a ServiceMonitor, again when it was deleted, and loses it', async () => {
+    it('creates a ServiceMonitor, recreates it after deletion, and deletes it when disabled', async () => {
       kubernetes.applyClusters(1, enabled);
       await clock.advance(10 * SECONDS);
       expect(monitors()).toHaveLength(1);
@@ -157,7 +157,7 @@ describe('an operator of many clusters', () => {
       expect(condition()?.reason).toBe('Disabled');
     });
 
-    it('is well, and says once that the kind is unknown, where it is', async () => {
+    it('stays healthy and emits one event when the ServiceMonitor CRD is missing', async () => {
       kubernetes.servesServiceMonitors = false;
       kubernetes.applyClusters(1, enabled);
       await clock.advance(30 * MINUTES);
@@ -174,7 +174,7 @@ describe('an operator of many clusters', () => {
     });
   });
 
-  describe('whose volumes are to be larger', () => {
+  describe('with a larger storage size', () => {
     const size = '2Gi';
     const sizes = () => {
       const claims = kubernetes.api.peekAll<ClaimObject>(CLAIMS);
@@ -186,9 +186,9 @@ describe('an operator of many clusters', () => {
       return set?.spec?.volumeClaimTemplates?.[0]?.spec?.resources?.requests?.storage;
     };
 
-    it('grows them, and makes the StatefulSet anew under the same pods', async () => {
+    it('expands the volumes and recreates the StatefulSet without restarting pods', async () => {
       const before = pods();
-      // Another template at the same time must not carry the size: Kubernetes would refuse it.
+      // A simultaneous template update must not include the size, which Kubernetes would reject.
       kubernetes.applyClusters(1, { storage: { size }, raft: { electionTimeout: '2s' } });
       await clock.advance(MINUTES);
       expect(sizes()).toEqual([size, size, size]);
@@ -197,7 +197,7 @@ describe('an operator of many clusters', () => {
       expect(kubernetes.condition('StorageReady')?.status).toBe('True');
     });
 
-    it('tells why it cannot, asks seldom, and scales meanwhile', async () => {
+    it('reports a rejected expansion, retries rarely, and still scales', async () => {
       kubernetes.volumesMayGrow = false;
       kubernetes.applyClusters(1, { storage: { size } });
       await clock.advance(MINUTES);

@@ -11,7 +11,7 @@ import { quantityBytes } from '../../../../operator/api/quantity.ts';
 
 type Schema = { readonly [key: string]: unknown };
 
-/** The defaults of the fields of a spec. */
+/** Returns the default values of the spec's fields. */
 function defaultsOf(schema: Schema | undefined): object {
   const { spec } = (schema?.['properties'] ?? {}) as { readonly spec?: Schema };
   const properties = (spec?.['properties'] ?? {}) as Readonly<Record<string, Schema>>;
@@ -19,7 +19,7 @@ function defaultsOf(schema: Schema | undefined): object {
   return Object.fromEntries(defaults.map(([name, field]) => [name, field['default']]));
 }
 
-/** Every schema inside of a schema, with its path. */
+/** Returns all nested schemas with their paths. */
 function schemasIn(value: unknown, path = ''): readonly (readonly [string, Schema])[] {
   if (typeof value !== 'object' || value === null) return [];
   const inside = Object.entries(value).flatMap(([key, field]) =>
@@ -47,7 +47,7 @@ const DEFINITIONS = {
 const schemasOf = (definition: Definition): readonly (readonly [string, Schema])[] =>
   schemasIn(definition.spec.versions[0]?.schema);
 
-/** The rules of the schema at a path. */
+/** Returns the CEL rules of the schema at a path. */
 function rulesAt(definition: Definition, path: string): readonly string[] {
   const found = schemasOf(definition).find(([one]) => one === `.openAPIV3Schema${path}`)?.[1];
   const rules = (found?.['x-kubernetes-validations'] ?? []) as readonly { readonly rule: string }[];
@@ -55,7 +55,7 @@ function rulesAt(definition: Definition, path: string): readonly string[] {
 }
 
 describe.each(Object.entries(DEFINITIONS))('the definition of %s', (_, definition) => {
-  it('stays small enough for every way to apply it', () => {
+  it('is small enough for client-side apply', () => {
     expect(JSON.stringify(definition).length).toBeLessThan(200 * 1024);
   });
 
@@ -67,7 +67,7 @@ describe.each(Object.entries(DEFINITIONS))('the definition of %s', (_, definitio
     expect(silent.map(([path]) => path)).toEqual([]);
   });
 
-  it('bounds every text and list, so that rules on them have a known cost', () => {
+  it('limits the length of every string and list, which bounds the cost of CEL rules', () => {
     const unbounded = schemasOf(definition).filter(([, schema]) => {
       if (schema['type'] === 'string') {
         return !('maxLength' in schema || 'enum' in schema || schema['format'] === 'date-time');
@@ -80,7 +80,7 @@ describe.each(Object.entries(DEFINITIONS))('the definition of %s', (_, definitio
     ]);
   });
 
-  it('shows fields only that it has', () => {
+  it('has printer columns only for fields that exist', () => {
     const paths = new Set(
       schemasOf(definition).map(([path]) =>
         path.replace('.openAPIV3Schema', '').replaceAll('.properties', ''),
@@ -94,17 +94,17 @@ describe.each(Object.entries(DEFINITIONS))('the definition of %s', (_, definitio
 });
 
 describe('the definition of AtomicCluster', () => {
-  it('refuses names that Kubernetes has objects of', () => {
+  it('rejects the names of built-in Kubernetes objects', () => {
     const rule = `!(self.metadata.name in ['default', 'kubernetes'])`;
     expect(rulesAt(DEFINITIONS.AtomicCluster, '')).toContain(rule);
   });
 
-  it('gives what an empty spec leaves out the values that the operator takes', () => {
+  it('has the same defaults as the operator', () => {
     const { openAPIV3Schema } = DEFINITIONS.AtomicCluster.spec.versions[0]?.schema ?? {};
     expect(defaultsOf(openAPIV3Schema)).toEqual(atomicClusterSpecSchema.parse({}));
   });
 
-  it('refuses unknown values in a chart at every depth', () => {
+  it('rejects unknown chart values at every depth', () => {
     const open = schemasIn(specJsonSchema()).filter(
       ([, schema]) => 'properties' in schema && schema['additionalProperties'] !== false,
     );
@@ -115,7 +115,7 @@ describe('the definition of AtomicCluster', () => {
 describe('the definition of AtomicClusterRecovery', () => {
   const definition = DEFINITIONS.AtomicClusterRecovery;
 
-  it('gives what a spec leaves out the values that the operator takes', () => {
+  it('has the same defaults as the operator', () => {
     const { openAPIV3Schema } = definition.spec.versions[0]?.schema ?? {};
     const clusterName = 'counters';
     const filled = { clusterName, ...defaultsOf(openAPIV3Schema) };
@@ -126,7 +126,7 @@ describe('the definition of AtomicClusterRecovery', () => {
     });
   });
 
-  it('lets nobody change the cluster, the approval, or what was approved with it', () => {
+  it('makes the cluster name, the approval and the approved inputs immutable', () => {
     const spec = '.properties.spec';
     expect(rulesAt(definition, `${spec}.properties.clusterName`)).toEqual(['self == oldSelf']);
     expect(rulesAt(definition, `${spec}.properties.approvedPlanHash`)).toEqual([
@@ -138,7 +138,7 @@ describe('the definition of AtomicClusterRecovery', () => {
     }
   });
 
-  it('has a status that a change of the spec cannot write', () => {
+  it('has a status subresource', () => {
     expect(definition.spec.versions[0]?.subresources).toEqual({ status: {} });
   });
 });
@@ -154,7 +154,7 @@ describe('durations and sizes of a spec', () => {
     expect(durationMs(text)).toBe(ms);
   });
 
-  it.each(['', '5', '1.5s', '-1s', '5 m', '1d'])('"%s" is no duration', (text) => {
+  it.each(['', '5', '1.5s', '-1s', '5 m', '1d'])('rejects "%s" as a duration', (text) => {
     expect(() => durationMs(text)).toThrow(RangeError);
   });
 

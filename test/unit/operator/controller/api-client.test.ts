@@ -100,7 +100,7 @@ async function all(events: AsyncIterable<WatchEvent>): Promise<readonly string[]
 }
 
 describe('ApiClient', () => {
-  it('gets an object as the server sends it, as whom it was told to', async () => {
+  it('sends its credentials and returns an object with unknown fields intact', async () => {
     const object = { ...widget('a'), fieldOfTomorrow: 1 };
     handle = answering(200, object);
     expect(await client.get(WIDGETS, KEY)).toEqual(object);
@@ -110,7 +110,7 @@ describe('ApiClient', () => {
     expect(observed).toEqual(['GET 200']);
   });
 
-  it('knows of no object where there is none', async () => {
+  it('tolerates 404 in get and delete, but not in patch', async () => {
     handle = answering(404, { kind: 'Status', reason: 'NotFound', message: 'no such widget' });
     expect(await client.get(WIDGETS, KEY)).toBeUndefined();
     await client.delete(WIDGETS, KEY);
@@ -235,22 +235,28 @@ describe('the errors of ApiClient', () => {
       error: { code: 502, reason: '' },
       text: 'bad gateway',
     },
-  ])('tell what the server answered: $status', async ({ status, headers, body, error, text }) => {
-    handle = answering(status, body, headers);
-    const failure: unknown = await client
-      .patch(WIDGETS, KEY, { body: {} })
-      .catch((e: unknown) => e);
-    expect(failure).toBeInstanceOf(ApiError);
-    expect(failure).toMatchObject({ ...error, message: expect.stringContaining(text) as unknown });
-  });
+  ])(
+    'carry the details of the response: $status',
+    async ({ status, headers, body, error, text }) => {
+      handle = answering(status, body, headers);
+      const failure: unknown = await client
+        .patch(WIDGETS, KEY, { body: {} })
+        .catch((e: unknown) => e);
+      expect(failure).toBeInstanceOf(ApiError);
+      expect(failure).toMatchObject({
+        ...error,
+        message: expect.stringContaining(text) as unknown,
+      });
+    },
+  );
 
-  it('have code 0 when nobody answers', async () => {
+  it('have code 0 when there is no response', async () => {
     handle = (request) => request.socket.destroy();
     await expect(client.get(WIDGETS, KEY)).rejects.toMatchObject({ name: 'ApiError', code: 0 });
     expect(observed).toEqual(['GET 0']);
   });
 
-  it('have code 0 when the answer breaks off or is no JSON', async () => {
+  it('have code 0 when the response is truncated or is not JSON', async () => {
     handle = (_request, response) => {
       response.writeHead(200, { 'content-length': '100' });
       response.write('{"meta', () => response.destroy());
@@ -260,7 +266,7 @@ describe('the errors of ApiClient', () => {
     await expect(client.get(WIDGETS, KEY)).rejects.toMatchObject({ name: 'ApiError', code: 0 });
   });
 
-  it('say what to do when no cluster is configured', async () => {
+  it('give the remedy when no cluster is configured', async () => {
     const lost = new ApiClient(new KubeConfig());
     await expect(lost.get(WIDGETS, KEY)).rejects.toThrow('set KUBECONFIG');
   });
@@ -270,7 +276,7 @@ describe('a watch of ApiClient', () => {
   const line = (type: string, name: string): string =>
     `${JSON.stringify({ type, object: widget(name) })}\n`;
 
-  it('puts lines together that arrive in parts', async () => {
+  it('reassembles lines that arrive in chunks', async () => {
     const bytes = Buffer.from(line('ADDED', 'ä') + line('MODIFIED', 'b') + line('DELETED', 'c'));
     handle = (_request, response) => {
       response.writeHead(200);
@@ -289,7 +295,7 @@ describe('a watch of ApiClient', () => {
     });
   });
 
-  it('fails as an ApiError when it cannot be opened, breaks off or sends nonsense', async () => {
+  it('throws an ApiError when it cannot be opened, is interrupted or receives invalid JSON', async () => {
     handle = answering(410, { reason: 'Expired', message: 'too old' });
     await expect(all(watching())).rejects.toMatchObject({ isGone: true });
     handle = (_request, response) => {
@@ -301,7 +307,7 @@ describe('a watch of ApiClient', () => {
     await expect(all(watching())).rejects.toMatchObject({ name: 'ApiError', code: 0 });
   });
 
-  it('hangs up when its signal fires or nobody listens any more', async () => {
+  it('disconnects when its signal is aborted or the consumer stops iterating', async () => {
     let closed = Promise.withResolvers<undefined>();
     handle = (_request, response) => {
       response.writeHead(200);

@@ -37,7 +37,7 @@ function setUp(
   return { clock, queue, logger, stop, lost, running, hasEnded: () => hasEnded };
 }
 
-/** A reconcile whose runs end when the test says so. */
+/** Returns a reconcile function whose calls finish when the test tells them to. */
 function heldReconcile(): { readonly jobs: Job[]; readonly reconcile: Reconcile } {
   const jobs: Job[] = [];
   const reconcile: Reconcile = (key, { signal }) =>
@@ -51,7 +51,7 @@ function heldReconcile(): { readonly jobs: Job[]; readonly reconcile: Reconcile 
 }
 
 describe('Controller', () => {
-  it('works on several keys at once, but never twice on one', async () => {
+  it('processes several keys concurrently, but never the same key twice', async () => {
     const { jobs, reconcile } = heldReconcile();
     const { queue, stop, running } = setUp(reconcile, { workers: 2 });
     for (const key of ['a', 'a', 'b', 'c']) queue.add(key);
@@ -70,7 +70,7 @@ describe('Controller', () => {
     await running;
   });
 
-  it('looks again when it was asked to', async () => {
+  it('requeues a key after the requested delay', async () => {
     const seen: string[] = [];
     const { clock, queue } = setUp((key) => {
       seen.push(key);
@@ -85,7 +85,7 @@ describe('Controller', () => {
     expect(seen).toEqual(['a', 'a']);
   });
 
-  it('tries a failing key again later and later, and logs object and run', async () => {
+  it('retries a failing key with backoff and logs the object and reconcile ID', async () => {
     const times: number[] = [];
     const { clock, queue, logger } = setUp((_key, context) => {
       context.logger.info('at work');
@@ -109,7 +109,7 @@ describe('Controller', () => {
     expect(infos[3]?.fields).toMatchObject({ object: 'demo/a', reconcileId: 'run-4' });
   });
 
-  it('outlives a reconcile that throws before its first await', async () => {
+  it('survives a reconcile that throws synchronously', async () => {
     let calls = 0;
     const { clock, queue } = setUp(() => {
       calls++;
@@ -144,7 +144,7 @@ describe('Controller', () => {
     expect(jobs[1]?.signal.aborted).toBe(false);
   });
 
-  it('drains when told to stop: no further key, no abort', async () => {
+  it('drains on stop: takes no further key and aborts nothing', async () => {
     const { jobs, reconcile } = heldReconcile();
     const { queue, stop, running, hasEnded } = setUp(reconcile);
     queue.add('a');
@@ -158,7 +158,7 @@ describe('Controller', () => {
     expect(jobs).toHaveLength(1);
   });
 
-  it('aborts what is in work when leadership is lost', async () => {
+  it('aborts running reconciliations when leadership is lost', async () => {
     const { jobs, reconcile } = heldReconcile();
     const { queue, lost, running } = setUp(reconcile);
     queue.add('a');
@@ -170,7 +170,7 @@ describe('Controller', () => {
     expect(await queue.get()).toBeUndefined();
   });
 
-  it('counts outcomes and time', async () => {
+  it('reports outcomes and durations', async () => {
     const told: unknown[] = [];
     const answers = [{}, { requeueAfterMs: 1e9 }, new Error('no')];
     const { queue, clock } = setUp(

@@ -75,7 +75,7 @@ describe('EventRecorder', () => {
     ]);
   });
 
-  it('counts the same again within ten minutes as a series', async () => {
+  it('counts identical events within ten minutes as a series', async () => {
     const { clock, record, events } = setUp();
     await record();
     for (let again = 0; again < 2; again++) {
@@ -97,14 +97,14 @@ describe('EventRecorder', () => {
     { reason: 'Other' },
     { type: 'Warning' },
     { regarding: { ...REGARDING, metadata: { ...REGARDING.metadata, uid: 'uid-b' } } },
-  ])('makes a new event of another %j', async (event) => {
+  ])('creates a new event for a different %j', async (event) => {
     const { record, events } = setUp();
     await record();
     await record(event);
     expect(events().map(({ series }) => series)).toEqual([undefined, undefined]);
   });
 
-  it('starts a new series when the server forgot the event', async () => {
+  it('starts a new series when the event was deleted', async () => {
     const { server, record, events } = setUp();
     await record();
     server.remove(EVENTS, { namespace: 'demo', name: 'a.s1' });
@@ -112,7 +112,7 @@ describe('EventRecorder', () => {
     expect(events().map(({ metadata }) => metadata.name)).toEqual(['a.s2']);
   });
 
-  it('allows an object a burst, then one more for every five minutes', async () => {
+  it('allows a burst per object, then one event every five minutes', async () => {
     const { clock, record, events, counts } = setUp();
     const storm = async (from: number): Promise<void> => {
       for (let each = from; each < from + 40; each++) await record({ note: `note ${each}` });
@@ -130,7 +130,7 @@ describe('EventRecorder', () => {
     expect(events()).toHaveLength(36);
   });
 
-  it('limits each object for itself', async () => {
+  it('limits each object separately', async () => {
     const { record, events } = setUp({ burst: 1 });
     const other = { ...REGARDING, metadata: { ...REGARDING.metadata, name: 'b', uid: 'uid-b' } };
     await record();
@@ -139,7 +139,7 @@ describe('EventRecorder', () => {
     expect(events().map(({ regarding }) => regarding.name)).toEqual(['a', 'b']);
   });
 
-  it('logs and counts what cannot be sent, and sends the next', async () => {
+  it('logs and counts an event that cannot be sent, and sends the next', async () => {
     const { faults, record, events, counts, logger } = setUp();
     faults.push(new ApiError('forbidden', { code: 403 }));
     await record();
@@ -152,13 +152,13 @@ describe('EventRecorder', () => {
     { note: 'x'.repeat(2000), kept: 'x'.repeat(1024) },
     { note: `x${'€'.repeat(500)}`, kept: `x${'€'.repeat(341)}` },
     { note: 'short', kept: 'short' },
-  ])('cuts a note to 1 kB between characters', async ({ note, kept }) => {
+  ])('truncates a note to 1 kB at a character boundary', async ({ note, kept }) => {
     const { record, events } = setUp();
     await record({ note });
     expect(events()[0]?.note).toBe(kept);
   });
 
-  it('keeps names and instances within the limits, and has a place for cluster-wide objects', async () => {
+  it('truncates long names and uses the default namespace for cluster-scoped objects', async () => {
     const { record, events } = setUp();
     await record({ regarding: { kind: 'Node', metadata: { name: 'n'.repeat(253) } } });
     expect(events()[0]?.metadata.name).toBe(`${'n'.repeat(250)}.s1`);

@@ -1,4 +1,4 @@
-// The runtime's and the operator's tests trust the fake API server: it must behave like a real one.
+// The controller and operator tests rely on the fake API server behaving like a real one.
 import { describe, expect, it } from '@jest/globals';
 import { ApiError } from '../../../../operator/controller/api-error.ts';
 import type { WatchEvent } from '../../../../operator/controller/api-client.ts';
@@ -32,7 +32,7 @@ function owned(name: string, ...uids: readonly string[]) {
 }
 
 describe('objects of the fake API server', () => {
-  it('get uid, version, generation and time; a status only by its subresource', async () => {
+  it('get a UID, version, generation and timestamp, but no status, on creation', async () => {
     const { server } = setUp();
     const created = await server.create(WIDGETS, { ...widget('a', { size: 1 }), status: { b: 1 } });
     expect(created).toEqual({
@@ -54,7 +54,7 @@ describe('objects of the fake API server', () => {
     });
   });
 
-  it('change by patches, the spec with a new generation, the status without', async () => {
+  it('get a new generation for a spec patch but not for a status patch', async () => {
     const { server, object } = setUp();
     await server.create(WIDGETS, widget('a', { size: 1, old: { x: 1 } }));
     await server.patch(WIDGETS, KEY, {
@@ -82,7 +82,7 @@ describe('objects of the fake API server', () => {
     { preconditions: { resourceVersion: '0' }, code: 409 },
     { preconditions: { resourceVersion: '0', uid: 'other' }, code: 409 },
     { preconditions: { uid: 'other' }, code: 422 },
-  ])('are kept from requests under conditions that do not hold: %j', async (conditions) => {
+  ])('are not changed by requests whose preconditions fail: %j', async (conditions) => {
     const { preconditions, code } = conditions;
     const { server } = setUp();
     await server.create(WIDGETS, widget('a'));
@@ -95,14 +95,14 @@ describe('objects of the fake API server', () => {
     await expect(deletion).rejects.toMatchObject({ code: 409, reason: 'Conflict' });
   });
 
-  it('are not made by an apply that expects one', async () => {
+  it('are not created by an apply that specifies a UID', async () => {
     const { server } = setUp();
     const applied = { metadata: { ...KEY, uid: 'uid-1' } };
     const apply = server.apply(WIDGETS, applied, { fieldManager: 'me' });
     await expect(apply).rejects.toMatchObject({ code: 409 });
   });
 
-  it('are made by an apply that names a version, if there is none', async () => {
+  it('are created by an apply that specifies a version, if they do not exist', async () => {
     const { server } = setUp();
     const applied = { metadata: { ...KEY, resourceVersion: '1' } };
     const apply = () => server.apply(WIDGETS, applied, { fieldManager: 'me' });
@@ -110,7 +110,7 @@ describe('objects of the fake API server', () => {
     await expect(apply()).rejects.toMatchObject({ code: 409, reason: 'Conflict' });
   });
 
-  it('are not found where there are none', async () => {
+  it('yield 404 if they do not exist', async () => {
     const { server } = setUp();
     expect(await server.get(WIDGETS, KEY)).toBeUndefined();
     await server.delete(WIDGETS, KEY);
@@ -119,14 +119,14 @@ describe('objects of the fake API server', () => {
     await expect(server.list(unknown)).rejects.toMatchObject({ code: 404 });
   });
 
-  it('cannot be changed by who got them', async () => {
+  it('are returned frozen', async () => {
     const { server } = setUp();
     const list = [1];
     const created = await server.create(WIDGETS, { ...widget('a'), spec: { list } });
     expect(() => created.spec.list.push(2)).toThrow(TypeError);
   });
 
-  it('go with their last owner', async () => {
+  it('are deleted with their last owner', async () => {
     const { server } = setUp();
     const { metadata } = await server.create(WIDGETS, widget('a'));
     const uid = metadata.uid ?? '';
@@ -141,7 +141,7 @@ describe('objects of the fake API server', () => {
     ]);
   });
 
-  it('stay when the owner is deleted as an orphaner', async () => {
+  it('are kept when the owner is deleted with the Orphan policy', async () => {
     const { server } = setUp();
     const { metadata } = await server.create(WIDGETS, widget('a'));
     server.put(CONFIG_MAPS, owned('child', metadata.uid ?? ''));
@@ -162,7 +162,7 @@ describe('objects of the fake API server', () => {
 });
 
 describe('server-side apply of the fake', () => {
-  it('leaves what others own and takes away what its manager dropped', async () => {
+  it('keeps the fields of other managers and removes those that its manager dropped', async () => {
     const { server, object } = setUp();
     const apply = (spec: Record<string, unknown>): Promise<Widget> =>
       server.apply(WIDGETS, widget('a', spec), { fieldManager: 'base' });
@@ -188,7 +188,7 @@ describe('server-side apply of the fake', () => {
     expect(object().spec).toEqual({ x: 1 });
   });
 
-  it('refuses to take a field over without force', async () => {
+  it('rejects taking over a field without force', async () => {
     const { server, object } = setUp();
     await server.apply(WIDGETS, widget('a', { size: 1 }), { fieldManager: 'one' });
     const mine = widget('a', { size: 2 });
@@ -226,7 +226,7 @@ describe('watches of the fake', () => {
   }
   const labelled = (app: string): Widget => ({ metadata: { ...KEY, labels: { app } } });
 
-  it('tell the history from a version on, then what happens, as the selection sees it', async () => {
+  it('replay past events from a version, then stream new ones, filtered by the selector', async () => {
     const { clock, server } = setUp();
     server.put(WIDGETS, labelled('x'));
     const changed: Widget = { ...labelled('x'), spec: { size: 1 } };
@@ -242,7 +242,7 @@ describe('watches of the fake', () => {
     expect(server.openWatches).toBe(0);
   });
 
-  it('refuse versions that were compacted away', async () => {
+  it('reject compacted versions', async () => {
     const { server } = setUp();
     server.put(WIDGETS, labelled('x'));
     server.compact();
@@ -253,7 +253,7 @@ describe('watches of the fake', () => {
 
 describe('faults of the fake', () => {
   it('fail a request before or after its effect, by its number', async () => {
-    const lost = new ApiError('answer lost', { code: 0 });
+    const lost = new ApiError('response lost', { code: 0 });
     const { server } = setUp({
       before: ({ number }) => (number === 1 ? lost : 'proceed'),
       after: ({ number }) => (number === 2 ? lost : 'proceed'),
@@ -268,7 +268,7 @@ describe('faults of the fake', () => {
     ]);
   });
 
-  it('let disruption budgets refuse an eviction', async () => {
+  it('let disruption budgets reject an eviction', async () => {
     const budget = { allows: false };
     const { server } = setUp({ mayEvict: () => budget.allows });
     const pod = server.put(PODS, { metadata: KEY });

@@ -32,14 +32,11 @@ async function ask(path: string, method = 'GET') {
 }
 
 describe('HealthServer', () => {
-  it.each(['/healthz', '/readyz', '/healthz?verbose'])(
-    'says that all is well at %s',
-    async (path) => {
-      expect(await ask(path)).toMatchObject({ status: 200, body: 'ok\n' });
-    },
-  );
+  it.each(['/healthz', '/readyz', '/healthz?verbose'])('reports ok at %s', async (path) => {
+    expect(await ask(path)).toMatchObject({ status: 200, body: 'ok\n' });
+  });
 
-  it('tells liveness and readiness apart', async () => {
+  it('distinguishes liveness from readiness', async () => {
     problems.ready = 'not synced';
     expect(await ask('/readyz')).toMatchObject({ status: 503, body: 'not synced\n' });
     expect(await ask('/healthz')).toMatchObject({ status: 200 });
@@ -61,11 +58,11 @@ describe('HealthServer', () => {
     ['GET', '/metrics/x', 404],
     ['POST', '/healthz', 405],
     ['DELETE', '/metrics', 405],
-  ])('answers %s %s with %d', async (method, path, status) => {
+  ])('responds to %s %s with %d', async (method, path, status) => {
     expect(await ask(path, method)).toMatchObject({ status });
   });
 
-  it('answers HEAD without a body', async () => {
+  it('responds to HEAD without a body', async () => {
     expect(await ask('/healthz', 'HEAD')).toMatchObject({ status: 200, body: '' });
   });
 

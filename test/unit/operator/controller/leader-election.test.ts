@@ -33,7 +33,7 @@ function setUp() {
   return { clock, server, faults, spec, put };
 }
 
-/** One process: starts its candidacy and holds office until `finish` is called. */
+/** Starts one candidate, which leads once elected until `finish` is resolved. */
 function candidate(
   identity: string,
   clock: FakeClock,
@@ -73,7 +73,7 @@ function candidate(
 }
 
 describe('LeaderElection', () => {
-  it('lets the first of two lead and records it in the Lease', async () => {
+  it('elects the first of two candidates and records it in the Lease', async () => {
     const { clock, server, spec } = setUp();
     const a = candidate('a', clock, { api: server });
     const b = candidate('b', clock, { api: server });
@@ -111,7 +111,7 @@ describe('LeaderElection', () => {
     ]);
   });
 
-  it('takes over from a holder that shows no life for the duration of the Lease', async () => {
+  it('takes over from a holder that does not renew for the lease duration', async () => {
     const { clock, server, put, spec } = setUp();
     put({ holderIdentity: 'dead', leaseDurationSeconds: 15, leaseTransitions: 7 });
     const b = candidate('b', clock, { api: server });
@@ -122,7 +122,7 @@ describe('LeaderElection', () => {
   });
 
   it.each(['1999-01-01T00:00:00.000000Z', '2099-01-01T00:00:00.000000Z'])(
-    'believes no clock but its own: a Lease renewed at %s',
+    'trusts only its own clock: a Lease renewed at %s',
     async (renewTime) => {
       const { clock, server, put } = setUp();
       const skewed = { holderIdentity: 'skewed', leaseDurationSeconds: 15, renewTime };
@@ -138,7 +138,7 @@ describe('LeaderElection', () => {
     },
   );
 
-  it('heeds the duration that the holder wrote', async () => {
+  it('respects the duration that the holder wrote', async () => {
     const { clock, server, put } = setUp();
     put({ holderIdentity: 'slow', leaseDurationSeconds: 60 });
     const b = candidate('b', clock, { api: server });
@@ -156,7 +156,7 @@ describe('LeaderElection', () => {
     expect([a.state.leads, b.state.leads].filter(Boolean)).toHaveLength(1);
   });
 
-  it('does not take what another took between its look and its write', async () => {
+  it('does not take a Lease that another candidate acquired between its read and its write', async () => {
     const { clock, server, faults, put, spec } = setUp();
     put({ holderIdentity: '', leaseDurationSeconds: 1 });
     faults.before = ({ verb }) => {
@@ -168,7 +168,7 @@ describe('LeaderElection', () => {
     expect([a.state.leads, spec()?.holderIdentity]).toEqual([false, 'faster']);
   });
 
-  it('does not lead by an answer that came when the Lease may have passed on', async () => {
+  it('does not lead after a response that arrived when the Lease may have expired', async () => {
     const { clock, server } = setUp();
     let pausedMs = 0;
     const paused: Clock = {
@@ -191,7 +191,7 @@ describe('LeaderElection', () => {
     expect(a.state.leads).toBe(true);
   });
 
-  it('ends quietly when it is told to before it leads', async () => {
+  it('returns without error when stopped before it leads', async () => {
     const { clock, server, put, spec } = setUp();
     put({ holderIdentity: 'other', leaseDurationSeconds: 15 });
     const b = candidate('b', clock, { api: server });
@@ -205,7 +205,7 @@ describe('LeaderElection', () => {
     ]);
   });
 
-  it('gives back what it got while it was told to end', async () => {
+  it('releases a Lease that it acquired while being stopped', async () => {
     const { clock, server, faults, spec } = setUp();
     const stop = new AbortController();
     faults.before = ({ verb }) => {
@@ -224,7 +224,7 @@ describe('LeaderElection', () => {
     expect([spec()?.holderIdentity, clock.pending]).toEqual(['', 0]);
   });
 
-  it('releases the Lease and passes on what its work throws', async () => {
+  it('releases the Lease and rethrows an error of its work', async () => {
     const { clock, server, spec } = setUp();
     const a = candidate('a', clock, { api: server });
     await clock.advance(1);
@@ -234,7 +234,7 @@ describe('LeaderElection', () => {
   });
 
   it.each([{ renewDeadlineMs: 15_000 }, { retryPeriodMs: 10_000 }, { leaseDurationMs: 9_000 }])(
-    'refuses times that cannot work: %j',
+    'rejects inconsistent durations: %j',
     (times) => {
       const { clock, server } = setUp();
       expect(() => candidate('a', clock, { api: server, ...times })).toThrow(
@@ -245,7 +245,7 @@ describe('LeaderElection', () => {
 });
 
 describe('the leader', () => {
-  it('goes on through failures shorter than the deadline', async () => {
+  it('keeps leading through failures shorter than the deadline', async () => {
     const { clock, server, faults } = setUp();
     const a = candidate('a', clock, { api: server });
     await clock.advance(4_000);
@@ -268,7 +268,7 @@ describe('the leader', () => {
     expect([a.told.at(-1), spec()?.holderIdentity, clock.pending]).toEqual([false, 'a', 0]);
   });
 
-  it('is out before the next can be in', async () => {
+  it('stops leading before the next candidate can start', async () => {
     const { clock, server } = setUp();
     let isCut = false;
     const cut = <V>(request: () => Promise<V>): Promise<V> =>
@@ -288,7 +288,7 @@ describe('the leader', () => {
     expect(b.state.leads).toBe(true);
   });
 
-  it('keeps the deadline when requests hang, but survives one that does', async () => {
+  it('survives one hanging request and enforces the deadline when all hang', async () => {
     const { clock, server } = setUp();
     let hanging = 0;
     const maybe = <V>(request: () => Promise<V>): Promise<V> =>
@@ -308,7 +308,7 @@ describe('the leader', () => {
     expect(a.state.ended).toBe('lost');
   });
 
-  it('counts the deadline from when it asked, not from when it was answered', async () => {
+  it('measures the deadline from the request, not from the response', async () => {
     const { clock, server, faults } = setUp();
     let delayMs = 0;
     const api: LeaderElectionOptions['api'] = {
@@ -330,7 +330,7 @@ describe('the leader', () => {
     expect(a.state.lost).toBe(true);
   });
 
-  it('gives up at once when another holds the Lease', async () => {
+  it('stops immediately when another process holds the Lease', async () => {
     const { clock, server, put, spec } = setUp();
     const a = candidate('a', clock, { api: server });
     await clock.advance(3_000);
@@ -343,7 +343,7 @@ describe('the leader', () => {
     ]);
   });
 
-  it('makes the Lease again when somebody deleted it', async () => {
+  it('recreates a deleted Lease', async () => {
     const { clock, server, spec } = setUp();
     const a = candidate('a', clock, { api: server });
     await clock.advance(3_000);
@@ -352,7 +352,7 @@ describe('the leader', () => {
     expect([a.state.leads, spec()?.holderIdentity]).toEqual([true, 'a']);
   });
 
-  it('yields to another that made the deleted Lease first', async () => {
+  it('yields to another process that recreated the deleted Lease first', async () => {
     const { clock, server, put } = setUp();
     const a = candidate('a', clock, { api: server });
     await clock.advance(3_000);
@@ -362,7 +362,7 @@ describe('the leader', () => {
     expect(a.state.ended).toBe('lost');
   });
 
-  it('does not release a Lease that is not its own any more', async () => {
+  it('does not release a Lease that it no longer holds', async () => {
     const { clock, server, put, spec } = setUp();
     const a = candidate('a', clock, { api: server });
     await clock.advance(3_000);

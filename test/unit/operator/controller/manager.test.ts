@@ -4,7 +4,7 @@ import { Manager, type ManagerOptions } from '../../../../operator/controller/ma
 import { recordingLogger } from '../../../support/kubernetes/recording-logger.ts';
 import { settled } from '../../../support/manual-clock.ts';
 
-/** A part whose life the test directs and which writes its story into `story`. */
+/** Returns a component that the test controls and that logs its lifecycle to `events`. */
 function part(name: string, story: string[]) {
   const [synced, drained] = [
     Promise.withResolvers<undefined>(),
@@ -59,7 +59,7 @@ function setUp() {
   return { story, source, worker, elect, lose, stop, manager, running };
 }
 
-/** A manager that leads. */
+/** Returns a manager that is the leader. */
 async function leading() {
   const all = setUp();
   all.source.sync(undefined);
@@ -70,27 +70,27 @@ async function leading() {
 }
 
 describe('Manager', () => {
-  it('starts workers when it has synced and leads, and not before', async () => {
+  it('starts workers only when it has synced and is the leader', async () => {
     const { story, source, elect, manager } = setUp();
     elect(undefined);
     await settled();
     expect([story, manager.problem()]).toEqual([
       ['source starts'],
-      'the first lists from the API server are not complete',
+      'the initial lists from the API server are not complete',
     ]);
     source.sync(undefined);
     await settled();
     expect([story, manager.problem()]).toEqual([['source starts', 'worker starts'], undefined]);
   });
 
-  it('is ready while another leads', async () => {
+  it('is ready while another process is the leader', async () => {
     const { story, source, manager } = setUp();
     source.sync(undefined);
     await settled();
     expect([story, manager.problem()]).toEqual([['source starts'], undefined]);
   });
 
-  it('needs no election', async () => {
+  it('runs without an election', async () => {
     const story: string[] = [];
     const worker = part('worker', story);
     const manager = new Manager({ sources: [], workers: [worker], logger: recordingLogger() });
@@ -121,7 +121,7 @@ describe('Manager', () => {
     ]);
   });
 
-  it('ends when told to before it has synced', async () => {
+  it('exits when stopped before it has synced', async () => {
     const { story, source, stop, running } = setUp();
     stop.abort();
     await settled();
@@ -130,7 +130,7 @@ describe('Manager', () => {
     expect(story).not.toContain('worker starts');
   });
 
-  it('ends when told to while another leads', async () => {
+  it('exits when stopped while another process is the leader', async () => {
     const { source, stop, running } = setUp();
     source.sync(undefined);
     await settled();
@@ -151,9 +151,9 @@ describe('Manager', () => {
 
   it.each([
     ['source', 'fails', 'Error: broken'],
-    ['source', 'ends', 'Error: source ended although nothing asked it to'],
+    ['source', 'ends', 'Error: source exited unexpectedly'],
     ['worker', 'fails', 'Error: broken'],
-    ['worker', 'ends', 'Error: worker ended although nothing asked it to'],
+    ['worker', 'ends', 'Error: worker exited unexpectedly'],
   ] as const)('shuts down and fails when a %s %s', async (name, how, message) => {
     const all = await leading();
     const [broken, other] = name === 'source' ? [all.source, all.worker] : [all.worker, all.source];

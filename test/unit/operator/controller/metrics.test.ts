@@ -47,7 +47,7 @@ describe('the metrics of a controller process', () => {
     expect(expected.filter((line) => !lines.includes(line))).toEqual([]);
   });
 
-  it('are separate for each process part that makes them', () => {
+  it('use a separate registry for each instance', () => {
     expect(() => [createControllerMetrics(), createControllerMetrics()]).not.toThrow();
   });
 });

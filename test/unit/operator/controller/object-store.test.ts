@@ -32,7 +32,7 @@ describe('ObjectStore', () => {
     expect(store.get('a')).toBeUndefined();
   });
 
-  it('forgets what is deleted, in indexes too', () => {
+  it('removes deleted objects from the indexes too', () => {
     const store = new ObjectStore({ byOwner });
     store.set(pod('a', ['x']));
     expect(store.delete('demo/a')?.metadata.name).toBe('a');
@@ -40,7 +40,7 @@ describe('ObjectStore', () => {
     expect([store.list(), store.byIndex('byOwner', 'x')]).toEqual([[], []]);
   });
 
-  it('tells what a new list changes', () => {
+  it('returns the changes that a new list causes', () => {
     const store = new ObjectStore({ byOwner });
     for (const name of ['same', 'changed', 'gone']) store.set(pod(name));
     const changes = store.replace([pod('same'), pod('changed', [], '2'), pod('new')]);
@@ -57,7 +57,7 @@ describe('ObjectStore', () => {
     expect(namesOf(store.list()).toSorted()).toEqual(['changed', 'new', 'same']);
   });
 
-  it('takes an object of the same name and version but another uid as changed', () => {
+  it('treats an object with the same name and version but another UID as changed', () => {
     const store = new ObjectStore();
     store.set({ metadata: { name: 'a', uid: '1', resourceVersion: '5' } });
     expect(
@@ -65,7 +65,7 @@ describe('ObjectStore', () => {
     ).toHaveLength(1);
   });
 
-  it('keeps no managedFields', () => {
+  it('drops managedFields', () => {
     const store = new ObjectStore();
     const metadata = { name: 'a', managedFields: [{ manager: 'kubectl' }] };
     store.set({ metadata });
@@ -73,7 +73,7 @@ describe('ObjectStore', () => {
     expect(metadata.managedFields).toHaveLength(1);
   });
 
-  it('refuses an index that it does not have', () => {
+  it('rejects an unknown index', () => {
     expect(() => new ObjectStore().byIndex('byNode', 'n1')).toThrow('no index named byNode');
   });
 });

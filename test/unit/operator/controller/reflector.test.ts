@@ -69,7 +69,7 @@ describe('Reflector', () => {
     expect(requests).toEqual(['0 list', '0 watch']);
   });
 
-  it('asks again from where it is when a watch ends in time', async () => {
+  it('resumes from its last version when a watch times out', async () => {
     const { clock, server, changes, requests } = await setUp();
     await clock.advance(290_000);
     server.put(WIDGETS, widget('b'));
@@ -81,15 +81,18 @@ describe('Reflector', () => {
   it.each([
     { random: 0, seconds: 290 },
     { random: 0.999999, seconds: 590 },
-  ])('keeps a watch open for $seconds s when chance is $random', async ({ random, seconds }) => {
-    const { clock, requests } = await setUp({ random });
-    await clock.advance(seconds * 1000 - 1);
-    expect(requests).toHaveLength(2);
-    await clock.advance(1);
-    expect(requests).toHaveLength(3);
-  });
+  ])(
+    'keeps a watch open for $seconds s when the random value is $random',
+    async ({ random, seconds }) => {
+      const { clock, requests } = await setUp({ random });
+      await clock.advance(seconds * 1000 - 1);
+      expect(requests).toHaveLength(2);
+      await clock.advance(1);
+      expect(requests).toHaveLength(3);
+    },
+  );
 
-  it('needs no list when a bookmark moved it past what the server forgot', async () => {
+  it('does not relist when a bookmark moved it past the compacted versions', async () => {
     const { clock, server, requests } = await setUp();
     server.put({ ...WIDGETS, plural: 'configmaps', group: '' }, widget('other'));
     server.bookmark(WIDGETS);
@@ -99,7 +102,7 @@ describe('Reflector', () => {
     expect(requests).toEqual(['0 list', '0 watch', '290000 watch']);
   });
 
-  it('has only the namespace and labels it asks for', async () => {
+  it('stores only objects that match its namespace and label selector', async () => {
     const options = { namespace: 'demo', labelSelector: 'app=x' };
     const { server, reflector } = await setUp({ options });
     const labels = { app: 'x' };
@@ -112,12 +115,12 @@ describe('Reflector', () => {
     expect(namesIn(reflector)).toEqual([]);
   });
 
-  it('runs once at a time', async () => {
+  it('cannot run twice concurrently', async () => {
     const { reflector } = await setUp();
-    await expect(reflector.run(new AbortController().signal)).rejects.toThrow('runs already');
+    await expect(reflector.run(new AbortController().signal)).rejects.toThrow('already running');
   });
 
-  it('ends when told to, whether it lists, watches or waits', async () => {
+  it('stops when aborted, whether it is listing, watching or waiting', async () => {
     for (const failing of ['list', 'watch', 'none']) {
       const before = ({ verb }: FakeRequest) => (verb === failing ? BROKEN : 'proceed');
       const { clock, server, stop, running } = await setUp({ before });
@@ -129,7 +132,7 @@ describe('Reflector', () => {
 });
 
 describe('Reflector, on failures,', () => {
-  it('lists again when the version expired, and tells the difference', async () => {
+  it('relists when the version has expired and reports the differences', async () => {
     const { clock, server, changes, requests } = await setUp();
     server.endWatches(WIDGETS, BROKEN);
     server.put(WIDGETS, widget('b'));
@@ -140,14 +143,14 @@ describe('Reflector, on failures,', () => {
     expect(changes.slice(1)).toEqual(['demo/a 2 -', 'demo/b - 3']);
   });
 
-  it('lists again at once on an ERROR event of expiry', async () => {
+  it('relists immediately after an ERROR event for an expired version', async () => {
     const { server, requests } = await setUp();
     server.failWatches(WIDGETS, { code: 410, reason: 'Expired' });
     await settled();
     expect(requests).toEqual(['0 list', '0 watch', '0 list', '0 watch']);
   });
 
-  it('does not storm a server that calls everything expired', async () => {
+  it('backs off when the server reports every version as expired', async () => {
     const expired = new ApiError('too old', { code: 410, reason: 'Expired' });
     const before = ({ verb }: FakeRequest) => (verb === 'watch' ? expired : 'proceed');
     const { clock, requests } = await setUp({ before });
@@ -155,14 +158,14 @@ describe('Reflector, on failures,', () => {
     expect(requests.length).toBeLessThan(25);
   });
 
-  it('watches on from the last version after other ERROR events', async () => {
+  it('resumes from the last version after other ERROR events', async () => {
     const { clock, server, requests } = await setUp();
     server.failWatches(WIDGETS, { code: 500, reason: 'InternalError' });
     await clock.advance(1_000);
     expect(requests).toEqual(['0 list', '0 watch', '800 watch']);
   });
 
-  it('backs off while the server fails, up to 30 s, and starts anew after an event', async () => {
+  it('backs off up to 30 s while the server fails, and resets the backoff after an event', async () => {
     let isDown = false;
     const before = () => (isDown ? BROKEN : 'proceed');
     const { clock, server, requests } = await setUp({ before });
@@ -189,7 +192,7 @@ describe('Reflector, on failures,', () => {
     expect(requests.at(-1)).toBe('1200 watch');
   });
 
-  it('waits as long as the server asks', async () => {
+  it('respects Retry-After', async () => {
     const busy = new ApiError('busy', { code: 500, retryAfterMs: 7_000 });
     let answers = [busy];
     const before = ({ verb }: FakeRequest) =>
@@ -213,7 +216,7 @@ describe('Reflector, on failures,', () => {
     expect(isSynced).toBe(true);
   });
 
-  it('takes a watch that ends at once as a failure', async () => {
+  it('treats a watch that ends immediately as a failure', async () => {
     const { clock, server, requests } = await setUp();
     server.endWatches(WIDGETS);
     await settled();
@@ -248,7 +251,7 @@ describe('Reflector, on failures,', () => {
     expect(namesIn(reflector)).toEqual(['b', 'c']);
   });
 
-  it('goes on when a handler throws, and tells the others', async () => {
+  it('continues and notifies the other handlers when one throws', async () => {
     const told: string[] = [];
     let failures = 0;
     const { server, logger, reflector } = await setUp({
@@ -275,7 +278,7 @@ describe('Reflector, on failures,', () => {
 });
 
 describe('the health of a Reflector', () => {
-  it('is judged by its last contact', async () => {
+  it('depends on its last contact with the API server', async () => {
     let isDown = false;
     const { clock, server, reflector } = await setUp({
       before: () => (isDown ? BROKEN : 'proceed'),

@@ -33,13 +33,13 @@ describe('writeStatus', () => {
 
   it.each([
     ['a changed field', { a: 1, b: 1 }, { a: 2, b: 1 }],
-    ['a vanished field', { a: 1, b: 1 }, { a: 1 }],
-    ['a vanished inner field', { a: { b: 1, c: { d: 1 } } }, { a: { c: {} } }],
+    ['a removed field', { a: 1, b: 1 }, { a: 1 }],
+    ['a removed nested field', { a: { b: 1, c: { d: 1 } } }, { a: { c: {} } }],
     ['a map in place of a list', { a: [1] }, { a: { b: 1 } }],
     ['a shorter list', { a: [1, 2] }, { a: [1] }],
     ['the first status', undefined, { a: 1 }],
     ['an emptied status', { a: 1 }, {}],
-  ])('makes the status what it should be: %s', async (_, old, current) => {
+  ])('replaces the whole status: %s', async (_, old, current) => {
     const { server, object, write } = setUp(old);
     const written = await write(current);
     expect(written.status).toEqual(current);
@@ -52,8 +52,8 @@ describe('writeStatus', () => {
 
   it.each([
     ['changed meanwhile', { resourceVersion: '0' }, 409],
-    ['is another of the same name', { uid: 'other' }, 422],
-  ])('is refused when the object %s', async (_, metadata, code) => {
+    ['was replaced by another of the same name', { uid: 'other' }, 422],
+  ])('is rejected when the object %s', async (_, metadata, code) => {
     const { object, write } = setUp({ a: 1 });
     const stale = { ...object, metadata: { ...object.metadata, ...metadata } };
     await expect(write({ a: 2 }, stale)).rejects.toMatchObject({ code });
@@ -71,7 +71,7 @@ describe('mergeConditions', () => {
 
   it.each([
     ['keeps the time while only reason and message change', 'True', BEFORE],
-    ['takes the present time when the status changes', 'False', NOW],
+    ['uses the current time when the status changes', 'False', NOW],
   ] as const)('%s', (_, status, time) => {
     const changed = { type: 'Ready', status, reason: 'Other', message: 'text' };
     expect(mergeConditions([ready], [changed], NOW)).toEqual([
@@ -79,7 +79,7 @@ describe('mergeConditions', () => {
     ]);
   });
 
-  it('adds new conditions and drops those that are not there any more', () => {
+  it('adds new conditions and drops obsolete ones', () => {
     const paused = { type: 'Paused', status: 'Unknown', reason: 'New', message: '' } as const;
     expect(mergeConditions([ready], [paused], NOW)).toEqual([
       { ...paused, lastTransitionTime: NOW },

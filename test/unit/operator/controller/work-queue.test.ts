@@ -8,7 +8,7 @@ function setUp(options: { maxDelayMs?: number; metrics?: QueueMetrics } = {}) {
   return { clock, queue: new WorkQueue({ clock, ...options }) };
 }
 
-/** Milliseconds until the key that was added last becomes ready, which then is taken and done. */
+/** Processes the next delayed key and returns how many milliseconds it was delayed. */
 async function waitOf(clock: FakeClock, queue: WorkQueue): Promise<number> {
   const waitMs = clock.nextIn() ?? Number.NaN;
   await clock.advance(waitMs);
@@ -18,20 +18,20 @@ async function waitOf(clock: FakeClock, queue: WorkQueue): Promise<number> {
 }
 
 describe('WorkQueue', () => {
-  it('hands out keys in the order they came', async () => {
+  it('returns keys in the order in which they were added', async () => {
     const { queue } = setUp();
     for (const key of ['b', 'a', 'c']) queue.add(key);
     expect([await queue.get(), await queue.get(), await queue.get()]).toEqual(['b', 'a', 'c']);
   });
 
-  it('holds a waiting key once', () => {
+  it('deduplicates waiting keys', () => {
     const { queue } = setUp();
     queue.add('a');
     queue.add('a');
     expect(queue.length).toBe(1);
   });
 
-  it('gives a key that was added while in work again, once, after done', async () => {
+  it('requeues a key once, after done, if it was added during processing', async () => {
     const { queue } = setUp();
     queue.add('a');
     await queue.get();
@@ -45,7 +45,7 @@ describe('WorkQueue', () => {
     expect(queue.length).toBe(0);
   });
 
-  it('serves takers that wait, first come first', async () => {
+  it('serves waiting consumers in order', async () => {
     const { queue } = setUp();
     const taken: string[] = [];
     void queue.get().then((key) => taken.push(`first ${key ?? ''}`));
@@ -60,7 +60,7 @@ describe('WorkQueue', () => {
     { delays: [50, 20], readyAt: 20 },
     { delays: [20, 50], readyAt: 20 },
     { delays: [30, 30], readyAt: 30 },
-  ])('of delays $delays the earliest counts, once', async ({ delays, readyAt }) => {
+  ])('adds a key once, after the shortest of the delays $delays', async ({ delays, readyAt }) => {
     const { clock, queue } = setUp();
     for (const delayMs of delays) queue.addAfter('a', delayMs);
     await clock.advance(readyAt - 1);
@@ -72,13 +72,13 @@ describe('WorkQueue', () => {
     expect(queue.length).toBe(0);
   });
 
-  it('adds at once what has no delay', () => {
+  it('adds a key immediately if the delay is zero', () => {
     const { queue } = setUp();
     queue.addAfter('a', 0);
     expect(queue.length).toBe(1);
   });
 
-  it('doubles the delay of a failing key up to the cap and starts anew when it is forgotten', async () => {
+  it('doubles the delay of a failing key up to the limit and resets it on forget', async () => {
     const { clock, queue } = setUp({ maxDelayMs: 30 });
     const waits: number[] = [];
     for (let attempt = 0; attempt < 5; attempt++) {
@@ -92,7 +92,7 @@ describe('WorkQueue', () => {
     expect(clock.nextIn()).toBe(5);
   });
 
-  it('waits 300 s at most by default, however often a key failed', async () => {
+  it('limits the delay to 300 s by default', async () => {
     const { clock, queue } = setUp();
     for (let attempt = 0; attempt < 2000; attempt++) {
       queue.addRateLimited('a');
@@ -110,8 +110,8 @@ describe('WorkQueue', () => {
   });
 });
 
-describe('WorkQueue, shut down,', () => {
-  it('wakes takers, drops what waits and cancels delays', async () => {
+describe('WorkQueue, after shutdown,', () => {
+  it('wakes consumers, drops waiting keys and cancels delays', async () => {
     const { clock, queue } = setUp();
     const taker = queue.get();
     queue.addAfter('later', 10);
@@ -123,7 +123,7 @@ describe('WorkQueue, shut down,', () => {
     expect([queue.length, clock.pending]).toEqual([0, 0]);
   });
 
-  it('is drained when the last key in work is done, and does not give it again', async () => {
+  it('is drained when the last key is done, and does not requeue it', async () => {
     const { queue } = setUp();
     queue.add('a');
     await queue.get();
@@ -141,7 +141,7 @@ describe('WorkQueue, shut down,', () => {
 });
 
 describe('the metrics of a WorkQueue', () => {
-  it('tell depth, waits, work and retries', async () => {
+  it('report depth, wait time, work time and retries', async () => {
     const told: unknown[] = [];
     const { clock, queue } = setUp({
       metrics: {

@@ -8,7 +8,7 @@ const first = peerId(CLUSTER, 0);
 const second = peerId(CLUSTER, 1);
 const third = peerId(CLUSTER, 2);
 
-/** What the leader, member 0, says of itself and of one follower. */
+/** Returns the group view from the status of leader 0 with one follower. */
 function seen(follower: Partial<FollowerStatus>, more: Partial<GetStatusResponse> = {}) {
   const status = GetStatusResponse.fromPartial({
     peerId: first,
@@ -25,19 +25,19 @@ function seen(follower: Partial<FollowerStatus>, more: Partial<GetStatusResponse
 
 describe('a follower', () => {
   it.each([
-    ['that answers and has everything', {}, true],
+    ['that responds and is up to date', {}, true],
     ['that is a little behind', { matchIndex: 1_000 }, true],
     ['that is far behind', { matchIndex: 999 }, false],
-    ['that answered three seconds ago', { lastContactMs: 3_000 }, true],
-    ['that is silent for longer', { lastContactMs: 3_001 }, false],
-    ['that has never answered', { lastContactMs: -1 }, false],
+    ['that responded three seconds ago', { lastContactMs: 3_000 }, true],
+    ['that has not responded for longer', { lastContactMs: 3_001 }, false],
+    ['that has never responded', { lastContactMs: -1 }, false],
     ['that is being sent a snapshot', { installingSnapshot: true }, false],
-  ])('%s: takes part is %s', (_, follower, participating) => {
+  ])('%s: participating for %j is %s', (_, follower, participating) => {
     const voter = seen(follower).voters.find(({ ordinal }) => ordinal === 1);
     expect(voter?.participating).toBe(participating);
   });
 
-  it('outside of the configuration is a learner, which answers or does not', () => {
+  it('outside the configuration is a learner, responsive or not', () => {
     const { learners } = seen({ peerId: third, incarnation: 'disk', lastContactMs: 10 });
     expect(learners).toEqual([{ incarnation: 'disk', answers: true }]);
     const silent = seen({ peerId: third, incarnation: 'disk', lastContactMs: 3_001 });
@@ -46,23 +46,23 @@ describe('a follower', () => {
 });
 
 describe('a voter', () => {
-  it('of which its leader says nothing does not take part', () => {
+  it('that the leader does not report on is not participating', () => {
     const voter = seen({ peerId: third }).voters.find(({ ordinal }) => ordinal === 1);
     expect(voter).toEqual({ ordinal: 1, incarnation: '', matchIndex: 0, participating: false });
   });
 
-  it('that is no pod of the cluster is an error: nobody may plan without it', () => {
+  it('that is not a pod of the cluster causes an error, so that no plan ignores it', () => {
     const stranger = { peers: ['10.0.0.1:8100:0:0'] };
-    expect(() => seen({}, stranger)).toThrow('10.0.0.1:8100:0:0, which is no pod');
+    expect(() => seen({}, stranger)).toThrow('10.0.0.1:8100:0:0 of the group is not a pod');
   });
 });
 
 describe('a configuration', () => {
   it.each([
-    ['that is committed and simple', {}, true],
+    ['that is committed and not joint', {}, true],
     ['that is not committed yet', { configurationIndex: 8 }, false],
     ['that is joint', { outgoingPeers: [third] }, false],
-  ])('%s: stable is %s', (_, more, stable) => {
+  ])('%s: stable for %j is %s', (_, more, stable) => {
     expect(seen({}, more)).toMatchObject({ stable, configurationIndex: 7 });
   });
 });

@@ -26,11 +26,11 @@ const NOTHING: ClusterObjects = {
   nodesByName: undefined,
 };
 const NOW = new Date('2030-01-01T00:00:00Z');
-const STOPPED = 'does not answer';
+const STOPPED = 'does not respond';
 
 type Answer = Partial<GetStatusResponse> | typeof STOPPED;
 
-/** Pod `c-N` has the address `N`; `answers` and `confirmations` are what its server says. */
+/** Observes a group in which pod `c-N` has address `N` and returns the given responses. */
 async function groupSeen(
   answers: readonly Answer[],
   confirmations: Readonly<Record<number, Answer>>,
@@ -49,7 +49,7 @@ async function groupSeen(
   return group;
 }
 
-/** What is seen of `count` running pods whose servers are called by `connect`. */
+/** Observes `count` running pods whose servers are reached through `connect`. */
 function observeWith(connect: (address: string) => Replica, count: number) {
   const pods = Array.from({ length: count }, (_, at): PodObject => ({
     metadata: { ...CLUSTER, name: `c-${String(at)}` },
@@ -78,7 +78,7 @@ const says = (ordinal: number, state: string, term: number): Answer => ({
 describe('the leader', () => {
   const twoLeaders = [says(0, 'LEADER', 3), says(1, 'LEADER', 5), says(2, 'FOLLOWER', 5)];
 
-  it('is the one of the highest term, as it says once a quorum has confirmed it', async () => {
+  it('is the one with the highest term, with the status that a quorum confirmed', async () => {
     const group = await groupSeen(twoLeaders, {
       0: says(0, 'LEADER', 3),
       1: says(1, 'LEADER', 6),
@@ -88,12 +88,12 @@ describe('the leader', () => {
 
   it.each([
     ['no quorum confirms it', { 0: says(0, 'LEADER', 3), 1: STOPPED }],
-    ['another server has its address by now', { 1: says(2, 'LEADER', 6) }],
-  ] as const)('is nobody when %s', async (_, confirmations) => {
+    ['its address was reassigned to another server', { 1: says(2, 'LEADER', 6) }],
+  ] as const)('is unknown when %s', async (_, confirmations) => {
     expect(await groupSeen(twoLeaders, confirmations)).toBeUndefined();
   });
 
-  it('is nobody when only followers answer', async () => {
+  it('is unknown when only followers respond', async () => {
     const group = await groupSeen([says(0, 'FOLLOWER', 3), STOPPED], { 0: says(0, 'LEADER', 3) });
     expect(group).toBeUndefined();
   });
@@ -102,7 +102,7 @@ describe('the leader', () => {
 describe('a server that cannot start from its disk', () => {
   const report = { peerId: peerId(CLUSTER, 0), incarnation: 'disk-0', corruption: 'a bit flipped' };
 
-  it('is silent to the group, and says what is wrong', async () => {
+  it('has no member report and reports the corruption', async () => {
     const connect = (): Replica =>
       ({
         status: () => Promise.reject(unusableDisk('a bit flipped')),
@@ -125,7 +125,7 @@ describe('a pod', () => {
     return podView('c', { metadata: { ...CLUSTER, name: 'c-1', deletionTimestamp } }, NOW)?.trouble;
   };
 
-  it('that does not end in its time is told of, with what a person can do', () => {
+  it('whose termination is overdue is reported with a remedy', () => {
     expect(ending(29_000)).toBeUndefined();
     expect(ending(30_000)).toContain('out-of-service');
   });
@@ -142,10 +142,10 @@ describe('a claim', () => {
   });
 });
 
-describe('the revision of the pods to come', () => {
+describe('the update revision', () => {
   const set: StatefulSetObject = { metadata: { ...CLUSTER, generation: 2 } };
 
-  it('is known only once the controller has seen the newest template', () => {
+  it('is known only once the controller has observed the newest template', () => {
     const status = (observedGeneration: number) => ({ observedGeneration, updateRevision: 'c-2' });
     expect(statefulSetView({ ...set, status: status(1) })?.updateRevision).toBeUndefined();
     expect(statefulSetView({ ...set, status: status(2) })?.updateRevision).toBe('c-2');

@@ -18,7 +18,7 @@ const GOOD: CertificateView = { reason: 'CertificateActive', message: '' };
 const specOf = (mode?: 'Prefer' | 'Require') =>
   atomicClusterSpecSchema.parse({ ...(mode && { tls: { secretName: 'members', mode } }) });
 
-/** What the operator makes of pods that speak TLS like this. */
+/** Returns the pod spec that the operator generates for these TLS settings. */
 function podSpec(tls: PodTls | undefined): PodSpec {
   return podTemplate({ ...CLUSTER, spec: specOf(), image: 'servers:1', tls }).spec;
 }
@@ -38,12 +38,12 @@ function wanted(
   return wantedTls({ statefulSet, pods }, specOf(mode), certificate);
 }
 
-describe('how pods speak TLS', () => {
-  it.each([PLAIN, PREFER, REQUIRE])('is told by their specs: %j', (tls) => {
+describe('the TLS settings of pods', () => {
+  it.each([PLAIN, PREFER, REQUIRE])('are read from their specs: %j', (tls) => {
     expect(presentTls(podSpec(tls))).toEqual(tls);
   });
 
-  it('is as the spec says from the first pod on, whether the Secret is there or not', () => {
+  it('follow the spec from the first pod on, whether or not the Secret exists', () => {
     const nothing = { statefulSet: undefined, pods: [] };
     expect(wantedTls(nothing, specOf('Require'), undefined)).toEqual(REQUIRE);
     expect(wantedTls(nothing, specOf('Prefer'), undefined)).toEqual(PREFER);
@@ -56,23 +56,23 @@ describe('how pods speak TLS', () => {
     ['only one pod lacks it', PREFER, [PREFER, PLAIN, PREFER], PREFER],
     ['all pods have it', PREFER, [PREFER, PREFER, PREFER], REQUIRE],
     ['some require it already', REQUIRE, [REQUIRE, PREFER, PREFER], REQUIRE],
-    ['all pods were off meanwhile', PLAIN, [], PREFER],
+    ['all pods are stopped', PLAIN, [], PREFER],
     ['a pod came back from an older template', REQUIRE, [REQUIRE, PLAIN, REQUIRE], PREFER],
-  ] as const)('changes over by two rounds: %s', (_, template, pods, expected) => {
+  ] as const)('migrate in two rolling restarts: %s', (_, template, pods, expected) => {
     expect(wanted('Require', { template, pods }, GOOD)).toEqual(expected);
   });
 
-  it('stays open to both where the spec says so', () => {
+  it('keep accepting plaintext in mode Prefer', () => {
     for (const tls of [PREFER, REQUIRE]) {
       expect(wanted('Prefer', { template: tls, pods: [tls, tls] }, GOOD)).toEqual(PREFER);
     }
   });
 
   it.each([
-    ['it was not looked at', undefined],
-    ['it does not exist', { reason: 'SecretMissing', message: '' }],
-    ['it is for somebody else', { reason: 'CertificateInvalid', message: '' }],
-  ] as const)('does not change for a Secret of which is known that %s', (_, certificate) => {
+    ['has not been checked', undefined],
+    ['does not exist', { reason: 'SecretMissing', message: '' }],
+    ['is for another name', { reason: 'CertificateInvalid', message: '' }],
+  ] as const)('do not change if the Secret %s', (_, certificate) => {
     for (const tls of [PLAIN, PREFER, REQUIRE]) {
       expect(wanted('Require', { template: tls, pods: [tls, tls] }, certificate)).toEqual(tls);
     }

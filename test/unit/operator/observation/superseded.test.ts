@@ -1,5 +1,5 @@
-// After a recovery the history in force is that of its plan. Its only member is away, and the old
-// majority, which was cut off, is seen again.
+// After a recovery the new lineage is active. Its only member is unreachable, and the old majority,
+// which was partitioned, is observed again.
 import { describe, expect, it } from '@jest/globals';
 import { conditionsOf } from '../../../../operator/cluster/status/conditions.ts';
 import { lineageOf, withoutOutlived } from '../../../../operator/observation/lineage.ts';
@@ -35,15 +35,15 @@ function seen(more: Partial<Observed> = {}): Observed {
   return withoutOutlived(looked, looked.recovery);
 }
 
-describe('an old majority that comes back while nobody of the new history answers', () => {
-  it('does not have the member of the new history removed for a disk that is damaged', () => {
+describe('an old majority that returns while no member of the new lineage responds', () => {
+  it("does not cause the removal of the new lineage's member for a corrupt disk", () => {
     const damage = { incarnation: world.diskOf(0), reason: 'a checksum' };
-    const facts = world.facts(`diskDamaged:0:${world.diskOf(0)}`);
+    const facts = world.facts(`diskCorrupt:0:${world.diskOf(0)}`);
     const pods = seen().pods.map((one) => (one.ordinal === 0 ? { ...one, damage } : one));
     expect(plan(seen({ pods, facts })).action).toBeUndefined();
   });
 
-  it('does not have the only volume of the new history deleted', () => {
+  it('does not cause the deletion of the only volume of the new lineage', () => {
     const facts = world.facts('absent:0', 'claimLost:0:claim-0');
     const { pods, claims: all } = seen();
     const claims = all.map((one) => (one.ordinal === 0 ? { ...one, lost: true } : one));
@@ -54,7 +54,7 @@ describe('an old majority that comes back while nobody of the new history answer
     expect([first.action, then.action]).toEqual([undefined, undefined]);
   });
 
-  it('is no leader that anybody is told of, also when the status was lost', () => {
+  it('is not reported as available, even if the status was lost', () => {
     for (const status of [seen().status, { clusterID: 'cluster' }]) {
       const looked = seen({ status });
       const available = conditionsOf(looked, plan(looked)).find(({ type }) => type === 'Available');
@@ -63,22 +63,22 @@ describe('an old majority that comes back while nobody of the new history answer
   });
 });
 
-it('an old majority is in force again when a person has deleted what was noted of the new history', () => {
+it('an old majority is active again after an administrator deletes all records of the new lineage', () => {
   const looked = seen({ status: { clusterID: 'cluster' }, recovery: undefined });
   expect(looked.group).toMatchObject({ lineage: OLD });
   expect(lineageOf(looked)).toBe(OLD);
 });
 
-it('a group whose recovery was taken back is in force again, whatever was noted meanwhile', () => {
+it('a group whose recovery was rolled back is active again, whatever the status records', () => {
   const looked = seen({ recovery: { ...recovery, state: 'RolledBack' } });
   expect(looked.group).toMatchObject({ lineage: OLD });
   expect(lineageOf(looked)).toBe(OLD);
 });
 
-it('a plan that was taken back, made again and carried out is in force, though only the first recovery is left', () => {
+it('a plan that was rolled back, recreated and executed is active although only the first recovery remains', () => {
   const rolledBack = { ...recovery, state: 'RolledBack' } as const;
   const pods = [0, 1].map((one) => world.pod(one, { report: world.report(one, { lineage: NEW }) }));
   expect(lineageOf(seen({ pods, group: undefined, recovery: rolledBack }))).toBe(NEW);
-  // Nor is it forgotten while all are off.
+  // The lineage stays active while all pods are down.
   expect(lineageOf(seen({ pods: [], group: undefined, recovery: rolledBack }))).toBe(NEW);
 });

@@ -17,9 +17,9 @@ let certificate: ClusterCertificate;
 let secret: SecretObject | undefined;
 let readings: number;
 let nowMs: number;
-/** Where the operator speaks TLS. */
+/** Addresses that the operator calls over TLS. */
 let called: ReadonlySet<string>;
-/** What every server shows. */
+/** Fingerprint of the certificate that every server presents. */
 let shown: string | undefined;
 
 beforeEach(() => {
@@ -40,7 +40,7 @@ const replicas = {
   at: () => ({ shownCertificate: () => Promise.resolve(shown) }) as unknown as Replica,
 };
 
-/** Puts a certificate into the Secret; resolves with its fingerprint. */
+/** Puts a certificate into the Secret and returns its fingerprint. */
 function certify(names: readonly string[], lifeMs = MINUTE_MS): string {
   const { cert, key } = authority.issue({ names, lifeMs });
   const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert };
@@ -65,7 +65,7 @@ async function look(...pods: readonly PodObject[]): Promise<string | undefined> 
 }
 
 describe('the certificate of the members', () => {
-  it('is not looked for more often than needed', async () => {
+  it('is read once a minute while it is valid', async () => {
     shown = certify([MEMBERS]);
     for (; nowMs < 10 * MINUTE_MS; nowMs += 5_000) await look(pod(0, 'require'));
     expect(readings).toBe(10);
@@ -73,15 +73,15 @@ describe('the certificate of the members', () => {
 
   it.each([
     ['there is no Secret', () => undefined, 'SecretMissing'],
-    ['it is for others', () => certify(['*.other-peer.demo.svc']), 'CertificateInvalid'],
+    ['it is for another name', () => certify(['*.other-peer.demo.svc']), 'CertificateInvalid'],
     ['it has expired', () => certify([MEMBERS], -1), 'CertificateInvalid'],
-    ['it is good, and some members have none', () => certify([MEMBERS]), 'Switching'],
-  ])('is judged: %s', async (_, prepare, reason) => {
+    ['it is valid, and some members have none', () => certify([MEMBERS]), 'Switching'],
+  ])('is checked: %s', async (_, prepare, reason) => {
     prepare();
     expect(await look(pod(0, 'none'), pod(1, 'prefer'))).toBe(reason);
   });
 
-  it('is compared with what members show', async () => {
+  it('is compared with the certificates that members present', async () => {
     shown = certify([MEMBERS]);
     expect(await look(pod(0, 'require'))).toBe('CertificateActive');
     const next = certify([MEMBERS]);
@@ -92,7 +92,7 @@ describe('the certificate of the members', () => {
     expect(await look(pod(0, 'require'))).toBe('CertificateActive');
   });
 
-  it('stays in force when the Secret is spoilt', async () => {
+  it('stays in use when the Secret is deleted', async () => {
     certify([MEMBERS]);
     await look(pod(0, 'require'));
     const before = certificate.current();
@@ -102,7 +102,7 @@ describe('the certificate of the members', () => {
     expect(certificate.current()).toBe(before);
   });
 
-  it('is shown to those who have one, and to those who insist even before it is known', async () => {
+  it('is used for members with TLS; until it is loaded, only for those that require TLS', async () => {
     const pods = [pod(0, 'none'), pod(1, 'prefer'), pod(2, 'require')];
     await look(...pods);
     expect([...called]).toEqual(['2']);

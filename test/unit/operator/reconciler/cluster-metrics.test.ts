@@ -24,7 +24,7 @@ const COUNTERS: AtomicClusterObject = {
   },
 };
 
-/** The metrics of an operator that works, with what `problem` says of the guard. */
+/** Starts the metrics of a leading operator. `problem` is the result of the guard check. */
 function world(problem: () => Promise<string | undefined> = () => Promise.resolve(undefined)) {
   const stores = new ClusterStores({ clusterWide: false });
   const { registry, text } = createControllerMetrics();
@@ -41,7 +41,7 @@ function world(problem: () => Promise<string | undefined> = () => Promise.resolv
 }
 
 describe('the metrics of clusters', () => {
-  it('say what the status says, under the labels of the members', async () => {
+  it('export the status with the same labels as the metrics of the members', async () => {
     const { stores, lines, end } = world();
     stores.clusters.set(COUNTERS);
     expect(await lines()).toEqual([
@@ -55,7 +55,7 @@ describe('the metrics of clusters', () => {
     await end();
   });
 
-  it('leave nothing of a cluster that is gone', async () => {
+  it('drop the series of a deleted cluster', async () => {
     const { stores, lines, end } = world();
     stores.clusters.set(COUNTERS);
     await lines();
@@ -64,7 +64,7 @@ describe('the metrics of clusters', () => {
     await end();
   });
 
-  it('tell the state of the newest recovery alone', async () => {
+  it('export the state of the newest recovery only', async () => {
     const { stores, lines, end } = world();
     stores.clusters.set({ metadata: COUNTERS.metadata });
     const recover = (name: string, creationTimestamp: string, state: RecoveryState): void => {
@@ -82,18 +82,18 @@ describe('the metrics of clusters', () => {
     await end();
   });
 
-  it('are those of the operator that works, and of no other', async () => {
+  it('are exported only while the operator is the leader', async () => {
     const { stores, lines, end } = world();
     stores.clusters.set(COUNTERS);
     await end();
     expect(await lines()).toEqual([]);
   });
 
-  it('tell that approvals are not guarded, and nothing when nobody knows', async () => {
+  it('report unguarded approvals, and omit the gauge when the check fails', async () => {
     const unguarded = world(() => Promise.resolve('there is no policy'));
     expect(await unguarded.lines()).toEqual(['atomic_recovery_approvals_guarded 0']);
     await unguarded.end();
-    const silent = world(() => Promise.reject(new Error('no answer')));
+    const silent = world(() => Promise.reject(new Error('no response')));
     expect(await silent.lines()).toEqual([]);
     await silent.end();
   });

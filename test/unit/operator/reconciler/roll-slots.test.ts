@@ -14,7 +14,7 @@ import {
 } from '../../../support/operator/observed.ts';
 
 const NEW = 'rev-2';
-/** As the operator before this one has left it. */
+/** A StatefulSet with the template of the previous operator version. */
 const lacking = { statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
 const told = { clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } };
 const inherited = observed(3, { ...lacking, status: { ...told, observedGeneration: 1 } });
@@ -33,8 +33,8 @@ function admitted(key: string, seen: Observed): Plan['action'] {
   return slots.plan(key, seen).action;
 }
 
-describe('clusters for which a new operator makes other pods', () => {
-  it('are rolled one after the other', () => {
+describe('clusters whose template changes with an operator upgrade', () => {
+  it('are rolled one at a time', () => {
     expect(admitted('a', inherited)?.type).toBe('applyTemplate');
     expect(admitted('b', inherited)).toBeUndefined();
     expect(admitted('a', rolling)?.type).toBe('evictPod');
@@ -43,7 +43,7 @@ describe('clusters for which a new operator makes other pods', () => {
     expect(admitted('b', inherited)?.type).toBe('applyTemplate');
   });
 
-  it('wait while the first is short of a member, or of a leader', () => {
+  it('wait while the first lacks a member or a leader', () => {
     admitted('a', inherited);
     const short = group([0, 1, voter(2, { participating: false })]);
     for (const state of [short, undefined]) {
@@ -53,8 +53,8 @@ describe('clusters for which a new operator makes other pods', () => {
   });
 
   it.each([
-    ['a change of members is under way', { group: group([0, 1, 2], { stable: false }) }],
-    ['the operator has to claim it first', { fence: undefined }],
+    ['a membership change is in progress', { group: group([0, 1, 2], { stable: false }) }],
+    ['the operator has to claim its fence first', { fence: undefined }],
   ])('wait while the first is in the middle of its roll and %s', (_, seen) => {
     admitted('a', inherited);
     admitted('a', { ...rolling, ...seen });
@@ -62,20 +62,23 @@ describe('clusters for which a new operator makes other pods', () => {
   });
 
   it.each([
-    ['stopped it', { ...rolling, spec: spec({ paused: true }) }],
-    ['must bring its majority back', { ...rolling, group: undefined, facts: facts('noLeader') }],
-  ])('go on when a person %s', (_, seen) => {
+    ['has paused the first', { ...rolling, spec: spec({ paused: true }) }],
+    [
+      'must restore the majority of the first',
+      { ...rolling, group: undefined, facts: facts('noLeader') },
+    ],
+  ])('continue when an administrator %s', (_, seen) => {
     admitted('a', inherited);
     admitted('a', seen);
     expect(admitted('b', inherited)?.type).toBe('applyTemplate');
   });
 
-  it('wait for a roll that an operator before has begun', () => {
+  it('wait for a roll that a previous operator started', () => {
     expect(admitted('a', rolling)?.type).toBe('evictPod');
     expect(admitted('b', inherited)).toBeUndefined();
   });
 
-  it('are scaled and healed while they wait', () => {
+  it('are scaled and repaired while they wait', () => {
     admitted('a', inherited);
     const short = observed(3, {
       ...inherited,
@@ -87,7 +90,7 @@ describe('clusters for which a new operator makes other pods', () => {
     expect(admitted('c', grown)?.type).toBe('growClaim');
   });
 
-  it('keep their StatefulSet while they wait: another one would bring the template', () => {
+  it('keep their StatefulSet while they wait, because a new one would have the new template', () => {
     admitted('a', inherited);
     const large = [0, 1, 2].map((at) => claim(at, { requestedBytes: 5e9, capacityBytes: 5e9 }));
     const grown = observed(3, {
@@ -98,20 +101,20 @@ describe('clusters for which a new operator makes other pods', () => {
     expect(admitted('b', grown)).toBeUndefined();
   });
 
-  it('go on when the first is deleted', () => {
+  it('continue when the first is deleted', () => {
     admitted('a', inherited);
     slots.forget('a');
     expect(admitted('b', inherited)?.type).toBe('applyTemplate');
   });
 
-  it('do not look as if something was wrong while they wait', () => {
+  it('report no operation or stall while they wait', () => {
     admitted('a', inherited);
     const { operation, stalled } = slots.plan('b', inherited);
     expect({ operation, stalled }).toEqual({ operation: undefined, stalled: undefined });
   });
 });
 
-describe('a change that a person makes', () => {
+describe('a change to the spec', () => {
   it('does not wait for others', () => {
     admitted('a', inherited);
     expect(admitted('b', observed(3))).toBeUndefined();
@@ -124,7 +127,7 @@ describe('a change that a person makes', () => {
     expect(admitted('b', changed)?.type).toBe('applyTemplate');
   });
 
-  it('does not wait either when the cluster waited before', () => {
+  it('does not wait even if the cluster was already waiting', () => {
     admitted('a', inherited);
     expect(admitted('b', inherited)).toBeUndefined();
     const changed = { ...inherited, templateHash: 'hash-2' };

@@ -25,7 +25,7 @@ function lineageIn(state: RecoveryState): string | undefined {
 }
 
 describe('the ConfigMap for clients', () => {
-  it('has the address, the cluster and the lineage, and goes with the cluster', () => {
+  it('has the address, cluster ID and lineage, and is owned by the cluster', () => {
     const { metadata, data } = connectionOf(observed());
     expect(metadata).toMatchObject({ namespace: 'demo', name: 'c-connection' });
     expect(metadata.ownerReferences).toEqual([owner]);
@@ -36,11 +36,11 @@ describe('the ConfigMap for clients', () => {
     });
   });
 
-  it('says only where to begin before there is a group', () => {
+  it('has only the address until the group exists', () => {
     expect(connectionOf(nothingYet()).data).toEqual({ ATOMIC_CONF: 'c.demo.svc:8100' });
   });
 
-  it('has the names that `atomic` reads from its environment', () => {
+  it('uses the names of the environment variables that `atomic` reads', () => {
     const read = withCounterFlags(new Command(), 1).options.map(({ envVar }) => envVar);
     expect(read).toEqual(expect.arrayContaining(Object.keys(connectionOf(observed()).data)));
   });
@@ -50,7 +50,7 @@ describe('the ConfigMap for clients', () => {
     ['ReadOnly', 'lineage'],
     ['Reopened', NEW_LINEAGE],
     ['Completed', NEW_LINEAGE],
-  ])('names the history of a recovery once that cannot be taken back: %s', (state, lineage) => {
+  ])('names the lineage of a recovery once it cannot be rolled back: %s', (state, lineage) => {
     expect(lineageIn(state)).toBe(lineage);
   });
 });

@@ -20,8 +20,8 @@ const source = (spec: object = {}, image = 'atomicraft:1.0.0') => ({
 });
 
 describe('the pod template', () => {
-  it('is the same for the same spec as in the release before: an upgrade restarts nobody', () => {
-    // Whoever changes this value makes every cluster roll when its operator is upgraded.
+  it('is unchanged from the previous release, so that an operator upgrade restarts no pod', () => {
+    // Changing this hash makes every cluster roll when its operator is upgraded.
     expect(templateHash(podTemplate(source()))).toBe('55711f5c0d064024');
   });
 
@@ -42,7 +42,7 @@ describe('the pod template', () => {
     expect(templateHash(podTemplate(source(spec)))).not.toBe(templateHash(podTemplate(source())));
   });
 
-  it('tells servers without certificates that this is meant: they would not start', () => {
+  it('disables TLS explicitly, because servers without certificates would not start otherwise', () => {
     const spec: PodSpec = podTemplate(source()).spec;
     const [, ...flags] = spec.containers?.[0]?.args ?? [];
     const argv = flags.map((flag) => flag.replace('$(POD_NAME)', 'counters-0'));
@@ -52,14 +52,14 @@ describe('the pod template', () => {
     });
   });
 
-  it('has the certificates of spec.tls, and the names by which members know each other', () => {
+  it('mounts the certificates of spec.tls and sets the peer names', () => {
     const tls = { secretName: 'members', mode: 'prefer' } as const;
     const text = JSON.stringify(podTemplate({ ...source(), tls }));
     expect(text).toContain('"--tls_mode=prefer","--tls_peer_names=*.counters-peer.demo.svc"');
     expect(text).toContain('{"name":"tls","secret":{"secretName":"members","defaultMode":288}}');
   });
 
-  it('tells servers which certificates are those of administrators and clients', () => {
+  it('passes the certificate names of administrators and clients to the servers', () => {
     const adminNames = ['*.ops.example.net', 'root.example.net'];
     const spec = { tls: { secretName: 'members', adminNames, clientNames: ['app.example.net'] } };
     const tls = { secretName: 'members', mode: 'require' } as const;
@@ -68,7 +68,7 @@ describe('the pod template', () => {
     expect(text).toContain('"--tls_client_names=app.example.net"');
   });
 
-  it('keeps its own labels whatever labels a spec gives', () => {
+  it('does not let the spec override its own labels', () => {
     const labels = { 'atomicraft.dev/cluster': 'other' };
     const template = podTemplate(source({ pod: { labels } }));
     expect(template.metadata.labels['atomicraft.dev/cluster']).toBe('counters');
@@ -76,7 +76,7 @@ describe('the pod template', () => {
 });
 
 describe('the StatefulSet', () => {
-  it('never says how many replicas there are: applying it must not start or stop a pod', () => {
+  it('omits replicas, so that applying it never starts or stops a pod', () => {
     const from = source({ replicas: 5 });
     const object = statefulSet(from, podTemplate(from), {
       hash: 'h',
@@ -106,14 +106,14 @@ describe('the disruption budget', () => {
     [3, 5, 2],
     [5, 9, 4],
     [5, 3, 3],
-  ])('of %d voters that are to be %d keeps %d', (voters, replicas, kept) => {
+  ])('of %d voters with %d desired has minAvailable %d', (voters, replicas, kept) => {
     const budget = disruptionBudget(CLUSTER, { voters, replicas }, OWNER);
     expect(budget.spec['minAvailable']).toBe(kept);
   });
 });
 
 describe('names', () => {
-  it('lead from an ordinal to a peer id and back', () => {
+  it('map an ordinal to a peer ID and back', () => {
     for (const ordinal of [0, 9, 10, 123]) {
       expect(ordinalOfPeer(CLUSTER, peerId(CLUSTER, ordinal))).toBe(ordinal);
     }
@@ -125,7 +125,7 @@ describe('names', () => {
     'counters-0.demo.svc:8101:0:0',
     'counters-x.demo.svc:8100:0:0',
     '10.0.0.1:8100:0:0',
-  ])('of strangers lead to no ordinal: %s', (peer) => {
+  ])('of non-members have no ordinal: %s', (peer) => {
     expect(ordinalOfPeer(CLUSTER, peer)).toBeUndefined();
   });
 

@@ -37,7 +37,7 @@ describe('the Services of a cluster', () => {
   });
 
   it.each(['c', 'c-leader', 'c-read'])(
-    'lead clients only to the history that is in force once there is more than one: %s',
+    'route clients only to the active lineage once there is more than one: %s',
     (name) => {
       const selector = made({}, 'abc').get(name)?.spec['selector'];
       expect(selector).toMatchObject({ ...OF_CLUSTER, 'atomicraft.dev/lineage': 'abc' });
@@ -45,12 +45,12 @@ describe('the Services of a cluster', () => {
     },
   );
 
-  it('lead clients only to pods that are ready, and peers to all', () => {
+  it('route clients only to ready pods, and peers to all pods', () => {
     const early = [...made()].filter(([, { spec: of }]) => of['publishNotReadyAddresses'] === true);
     expect(early.map(([name]) => name).sort()).toEqual(['c-0', 'c-1', 'c-peer']);
   });
 
-  it('have the type and the annotations of the spec for clients alone', () => {
+  it('apply the type and annotations of the spec only to the client Service', () => {
     const service = { type: 'LoadBalancer', annotations: { pool: 'inner' } };
     for (const [name, { metadata, spec: of }] of made({ service })) {
       const isForClients = name === 'c';
@@ -59,7 +59,7 @@ describe('the Services of a cluster', () => {
     }
   });
 
-  it('tell metrics on the Service without an address alone', () => {
+  it('expose metrics only on the headless Service', () => {
     const http = [...made()].filter(([, { spec: of }]) => JSON.stringify(of).includes('"http"'));
     expect(http.map(([name]) => name)).toEqual(['c-peer']);
   });

@@ -32,9 +32,9 @@ type SetObject = KubernetesObject & {
   readonly spec: { readonly replicas?: number; readonly template: { readonly spec: object } };
 };
 
-/** What was asked of servers: method and arguments. */
+/** Calls made to servers: method and arguments. */
 let asked: unknown[][];
-/** What others do right before a request takes effect. */
+/** A concurrent change that happens just before a request takes effect. */
 let meanwhile: (request: FakeRequest) => void;
 let api: FakeApiServer;
 
@@ -94,7 +94,7 @@ const uidOf = (type: typeof PODS, key: typeof POD): string =>
   api.peek(type, key)?.metadata.uid ?? '';
 const set = (): SetObject | undefined => api.peek<SetObject>(STATEFUL_SETS, CLUSTER);
 
-/** One of each kind, as a plan would have it. */
+/** Returns one action of each type. */
 function actions(): readonly Action[] {
   const pod = { ordinal: 1, uid: uidOf(PODS, POD) };
   const claim = { ordinal: 1, uid: uidOf(CLAIMS, CLAIM) };
@@ -120,11 +120,11 @@ function actions(): readonly Action[] {
   ];
 }
 
-describe('no action is carried out', () => {
+describe('no action is executed', () => {
   it.each([
     ['the AtomicCluster has changed', ATOMIC_CLUSTER],
     ['the StatefulSet has changed', STATEFUL_SETS],
-  ])('when %s since the look', async (_, type) => {
+  ])('when %s since the observation', async (_, type) => {
     for (const action of actions()) {
       const stale = tools();
       const live = api.peek(type, CLUSTER) ?? { metadata: CLUSTER };
@@ -138,7 +138,7 @@ describe('no action is carried out', () => {
 
 describe('an object', () => {
   it.each(['evictPod', 'deletePod', 'quarantineClaim', 'releaseClaim', 'deleteClaim', 'growClaim'])(
-    'that replaced the one that was seen is left alone by %s',
+    'that replaced the observed one is not changed by %s',
     async (type) => {
       const action = actions().find((one) => one.type === type);
       if (action === undefined) throw new Error(`no action ${type}`);
@@ -157,7 +157,7 @@ describe('an object', () => {
 });
 
 describe('a volume', () => {
-  it('is not grown when another one was asked to grow since the look', async () => {
+  it('is not expanded if another expansion was requested after the observation', async () => {
     const claims = [1, 2].map((at) => {
       const key = { namespace: 'demo', name: `data-c-${String(at)}` };
       const spec = { resources: { requests: { storage: '1Gi' } } };
@@ -178,7 +178,7 @@ describe('a volume', () => {
 
 describe('the StatefulSet', () => {
   it.each(['setReplicas', 'applyTemplate', 'orphanPods'])(
-    'that changes right before the effect of %s stays as it is then',
+    'is not overwritten by %s after a concurrent change',
     async (type) => {
       const action = actions().find((one) => one.type === type);
       if (action === undefined) throw new Error(`no action ${type}`);
@@ -196,14 +196,14 @@ describe('the StatefulSet', () => {
     },
   );
 
-  it('gets the template as it is to be and nothing beside it, and keeps its size', async () => {
+  it('gets exactly the desired template and keeps its replica count', async () => {
     await execute({ type: 'applyTemplate' }, seen(), tools());
     const { template, replicas } = set()?.spec ?? {};
     expect(template).toEqual(seen().template);
     expect(replicas).toBe(3);
   });
 
-  it('is created with the number of pods that its members need, and a secret', async () => {
+  it('is created with the pods that its members need, and with a Secret', async () => {
     api.remove(STATEFUL_SETS, CLUSTER);
     const gone = seen({ statefulSet: undefined });
     await execute({ type: 'createStatefulSet', replicas: 5 }, gone, tools());
@@ -217,10 +217,10 @@ describe('the StatefulSet', () => {
   });
 });
 
-describe('a template that failed', () => {
+describe('a rollback', () => {
   const action = { type: 'rollBack', revision: 'c-rev', failedTemplate: 'hash-2' } as const;
 
-  it('is noted before the one before it is put back', async () => {
+  it('records the failed template before restoring the previous one', async () => {
     const kept = { metadata: {}, spec: { containers: [{ name: 'server', image: 'servers:1' }] } };
     const data = { spec: { template: { ...kept, $patch: 'replace' } } };
     const revision: KubernetesObject & { readonly data: object } = {
@@ -240,8 +240,8 @@ describe('a template that failed', () => {
     expect(set()?.spec.template).toEqual(kept);
   });
 
-  it('is told of when the one before it does not exist any more', async () => {
-    await expect(execute(action, seen(), tools())).rejects.toThrow('c-rev does not exist any more');
+  it('fails if the previous revision no longer exists', async () => {
+    await expect(execute(action, seen(), tools())).rejects.toThrow('c-rev no longer exists');
   });
 });
 
@@ -253,7 +253,7 @@ describe('the leader', () => {
     fence: 7,
   });
 
-  it('is asked for another membership only if it is still the one that was seen', async () => {
+  it('receives a membership change guarded by the observed configuration index and fence', async () => {
     await execute(change([0, 1]), seen(), tools());
     const peers = [0, 1].map((ordinal) => peerId(CLUSTER, ordinal));
     expect(asked).toEqual([
@@ -262,7 +262,7 @@ describe('the leader', () => {
     expect(asked[0]?.[2]).toMatchObject({ expectedConfigurationIndex: 10 });
   });
 
-  it('knows a change that it was asked for before from another one', async () => {
+  it('receives the same operation ID only for the same change', async () => {
     for (const one of [change([0, 1]), change([0, 1]), change([0]), change([0, 1], 11)])
       await execute(one, seen(), tools());
     const ids = asked.map(([, , guard]) => (guard as { readonly operationId: string }).operationId);
@@ -270,7 +270,7 @@ describe('the leader', () => {
     expect(new Set(ids).size).toBe(3);
   });
 
-  it('accepts a fence before it counts', async () => {
+  it('must accept a fence before the operator uses it', async () => {
     await execute({ type: 'claimFence', fence: 2, configurationIndex: 10 }, seen(), tools());
     const claim = { fence: 2, expectedConfigurationIndex: 10, operationId: 'claim-me-2' };
     expect(asked).toEqual([
@@ -279,14 +279,14 @@ describe('the leader', () => {
     ]);
   });
 
-  it('is not asked when nobody knows where it is', async () => {
+  it('is not called if its address is unknown', async () => {
     const lost = execute(change([0, 1]), seen({ addresses: new Map() }), tools());
     await expect(lost).rejects.toBeInstanceOf(StaleObservation);
   });
 });
 
 describe('a member', () => {
-  it('puts aside only the disk that was seen', async () => {
+  it('is told to quarantine only the observed incarnation', async () => {
     const action = { type: 'joinFresh', ordinal: 1, incarnation: 'disk-1' } as const;
     await execute(action, seen(), tools());
     expect(asked).toEqual([['joinFresh', peerId(CLUSTER, 1), 'disk-1', expect.any(Number)]]);

@@ -19,7 +19,7 @@ let clock: FakeClock;
 let kubernetes: FakeKubernetes;
 let operator: RunningOperator | undefined;
 let logger: ReturnType<typeof recordingLogger>;
-/** What servers accept; everything while undefined. */
+/** The secrets that servers accept; undefined accepts all. */
 let accepted: readonly string[] | undefined;
 
 beforeEach(async () => {
@@ -73,7 +73,7 @@ function events(): readonly (string | undefined)[] {
     .map(({ note }) => note);
 }
 
-/** A pod that cannot start, as one whose Secret is missing. */
+/** Makes a pod unable to start, as it would be without its Secret. */
 function breakPod(ordinal: number): void {
   const key = { namespace: 'demo', name: `c0-${String(ordinal)}` };
   const live = kubernetes.api.peek(PODS, key) ?? { metadata: key };
@@ -87,7 +87,7 @@ describe('the secret of a cluster', () => {
     expect(readings()).toBe(before);
   });
 
-  it('may be exchanged', async () => {
+  it('can be rotated', async () => {
     const old = present();
     write(`${NEW}\n${old}`);
     accepted = [NEW, old];
@@ -99,7 +99,7 @@ describe('the secret of a cluster', () => {
     expect(kubernetes.cluster(0)?.status?.readyReplicas).toBe(3);
   });
 
-  it('is read again, but not at every look, while servers refuse it', async () => {
+  it('is reread at a limited rate while servers reject it', async () => {
     const before = readings();
     accepted = [NEW];
     await clock.advance(MINUTE_MS);
@@ -112,7 +112,7 @@ describe('the secret of a cluster', () => {
 });
 
 describe('a secret that was deleted', () => {
-  it('is made again as it was, once a pod does not start', async () => {
+  it('is recreated with the same value once a pod fails to start', async () => {
     const before = present();
     kubernetes.api.remove(SECRETS, SECRET);
     breakPod(2);
@@ -121,11 +121,11 @@ describe('a secret that was deleted', () => {
     const owners = kubernetes.api.peek(SECRETS, SECRET)?.metadata.ownerReferences;
     expect(owners?.map(({ uid }) => uid)).toEqual([kubernetes.cluster(0)?.metadata.uid]);
     expect(events()).toEqual([
-      'the Secret c0-auth was gone: it was made again with the same content',
+      'the Secret c0-auth was missing and has been recreated with the same content',
     ]);
   });
 
-  it('is another one when nobody remembers it', async () => {
+  it('is recreated with a new value if the operator has no cached value', async () => {
     const before = present();
     await operator?.stop();
     kubernetes.api.remove(SECRETS, SECRET);
@@ -141,7 +141,7 @@ describe('a secret that was deleted', () => {
   it.each([
     ['the cluster is paused', () => kubernetes.applyClusters(1, { paused: true })],
     ['the cluster is deleted', () => deleteSlowly()],
-  ])('stays away while %s', async (_, change) => {
+  ])('is not recreated while %s', async (_, change) => {
     change();
     await clock.advance(10 * SECOND_MS);
     kubernetes.api.remove(SECRETS, SECRET);
@@ -158,8 +158,8 @@ describe('a secret that was deleted', () => {
   }
 });
 
-describe('a Secret that somebody else has made', () => {
-  it('is used, and stays theirs', async () => {
+describe('a Secret that a user created', () => {
+  it('is used but not adopted', async () => {
     const theirs: SecretObject = {
       metadata: { namespace: 'demo', name: 'c1-auth' },
       data: { secret: btoa(NEW) },
@@ -174,7 +174,7 @@ describe('a Secret that somebody else has made', () => {
 });
 
 describe('the log and the events', () => {
-  it('never tell a secret', async () => {
+  it('never contain a secret', async () => {
     const secrets = [present(), NEW];
     kubernetes.api.remove(SECRETS, SECRET);
     breakPod(2);

@@ -25,9 +25,9 @@ const CLUSTER = { namespace: 'demo', name: 'c0' };
 let clock: FakeClock;
 let kubernetes: FakeKubernetes;
 let operator: RunningOperator | undefined;
-/** What the API server answers writes of a kind with, by plural. */
+/** Errors that the API server returns for writes, by plural name of the kind. */
 let refusals: ReadonlyMap<string, ApiError>;
-/** How often it did. */
+/** Number of rejected writes. */
 let refused: number;
 
 beforeEach(() => {
@@ -77,12 +77,12 @@ function replicas(): number | undefined {
   return kubernetes.api.peek<SetObject>(STATEFUL_SETS, CLUSTER)?.spec?.replicas;
 }
 
-/** As `kubectl scale statefulset` does. */
+/** Scales the StatefulSet as `kubectl scale statefulset` does. */
 async function scaleByHand(count: number): Promise<void> {
   await kubernetes.api.patch(STATEFUL_SETS, CLUSTER, { body: { spec: { replicas: count } } });
 }
 
-describe('a cluster of which one object is refused', () => {
+describe('a cluster with one rejected object', () => {
   beforeEach(async () => {
     kubernetes.applyClusters(1, {});
     await settle();
@@ -91,7 +91,7 @@ describe('a cluster of which one object is refused', () => {
     await clock.advance(SECOND_MS);
   });
 
-  it('is healed as ever', async () => {
+  it('is still repaired', async () => {
     await scaleByHand(1);
     await clock.advance(SECOND_MS);
     expect(replicas()).toBe(3);
@@ -104,7 +104,7 @@ describe('a cluster of which one object is refused', () => {
     expect(kubernetes.api.peek(SERVICES, CLUSTER)).toBeDefined();
   });
 
-  it('says so in its status, and by one event', async () => {
+  it('reports the rejection in its status and in one event', async () => {
     await clock.advance(5 * MINUTE_MS);
     expect(kubernetes.condition('Stalled')).toMatchObject({ status: 'True', reason: 'Rejected' });
     expect(kubernetes.condition('Stalled')?.message).toContain(
@@ -114,7 +114,7 @@ describe('a cluster of which one object is refused', () => {
     expect(kubernetes.events('ObjectRejected').map(({ series }) => series)).toEqual([undefined]);
   });
 
-  it('asks again, but not at every look', async () => {
+  it('retries the write at a limited rate', async () => {
     const before = refused;
     await clock.advance(MINUTE_MS);
     expect(refused - before).toBeGreaterThanOrEqual(4);
@@ -124,7 +124,7 @@ describe('a cluster of which one object is refused', () => {
     expect(kubernetes.api.peek(NETWORK_POLICIES, CLUSTER)).toBeDefined();
   });
 
-  it('says so again when it happens again', async () => {
+  it('emits the event again when the rejection recurs', async () => {
     refusals = new Map();
     await settle();
     refuse(NETWORK_POLICIES);
@@ -134,11 +134,11 @@ describe('a cluster of which one object is refused', () => {
   });
 });
 
-describe('healing', () => {
+describe('reconciliation', () => {
   it.each([
-    ['pods may not be labelled', PODS],
-    ['claims may not be marked', CLAIMS],
-  ])('goes on while %s', async (_, type) => {
+    ['pod updates are rejected', PODS],
+    ['claim updates are rejected', CLAIMS],
+  ])('continues while %s', async (_, type) => {
     refuse(type);
     kubernetes.applyClusters(1, {});
     await clock.advance(MINUTE_MS);
@@ -148,20 +148,20 @@ describe('healing', () => {
     await settle();
   });
 
-  it.each([409, 429, 503, 504])('goes on while a write is answered with %d', async (code) => {
+  it.each([409, 429, 503, 504])('continues while a write fails with status %d', async (code) => {
     kubernetes.applyClusters(1, {});
     await settle();
     refuse(DISRUPTION_BUDGETS, code);
     kubernetes.applyClusters(1, { replicas: 5 });
     await clock.advance(MINUTE_MS);
     expect(kubernetes.cluster(0)?.status?.voters).toBe(5);
-    // Not more than about once a second.
+    // At most about one retry per second.
     expect(refused).toBeLessThan(130);
     refusals = new Map();
     await settle();
   });
 
-  it('removes a ServiceMonitor in the end, though that was refused once', async () => {
+  it('retries the rejected deletion of a ServiceMonitor', async () => {
     kubernetes.applyClusters(1, { monitoring: { serviceMonitor: 'Enabled' } });
     await settle();
     expect(kubernetes.api.peekAll(SERVICE_MONITORS)).toHaveLength(1);
@@ -174,7 +174,7 @@ describe('healing', () => {
     expect(kubernetes.api.peekAll(SERVICE_MONITORS)).toHaveLength(0);
   });
 
-  it('goes on where an object has just changed, and looks again', async () => {
+  it('continues after a conflict and retries the write', async () => {
     kubernetes.applyClusters(1, {});
     await settle();
     refuse(NETWORK_POLICIES, 409);

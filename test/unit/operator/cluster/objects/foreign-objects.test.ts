@@ -43,7 +43,7 @@ async function settle(): Promise<void> {
 }
 
 describe('volumes of another cluster', () => {
-  it('are not deleted with one that never took them over', async () => {
+  it('are not deleted with a cluster that never adopted them', async () => {
     for (const ordinal of [0, 1, 2]) {
       const name = `data-c0-${String(ordinal)}`;
       const annotations = { [ANNOTATIONS.clusterId]: 'of-old' };
@@ -65,7 +65,7 @@ describe('volumes of another cluster', () => {
 });
 
 describe('a template', () => {
-  it('is not put into a StatefulSet that is gone: that would create one for a single pod', async () => {
+  it('is not applied to a deleted StatefulSet, which would recreate it with one pod', async () => {
     let deletesFirst = false;
     const api = new Proxy(kubernetes.api, {
       get: (target, name: keyof KubernetesApi) => {
@@ -93,7 +93,7 @@ describe('a template', () => {
 });
 
 describe('an address', () => {
-  it('that another member has by now says nothing of the one who had it', async () => {
+  it('that was reassigned to another member is not attributed to its previous owner', async () => {
     const swapped = new Map<string, string>();
     const connect: ConnectReplica = (address, secret) => {
       const client = (at: string): Replica => kubernetes.members.connect(at, secret);
@@ -118,8 +118,8 @@ describe('an address', () => {
 
 describe('a node', () => {
   it.each([
-    ['is there under another name than its host name', 'host-1.example', 'host-1', false],
-    ['is gone when no host has the name', 'host-2.example', 'host-2', true],
+    ['is found by its hostname label when its name differs', 'host-1.example', 'host-1', false],
+    ['is lost when no node has its hostname label', 'host-2.example', 'host-2', true],
   ])('%s', (_, name, host, lost) => {
     const stores = new ClusterStores({ clusterWide: true });
     stores.nodes?.set({ metadata: { name, labels: { [HOSTNAME]: host } } });
@@ -138,7 +138,7 @@ describe('a node', () => {
 });
 
 describe('a fact', () => {
-  it('has not held through a time in which nobody looked', () => {
+  it('restarts its timer after a gap between observations', () => {
     const memory = new FactMemory();
     const fact = new Set(['noLeader']);
     memory.note(fact, 0);

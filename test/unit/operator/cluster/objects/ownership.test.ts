@@ -53,12 +53,12 @@ async function settle(): Promise<void> {
 
 type Changed<T> = T & { readonly spec?: object };
 
-/** Without its labels the operator hears nothing of it. */
+/** Removes the labels, which hides the object from the operator's watches. */
 function withoutLabels(object: KubernetesObject): KubernetesObject {
   return { ...object, metadata: { ...object.metadata, labels: {} } };
 }
 
-describe('the standing of an object', () => {
+describe('the ownership of an object', () => {
   const owner: OwnerReference = {
     apiVersion: 'atomicraft.dev/v1alpha1',
     kind: 'AtomicCluster',
@@ -73,22 +73,22 @@ describe('the standing of an object', () => {
   it.each([
     ['ours', 'we control it', { ownerReferences: [owner] }],
     ['ours', 'it has another owner too', { ownerReferences: [other, owner] }],
-    ['adoptable', 'nobody controls it and it has our labels', { labels }],
+    ['adoptable', 'it has no controller and has our labels', { labels }],
     ['adoptable', 'its other owner does not control it', { labels, ownerReferences: [other] }],
-    ['foreign', 'nobody controls it and it has no labels', {}],
+    ['foreign', 'it has no controller and no labels', {}],
     ['foreign', 'it has the labels of another cluster', { labels: commonLabels('c1') }],
-    ['foreign', 'only one of our labels is there', { labels: { [LABELS.cluster]: 'c0' } }],
+    ['foreign', 'it has only one of our labels', { labels: { [LABELS.cluster]: 'c0' } }],
     [
       'foreign',
-      'another controls it, whatever its labels',
+      'it has another controller, whatever its labels',
       { labels, ownerReferences: [{ ...other, controller: true }] },
     ],
     [
-      'leaving',
-      'a former cluster of our name controls it',
+      'terminating',
+      'a former cluster of the same name controls it',
       { labels, ownerReferences: [{ ...owner, uid: 'former' }] },
     ],
-    ['leaving', 'it is being deleted', { ownerReferences: [owner], deletionTimestamp }],
+    ['terminating', 'it is being deleted', { ownerReferences: [owner], deletionTimestamp }],
   ] as const)('is %s when %s', (standing, _, metadata) => {
     expect(standingOf({ metadata: { ...CLUSTER, ...metadata } }, owner)).toBe(standing);
   });
@@ -101,8 +101,8 @@ const FOREIGN: readonly (readonly [string, ResourceType, Changed<KubernetesObjec
   ['NetworkPolicy', NETWORK_POLICIES, { metadata: CLUSTER, spec: { podSelector: {} } }],
 ];
 
-describe.each(FOREIGN)("somebody else's %s", (kind, type, object) => {
-  it('stays as it is, outlives the cluster, and is told of', async () => {
+describe.each(FOREIGN)('a foreign %s', (kind, type, object) => {
+  it('is reported, left unchanged, and not deleted with the cluster', async () => {
     const before = kubernetes.api.put(type, object);
     start();
     kubernetes.applyClusters(1, {});
@@ -118,7 +118,7 @@ describe.each(FOREIGN)("somebody else's %s", (kind, type, object) => {
     expect(kubernetes.api.peek(type, CLUSTER)).toEqual(before);
   });
 
-  it('makes way, and the cluster is well', async () => {
+  it('no longer stalls the cluster once it is deleted', async () => {
     kubernetes.api.put(type, object);
     start();
     kubernetes.applyClusters(1, {});
@@ -129,7 +129,7 @@ describe.each(FOREIGN)("somebody else's %s", (kind, type, object) => {
     expect(kubernetes.condition('Stalled')?.status).toBe('False');
   });
 
-  it('that takes the name before ours is made stays as it is', async () => {
+  it('is left unchanged if it is created just before ours', async () => {
     let isFirst = true;
     const api = new Proxy(kubernetes.api, {
       get: (target, name: keyof KubernetesApi) => {
@@ -152,7 +152,7 @@ describe.each(FOREIGN)("somebody else's %s", (kind, type, object) => {
     expect(kubernetes.condition('Stalled')?.reason).toBe('ForeignObject');
   });
 
-  it('is told of by one event, and asked for seldom', async () => {
+  it('is reported in one event and polled rarely', async () => {
     kubernetes.api.put(type, object);
     start();
     kubernetes.applyClusters(1, {});
@@ -165,7 +165,7 @@ describe.each(FOREIGN)("somebody else's %s", (kind, type, object) => {
   });
 });
 
-describe('an object of ours', () => {
+describe('an owned object', () => {
   it('that lost its labels gets them back', async () => {
     start();
     kubernetes.applyClusters(1, {});
@@ -177,7 +177,7 @@ describe('an object of ours', () => {
     await settle();
   });
 
-  it('may have further owners', async () => {
+  it('may have additional owners', async () => {
     start();
     kubernetes.applyClusters(1, {});
     await settle();
@@ -190,7 +190,7 @@ describe('an object of ours', () => {
     expect(kubernetes.api.peek(SERVICES, CLUSTER)?.metadata.ownerReferences).toEqual(owners);
   });
 
-  it('loses an annotation that the spec no longer asks for', async () => {
+  it('loses an annotation that was removed from the spec', async () => {
     start();
     kubernetes.applyClusters(1, { service: { annotations: { zone: 'a' } } });
     await settle();
@@ -201,8 +201,8 @@ describe('an object of ours', () => {
   });
 });
 
-describe("somebody else's ServiceMonitor", () => {
-  it('stays as it is, and is told of', async () => {
+describe('a foreign ServiceMonitor', () => {
+  it('is reported and left unchanged', async () => {
     const before = kubernetes.api.put(SERVICE_MONITORS, { metadata: CLUSTER });
     start();
     kubernetes.applyClusters(1, { monitoring: { serviceMonitor: 'Enabled' } });
@@ -222,7 +222,7 @@ describe("somebody else's ServiceMonitor", () => {
 describe('a StatefulSet without our labels', () => {
   type SetObject = KubernetesObject & { readonly spec?: { readonly replicas?: number } };
 
-  it("is somebody else's: it stays as it is, and is told of once", async () => {
+  it('is left unchanged and reported once if it is foreign', async () => {
     const foreign: SetObject = { metadata: CLUSTER, spec: { replicas: 0 } };
     const before = kubernetes.api.put(STATEFUL_SETS, foreign);
     start();
@@ -252,7 +252,7 @@ describe('a StatefulSet without our labels', () => {
   });
 });
 
-describe('what a deleted cluster left behind', () => {
+describe('objects left by a deleted cluster', () => {
   async function madeAgain(spec: object = {}): Promise<void> {
     start();
     kubernetes.applyClusters(1, {});
@@ -268,13 +268,13 @@ describe('what a deleted cluster left behind', () => {
   it.each([
     ['StatefulSet', STATEFUL_SETS, CLUSTER],
     ['Service', SERVICES, CLUSTER],
-  ] as const)('has a new owner: the %s', async (_, type, key) => {
+  ] as const)('are adopted: %s', async (_, type, key) => {
     await madeAgain();
     const owners = kubernetes.api.peek(type, key)?.metadata.ownerReferences;
     expect(owners?.map(({ uid }) => uid)).toEqual([kubernetes.cluster(0)?.metadata.uid]);
   });
 
-  it('goes with the new one, but for the Secret, which the operator may not change', async () => {
+  it('are deleted with the new cluster, except the Secret, which the operator may not update', async () => {
     await madeAgain();
     kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);
     await clock.advance(10 * SECOND_MS);
@@ -284,7 +284,7 @@ describe('what a deleted cluster left behind', () => {
     expect(kubernetes.api.peekAll(SECRETS)).toHaveLength(1);
   });
 
-  it('stays as it is while the new one is paused', async () => {
+  it('are not adopted while the new cluster is paused', async () => {
     start();
     kubernetes.applyClusters(1, {});
     await settle();
@@ -297,7 +297,7 @@ describe('what a deleted cluster left behind', () => {
     expect(kubernetes.api.peek(SERVICES, CLUSTER)?.metadata.ownerReferences).toHaveLength(1);
   });
 
-  it('is waited for, without an alarm, while it is about to go', async () => {
+  it('are waited for without stalling while they await garbage collection', async () => {
     const former = {
       apiVersion: 'atomicraft.dev/v1alpha1',
       kind: 'AtomicCluster',
@@ -326,14 +326,14 @@ describe('what a deleted cluster left behind', () => {
   }
 
   it.each(['Retain', 'Delete'] as const)(
-    'is not taken over before Kubernetes has collected it (%s)',
+    'are not adopted before garbage collection (%s)',
     async (whenDeleted) => {
       start();
       kubernetes.applyClusters(1, { storage: { retention: { whenDeleted } } });
       await settle();
       const former = ownedBy(kubernetes.cluster(0)?.metadata.uid);
       kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER, 'Orphan');
-      // As if the garbage collector had not come yet.
+      // Simulate that the garbage collector has not run yet.
       for (const { type, object } of former) {
         const { ownerReferences = [] } = object.metadata;
         const live = kubernetes.api.peek(type, object.metadata) ?? object;

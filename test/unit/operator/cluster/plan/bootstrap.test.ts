@@ -19,14 +19,14 @@ describe('planBootstrap', () => {
     expect(plan(nothingYet()).action).toEqual({ type: 'createStatefulSet', replicas: 1 });
   });
 
-  it('notes an id before the first disk is told to begin', () => {
+  it('records a cluster ID before bootstrapping the first member', () => {
     const seen = { statefulSet: statefulSet(1), pods: [fresh(0)], claims: [unmarked(0)] };
     expect(plan(nothingYet(seen)).action).toEqual({ type: 'recordClusterId' });
     const noted = nothingYet({ ...seen, status: { clusterID: 'cluster' } });
     expect(plan(noted).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
   });
 
-  it('never begins again on an empty disk when a group has lived on its volume', () => {
+  it('never bootstraps an empty disk whose volume has held a group', () => {
     const seen = { statefulSet: statefulSet(1), pods: [fresh(0)], claims: [claim(0)] };
     for (const status of [{}, { clusterID: 'cluster' }]) {
       const next = plan(nothingYet({ ...seen, status, facts: facts('noLeader') }));
@@ -35,14 +35,14 @@ describe('planBootstrap', () => {
     }
   });
 
-  it('never begins while another disk of the cluster has members', () => {
+  it('never bootstraps while another disk of the cluster has members', () => {
     const pods = [fresh(0), pod(1)];
     const seen = { statefulSet: statefulSet(2), pods, claims: [unmarked(0), unmarked(1)] };
     const next = plan(nothingYet({ ...seen, status: { clusterID: 'cluster' } }));
     expect(next.action?.type).not.toBe('bootstrap');
   });
 
-  it('looks at every disk before the first one begins', () => {
+  it('observes every disk before bootstrapping', () => {
     const claims = [unmarked(0), unmarked(1)];
     const status = { clusterID: 'cluster' };
     const one = nothingYet({ statefulSet: statefulSet(1), pods: [fresh(0)], claims, status });
@@ -66,7 +66,7 @@ describe('planBootstrap', () => {
     });
   });
 
-  it('asks before it takes over the volumes of another cluster, and then brings all back', () => {
+  it('adopts the volumes of another cluster only on request, then restarts its members', () => {
     const claims = [claim(0), claim(1), claim(2, { quarantinedAt: '2029-12-31T00:00:00Z' })];
     const asked = plan(nothingYet({ claims }));
     expect(asked.stalled?.reason).toBe('ForeignDisks');
@@ -77,7 +77,7 @@ describe('planBootstrap', () => {
     expect(plan(noted).action).toEqual({ type: 'createStatefulSet', replicas: 2 });
   });
 
-  it('does not begin on a disk that says it is of another cluster', () => {
+  it('does not bootstrap a disk that reports another cluster', () => {
     const odd = report(0, { ...emptyReport(0), clusterId: 'other' });
     const pods = [pod(0, { report: odd })];
     const next = plan(nothingYet({ statefulSet: statefulSet(1), pods, claims: [unmarked(0)] }));

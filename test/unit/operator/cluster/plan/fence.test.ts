@@ -5,12 +5,12 @@ import { facts, group, observed, spec } from '../../../../support/operator/obser
 describe('planFence', () => {
   const work = { spec: spec({ replicas: 1 }) };
 
-  it('claims the group before anything is changed', () => {
+  it('claims the fence before changing the group', () => {
     const next = plan(observed(3, { ...work, fence: undefined }));
     expect(next.action).toEqual({ type: 'claimFence', fence: 2, configurationIndex: 10 });
   });
 
-  it('respects another claim for a while and then takes the group over', () => {
+  it('waits before taking the fence back from another operator', () => {
     const taken = observed(3, { ...work, group: group([0, 1, 2], { fence: 2 }) });
     expect(plan(taken).stalled?.reason).toBe('OperatorConflict');
     expect(plan(taken).action).toBeUndefined();
@@ -20,7 +20,7 @@ describe('planFence', () => {
 });
 
 describe('planChangeInFlight', () => {
-  it('begins nothing while a change is under way', () => {
+  it('starts nothing while a membership change is in progress', () => {
     const busy = group([0, 1, 2], { stable: false });
     const next = plan(observed(3, { group: busy, spec: spec({ replicas: 5 }) }));
     expect(next.action).toBeUndefined();
@@ -29,7 +29,7 @@ describe('planChangeInFlight', () => {
 
 describe('planNothing', () => {
   it.each([{ spec: spec({ paused: true, replicas: 5 }) }, { deleting: true }])(
-    'leaves a paused or deleted cluster alone: %j',
+    'does not change a paused or deleted cluster: %j',
     (more) => {
       expect(plan(observed(3, more)).action).toBeUndefined();
     },

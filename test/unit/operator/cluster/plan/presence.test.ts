@@ -22,7 +22,7 @@ describe('planHibernation', () => {
     expect(plan(off).action).toBeUndefined();
   });
 
-  it('wakes all members at once, whatever the spec asks for by then', () => {
+  it('restarts all members at once, even if the spec now has fewer replicas', () => {
     const off = { pods: [], group: undefined, statefulSet: statefulSet(0) };
     const woken = observed(5, { ...off, spec: spec({ replicas: 1 }) });
     expect(plan(woken).action).toEqual({ type: 'setReplicas', replicas: 5 });
@@ -30,23 +30,23 @@ describe('planHibernation', () => {
 });
 
 describe('planPods', () => {
-  it('brings a deleted StatefulSet back with a pod for every member', () => {
+  it('recreates a deleted StatefulSet with a pod for every member', () => {
     const next = plan(observed(3, { statefulSet: undefined, spec: spec({ replicas: 1 }) }));
     expect(next.action).toEqual({ type: 'createStatefulSet', replicas: 3 });
   });
 
-  it('keeps pods that still vote in a change that is under way', () => {
+  it('keeps pods that still vote in a membership change in progress', () => {
     const leaving = group([0], { stable: false });
     const next = plan(observed(3, { statefulSet: undefined, group: leaving }));
     expect(next.action).toEqual({ type: 'createStatefulSet', replicas: 3 });
   });
 
-  it('makes up for who scaled the StatefulSet by hand', () => {
+  it('undoes a manual scale-down of the StatefulSet', () => {
     const next = plan(observed(3, { statefulSet: statefulSet(1) }));
     expect(next.action).toEqual({ type: 'setReplicas', replicas: 3 });
   });
 
-  it('believes the report that needs the most pods when nobody leads', () => {
+  it('uses the report that needs the most pods when there is no leader', () => {
     const pods = [
       pod(0, { report: report(0, { voters: [0, 1, 2], configurationIndex: 5 }) }),
       pod(1, { report: report(1, { voters: [0, 1], configurationIndex: 9 }) }),
@@ -55,7 +55,7 @@ describe('planPods', () => {
     expect(next.action).toEqual({ type: 'setReplicas', replicas: 3 });
   });
 
-  it('goes by the volumes when status is lost and no pod is left', () => {
+  it('uses the claims when the status is lost and no pod is left', () => {
     const bare = { statefulSet: undefined, pods: [], group: undefined };
     const status = { lineage: { id: 'lineage', sequence: 0 } };
     const next = plan(observed(3, { ...bare, status }));
@@ -64,14 +64,14 @@ describe('planPods', () => {
 });
 
 describe('planLineage', () => {
-  it('does nothing at all when a disk has another history', () => {
+  it('stalls when a disk has another lineage', () => {
     const pods = [pod(0), pod(1), pod(2, { report: report(2, { lineage: 'other' }) })];
     const next = plan(observed(3, { pods, spec: spec({ replicas: 1 }) }));
     expect(next.action).toBeUndefined();
     expect(next.stalled?.reason).toBe('LineageInconsistent');
   });
 
-  it('does not take for the group who leads a history that was taken back', () => {
+  it('does not accept a leader of a lineage that was rolled back', () => {
     const newLineage = 'lineage.0123456789abcdef';
     const recovery = { name: 'c-recovery-1', message: '', lineage: 'lineage', newLineage };
     const pods = [pod(0, { report: report(0, { lineage: newLineage }) }), pod(1), pod(2)];
@@ -86,7 +86,7 @@ describe('planLineage', () => {
 describe('planWithoutLeader', () => {
   const down = { group: undefined, statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
 
-  it('changes nothing destructive and tells after the grace period', () => {
+  it('takes no destructive action and reports quorum loss after the grace period', () => {
     const claims = [claim(0), claim(1, { lost: true }), claim(2, { lost: true })];
     const lost = observed(3, { group: undefined, claims, spec: spec({ replicas: 1 }) });
     expect(plan(lost).stalled).toBeUndefined();
@@ -102,7 +102,7 @@ describe('planWithoutLeader', () => {
     expect(plan(failed).action).toBeUndefined();
   });
 
-  it('restarts pods that run only when all answer and nobody has led for long', () => {
+  it('restarts running pods only if all respond and there has long been no leader', () => {
     const stuck = observed(3, down);
     const held = (seen: Observed) => ({ ...seen, facts: facts(...factsSeen(seen)) });
     expect(plan(held(stuck)).action).toEqual({ type: 'applyTemplate' });
@@ -112,7 +112,7 @@ describe('planWithoutLeader', () => {
     const gone = { node: undefined, report: undefined };
     const few = observed(3, { ...down, pods: [pod(0), pod(1, gone), pod(2, gone)] });
     expect(plan(held(few)).action).toBeUndefined();
-    // All have been there for a moment only: they may have no leader yet.
+    // The pods have responded only briefly and may still be electing a leader.
     expect(plan({ ...stuck, facts: facts('noLeader') }).action).toBeUndefined();
   });
 });

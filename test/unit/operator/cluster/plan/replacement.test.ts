@@ -23,26 +23,26 @@ const PROOF = diskLostFact(1, 'new-disk');
 const REMOVAL = { type: 'changePeers', voters: [0, 2], configurationIndex: 10, fence: 1 };
 
 describe('planReplacement', () => {
-  it('removes a voter whose empty disk has been seen for long enough', () => {
+  it('removes a voter whose empty disk has been observed for long enough', () => {
     expect(plan(observed(3, { ...lost, facts: facts(PROOF) })).action).toEqual(REMOVAL);
   });
 
   it.each([
-    ['too short', { heldMs: 29_000, passes: 9 }],
-    ['seen once', { heldMs: 60_000, passes: 1 }],
-  ])('does nothing on proof that is %s', (_, fact) => {
+    ['too briefly', { heldMs: 29_000, passes: 9 }],
+    ['only once', { heldMs: 60_000, passes: 1 }],
+  ])('does not act on a loss that was observed %s', (_, fact) => {
     const next = plan(observed(3, { ...lost, facts: facts([PROOF, fact]) }));
     expect(next.action).toBeUndefined();
     expect(next.operation?.type).toBe('Replace');
   });
 
-  it('never removes a voter that is only silent', () => {
+  it('never removes a voter that is merely unresponsive', () => {
     const pods = [pod(0), pod(1, { report: undefined }), pod(2)];
     const next = plan(observed(3, { pods, group: group([0, silent, 2]), facts: facts(PROOF) }));
     expect(next.action).toBeUndefined();
   });
 
-  it('removes nobody when the others have no quorum', () => {
+  it('removes no voter when the others have no quorum', () => {
     const other = voter(2, { participating: false });
     const next = plan(
       observed(3, { ...lost, group: group([0, silent, other]), facts: facts(PROOF) }),
@@ -50,14 +50,14 @@ describe('planReplacement', () => {
     expect(next.action).toBeUndefined();
   });
 
-  it('only tells when a person wants to decide', () => {
+  it('only reports the loss when onMemberDiskLoss is Manual', () => {
     const manual = spec({ storage: { onMemberDiskLoss: 'Manual' } });
     const next = plan(observed(3, { ...lost, spec: manual, facts: facts(PROOF) }));
     expect(next.action).toBeUndefined();
     expect(next.operation?.message).toContain('Manual');
   });
 
-  it('removes a voter whose disk is damaged, has its data set aside, then takes it in', () => {
+  it('removes a voter with a corrupt disk, quarantines its data, then adds it again', () => {
     const damage = { incarnation: 'disk-1', reason: 'a bit flipped' };
     const inspecting = pod(1, { report: undefined, ready: false, damage });
     const pods = [pod(0), inspecting, pod(2)];
@@ -65,7 +65,7 @@ describe('planReplacement', () => {
     const fact = diskDamagedFact(1, damage);
     const justSeen = plan({ ...damaged, facts: facts([fact, { heldMs: 29_000, passes: 9 }]) });
     expect(justSeen.action).toBeUndefined();
-    expect(justSeen.operation?.message).toContain('the disk of c-1 is damaged');
+    expect(justSeen.operation?.message).toContain('the disk of c-1 is corrupt');
     expect(plan({ ...damaged, facts: facts(fact) }).action).toEqual(REMOVAL);
     const removed = { ...damaged, group: group([0, 2]) };
     expect(plan(removed).action).toEqual({
@@ -82,7 +82,7 @@ describe('planReplacement', () => {
     });
   });
 
-  it('asks a person for a new volume when a damaged disk cannot even be set aside', () => {
+  it('asks the administrator for a new volume when a corrupt disk cannot be quarantined', () => {
     const damage = { incarnation: '', reason: 'permission denied' };
     const pods = [pod(0), pod(1, { report: undefined, damage }), pod(2)];
     const next = plan(observed(3, { pods, group: group([0, 2]) }));
@@ -90,7 +90,7 @@ describe('planReplacement', () => {
     expect(next.operation?.message).toMatch(/permission denied; delete its volume claim/);
   });
 
-  it('removes a voter whose node is gone, then gives its pod a new volume, then takes it in', () => {
+  it('removes a voter whose node is gone, replaces its volume, then adds it again', () => {
     const pending = pod(1, { node: undefined, report: undefined });
     const pods = [pod(0), pending, pod(2)];
     const claims = [claim(0), claim(1, { lost: true }), claim(2)];

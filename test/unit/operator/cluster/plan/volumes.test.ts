@@ -24,8 +24,8 @@ function conditionOf(seen: Observed, type: string) {
   return conditionsOf(seen, plan(seen)).find((one) => one.type === type);
 }
 
-describe('volumes that are smaller than the spec asks for', () => {
-  it('grow one after the other', () => {
+describe('volumes that are smaller than desired', () => {
+  it('are expanded one at a time', () => {
     const grow = (ordinal: number) => ({
       type: 'growClaim',
       ordinal,
@@ -38,9 +38,9 @@ describe('volumes that are smaller than the spec asks for', () => {
   });
 
   it.each([
-    ['the same', sized(0, 5, 1)],
-    ['a size in between', sized(0, 2, 1)],
-  ])('wait for one that grows to %s', (_, growing) => {
+    ['the desired size', sized(0, 5, 1)],
+    ['an intermediate size', sized(0, 2, 1)],
+  ])('wait for one that is expanding to %s', (_, growing) => {
     const pending = { ...growing, growth: 'its file system grows when its pod starts' };
     const seen = observed(3, { ...asked('5Gi'), claims: [pending, claim(1), claim(2)] });
     expect(plan(seen).action).toBeUndefined();
@@ -51,7 +51,7 @@ describe('volumes that are smaller than the spec asks for', () => {
     });
   });
 
-  it('grow without a leader, too: full disks may be the reason that there is none', () => {
+  it('are expanded without a leader too, because full disks may prevent an election', () => {
     const lost = observed(3, {
       ...asked('5Gi'),
       group: undefined,
@@ -62,18 +62,18 @@ describe('volumes that are smaller than the spec asks for', () => {
     expect(plan({ ...lost, claims: growing })).toMatchObject({ stalled: { reason: 'QuorumLost' } });
   });
 
-  it('leave the cluster ready, and not converged', () => {
+  it('leave the cluster Ready and Reconciling', () => {
     const seen = observed(3, asked('5Gi'));
     expect(conditionOf(seen, 'Ready')?.status).toBe('True');
     expect(conditionOf(seen, 'Reconciling')?.status).toBe('True');
   });
 
-  it('are left alone while another step is due', () => {
+  it('are not expanded while another step is due', () => {
     const seen = observed(3, { spec: spec({ replicas: 5, storage: { size: '5Gi' } }) });
     expect(plan(seen).action?.type).toBe('setReplicas');
   });
 
-  it('are not asked for again when Kubernetes refuses, and everything else goes on', () => {
+  it('are not retried after a rejection, and do not block other steps', () => {
     const refused = { growthRefused: 'the class does not allow it' };
     const seen = observed(3, { ...asked('5Gi'), ...refused });
     expect(plan(seen)).toMatchObject({ stalled: { reason: 'Rejected' } });
@@ -89,12 +89,12 @@ describe('volumes that are smaller than the spec asks for', () => {
 
 describe('volumes that are not touched', () => {
   it.each([
-    ['larger than asked for', { claims: grown, statefulSet: statefulSet(3, { claimSize: '5Gi' }) }],
+    ['larger than desired', { claims: grown, statefulSet: statefulSet(3, { claimSize: '5Gi' }) }],
     [
       'of an unknown size',
       { ...asked('5Gi'), claims: [0, 1, 2].map(unknown), statefulSet: ofSize() },
     ],
-    ['set aside', { ...asked('5Gi'), claims: [...grown, aside(3)], statefulSet: ofSize() }],
+    ['in quarantine', { ...asked('5Gi'), claims: [...grown, aside(3)], statefulSet: ofSize() }],
   ])('are those %s', (_, seen) => {
     expect(plan(observed(3, seen)).action).toBeUndefined();
   });
@@ -113,19 +113,19 @@ describe('volumes that are not touched', () => {
 describe('the StatefulSet', () => {
   const ready = { ...asked('5Gi'), claims: grown };
 
-  it('is made anew, its pods kept, when all volumes have grown', () => {
+  it('is recreated, keeping its pods, when all volumes are expanded', () => {
     expect(plan(observed(3, ready)).action).toEqual({ type: 'orphanPods', uid: 'set' });
     const gone = observed(3, { ...ready, statefulSet: undefined });
     expect(plan(gone).action).toEqual({ type: 'createStatefulSet', replicas: 3 });
   });
 
   it.each([
-    ['a member does not take part', { group: group([0, 1, voter(2, { participating: false })]) }],
-    ['a pod ends', { pods: [pod(0), pod(1), pod(2, { deleting: true })] }],
-    ['an older template is in force', { status: failed(), templateHash: 'failed' }],
-    ['a volume has not been heard of', { claims: grown.slice(1) }],
-    ['a volume still grows', { claims: [sized(0, 5), sized(1, 5), sized(2, 5, 1)] }],
-  ])('stays while %s', (_, seen) => {
+    ['a member does not participate', { group: group([0, 1, voter(2, { participating: false })]) }],
+    ['a pod is terminating', { pods: [pod(0), pod(1), pod(2, { deleting: true })] }],
+    ['an older template is active', { status: failed(), templateHash: 'failed' }],
+    ['a claim has not been observed', { claims: grown.slice(1) }],
+    ['a volume is still expanding', { claims: [sized(0, 5), sized(1, 5), sized(2, 5, 1)] }],
+  ])('is not recreated while %s', (_, seen) => {
     const next = plan(observed(3, { ...ready, ...seen }));
     expect(next.action).toBeUndefined();
   });

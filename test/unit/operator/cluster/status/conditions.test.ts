@@ -30,7 +30,7 @@ const required = (
   ).find(({ type }) => type === 'RecoveryRequired');
 
 describe('a cluster', () => {
-  it('has every condition that the registry knows, each with a reason of its own', () => {
+  it('has every defined condition, each with one of its valid reasons', () => {
     const conditions = conditionsOf(observed(), WELL);
     expect(conditions.map(({ type }) => type).sort()).toEqual(Object.keys(CONDITIONS).sort());
     for (const { type, reason } of conditions) {
@@ -39,7 +39,7 @@ describe('a cluster', () => {
   });
 });
 
-it('does not call a group hibernated that a paused operator has left running', () => {
+it('does not report Hibernated for a group that a paused operator left running', () => {
   const seen = observed();
   const spec = { ...seen.spec, paused: true, hibernate: true };
   const ready = (now: Observed) => conditionsOf(now, WELL).find(({ type }) => type === 'Ready');
@@ -47,7 +47,7 @@ it('does not call a group hibernated that a paused operator has left running', (
   expect(ready({ ...seen, spec, group: undefined })).toMatchObject({ reason: 'Hibernated' });
 });
 
-it('says that a group with a leader is being recovered, and not that its majority is lost', () => {
+it('reports Recovering rather than quorum loss for a recovering group with a leader', () => {
   const operation = { type: 'Recover', message: 'c-recovery-1 is ReadOnly: all is well' } as const;
   const ready = (now: Observed) =>
     conditionsOf(now, { ...WELL, operation }).find(({ type }) => type === 'Ready');
@@ -55,30 +55,30 @@ it('says that a group with a leader is being recovered, and not that its majorit
   expect(ready(observed(3, { group: undefined }))).toMatchObject({ reason: 'NoLeader' });
 });
 
-it('says of a paused cluster that is to be smaller that nobody is missing', () => {
+it('reports no missing members for a paused cluster with a pending scale-down', () => {
   const seen = observed(5);
   const spec = { ...seen.spec, paused: true, replicas: 3 };
   const ready = conditionsOf({ ...seen, spec }, WELL).find(({ type }) => type === 'Ready');
   expect(ready).toMatchObject({
     status: 'False',
     reason: 'Paused',
-    message: '5 members take part, spec asks for 3',
+    message: '5 members are participating, 3 are desired',
   });
 });
 
 describe('RecoveryRequired', () => {
-  it('is not as long as no majority is known to be lost', () => {
+  it('is False unless a majority is known to be lost', () => {
     expect(required(undefined, { plan: WELL })).toMatchObject({
       status: 'False',
       reason: 'NotNeeded',
     });
   });
 
-  it('says what to do when a majority is lost and nobody recovers it', () => {
+  it('gives the remedy when a majority is lost and no recovery exists', () => {
     expect(required(undefined)).toMatchObject({
       status: 'True',
       reason: 'MajorityLost',
-      message: 'bring members back, or make a plan: kubectl atomic recover plan c -n demo',
+      message: 'restore members, or create a plan: kubectl atomic recover plan c -n demo',
     });
   });
 
@@ -100,7 +100,7 @@ describe('RecoveryRequired', () => {
   });
 
   it.each(['Completed', 'Aborted', 'RolledBack', 'Failed'] as const)(
-    'ends with a recovery that is %s, unless the majority is lost still',
+    'is cleared by a recovery that is %s, unless the majority is still lost',
     (state) => {
       expect(required(state, { plan: WELL })).toMatchObject({ reason: 'NotNeeded' });
       const after = required(state);
@@ -109,7 +109,7 @@ describe('RecoveryRequired', () => {
     },
   );
 
-  it('keeps within what the API takes, whatever a recovery tells', () => {
+  it('stays within the API length limit for any recovery message', () => {
     for (const state of Object.keys(RECOVERY_STATES) as RecoveryState[]) {
       const { message = '' } = required(state, { message: 'x'.repeat(4_096) }) ?? {};
       expect(message.length).toBeLessThanOrEqual(4_096);

@@ -14,7 +14,7 @@ const OLD: NonNullable<Watermark> = {
   observedAt: AT,
 };
 
-/** The watermark after `seconds`, when the group was seen as told. */
+/** Returns the watermark after `seconds`, given the observed group. */
 function watermarkAfter(
   seconds: number,
   {
@@ -24,7 +24,7 @@ function watermarkAfter(
   }: {
     readonly seen: Partial<NonNullable<Observed['group']>> | undefined;
     readonly before?: NonNullable<Watermark>;
-    /** The history that is in force. */
+    /** The active lineage. */
     readonly lineage?: string;
   },
 ): Watermark {
@@ -41,28 +41,28 @@ function watermarkAfter(
 }
 
 describe('the watermark', () => {
-  it('is noted when a leader is seen for the first time, with its history', () => {
+  it('is recorded with its lineage when a leader is first observed', () => {
     const status = { clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } };
     const { watermark } = statusOf(observed(3, { status }), { requeueAfterMs: 1 });
     expect(watermark).toEqual({ ...OLD, observedAt: AT });
   });
 
   it.each([
-    ['moves on after 30 seconds', 30, 101, 101],
+    ['advances after 30 seconds', 30, 101, 101],
     ['waits for 30 seconds', 29.999, 101, 100],
-    ['stays as it is while nothing is committed', 3_600, 100, 100],
-    ['never goes back', 3_600, 99, 100],
+    ['is unchanged while nothing is committed', 3_600, 100, 100],
+    ['never decreases', 3_600, 99, 100],
   ])('%s', (_, seconds, commitIndex, expected) => {
     const watermark = watermarkAfter(seconds, { seen: { commitIndex, term: 4 } });
     expect(watermark?.commitIndex).toBe(expected);
     expect(watermark?.term).toBe(expected === 100 ? 3 : 4);
   });
 
-  it('is kept while nobody leads', () => {
+  it('is kept while there is no leader', () => {
     expect(watermarkAfter(3_600, { seen: undefined })).toEqual(OLD);
   });
 
-  it('begins anew with another history, at once, also where that is shorter', () => {
+  it('is replaced immediately in a new lineage, even by a lower index', () => {
     const lineage = 'lineage.0123';
     const seen = { lineage, commitIndex: 90, term: 9 };
     expect(watermarkAfter(1, { seen, lineage })).toEqual({
@@ -73,18 +73,18 @@ describe('the watermark', () => {
     });
   });
 
-  it('does not take from a history that is not in force and may be rolled back', () => {
+  it('ignores a lineage that may still be rolled back', () => {
     const seen = { lineage: 'lineage.0123', commitIndex: 900, term: 9 };
     expect(watermarkAfter(3_600, { seen })).toEqual(OLD);
   });
 
-  it('that an older operator noted gets its history', () => {
+  it('gets a lineage if an older operator recorded it without one', () => {
     const before = { term: 3, commitIndex: 100, observedAt: AT };
     expect(watermarkAfter(1, { seen: {}, before })?.lineage).toBe('lineage');
   });
 });
 
-describe('who belongs to the group', () => {
+describe('the recorded membership', () => {
   const members = [0, 1, 2].map((ordinal) => ({
     name: `c-${String(ordinal)}`,
     votes: true,
@@ -103,16 +103,16 @@ describe('who belongs to the group', () => {
     return { configurationIndex, voters };
   };
 
-  it('stays noted while a recovery may go back, for another plan would be made of it', () => {
+  it('is kept while a recovery can be rolled back, as the basis of another plan', () => {
     expect(after('ReadOnly')).toEqual({ configurationIndex: 7, voters: ['c-0', 'c-1', 'c-2'] });
   });
 
-  it('is what the new group says once there is no way back', () => {
+  it('follows the new group once the recovery cannot be rolled back', () => {
     expect(after('Reopened')).toEqual({ configurationIndex: 101, voters: ['c-0'] });
   });
 });
 
-describe('a majority that is lost again as soon as a recovery is reopened', () => {
+describe('a majority that is lost again right after a recovery is reopened', () => {
   const newLineage = 'lineage.0123';
   const after = (state: RecoveryState) =>
     statusOf(
@@ -128,12 +128,12 @@ describe('a majority that is lost again as soon as a recovery is reopened', () =
       { requeueAfterMs: 1 },
     );
 
-  it('leaves the new history, though no leader of it was ever seen, with indexes of its own', () => {
+  it('records the new lineage and drops the old index, although no leader was observed', () => {
     const { lineage, configurationIndex } = after('Reopened');
     expect({ lineage, configurationIndex }).toEqual({ lineage: { id: newLineage, sequence: 1 } });
   });
 
-  it('leaves the old one as long as there is a way back', () => {
+  it('keeps the old lineage while a rollback is possible', () => {
     expect(after('ReadOnly')).toMatchObject({ lineage: { id: 'lineage' }, configurationIndex: 7 });
   });
 });
