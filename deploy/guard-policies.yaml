@@ -32,7 +32,7 @@ spec:
       expression: "object.spec.?approvedPlanHash.orValue('') != (oldObject == null ? '' : oldObject.spec.?approvedPlanHash.orValue('')) || object.spec.?acceptUnfenced.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptUnfenced.orValue([])) || object.spec.?acceptMissing.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptMissing.orValue([])) || object.spec.?reopen.orValue('Manual') != (oldObject == null ? 'Manual' : oldObject.spec.?reopen.orValue('Manual')) || (object.spec.?resolution.orValue('None') != (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) && !variables.abandons)"
   validations:
     - expression: "!variables.approves || authorizer.group('atomicraft.dev').resource('atomicclusterrecoveries').namespace(request.namespace).name(object.metadata.?name.orValue('')).check('approve').allowed()"
-      message: "approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution: only who has the verb approve on atomicclusterrecoveries may say this; an administrator gives it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
+      message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -75,7 +75,7 @@ spec:
       expression: "!request.userInfo.username.startsWith('system:serviceaccount:kube-system:')"
   validations:
     - expression: "!(oldObject.?status.?state.orValue('') in ['SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'])"
-      message: "this recovery is halfway, and nobody else knows the way on or back: end it first with kubectl atomic recover reopen, rollback or abort"
+      message: "cannot delete a recovery that is in progress: finish it first with kubectl atomic recover reopen, rollback or abort"
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

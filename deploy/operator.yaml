@@ -100,9 +100,9 @@ spec:
           description: A replicated group of atomic counters.
           x-kubernetes-validations:
             - rule: "!self.metadata.name.matches('-(peer|leader|read|auth|[0-9]+)$')"
-              message: "a name that ends in -peer, -leader, -read, -auth or a number belongs to the objects of another cluster: choose another one"
+              message: "a name that ends in -peer, -leader, -read, -auth or a number can collide with the objects of another cluster: choose another name"
             - rule: "!(self.metadata.name in ['default', 'kubernetes'])"
-              message: "default and kubernetes are names of objects of Kubernetes itself: choose another one"
+              message: "default and kubernetes are names of built-in Kubernetes objects: choose another name"
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: 'the name becomes part of host names: at most 40 lower-case letters, digits and "-", beginning with a letter'
           properties:
@@ -119,14 +119,14 @@ spec:
               properties:
                 replicas:
                   default: 3
-                  description: "Voters of the group: 1 to 9, best odd. Change it with kubectl scale."
+                  description: "Number of voters: 1 to 9, preferably odd. Can be changed with kubectl scale."
                   x-kubernetes-validations:
                     - rule: self >= 1
-                      message: "replicas 0 is not a size: set spec.hibernate: true"
+                      message: "replicas must be at least 1: to stop all pods, set spec.hibernate: true"
                   type: integer
                   maximum: 9
                 version:
-                  description: "Version to run, the image's tag. Default: the operator's, chosen once."
+                  description: "Version to run (the image tag). Default: the operator's version when the cluster was created."
                   type: string
                   minLength: 1
                   maxLength: 128
@@ -138,13 +138,13 @@ spec:
                   type: object
                   properties:
                     repository:
-                      description: "Image without tag; default: the operator's own."
+                      description: "Image name without a tag. Default: the operator's own image."
                       type: string
                       minLength: 1
                       maxLength: 255
                     pullPolicy:
                       default: IfNotPresent
-                      description: When nodes pull the image.
+                      description: Image pull policy.
                       type: string
                       enum:
                         - Always
@@ -152,7 +152,7 @@ spec:
                         - Never
                     pullSecrets:
                       default: []
-                      description: Secrets of the registry.
+                      description: Image pull Secrets.
                       x-kubernetes-list-type: atomic
                       maxItems: 16
                       type: array
@@ -166,7 +166,7 @@ spec:
                             description: Name of a Secret.
                         required:
                           - name
-                  description: Where the image comes from.
+                  description: Container image of the servers.
                 storage:
                   default:
                     size: 1Gi
@@ -179,15 +179,15 @@ spec:
                   properties:
                     size:
                       default: 1Gi
-                      description: Size of each member's volume, such as 10Gi. May only grow.
+                      description: Size of each member's volume, such as 10Gi. Can only be increased.
                       x-kubernetes-validations:
                         - rule: quantity(self).compareTo(quantity(oldSelf)) >= 0
-                          message: "a volume cannot shrink: keep the size, or make a new cluster with smaller volumes"
+                          message: "a volume cannot shrink: keep the size, or create a new cluster with smaller volumes"
                       type: string
                       maxLength: 20
                       pattern: ^[1-9][0-9]{0,14}(k|M|G|T|Ki|Mi|Gi|Ti)?$
                     storageClassName:
-                      description: "Storage class; default: the cluster's own. Immutable."
+                      description: "Storage class of the volumes. Default: the default storage class. Immutable."
                       type: string
                       minLength: 1
                       maxLength: 253
@@ -196,13 +196,13 @@ spec:
                       description: Access mode of the volumes. Immutable.
                       x-kubernetes-validations:
                         - rule: self == oldSelf
-                          message: "accessMode cannot change: make a new cluster to change it"
+                          message: "accessMode is immutable: create a new cluster to change it"
                       type: string
                       enum:
                         - ReadWriteOnce
                         - ReadWriteOncePod
                     retention:
-                      description: What becomes of volumes that are not needed any more.
+                      description: Retention of volumes that are no longer needed.
                       default:
                         whenDeleted: Retain
                         quarantineTTL: 168h
@@ -210,28 +210,28 @@ spec:
                       properties:
                         whenDeleted:
                           default: Retain
-                          description: What becomes of the volumes when the AtomicCluster is deleted.
+                          description: Whether the volumes are retained or deleted when the AtomicCluster is deleted.
                           type: string
                           enum:
                             - Retain
                             - Delete
                         quarantineTTL:
                           default: 168h
-                          description: "How long the volume of a member that was scaled away is kept. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                          description: "How long the volume of a member is kept after a scale-down removed the member. A whole number with a unit: 500ms, 30s, 5m, 1h."
                           type: string
                           maxLength: 16
                           pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     onMemberDiskLoss:
                       default: Replace
-                      description: "Replace: a member that lost its disk is removed and added anew, while a quorum holds. Manual: it is only reported."
+                      description: "Replace: while a quorum exists, a member that lost its disk is removed and added as a new member. Manual: the loss is only reported."
                       type: string
                       enum:
                         - Replace
                         - Manual
-                  description: The volumes of the members.
+                  description: Persistent volumes of the members.
                   x-kubernetes-validations:
                     - rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
-                      message: "storageClassName cannot change: make a new cluster to change it"
+                      message: "storageClassName is immutable: create a new cluster to change it"
                 raft:
                   default:
                     electionTimeout: 1s
@@ -242,43 +242,43 @@ spec:
                   properties:
                     electionTimeout:
                       default: 1s
-                      description: "A member without a leader for this long, up to half as much more, campaigns. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                      description: "A member starts an election after a random time between 1 and 1.5 times this value without contact with a leader. A whole number with a unit: 500ms, 30s, 5m, 1h."
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     snapshotInterval:
                       default: 30s
-                      description: "Time between snapshots, if anything changed; 0s: none. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                      description: "Time between snapshots, if the state has changed; 0s disables them. A whole number with a unit: 500ms, 30s, 5m, 1h."
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     leaderLease:
                       default: false
-                      description: Allow reads under the leader lease; unsafe if nodes are suspended.
+                      description: Allow lease-based reads; unsafe if nodes can be suspended.
                       type: boolean
                     mapEntriesMax:
                       default: 16777216
-                      description: Counters the group may hold.
+                      description: Maximum number of counters.
                       type: integer
                       minimum: 1
                       maximum: 134000000
-                  description: Settings of the Raft group; a change restarts the members one by one.
+                  description: Raft settings. Changing them causes a rolling restart.
                   x-kubernetes-validations:
                     - rule: duration(self.electionTimeout) >= duration("100ms") && duration(self.electionTimeout) <= duration("1m")
-                      message: electionTimeout must lie between 100ms and 1m
+                      message: electionTimeout must be between 100ms and 1m
                     - rule: duration(self.snapshotInterval) >= duration("0s") && duration(self.snapshotInterval) <= duration("240h")
-                      message: snapshotInterval must lie between 0s and 240h
+                      message: snapshotInterval must be between 0s and 240h
                 memberLossGracePeriod:
                   default: 5m
-                  description: "How long a member must be absent, its node or volume gone, before it is replaced. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                  description: "How long a member's node or volume must be gone before the member is replaced. A whole number with a unit: 500ms, 30s, 5m, 1h."
                   type: string
                   maxLength: 16
                   pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                 updateStrategy:
-                  description: How changes reach running members.
+                  description: How changes are rolled out to running members.
                   x-kubernetes-validations:
                     - rule: duration(self.canaryDeadline) >= duration("10s") && duration(self.canaryDeadline) <= duration("24h")
-                      message: canaryDeadline must lie between 10s and 24h
+                      message: canaryDeadline must be between 10s and 24h
                   default:
                     type: LeaderLast
                     minReadySeconds: 0
@@ -287,40 +287,40 @@ spec:
                   properties:
                     type:
                       default: LeaderLast
-                      description: "LeaderLast: members restart one by one, the leader last. OnDelete: whoever deletes a pod restarts it."
+                      description: "LeaderLast: members restart one at a time, the leader last. OnDelete: a member is updated only when its pod is deleted."
                       type: string
                       enum:
                         - LeaderLast
                         - OnDelete
                     minReadySeconds:
                       default: 0
-                      description: How long a restarted member must take part before the next.
+                      description: How long a restarted member must participate before the next one restarts.
                       type: integer
                       minimum: 0
                       maximum: 3600
                     canaryDeadline:
                       default: 120s
-                      description: "How soon the first restarted member must take part; otherwise the roll is undone. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                      description: "Time within which the first restarted member must participate; otherwise the update is rolled back. A whole number with a unit: 500ms, 30s, 5m, 1h."
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                 lifecycle:
-                  description: How members stop.
+                  description: Shutdown settings of the members.
                   x-kubernetes-validations:
                     - rule: duration(self.drainTimeout) >= duration("0s") && duration(self.drainTimeout) <= duration("10m")
-                      message: drainTimeout must lie between 0s and 10m
+                      message: drainTimeout must be between 0s and 10m
                   default:
                     drainTimeout: 20s
                   type: object
                   properties:
                     drainTimeout:
                       default: 20s
-                      description: "How long a stopping server may answer what is under way. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                      description: "How long a stopping server may take to finish requests in progress. A whole number with a unit: 500ms, 30s, 5m, 1h."
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                 disruption:
-                  description: What protects the quorum against planned and unplanned losses.
+                  description: Protection of the quorum against planned and unplanned disruptions.
                   default:
                     podDisruptionBudget: Enabled
                     spread:
@@ -330,13 +330,13 @@ spec:
                   properties:
                     podDisruptionBudget:
                       default: Enabled
-                      description: Whether evictions must leave a quorum.
+                      description: Whether a PodDisruptionBudget keeps evictions from breaking the quorum.
                       type: string
                       enum:
                         - Enabled
                         - Disabled
                     spread:
-                      description: Where members run.
+                      description: Topology spread of the members.
                       default:
                         hosts: Preferred
                         zones: Preferred
@@ -374,35 +374,35 @@ spec:
                           additionalProperties:
                             type: string
                             maxLength: 4096
-                          description: "Least resources, such as cpu: 500m, memory: 256Mi."
+                          description: "Resource requests, such as cpu: 500m, memory: 256Mi."
                         limits:
                           type: object
                           additionalProperties:
                             type: string
                             maxLength: 4096
-                          description: Most resources.
+                          description: Resource limits.
                     nodeSelector:
                       type: object
                       additionalProperties:
                         type: string
                         maxLength: 4096
-                      description: Labels that a node must have.
+                      description: Node selector of the pods.
                     tolerations:
                       default: []
-                      description: Taints to tolerate, as in a pod.
+                      description: Tolerations of the pods.
                       x-kubernetes-list-type: atomic
                       maxItems: 32
                       type: array
                       items:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: As in a pod.
+                        description: A toleration, as in a pod spec.
                     affinity:
-                      description: Affinity, as in a pod.
+                      description: Affinity, as in a pod spec.
                       x-kubernetes-preserve-unknown-fields: true
                       type: object
                     priorityClassName:
-                      description: Priority class.
+                      description: Priority class of the pods.
                       type: string
                       maxLength: 253
                     labels:
@@ -410,32 +410,32 @@ spec:
                       additionalProperties:
                         type: string
                         maxLength: 4096
-                      description: More labels of the pods.
+                      description: Additional labels of the pods.
                     annotations:
                       type: object
                       additionalProperties:
                         type: string
                         maxLength: 4096
-                      description: More annotations of the pods.
-                  description: What the pods have beyond what the operator gives them.
+                      description: Additional annotations of the pods.
+                  description: Pod settings in addition to those that the operator sets.
                 tls:
-                  description: "Encryption between members and with clients; absent: none. A running group changes over without an outage."
+                  description: TLS between members and for clients; disabled if absent. A running group migrates without an outage.
                   type: object
                   properties:
                     secretName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Secret with tls.crt, tls.key and ca.crt. The certificate is for the name *.NAME-peer.NAMESPACE.svc, servers and clients.
+                      description: Name of a Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for *.NAME-peer.NAMESPACE.svc, for both server and client authentication.
                     mode:
                       default: Require
-                      description: "Require: who connects must show a certificate. Prefer: also without TLS, for as long as clients change over."
+                      description: "Require: every connection must present a certificate. Prefer: plaintext is accepted too, for use while clients migrate."
                       type: string
                       enum:
                         - Require
                         - Prefer
                     adminNames:
-                      description: Names in the certificates of administrators, who may use `atomic admin`; * stands for a part of a name.
+                      description: Certificate names of administrators, who may use `atomic admin`; * matches a part of a name.
                       maxItems: 16
                       type: array
                       items:
@@ -444,7 +444,7 @@ spec:
                         maxLength: 253
                         pattern: ^[A-Za-z0-9*._:/-]+$
                     clientNames:
-                      description: Names in the certificates of clients; without any, whoever has a certificate may count; * stands for a part of a name.
+                      description: Certificate names of clients (if unset, any valid certificate may use the counters); * matches a part of a name.
                       maxItems: 16
                       type: array
                       items:
@@ -455,7 +455,7 @@ spec:
                   required:
                     - secretName
                 service:
-                  description: How clients reach the group.
+                  description: The Service that clients connect to.
                   default:
                     type: ClusterIP
                   type: object
@@ -475,30 +475,30 @@ spec:
                         maxLength: 4096
                       description: Annotations of the client Service.
                 networkPolicy:
-                  description: Who may connect.
+                  description: NetworkPolicy of the pods.
                   default:
                     enabled: true
                   type: object
                   properties:
                     enabled:
                       default: true
-                      description: Allow only members, the operator and clients to connect.
+                      description: Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and health ports.
                       type: boolean
                 monitoring:
-                  description: How the group is watched.
+                  description: Monitoring settings.
                   default:
                     serviceMonitor: Disabled
                   type: object
                   properties:
                     serviceMonitor:
                       default: Disabled
-                      description: Make a ServiceMonitor; needs the Prometheus operator.
+                      description: Whether to create a ServiceMonitor; requires the Prometheus operator.
                       type: string
                       enum:
                         - Enabled
                         - Disabled
                 disasterRecovery:
-                  description: What happens when a majority is gone.
+                  description: Handling of the loss of a majority.
                   default:
                     mode: PlanOnly
                     quorumLossGracePeriod: 5m
@@ -506,14 +506,14 @@ spec:
                   properties:
                     mode:
                       default: PlanOnly
-                      description: "PlanOnly: a lost majority leads to an AtomicClusterRecovery with a plan, which only a person has carried out. Disabled: it is only reported."
+                      description: "PlanOnly: after the loss of a majority the operator creates an AtomicClusterRecovery, whose plan runs only if an administrator approves it. Disabled: the loss is only reported."
                       type: string
                       enum:
                         - PlanOnly
                         - Disabled
                     quorumLossGracePeriod:
                       default: 5m
-                      description: "How long a majority must be gone before its loss is reported. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                      description: "How long a majority must be unavailable before its loss is reported. A whole number with a unit: 500ms, 30s, 5m, 1h."
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
@@ -523,12 +523,12 @@ spec:
                   type: boolean
                 paused:
                   default: false
-                  description: The operator only watches.
+                  description: Stop making changes; the operator only updates the status.
                   type: boolean
-              description: What the cluster is to be.
+              description: Desired state of the cluster.
               x-kubernetes-validations:
                 - rule: has(self.tls) || !has(oldSelf.tls) || oldSelf.tls.mode == 'Prefer'
-                  message: "members that require TLS would not hear those without: set tls.mode: Prefer, wait for the condition MembersUpToDate, then remove tls"
+                  message: "members that require TLS cannot communicate with plaintext members: set tls.mode: Prefer, wait for the condition MembersUpToDate, then remove tls"
               default:
                 replicas: 3
                 image:
@@ -576,68 +576,68 @@ spec:
               type: object
               properties:
                 observedGeneration:
-                  description: Generation last acted on.
+                  description: Most recent generation that the operator has reconciled.
                   type: integer
                 clusterID:
-                  description: Kept on every disk.
+                  description: Unique ID of the cluster, stored on every disk.
                   type: string
                   maxLength: 64
                 lineage:
-                  description: Which history the members belong to.
+                  description: The lineage that the members belong to.
                   type: object
                   properties:
                     id:
                       type: string
                       maxLength: 1024
-                      description: History of the group.
+                      description: ID of the lineage.
                     sequence:
                       type: integer
-                      description: Grows by one at each reset_peers.
+                      description: Incremented by each reset_peers.
                   required:
                     - id
                     - sequence
                 replicas:
-                  description: Pods that exist.
+                  description: Number of pods.
                   type: integer
                 readyReplicas:
-                  description: Members that take part.
+                  description: Number of participating members.
                   type: integer
                 updatedReplicas:
-                  description: Pods of the current revision.
+                  description: Number of pods at the current revision.
                   type: integer
                 voters:
-                  description: Voters of the group.
+                  description: Number of voters.
                   type: integer
                 leader:
-                  description: Pod of the leader.
+                  description: Name of the leader's pod.
                   type: string
                   maxLength: 63
                 term:
                   description: The leader's term.
                   type: integer
                 quorum:
-                  description: Voters that must agree.
+                  description: Number of voters in a quorum.
                   type: integer
                 faultTolerance:
-                  description: Voters that may fail now.
+                  description: Number of additional voter failures that the group can tolerate.
                   type: integer
                 configurationIndex:
-                  description: Index of the membership.
+                  description: Log index of the current configuration.
                   type: integer
                 version:
-                  description: Version that is asked for.
+                  description: Desired version.
                   type: string
                   maxLength: 128
                 selector:
-                  description: Selects the pods.
+                  description: Label selector of the pods.
                   type: string
                   maxLength: 1024
                 endpoint:
-                  description: Where clients connect.
+                  description: Address that clients connect to.
                   type: string
                   maxLength: 320
                 watermark:
-                  description: Bounds what a disaster may lose.
+                  description: Last recorded commit position; bounds the data loss of a disaster recovery.
                   type: object
                   properties:
                     term:
@@ -645,29 +645,29 @@ spec:
                       description: Term.
                     commitIndex:
                       type: integer
-                      description: Everything up to here was committed.
+                      description: All entries up to this index were committed.
                     lineage:
-                      description: In this history; older operators did not note it.
+                      description: Lineage of the index; not recorded by older operators.
                       type: string
                       maxLength: 1024
                     observedAt:
                       type: string
-                      description: When.
+                      description: Time of the observation.
                       format: date-time
                   required:
                     - term
                     - commitIndex
                     - observedAt
                 lastGoodRevision:
-                  description: Revision that all members last ran well.
+                  description: Last revision at which all members were healthy.
                   type: string
                   maxLength: 253
                 failedTemplate:
-                  description: Hash of the template that failed; not tried again.
+                  description: Hash of the pod template whose rollout failed; it is not retried.
                   type: string
                   maxLength: 64
                 members:
-                  description: The members, by pod.
+                  description: Members, by pod name.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
@@ -679,9 +679,9 @@ spec:
                       name:
                         type: string
                         maxLength: 63
-                        description: The member's pod.
+                        description: Name of the member's pod.
                       incarnation:
-                        description: Identity of its disk.
+                        description: Unique ID of the member's disk.
                         type: string
                         maxLength: 64
                       role:
@@ -691,7 +691,7 @@ spec:
                           - Follower
                           - Learner
                           - None
-                        description: Its part in the group.
+                        description: Raft role of the member.
                       state:
                         type: string
                         enum:
@@ -702,16 +702,16 @@ spec:
                           - DiskLost
                           - DiskCorrupt
                           - Unreachable
-                        description: What the operator sees of it.
+                        description: Observed state of the member.
                       votes:
                         type: boolean
-                        description: Whether it is a voter.
+                        description: Whether the member is a voter.
                       version:
-                        description: The version it runs.
+                        description: Version that the member runs.
                         type: string
                         maxLength: 128
                       node:
-                        description: The node it runs on.
+                        description: Node that the member runs on.
                         type: string
                         maxLength: 253
                     required:
@@ -720,27 +720,27 @@ spec:
                       - state
                       - votes
                 operation:
-                  description: What is under way.
+                  description: The operation in progress.
                   type: object
                   properties:
                     type:
                       type: string
                       maxLength: 64
-                      description: What is being done.
+                      description: Type of the operation.
                     message:
                       type: string
                       maxLength: 1024
-                      description: The step, and what it waits for.
+                      description: Current step and what it is waiting for.
                     startedAt:
                       type: string
-                      description: Since when.
+                      description: Start time of the operation.
                       format: date-time
                   required:
                     - type
                     - message
                     - startedAt
                 conditions:
-                  description: Conditions by the API conventions.
+                  description: Standard Kubernetes conditions.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -752,36 +752,36 @@ spec:
                       type:
                         type: string
                         maxLength: 64
-                        description: Name of the condition.
+                        description: Type of the condition.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: Status of the condition.
                       observedGeneration:
-                        description: Generation it was judged at.
+                        description: Generation for which the condition was computed.
                         type: integer
                       lastTransitionTime:
                         type: string
-                        description: When it last changed.
+                        description: Time of the last change of status.
                         format: date-time
                       reason:
                         type: string
                         maxLength: 64
-                        description: Why, in one word.
+                        description: Machine-readable reason for the status.
                       message:
                         type: string
                         maxLength: 4096
-                        description: Why, and what to do.
+                        description: Human-readable cause and remedy.
                     required:
                       - type
                       - status
                       - lastTransitionTime
                       - reason
                       - message
-              description: What the operator sees.
+              description: Observed state of the cluster.
 
 ---
 # Source: atomic-operator/templates/crd.yaml
@@ -832,7 +832,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: "The recovery of an AtomicCluster whose majority is lost: a plan, and a word on it."
+          description: The plan, approval and progress of the recovery of an AtomicCluster that lost its majority.
           required:
             - spec
           properties:
@@ -851,13 +851,13 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 40
-                  description: The AtomicCluster of the same namespace that lost its majority. Immutable.
+                  description: Name of the AtomicCluster in the same namespace that lost its majority. Immutable.
                   x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: "clusterName cannot change: make another recovery"
+                      message: "clusterName is immutable: create another recovery"
                 survivors:
                   default: []
-                  description: "Members to go on with; default: all whose disk can be read and holds the latest history."
+                  description: "Members that form the new group. Default: all members with a readable disk in the latest lineage."
                   x-kubernetes-list-type: set
                   maxItems: 32
                   type: array
@@ -867,15 +867,15 @@ spec:
                     maxLength: 63
                 approvedPlanHash:
                   default: ""
-                  description: Carries the plan with this hash out, once. Needs the verb approve; kubectl atomic recover approve writes it.
+                  description: Approves the plan with this hash; can be set once. Requires the approve verb. Set by kubectl atomic recover approve.
                   x-kubernetes-validations:
                     - rule: oldSelf == '' || self == oldSelf
-                      message: "a recovery is approved once: make another one for another plan"
+                      message: "a recovery can be approved only once: create another recovery for a different plan"
                   type: string
                   maxLength: 64
                 acceptUnfenced:
                   default: []
-                  description: "Members that may still run somewhere and could form a majority of the old group: clients that reach them directly would see old data."
+                  description: Accepts the risk that these members still run and form a majority of the old group. Clients that connect to them directly would see stale data.
                   x-kubernetes-list-type: set
                   maxItems: 32
                   type: array
@@ -885,7 +885,7 @@ spec:
                     maxLength: 63
                 acceptMissing:
                   default: []
-                  description: "Members whose disk nobody has read and that are not known to be lost: what only they hold is given up."
+                  description: Accepts the loss of data held only by these members, whose disks were not read and are not known to be lost.
                   x-kubernetes-list-type: set
                   maxItems: 32
                   type: array
@@ -895,14 +895,14 @@ spec:
                     maxLength: 63
                 reopen:
                   default: Manual
-                  description: "Manual: after the reset the group serves reads until resolution says Reopen. Automatic: writes at once."
+                  description: "Manual: after the reset the group is read-only until resolution is set to Reopen. Automatic: it accepts writes immediately."
                   type: string
                   enum:
                     - Manual
                     - Automatic
                 resolution:
                   default: None
-                  description: "Reopen: take writes again. RollBack: go back to the old history, while only reads are served. Abort: give the recovery up before anything was reset."
+                  description: "Reopen: accept writes again. RollBack: return to the old lineage; possible while the group is read-only. Abort: cancel the recovery before any reset."
                   type: string
                   enum:
                     - None
@@ -911,18 +911,18 @@ spec:
                     - Abort
               required:
                 - clusterName
-              description: What a person decides.
+              description: The administrator's decisions about the recovery.
               x-kubernetes-validations:
                 - rule: oldSelf.approvedPlanHash == '' || (self.survivors == oldSelf.survivors && self.acceptUnfenced == oldSelf.acceptUnfenced && self.acceptMissing == oldSelf.acceptMissing)
-                  message: "the plan is approved: survivors and accepted risks cannot change any more; make another recovery"
+                  message: "survivors and accepted risks cannot change after approval: create another recovery"
             status:
               type: object
               properties:
                 observedGeneration:
-                  description: Generation last acted on.
+                  description: Most recent generation that the operator has reconciled.
                   type: integer
                 state:
-                  description: How far the recovery is.
+                  description: Current state of the recovery.
                   type: string
                   enum:
                     - Detected
@@ -943,15 +943,15 @@ spec:
                     - RolledBack
                     - Failed
                 message:
-                  description: What it waits for.
+                  description: Details of the state, such as what the recovery is waiting for.
                   type: string
                   maxLength: 4096
                 since:
-                  description: When it came here.
+                  description: Time at which the current state was entered.
                   format: date-time
                   type: string
                 replicas:
-                  description: The members, as the inventory found them.
+                  description: Inventory of the members and their disks.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
@@ -964,7 +964,7 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 63
-                        description: The member's pod.
+                        description: Name of the member's pod.
                       state:
                         type: string
                         enum:
@@ -975,25 +975,25 @@ spec:
                           - Starting
                           - Silent
                           - Lost
-                        description: "Read: its disk was read whole. Starting: wait for it. Silent: it may run somewhere. Lost: its disk is gone."
+                        description: "Read: its disk was read completely. Starting: wait for it. Silent: it does not respond but may be running. Lost: its disk is gone."
                       reason:
                         default: ""
-                        description: Why it was not read.
+                        description: Why the disk was not read.
                         type: string
                         maxLength: 512
                       fenced:
                         type: boolean
-                        description: It certainly serves nobody any more.
+                        description: Whether the member is known to be unable to serve clients.
                       incarnation:
-                        description: Identity of its disk.
+                        description: Unique ID of the member's disk.
                         type: string
                         maxLength: 64
                       lineage:
-                        description: History that it holds.
+                        description: Lineage stored on the disk.
                         type: string
                         maxLength: 1024
                       term:
-                        description: Term that it has seen.
+                        description: Latest term stored on the disk.
                         type: integer
                       lastLog:
                         type: object
@@ -1007,9 +1007,9 @@ spec:
                         required:
                           - term
                           - index
-                        description: Where its log ends.
+                        description: Last entry of the member's log.
                       commitIndex:
-                        description: What it knows to be committed.
+                        description: Highest index that the member knows to be committed.
                         type: integer
                     required:
                       - name
@@ -1021,26 +1021,26 @@ spec:
                     hash:
                       type: string
                       maxLength: 64
-                      description: Names the facts and the decision.
+                      description: Hash of the plan and of the observations it is based on.
                     expiresAt:
                       type: string
-                      description: Not approved after that.
+                      description: Time after which the plan cannot be approved.
                       format: date-time
                     clusterID:
                       type: string
                       maxLength: 64
-                      description: Of the cluster.
+                      description: ID of the cluster.
                     lineage:
                       type: string
                       maxLength: 1024
-                      description: The history that was lost.
+                      description: The lineage that lost its majority.
                     newLineage:
                       type: string
                       maxLength: 1024
-                      description: The history that begins.
+                      description: The lineage that the recovery starts.
                     term:
                       type: integer
-                      description: The first term of the new history.
+                      description: First term of the new lineage.
                     survivors:
                       maxItems: 32
                       type: array
@@ -1048,14 +1048,14 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 63
-                        description: A member that goes on.
-                      description: The voters of the new group.
+                        description: Name of a surviving member.
+                      description: Voters of the new group.
                       x-kubernetes-list-type: set
                     leader:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: The survivor whose log is the longest.
+                      description: The survivor with the longest log.
                     lastLog:
                       type: object
                       properties:
@@ -1068,14 +1068,14 @@ spec:
                       required:
                         - term
                         - index
-                      description: "The end of its log: everything up to here is kept, also what was unanswered."
+                      description: Last entry of the leader's log. All entries up to it are kept, including unacknowledged ones.
                     uncommitted:
                       type: integer
-                      description: Entries that nobody is known to have been told of; they are kept.
+                      description: Number of entries that are not known to be committed; they are kept.
                     loss:
                       type: string
                       maxLength: 1024
-                      description: What may be lost, and why not more.
+                      description: Explains which writes may be lost and what bounds the loss.
                     kept:
                       type: object
                       properties:
@@ -1085,20 +1085,20 @@ spec:
                             - Everything
                             - UpTo
                             - Unknown
-                          description: Everything that was acknowledged; all of it up to an index; or nobody can say how much.
+                          description: "Everything: all acknowledged writes are kept. UpTo: all up to an index are kept. Unknown: no guarantee can be given."
                         index:
-                          description: All that was acknowledged up to here is kept.
+                          description: All acknowledged writes up to this index are kept.
                           type: integer
                         seenAt:
-                          description: All that was acknowledged before this moment, by the operator's clock, is kept.
+                          description: All writes acknowledged before this time, by the operator's clock, are kept.
                           format: date-time
                           type: string
                       required:
                         - what
-                      description: What is certainly kept of what clients were told of.
+                      description: The acknowledged writes that are guaranteed to be kept.
                     needsAcceptMissing:
                       default: []
-                      description: Members that must be named in acceptMissing.
+                      description: Members that must be listed in acceptMissing.
                       x-kubernetes-list-type: set
                       maxItems: 32
                       type: array
@@ -1108,7 +1108,7 @@ spec:
                         maxLength: 63
                     needsAcceptUnfenced:
                       default: []
-                      description: Members that must be named in acceptUnfenced.
+                      description: Members that must be listed in acceptUnfenced.
                       x-kubernetes-list-type: set
                       maxItems: 32
                       type: array
@@ -1118,7 +1118,7 @@ spec:
                         maxLength: 63
                     losslessAlternatives:
                       default: []
-                      description: What would bring the group back without any loss.
+                      description: Ways to restore the group without losing data.
                       x-kubernetes-list-type: atomic
                       maxItems: 16
                       type: array
@@ -1138,9 +1138,9 @@ spec:
                     - uncommitted
                     - loss
                     - kept
-                  description: What will be done once it is approved.
+                  description: The plan that the operator executes after approval.
                 conditions:
-                  description: Conditions by the API conventions.
+                  description: Standard Kubernetes conditions.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -1152,36 +1152,36 @@ spec:
                       type:
                         type: string
                         maxLength: 64
-                        description: Name of the condition.
+                        description: Type of the condition.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: Status of the condition.
                       observedGeneration:
-                        description: Generation it was judged at.
+                        description: Generation for which the condition was computed.
                         type: integer
                       lastTransitionTime:
                         type: string
-                        description: When it last changed.
+                        description: Time of the last change of status.
                         format: date-time
                       reason:
                         type: string
                         maxLength: 64
-                        description: Why, in one word.
+                        description: Machine-readable reason for the status.
                       message:
                         type: string
                         maxLength: 4096
-                        description: Why, and what to do.
+                        description: Human-readable cause and remedy.
                     required:
                       - type
                       - status
                       - lastTransitionTime
                       - reason
                       - message
-              description: What the operator found, plans and does.
+              description: Inventory, plan and progress of the recovery.
 
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
@@ -1555,7 +1555,7 @@ spec:
       expression: "object.spec.?approvedPlanHash.orValue('') != (oldObject == null ? '' : oldObject.spec.?approvedPlanHash.orValue('')) || object.spec.?acceptUnfenced.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptUnfenced.orValue([])) || object.spec.?acceptMissing.orValue([]) != (oldObject == null ? [] : oldObject.spec.?acceptMissing.orValue([])) || object.spec.?reopen.orValue('Manual') != (oldObject == null ? 'Manual' : oldObject.spec.?reopen.orValue('Manual')) || (object.spec.?resolution.orValue('None') != (oldObject == null ? 'None' : oldObject.spec.?resolution.orValue('None')) && !variables.abandons)"
   validations:
     - expression: "!variables.approves || authorizer.group('atomicraft.dev').resource('atomicclusterrecoveries').namespace(request.namespace).name(object.metadata.?name.orValue('')).check('approve').allowed()"
-      message: "approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution: only who has the verb approve on atomicclusterrecoveries may say this; an administrator gives it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
+      message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
       reason: Forbidden
 
 ---
@@ -1589,7 +1589,7 @@ spec:
       expression: "!request.userInfo.username.startsWith('system:serviceaccount:kube-system:')"
   validations:
     - expression: "!(oldObject.?status.?state.orValue('') in ['SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'])"
-      message: "this recovery is halfway, and nobody else knows the way on or back: end it first with kubectl atomic recover reopen, rollback or abort"
+      message: "cannot delete a recovery that is in progress: finish it first with kubectl atomic recover reopen, rollback or abort"
       reason: Forbidden
 
 ---

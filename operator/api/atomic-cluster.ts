@@ -406,8 +406,13 @@ const memberSchema = z.object({
     .meta({ description: 'Raft role of the member.' }),
   state: z
     .enum([
-      ...(['Participating', 'Lagging', 'Joining', 'Removed'] as const),
-      ...(['DiskLost', 'DiskCorrupt', 'Unreachable'] as const),
+      'Participating',
+      'Lagging',
+      'Joining',
+      'Removed',
+      'DiskLost',
+      'DiskCorrupt',
+      'Unreachable',
     ])
     .meta({ description: 'Observed state of the member.' }),
   votes: z.boolean().meta({ description: 'Whether the member is a voter.' }),

@@ -9,7 +9,11 @@ const KEPT_IN = new Set<RecoveryState>(['Reopened', 'Rejoining', 'Completed']);
  * Recovery states in which clients are routed to the new lineage, even if no member serves it yet.
  */
 const LED_TO_NEW_IN = new Set<RecoveryState>([
-  ...(['Fencing', 'SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'] as const),
+  'Fencing',
+  'SafetyCopy',
+  'Resetting',
+  'Verifying',
+  'ReadOnly',
   ...KEPT_IN,
 ]);
 

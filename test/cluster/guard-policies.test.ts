@@ -26,7 +26,7 @@ import { OTHER_NAMESPACE, GuardedApiServer, NAMESPACE } from './support/guarded-
 
 const MINUTES = 60_000;
 const GUARD = 'atomicraft-recovery-approvals';
-const APPROVAL_DENIED = 'only who has the verb approve on atomicclusterrecoveries may say this';
+const APPROVAL_DENIED = 'requires the verb approve on atomicclusterrecoveries';
 const SCALING_DENIED = 'the operator sets the number of pods: scale the AtomicCluster instead';
 
 type Recovery = KubernetesObject & { readonly spec: Partial<RecoverySpec> };

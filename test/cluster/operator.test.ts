@@ -106,7 +106,7 @@ describe('validation', () => {
   });
 
   it.each([
-    ['no members', { replicas: 0 }, 'replicas 0 is not a size: set spec.hibernate: true'],
+    ['no members', { replicas: 0 }, 'to stop all pods, set spec.hibernate: true'],
     ['too many members', { replicas: 11 }, 'spec.replicas'],
     ['an unknown field', { replicaCount: 3 }, 'unknown field "spec.replicaCount"'],
     ['an invalid duration', { raft: { electionTimeout: '1 second' } }, 'spec.raft.electionTimeout'],
@@ -134,8 +134,8 @@ describe('validation', () => {
 
   it.each([
     ['is too long for host names', 'c'.repeat(41), 'at most 40'],
-    ['belongs to a built-in Service', 'kubernetes', 'names of objects of Kubernetes itself'],
-    ['belongs to a built-in ServiceAccount', 'default', 'names of objects of Kubernetes itself'],
+    ['belongs to a built-in Service', 'kubernetes', 'names of built-in Kubernetes objects'],
+    ['belongs to a built-in ServiceAccount', 'default', 'names of built-in Kubernetes objects'],
   ])('rejects a name that %s', async (_what, name, expected) => {
     const object = { ...bad({}), metadata: { name, namespace: NAMESPACE } };
     expect(await kubectlError(object, 'apply', '--dry-run=server', '-f', '-')).toContain(expected);
@@ -143,8 +143,16 @@ describe('validation', () => {
 
   it.each([
     ['a smaller volume', { storage: { size: '1Mi' } }, 'a volume cannot shrink'],
-    ['another storage class', { storage: { storageClassName: 'x' } }, 'storageClassName cannot'],
-    ['another access mode', { storage: { accessMode: 'ReadWriteOncePod' } }, 'accessMode cannot'],
+    [
+      'another storage class',
+      { storage: { storageClassName: 'x' } },
+      'storageClassName is immutable',
+    ],
+    [
+      'another access mode',
+      { storage: { accessMode: 'ReadWriteOncePod' } },
+      'accessMode is immutable',
+    ],
   ])('rejects %s for an existing cluster', async (_name, fields, expected) => {
     const patch = JSON.stringify({ spec: fields });
     const args = ['patch', 'ac', 'counters', '-n', NAMESPACE, '--type=merge', '-p', patch];

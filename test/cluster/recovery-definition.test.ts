@@ -11,8 +11,8 @@ import { BareApiServer } from './support/bare-api-server.ts';
 
 const MINUTES = 60_000;
 const NAMESPACE = 'default';
-const ALREADY_APPROVED = 'a recovery is approved once';
-const IMMUTABLE = 'survivors and accepted risks cannot change any more';
+const ALREADY_APPROVED = 'a recovery can be approved only once';
+const IMMUTABLE = 'survivors and accepted risks cannot change after approval';
 
 type Recovery = KubernetesObject & {
   readonly spec?: Partial<RecoverySpec>;
@@ -89,7 +89,7 @@ describe('a recovery', () => {
   it('has an immutable cluster name', async () => {
     const recovery = await withSpec({});
     await expect(change(recovery, { clusterName: 'numbers' })).rejects.toThrow(
-      'clusterName cannot change: make another recovery',
+      'clusterName is immutable: create another recovery',
     );
     await expect(change(recovery, { clusterName: null })).rejects.toThrow('clusterName');
   });

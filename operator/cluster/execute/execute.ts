@@ -116,12 +116,20 @@ async function carryOut(action: Action, seen: Observation, tools: ConfirmedTools
 }
 
 const SERVER_ACTIONS = [
-  ...(['bootstrap', 'claimFence', 'joinFresh', 'changePeers', 'transferLeader'] as const),
-];
+  'bootstrap',
+  'claimFence',
+  'joinFresh',
+  'changePeers',
+  'transferLeader',
+] as const;
 const POD_OR_CLAIM_ACTIONS = [
-  ...(['evictPod', 'deletePod', 'quarantineClaim', 'releaseClaim', 'deleteClaim'] as const),
-  'growClaim' as const,
-];
+  'evictPod',
+  'deletePod',
+  'quarantineClaim',
+  'releaseClaim',
+  'deleteClaim',
+  'growClaim',
+] as const;
 
 type ServerAction = ActionOf<(typeof SERVER_ACTIONS)[number]>;
 type PodOrClaimAction = ActionOf<(typeof POD_OR_CLAIM_ACTIONS)[number]>;

@@ -5,7 +5,12 @@ import { LOOK_SOON_MS } from './waiting.ts';
 
 /** States from approval until writes resume, in which only the recovery may change the group. */
 const ACTS_ALONE_IN = new Set<RecoveryState>([
-  ...(['Approved', 'Fencing', 'SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'] as const),
+  'Approved',
+  'Fencing',
+  'SafetyCopy',
+  'Resetting',
+  'Verifying',
+  'ReadOnly',
   'Reopened',
 ]);
 

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
+import type { PodObject } from '../../../../../operator/observation/kubernetes-objects.ts';
 import type { ConnectReplica } from '../../../../../operator/observation/replicas.ts';
 import { EVENTS, type EventObject } from '../../../../../operator/controller/event-recorder.ts';
 import type { SecretObject } from '../../../../../operator/resources/secret-content.ts';
@@ -77,7 +78,8 @@ function events(): readonly (string | undefined)[] {
 function breakPod(ordinal: number): void {
   const key = { namespace: 'demo', name: `c0-${String(ordinal)}` };
   const live = kubernetes.api.peek(PODS, key) ?? { metadata: key };
-  kubernetes.api.put(PODS, { ...live, ...{ status: { phase: 'Pending' } } });
+  const pending: PodObject = { ...live, status: { phase: 'Pending' } };
+  kubernetes.api.put(PODS, pending);
 }
 
 describe('the secret of a cluster', () => {

@@ -88,7 +88,8 @@ describe('the recorded membership', () => {
   const members = [0, 1, 2].map((ordinal) => ({
     name: `c-${String(ordinal)}`,
     votes: true,
-    ...({ role: 'Follower', state: 'Unreachable' } as const),
+    role: 'Follower' as const,
+    state: 'Unreachable' as const,
   }));
   const lineage = { id: 'lineage', sequence: 0 };
   const after = (state: RecoveryState) => {

@@ -80,7 +80,7 @@ describe('explain', () => {
     await run.clock.advance(10 * SECOND_MS);
     const lines = await explained();
     expect(under('Blocked by:', lines)).toEqual([
-      '  Hibernated (Hibernated), for 10s: the pods are off',
+      '  Hibernated (Hibernated), for 10s: the pods are stopped',
     ]);
     expect(under('Suggested actions:', lines)).toEqual([
       '  start the pods: kubectl atomic wake c0 -n demo',

@@ -32,7 +32,7 @@ describe('plan', () => {
   it('shows a rolling update, including the leadership transfer', async () => {
     expect((await planned('--version', '2.0.0')).slice(2)).toEqual([
       'STEP  OPERATION  ACTION          DESCRIPTION                                    LEADER  VOTERS  TOLERANCE',
-      '   1  Roll       ApplyTemplate   handing the new template to the StatefulSet    c0-0         3          1',
+      '   1  Roll       ApplyTemplate   applying the new template to the StatefulSet    c0-0         3          1',
       '   2  Roll       EvictPod        restarting c0-2 with the new template          c0-0         3  0, then 1',
       '   3  Roll       EvictPod        restarting c0-1 with the new template          c0-0         3  0, then 1',
       '   4  Roll       TransferLeader  leadership moves to c0-1, which is up to date  c0-1         3          1',

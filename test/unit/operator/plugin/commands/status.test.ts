@@ -67,14 +67,14 @@ describe('status of one cluster', () => {
     await run.clock.advance(20 * SECOND_MS);
     const lines = await linesOf('status', 'c0');
     expect(lines.slice(0, 6)).toEqual([
-      'demo/c0: NoLeader, no member leads with a quorum behind it',
+      'demo/c0: NoLeader, no leader is confirmed by a quorum',
       'no leader, quorum 2 of 3, version 1.0.0',
       '',
       '  POD   NODE    ROLE      STATE        APPLIED  LAG  VERSION',
       '! c0-0  node-0  Follower  Unreachable        -    -  -',
       '! c0-1  node-1  Follower  Lagging            3    -  1.0.0',
     ]);
-    expect(lines[8]).toMatch(/^Repair for 1\ds: no member leads with a quorum behind it$/);
+    expect(lines[8]).toMatch(/^Repair for 1\ds: no leader is confirmed by a quorum$/);
   });
 
   it('shows why a pod is not running', async () => {

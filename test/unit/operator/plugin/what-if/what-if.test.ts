@@ -63,8 +63,8 @@ describe('whatIf', () => {
       'leadership moves to c-0 (5 voters, 2/2)',
       'removing c-3, c-4 (3 voters, 1/1)',
       'stopping pods from c-3 on (3 voters, 1/1)',
-      'data-c-3 is set aside: its member was scaled away (3 voters, 1/1)',
-      'data-c-4 is set aside: its member was scaled away (3 voters, 1/1)',
+      'data-c-3 is quarantined: a scale-down removed its member (3 voters, 1/1)',
+      'data-c-4 is quarantined: a scale-down removed its member (3 voters, 1/1)',
     ]);
     const result = whatIf(start);
     expect(result.blockedBy).toBeUndefined();
@@ -78,7 +78,7 @@ describe('whatIf', () => {
     const claims = [claim(0), claim(1), claim(2), kept];
     expect(steps(scaled(3, 4, { claims }))).toEqual([
       'adding c-3 (3 voters, 1/1)',
-      'c-3 puts its old data aside (3 voters, 1/1)',
+      'c-3 is quarantining its old data (3 voters, 1/1)',
       'adding c-3 (3 voters, 1/1)',
       'adding c-3 (4 voters, 1/1)',
     ]);
@@ -87,7 +87,7 @@ describe('whatIf', () => {
   it('rolls three members, the leader last', () => {
     const start = rolled(3);
     expect(steps(start)).toEqual([
-      'handing the new template to the StatefulSet (3 voters, 1/1)',
+      'applying the new template to the StatefulSet (3 voters, 1/1)',
       'restarting c-2 with the new template (3 voters, 0/1)',
       'restarting c-1 with the new template (3 voters, 0/1)',
       'leadership moves to c-1, which is up to date (3 voters, 1/1)',
@@ -148,7 +148,7 @@ describe('whatIf', () => {
     );
     const result = whatIf(observed(3, { pods: lost, group: group([0, 1, 2]) }));
     expect(result.steps.map(text)).toEqual([
-      'waits: c-2 has lost its disk: waiting until this has held for long enough (3 voters, 1/1)',
+      'waits: c-2 has lost its disk: waiting to confirm that this persists (3 voters, 1/1)',
       'c-2 has lost its disk: removing c-2 from the group (2 voters, 0/0)',
       'adding c-2 (3 voters, 0/1)',
     ]);
@@ -169,7 +169,7 @@ describe('whatIf with a missing member', () => {
   it('blocks a rolling update before it applies the template', () => {
     const silent = [pod(0), pod(1), pod(2, { report: undefined })];
     const { blockedBy } = whatIf(rolled(3, { pods: silent, group: missing }));
-    expect(blockedBy).toBe('waiting for c-2 to take part before a new template is rolled out');
+    expect(blockedBy).toBe('waiting for c-2 to participate before rolling out a new template');
   });
 
   it('blocks a scale-down that would leave no quorum', () => {
@@ -177,16 +177,14 @@ describe('whatIf with a missing member', () => {
     const weak = group([0, down(1), down(2), 3, 4]);
     const { blockedBy } = whatIf(scaled(5, 3, { group: weak }));
     expect(blockedBy).toBe(
-      'c-0, c-1, c-2 would have no quorum without c-3, c-4: waiting for them to take part',
+      'c-0, c-1, c-2 would have no quorum without c-3, c-4: waiting for them to participate',
     );
   });
 
   it('is blocked without a leader', () => {
     const { blockedBy, steps: found } = whatIf(scaled(3, 5, { group: undefined }));
-    expect(found.map(({ message }) => message)).toEqual([
-      'no member leads with a quorum behind it',
-    ]);
-    expect(blockedBy).toContain('a majority of the members has not taken part');
+    expect(found.map(({ message }) => message)).toEqual(['no leader is confirmed by a quorum']);
+    expect(blockedBy).toContain('a majority of the members has not participated');
   });
 
   it('is blocked by a new member that cannot be scheduled', () => {
