@@ -1,0 +1,166 @@
+// Packs both packages, installs each alone into an empty project, and uses them as documented.
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { packageVersion } from '../../server/version.ts';
+import { ClusterProcess } from '../support/cluster-process.ts';
+import { requires } from '../support/requires.ts';
+import { oldestNodeVersion, Project } from './project.ts';
+import { snippetsOf } from './snippets.ts';
+
+const CLIENT_BYTES_MAX = 20_000_000;
+const FIRST_PORT = 28_400;
+const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
+const OLDEST_NODE = oldestNodeVersion('package.json');
+const SNIPPETS = ['README.md', 'client/README.md', 'ARCHITECTURE.md'].flatMap(snippetsOf);
+
+const root = new Project();
+const client = new Project();
+const oldNode = new Project();
+
+beforeAll(async () => {
+  await root.installPacked('.');
+  await client.installPacked('client');
+  if (process.platform === 'linux') await oldNode.installNode(OLDEST_NODE);
+});
+
+afterAll(() => {
+  for (const project of [root, client, oldNode]) project.remove();
+});
+
+/** Starts a new group of three servers from the installed package for the duration of `test`. */
+async function withServers(
+  node: string,
+  test: (cluster: ClusterProcess) => Promise<void>,
+): Promise<void> {
+  const cluster = new ClusterProcess({
+    size: 3,
+    firstPort: FIRST_PORT,
+    program: root.bin('atomic-server'),
+    flags: ['--reflection'],
+    env: { NODE_OPTIONS: '' },
+    hosts: { addressOf: () => '127.0.0.1', commandOn: (_, [, ...args]) => [node, ...args] },
+  });
+  try {
+    await cluster.start();
+    await cluster.leader();
+    await test(cluster);
+  } finally {
+    await cluster.stop();
+  }
+}
+
+describe('the installed packages', () => {
+  it('add their programs, but no `node` that would replace the Node of npm scripts', () => {
+    expect(root.bins()).toEqual(expect.arrayContaining(PROGRAMS));
+    expect([...root.bins(), ...client.bins()]).not.toContain('node');
+  });
+
+  it('keep the client within 20 MB', () => {
+    expect(client.installedBytes()).toBeLessThanOrEqual(CLIENT_BYTES_MAX);
+  });
+
+  it('agree on the version, the supported Node and the versions of shared dependencies', () => {
+    const read = (file: string) =>
+      JSON.parse(readFileSync(file, 'utf8')) as Record<string, unknown>;
+    const { version, engines, dependencies } = read('client/package.json');
+    expect(read('package.json')).toMatchObject({ version, engines, dependencies });
+  });
+
+  it('have client types for both import and require', async () => {
+    const code = `
+      import { connect } from 'atomicraft-client';
+      const client = connect({ servers: '127.0.0.1:1' });
+      export const value: Promise<bigint> = client.get(1n);
+      // @ts-expect-error IDs are bigints.
+      void client.get(1);`;
+    client.write('types.mts', code);
+    client.write('types.cts', code);
+    await client.compile('types.mts', 'types.cts');
+  });
+
+  it('are documented by at least one snippet in each README', () => {
+    expect(snippetsOf('README.md')).not.toEqual([]);
+    expect(snippetsOf('client/README.md')).not.toEqual([]);
+  });
+});
+
+describe.each([
+  { version: process.versions.node, node: process.execPath, test: requires() },
+  { version: OLDEST_NODE, node: oldNode.bin('node'), test: requires('linux') },
+])('on Node $version', ({ node, test }) => {
+  test('import and require of the client return the same classes', async () => {
+    client.write(
+      'both.cjs',
+      `const assert = require('node:assert');
+      const required = require('atomicraft-client');
+      import('atomicraft-client').then((imported) => {
+        for (const name of Object.keys(required)) assert.equal(imported[name], required[name], name);
+        assert.throws(() => required.connect({ servers: 'no port' }), imported.AtomicError);
+      });`,
+    );
+    expect(await client.run(node, 'both.cjs')).toEqual({ stdout: '', stderr: '' });
+  });
+
+  test('every entry point of the root package loads', async () => {
+    const { exports } = JSON.parse(readFileSync('package.json', 'utf8')) as { exports: object };
+    const imports = Object.keys(exports).map((path) => `import '${join('atomicraft', path)}';`);
+    root.write('entries.js', imports.join('\n'));
+    await root.run(node, 'entries.js');
+  });
+
+  for (const program of PROGRAMS) {
+    test(`${program} prints its version`, async () => {
+      const { stdout, stderr } = await root.run(node, root.bin(program), '--version');
+      expect({ stdout, stderr }).toEqual({
+        stdout: expect.stringContaining(packageVersion()),
+        stderr: '',
+      });
+    });
+  }
+
+  test('servers with reflection serve the atomic program and the status page', async () => {
+    await withServers(node, async (cluster) => {
+      const atomic = (...args: string[]) => root.run(node, root.bin('atomic'), ...args);
+      const flags = [`--conf=${cluster.conf}`, '--timeout_ms=30000'];
+      await atomic('exchange', '7', '4242', ...flags);
+      expect((await atomic('get', '7', ...flags)).stdout).toContain('4242');
+
+      const server = cluster.server(0);
+      const page = (await (await cluster.http(server, '/'))?.text()) ?? '';
+      const assets = page.match(/assets\/[\w.]+/g) ?? [];
+      expect(assets).toContain('assets/uplot.js');
+      for (const asset of assets) {
+        expect([asset, (await cluster.http(server, `/${asset}`))?.status]).toEqual([asset, 200]);
+      }
+
+      await cluster.kill(server, 'SIGTERM');
+      expect((await atomic('admin', 'inspect', server.dataPath)).stdout).toContain('group Atomic');
+    });
+  });
+
+  for (const { location, packageName, extension, code, expectedLines } of SNIPPETS) {
+    test(`the snippet at ${location} runs`, async () => {
+      const project = packageName === 'atomicraft' ? root : client;
+      // The documents use the ports of `npm start`, which may be running on this machine.
+      const onTestPorts = code.replaceAll(/:830(\d)\b/g, (_, n) => `:${FIRST_PORT + Number(n)}`);
+      project.write(`snippet.${extension}`, onTestPorts);
+      if (extension === 'ts') await project.compile('snippet.ts');
+      await withServers(node, async () => {
+        const file = extension === 'cjs' ? 'snippet.cjs' : 'snippet.js';
+        const { stdout } = await project.run(node, file);
+        if (expectedLines.length > 0) expect(stdout.trimEnd().split('\n')).toEqual(expectedLines);
+      });
+    });
+  }
+
+  test('the key-value example runs, and recovers its data in a second run', async () => {
+    rmSync(join(root.folder, 'data'), { recursive: true, force: true });
+    root.write('main.ts', readFileSync('examples/key-value/main.ts', 'utf8'));
+    await root.compile('--noEmit', 'main.ts');
+    for (const runs of ['runs=1', 'runs=2']) {
+      const { stdout } = await root.run(node, 'main.ts');
+      expect(stdout.match(/runs=.*/g)).toEqual([runs, runs, runs]);
+    }
+  });
+});

@@ -1,0 +1,34 @@
+import { readFileSync } from 'node:fs';
+
+const CODE_BLOCK = /^ *```(?<language>js|ts)\n(?<code>[^]*?)^ *```$/gm;
+const OUR_IMPORT = /(?:from |require\()'(?<name>atomicraft(?:-client)?)['/]/;
+const EXPECTED_LINE = /\/\/ prints: (.*)$/gm;
+
+/** A code block of a document that imports one of our packages. It must be a complete program. */
+export type Snippet = {
+  /** `document:line`. */
+  readonly location: string;
+  readonly packageName: string;
+  readonly extension: 'js' | 'cjs' | 'ts';
+  readonly code: string;
+  /** The text of the `// prints:` comments. If there are any, they are the complete output. */
+  readonly expectedLines: readonly string[];
+};
+
+/** Extracts the `js` and `ts` blocks of a Markdown file that import one of our packages. */
+export function snippetsOf(document: string): readonly Snippet[] {
+  const text = readFileSync(document, 'utf8');
+  return [...text.matchAll(CODE_BLOCK)].flatMap(({ groups, index }) => {
+    const code = groups?.['code'] ?? '';
+    const packageName = OUR_IMPORT.exec(code)?.groups?.['name'];
+    if (packageName === undefined) return [];
+    const jsExtension = code.includes('require(') ? 'cjs' : 'js';
+    return {
+      location: `${document}:${text.slice(0, index).split('\n').length}`,
+      packageName,
+      extension: groups?.['language'] === 'ts' ? 'ts' : jsExtension,
+      code,
+      expectedLines: [...code.matchAll(EXPECTED_LINE)].map(([, line = '']) => line),
+    };
+  });
+}
