@@ -1,10 +1,11 @@
 import base from './jest.config.js';
 
 /**
- * How much of what must not be wrong the tests of its behaviour reach. Those of whole servers are
- * left out: what only they reach, they reach by chance.
+ * Measures the branch coverage of the Raft core and storage. Integration tests are excluded,
+ * because the branches that they reach depend on timing.
  *
- * Istanbul's counters, since V8's leave out the branches of functions that were never called.
+ * Uses Istanbul's instrumentation, because V8's coverage omits the branches of functions that are
+ * never called.
  *
  * @type {import('jest').Config}
  */

@@ -1,4 +1,4 @@
-// Makes the kubectl plugin one executable file that needs nothing but Node: dist/kubectl-atomic.
+// Bundles the kubectl plugin into dist/kubectl-atomic, a single executable that needs only Node.
 import { chmodSync } from 'node:fs';
 import { packageVersion } from '../server/version.ts';
 import { bundle } from './bundle-programs.ts';

@@ -4,9 +4,11 @@ import { basename, dirname, join } from 'node:path';
 
 type Program = {
   readonly entry: string;
-  /** Modules of the newer kind may wait at their top; those of the older load less of Node. */
+  /**
+   * ESM allows top-level await; CommonJS starts faster because Node loads fewer internal modules.
+   */
   readonly format: Extract<Format, 'cjs' | 'esm'>;
-  /** Files that the program reads, which it then finds beside it. */
+  /** Glob of the files that the program reads at run time. They are copied next to the bundle. */
   readonly assets?: string;
 };
 
@@ -22,17 +24,17 @@ const PROGRAMS = {
 
 const NAMES = ['atomic-server', 'atomic', 'atomic-operator'] as const;
 
-/** They read files of their own packages. */
-const APART = ['grpc-health-check', '@grpc/reflection', '@grpc/proto-loader'];
+/** Packages that cannot be bundled because they read files from their own folders. */
+const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection', '@grpc/proto-loader'];
 
-/** What modules of one kind lack of the other. */
-const MISSING = {
-  // The bundler's own directive comes behind this line, where it means nothing.
+/** Code prepended to a bundle: CommonJS needs `import.meta.url`, and ESM needs `require`. */
+const BANNERS = {
+  // esbuild puts its own "use strict" after the banner, where the directive has no effect.
   cjs: '"use strict"; const urlOfBundle = require("node:url").pathToFileURL(__filename).href;',
   esm: 'import { createRequire as createRequireOfBundle } from "node:module"; const require = createRequireOfBundle(import.meta.url);',
 };
 
-/** Where the programs are once they are made. */
+/** Returns the paths of the bundled programs. */
 export function programFiles(): readonly string[] {
   return NAMES.map(fileOf);
 }
@@ -42,8 +44,8 @@ function fileOf(name: keyof typeof PROGRAMS): string {
 }
 
 /**
- * Makes a program one file, and resolves with its path. A server that starts serves nobody
- * until its modules are loaded, and a command is waited for: from files of their own it takes twice as long.
+ * Bundles a program into one file and resolves with its path. A bundle loads in half the time of
+ * separate modules, which shortens server restarts and CLI commands.
  */
 export async function bundleProgram(name: keyof typeof PROGRAMS): Promise<string> {
   const { entry, format, assets }: Program = PROGRAMS[name];
@@ -52,14 +54,14 @@ export async function bundleProgram(name: keyof typeof PROGRAMS): Promise<string
     entryPoints: [entry],
     outfile,
     format,
-    external: APART,
+    external: EXTERNAL_PACKAGES,
     ...(format === 'cjs' && { define: { 'import.meta.url': 'urlOfBundle' } }),
   });
   if (assets !== undefined) copyAssets(assets, dirname(outfile));
   return outfile;
 }
 
-/** Puts a program and all its packages, but those that are `external`, into one file. */
+/** Bundles a program and its dependencies, except those in `external`, into one file. */
 export async function bundle(
   options: BuildOptions & { readonly outfile: string; readonly format: Program['format'] },
 ): Promise<void> {
@@ -71,18 +73,18 @@ export async function bundle(
     bundle: true,
     ...options,
     outfile: temporary(outfile),
-    banner: { js: MISSING[format] },
+    banner: { js: BANNERS[format] },
   });
   renameSync(temporary(outfile), outfile);
 }
 
 function copyAssets(assets: string, folder: string): void {
   for (const asset of globSync(assets)) copy(asset, join(folder, basename(asset)));
-  // For gRPC reflection, which looks beside its folder.
+  // gRPC reflection loads these from ../proto, relative to the bundle.
   for (const file of globSync('proto/**/*.proto')) copy(file, join('dist', file));
 }
 
-/** What runs already from there must never find half a file. */
+/** Copies a file atomically, because a running program may be reading the destination. */
 function copy(from: string, to: string): void {
   cpSync(from, temporary(to));
   renameSync(temporary(to), to);

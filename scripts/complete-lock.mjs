@@ -1,7 +1,7 @@
-// Puts the packages of other platforms back into package-lock.json.
+// Restores the platform-specific packages of other platforms in package-lock.json.
 //
-// A registry mirror may lack them; `npm install` then leaves them out of the lock file, and
-// `npm ci` refuses a lock file without them. Run this after `npm install`.
+// A registry mirror may lack them. `npm install` then omits them from the lock file, and `npm ci`
+// rejects that file. Run this script after `npm install`.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './bootstrap/paths.mjs';
@@ -10,7 +10,7 @@ const FILE = join(root, 'package-lock.json');
 const SYSTEMS = ['aix', 'android', 'darwin', 'freebsd', 'linux', 'openharmony', 'win32'];
 const PROCESSORS = ['arm64', 'arm', 'ia32', 'loong64', 'ppc64', 'riscv64', 's390x', 'x64'];
 
-/** The entry of a platform package, from what its name says of system and processor. */
+/** Builds the lock file entry of a platform package, deriving the OS and CPU from its name. */
 function entry(name, version, { dev }) {
   const words = name.split('/').at(-1).split('-');
   const system = SYSTEMS.find((system) => words.includes(system));

@@ -1,4 +1,4 @@
-// Repairs what a tool can repair: lint findings, format, generated code.
+// Regenerates generated code, applies ESLint's automatic fixes and formats all files.
 import { spawnSync } from 'node:child_process';
 import { regenerate } from './generated-code.ts';
 

@@ -1,5 +1,5 @@
-// Regenerates what is made from other sources: proto/gen from the .proto files, the definition of
-// AtomicCluster and its reference from operator/api. With --check only says what is out of date.
+// Generates proto/gen from the .proto files, and the CRDs, admission policies and API reference
+// from operator/api. With --check, only reports the files that are out of date.
 import { regenerate, staleFiles } from './generated-code.ts';
 import { staleManifests, writeManifests } from './generated-manifests.ts';
 

@@ -9,7 +9,7 @@ const run = promisify(execFile);
 const PROTO_DIRECTORY = 'proto';
 const TEMPLATES = ['buf.gen.yaml', 'buf.gen.counters.yaml'];
 
-/** Replaces proto/gen by what the .proto files say now. */
+/** Regenerates proto/gen from the .proto files. */
 export async function regenerate(): Promise<void> {
   const output = join(PROTO_DIRECTORY, `.gen-${process.pid}`);
   await generateInto(output);
@@ -18,7 +18,7 @@ export async function regenerate(): Promise<void> {
   await rm(output, { recursive: true });
 }
 
-/** The files of proto/gen that differ from what the .proto files say; changes nothing. */
+/** Returns the files in proto/gen that are out of date, without changing them. */
 export async function staleFiles(): Promise<string[]> {
   const output = await mkdtemp(join(tmpdir(), 'atomicraft-gen-'));
   try {

@@ -2,12 +2,12 @@ import vm from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import { compiledModules } from './bootstrap/paths.mjs';
 
-// For the programs that tests start.
+// Speeds up the child processes that tests start.
 process.env.NODE_COMPILE_CACHE ??= compiledModules;
 
 /**
- * Jest's environment for Node with plain globals. Its own are looked up through a proxy each time, `Math` and
- * `Map` too, which made simulations take twice as long.
+ * Jest's Node environment with ordinary globals. The default environment looks up every global,
+ * including `Math` and `Map`, through a proxy, which doubles the run time of the simulations.
  */
 export default class PlainEnvironment extends TestEnvironment {
   constructor(config, context) {

@@ -2,8 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
 /**
- * Writes Jest's own results object as JSON. Jest's `--json --outputFile` does the same but
- * replaces the readable report; this one stands beside it.
+ * Writes Jest's results object to a JSON file. Unlike `--json --outputFile`, it keeps the
+ * human-readable report.
  */
 export default class JsonReporter {
   #file;

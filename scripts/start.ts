@@ -1,4 +1,4 @@
-// Runs a group of servers and a client that counts on this machine, until Ctrl-C.
+// Runs a local group of servers and a counting client until Ctrl-C.
 import { mkdirSync, rmSync } from 'node:fs';
 import { relative } from 'node:path';
 import { UsageError } from '../server/config/command-line.ts';
@@ -17,7 +17,9 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const EXIT_USAGE = 64;
 const PARENT_CHECK_MS = 1000;
 
-/** Prints a line; a terminal that is gone must not keep us from stopping the servers. */
+/**
+ * Prints a line unless stdout is closed, so that a closed terminal does not interrupt the shutdown.
+ */
 function print(line: string): void {
   if (process.stdout.writable) process.stdout.write(`${line}\n`);
 }
@@ -56,14 +58,15 @@ async function runCluster(flags: StartFlags): Promise<number> {
   const stopRequest = stopRequested(cluster);
   try {
     const started = cluster.startServers().then(() => 'serving' as const);
-    // The stop request may come first; then nobody waits for this any more.
+    // If a stop request wins the race below, a later startup failure must not be an unhandled
+    // rejection.
     started.catch(() => undefined);
     if ((await Promise.race([started, stopRequest])) !== 'serving') return 0;
     announce(servers, prepared, flags);
     const clientEnd = cluster.runClient().then((how) => `the client ${how}`);
     const end = await Promise.race([clientEnd, stopRequest]);
     if (end === 'stop') return 0;
-    print(`${end}; everything is stopped`);
+    print(`${end}; stopping the servers`);
     return 1;
   } finally {
     print('Stopping ...');
@@ -72,12 +75,13 @@ async function runCluster(flags: StartFlags): Promise<number> {
   }
 }
 
-/** Resolves at the first signal to stop; a second one kills. */
+/** Resolves on the first stop signal. A later SIGINT kills the child processes. */
 function stopRequested(cluster: LocalCluster): Promise<'stop'> {
   return new Promise((resolve) => {
     let stopping = false;
     const stop = (signal: NodeJS.Signals): void => {
-      // A closed terminal reaches us twice: from the system and from the process above us.
+      // Only SIGINT escalates: closing the terminal sends SIGHUP twice, from the kernel and from
+      // the parent process.
       if (stopping && signal === 'SIGINT') cluster.kill();
       stopping = true;
       resolve('stop');

@@ -1,4 +1,5 @@
-// Stops what `npm start` runs (seed: stop.sh). With --force by SIGKILL, as the seed does.
+// Stops the processes of `npm start`. With --force it uses SIGKILL, like stop.sh in braft's
+// example.
 import { readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
@@ -15,15 +16,15 @@ import { runningProcess } from './start/pid-file.ts';
 import { startPidFile } from './start/runtime-folder.ts';
 
 const EXIT_USAGE = 64;
-/** `npm start` itself waits for the client and the servers. */
+/** Long enough for `npm start` to stop its client and servers first. */
 const STOP_TIMEOUT_MS = 25_000;
 const section = 'Flags';
 
 const schema = z.object({
-  force: boolean(false, { section, help: 'Kill at once (SIGKILL) instead of asking to stop.' }),
+  force: boolean(false, { section, help: 'Send SIGKILL instead of stopping gracefully.' }),
   runtimeDir: text(
     { fallback: 'runtime', placeholder: 'folder' },
-    { section, help: 'Where npm start keeps its data and logs.' },
+    { section, help: 'Directory in which npm start keeps its data and logs.' },
   ),
 });
 
@@ -31,10 +32,11 @@ async function main(argv: readonly string[]): Promise<void> {
   const commandLine = readCommandLine(
     {
       name: 'npm run stop --',
-      description: 'Stops the servers and the client of npm start, and servers restarted by hand.',
+      description:
+        'Stops the servers and the client of npm start, including servers that were restarted manually.',
       version: packageVersion(),
       schema,
-      epilogue: 'Exit code 0 also when nothing runs.',
+      epilogue: 'Exits with 0 even if nothing is running.',
     },
     argv,
   );

@@ -1,5 +1,5 @@
-// Checks everything but the tests, and changes nothing. Prints one line a check, and the output of
-// those that fail.
+// Runs all static checks without changing any source file. Prints one line per check, and the
+// output of each check that fails.
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { styleText } from 'node:util';
@@ -9,7 +9,7 @@ type Result = { readonly passed: boolean; readonly output: string };
 
 const CODE = ['client', 'operator', 'proto', 'scripts', 'server', 'test'];
 
-// The slow ones first: the rest fits beside them.
+// The slowest checks come first, so that the others run in parallel with them.
 const CHECKS: readonly Check[] = [
   { name: 'lint', command: ['eslint', '.'] },
   { name: 'types', command: ['tsc', '-p', '.'] },

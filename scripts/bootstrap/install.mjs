@@ -16,13 +16,13 @@ const NPM_CI = [
   '--loglevel=error',
 ];
 
-/** Installs the locked packages when what is in node_modules is missing or of another lock file. */
+/** Runs `npm ci` if node_modules is missing or does not match package-lock.json. */
 export async function install() {
   if (isInstalled()) return;
   await withLock(async () => {
     // Another process may have installed while this one waited.
     if (isInstalled()) return;
-    console.error('Installing the packages of package-lock.json, once (about a minute) ...');
+    console.error('Installing the dependencies in package-lock.json (about a minute) ...');
     await npmCi();
     console.error('Installed.');
   });
@@ -60,7 +60,7 @@ function npmCi() {
   const npm = process.env.npm_execpath;
   const isNpm = npm !== undefined && basename(npm).startsWith('npm-cli');
   const [program, args] = isNpm ? [process.execPath, [npm, ...NPM_CI]] : ['npm', NPM_CI];
-  // npm's report belongs to the error stream: the output of `npm run -s x` stays the program's own.
+  // Send npm's output to stderr, so that stdout contains only the output of the requested program.
   const child = spawn(program, args, { cwd: root, stdio: ['ignore', 2, 2] });
   return new Promise((resolve, reject) => {
     child.once('error', (error) => {

@@ -10,7 +10,7 @@ const POLL_MS = 200;
 export async function withLock(work) {
   mkdirSync(dirname(LOCK), { recursive: true });
   let announced = false;
-  while (!tryTake()) {
+  while (!tryAcquire()) {
     const owner = readOwner();
     if (owner !== undefined && !isAlive(owner)) {
       discard(owner);
@@ -27,7 +27,7 @@ export async function withLock(work) {
   }
 }
 
-function tryTake() {
+function tryAcquire() {
   try {
     writeFileSync(LOCK, String(process.pid), { flag: 'wx' });
     return true;
@@ -37,7 +37,9 @@ function tryTake() {
   }
 }
 
-/** The holder's process id, or undefined while the file is being written or already gone. */
+/**
+ * Returns the lock holder's process ID, or undefined if the file is missing or still being written.
+ */
 function readOwner() {
   try {
     const pid = Number(readFileSync(LOCK, 'utf8'));
@@ -60,10 +62,10 @@ function isAlive(pid) {
 /** Removes the lock of a dead process. Renaming first lets only one of several waiters do it. */
 function discard(owner) {
   if (readOwner() !== owner) return;
-  const aside = `${LOCK}.${process.pid}`;
+  const stale = `${LOCK}.${process.pid}`;
   try {
-    renameSync(LOCK, aside);
-    rmSync(aside, { force: true });
+    renameSync(LOCK, stale);
+    rmSync(stale, { force: true });
   } catch (error) {
     if (error.code !== 'ENOENT') throw error;
   }

@@ -6,15 +6,16 @@ import { compiledModules, modules, root } from './paths.mjs';
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 /**
- * Runs a command with `node` as the first Node in PATH and resolves with its exit code. Signals go
- * on to the child, which decides how long its shutdown takes; we stay until it is gone.
+ * Runs a command with the selected Node first in PATH and resolves with its exit code. Forwards
+ * termination signals to the child and waits for it to exit.
  */
 export function run(command, runtime) {
   const { program, args } = command;
   const { node } = runtime;
   const path = [dirname(node), join(modules, '.bin'), process.env.PATH ?? ''].join(delimiter);
   const env = { ...process.env, PATH: path };
-  // Jest's own processes would not end in time for writing it: scripts/jest-environment.mjs.
+  // Writing the cache would delay the exit of Jest's workers. scripts/jest-environment.mjs enables
+  // it for the programs that tests start.
   if (program !== 'jest') env.NODE_COMPILE_CACHE ??= compiledModules;
   const nodeOptions = [env.NODE_OPTIONS ?? '', ...runtime.nodeOptions, ...command.nodeOptions];
   env.NODE_OPTIONS = nodeOptions.join(' ').trim();
@@ -27,7 +28,9 @@ export function run(command, runtime) {
   return new Promise((resolve, reject) => {
     child.once('error', (error) => {
       reject(
-        error.code === 'ENOENT' ? new Error(`no program "${program}" in node_modules`) : error,
+        error.code === 'ENOENT'
+          ? new Error(`cannot run "${program}": it is neither in node_modules/.bin nor on PATH`)
+          : error,
       );
     });
     child.once('exit', (code, signal) => {
@@ -39,8 +42,8 @@ export function run(command, runtime) {
 function forwardSignals(child) {
   for (const signal of FORWARDED) {
     process.on(signal, () => {
-      // A terminal delivers Ctrl-C to the whole foreground group, so the child has it already; a
-      // second one could be read as impatience.
+      // A terminal sends Ctrl-C to the whole foreground process group, so the child already has it.
+      // The child would treat a second SIGINT as a request to exit immediately.
       if (signal === 'SIGINT' && process.stdin.isTTY) return;
       child.kill(signal);
     });

@@ -1,6 +1,6 @@
 const JEST_NODE_OPTIONS = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
 
-/** What each npm script runs: a program, its fixed first arguments and what NODE_OPTIONS it needs. */
+/** The program and the leading arguments of each npm script. */
 const TARGETS = {
   start: { program: 'node', args: ['scripts/start.ts'] },
   stop: { program: 'node', args: ['scripts/stop.ts'] },
@@ -26,7 +26,9 @@ const TARGETS = {
   'atomic-server': { program: 'node', args: ['server/main.ts'] },
 };
 
-/** The command line of one target; `x` stands for any program in node_modules/.bin, or node. */
+/**
+ * Returns the command for a target. The target `x` runs `node` or any program in node_modules/.bin.
+ */
 export function commandFor(target, rest) {
   const [first, ...others] = rest;
   if (target === 'x' && first !== undefined) return command({ program: first, args: [] }, others);

@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import type { LocalServer } from './runtime-folder.ts';
 import { restartCommand } from './runtime-folder.ts';
 
-/** A program started here: how it ended, and a way to end it. */
+/** A child process of `npm start`. */
 export type Child = {
   readonly name: string;
   readonly pid: number;
-  /** Resolves when it has ended, with words that say how. */
+  /** Resolves when the process has exited, with a description such as "was killed by SIGKILL". */
   readonly ended: Promise<string>;
   readonly isRunning: () => boolean;
   signal(signal: NodeJS.Signals): void;
@@ -19,14 +19,15 @@ export type Child = {
 const SERVER_PROGRAM = 'server/main.ts';
 const CLIENT_PROGRAM = 'server/cli/main.ts';
 
-/** Starts a server; what it prints goes to its std.log, after the command that starts it again. */
+/** Starts a server. Appends the command that restarts it, and then its output, to its std.log. */
 export function startServer(server: LocalServer, options: { readonly isNewGroup: boolean }): Child {
   const log = openSync(server.log, 'a');
   writeSync(log, `# to start this server again: ${restartCommand(server)}\n`);
   const parent = `--stop_with_parent=${String(process.pid)}`;
   const args = [SERVER_PROGRAM, `--config=${server.configFile}`, parent];
   if (options.isNewGroup) args.push('--initial_state=new');
-  // A process group of its own: Ctrl-C in the terminal is for us, who stop things in order.
+  // Use a separate process group, so that Ctrl-C reaches only this script, which stops the
+  // processes in order.
   const child = spawn(process.execPath, args, {
     detached: true,
     stdio: ['ignore', log, log],
@@ -59,7 +60,7 @@ function childOf(name: string, child: ChildProcess): Child {
       resolve(`could not be started (${error.message})`);
     });
     child.once('exit', (code, signal) => {
-      resolve(signal === null ? `ended with code ${String(code)}` : `was killed by ${signal}`);
+      resolve(signal === null ? `exited with code ${String(code)}` : `was killed by ${signal}`);
     });
   });
   return {

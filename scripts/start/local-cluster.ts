@@ -6,7 +6,7 @@ import { lastLines, restartCommand, type LocalServer } from './runtime-folder.ts
 
 const POLL_MS = 50;
 const SERVING_TIMEOUT_MS = 60_000;
-/** A server gives itself ten seconds to stop. */
+/** Longer than the ten seconds that a server allows for its own shutdown. */
 const SERVER_STOP_MS = 12_000;
 const CLIENT_STOP_MS = 5000;
 const LOG_LINES_SHOWN = 8;
@@ -17,7 +17,7 @@ export type ClusterOptions = {
   readonly print: (line: string) => void;
 };
 
-/** The servers of `npm start` and the client that counts on them. */
+/** The servers and the counting client of `npm start`. */
 export class LocalCluster {
   readonly #servers: readonly LocalServer[];
   readonly #options: ClusterOptions;
@@ -30,9 +30,13 @@ export class LocalCluster {
     this.#options = options;
   }
 
-  /** @throws Error when a server does not come up: it says which and why. */
+  /**
+   * Starts the servers and waits until all are ready.
+   *
+   * @throws Error that names the server and the cause if one fails to start.
+   */
   async startServers(): Promise<void> {
-    await this.#refuseUsedPorts();
+    await this.#checkPortsAreFree();
     for (const server of this.#servers) {
       const child = startServer(server, this.#options);
       this.#children.set(server, child);
@@ -40,10 +44,10 @@ export class LocalCluster {
         this.#reportServerEnd(server, how);
       });
     }
-    await this.#servingOrEnded();
+    await this.#waitUntilReady();
   }
 
-  /** Runs the counting client; resolves with how it ended. */
+  /** Runs the counting client and resolves with a description of its exit. */
   async runClient(): Promise<string> {
     const { clientArgs, print } = this.#options;
     if (clientArgs === undefined) return new Promise(() => undefined);
@@ -51,21 +55,21 @@ export class LocalCluster {
     return this.#client.ended;
   }
 
-  /** Stops the client, then the servers, also those that were started again by hand. */
+  /** Stops the client and then the servers, including servers that were restarted manually. */
   async stop(): Promise<void> {
     this.#stopping = true;
     if (this.#client?.isRunning() === true) {
       this.#client.signal('SIGINT');
-      await endedWithin(this.#client, CLIENT_STOP_MS);
+      await waitOrKill(this.#client, CLIENT_STOP_MS);
     }
-    const adopted = this.#servers.flatMap(
+    const fromPidFiles = this.#servers.flatMap(
       (server) => runningProcess(server.pidFile, server.configFile) ?? [],
     );
-    const pids = new Set([...adopted, ...this.#runningChildren().map((child) => child.pid)]);
+    const pids = new Set([...fromPidFiles, ...this.#runningChildren().map((child) => child.pid)]);
     await stopProcesses([...pids], { timeoutMs: SERVER_STOP_MS, print: this.#options.print });
   }
 
-  /** Ends everything at once. */
+  /** Kills all child processes immediately. */
   kill(): void {
     for (const child of this.#runningChildren()) child.signal('SIGKILL');
     if (this.#client?.isRunning() === true) this.#client.signal('SIGKILL');
@@ -75,29 +79,30 @@ export class LocalCluster {
     return [...this.#children.values()].filter((child) => child.isRunning());
   }
 
-  async #refuseUsedPorts(): Promise<void> {
+  async #checkPortsAreFree(): Promise<void> {
     for (const server of this.#servers) {
       for (const port of [server.port, server.httpPort]) {
         if (!(await isListening(port))) continue;
         throw new Error(
-          `port ${String(port)} of 127.0.0.1 is in use: stop what uses it (npm run stop ends ` +
-            `servers of an earlier npm start), or choose another first port with --port`,
+          `port ${String(port)} of 127.0.0.1 is in use: stop the process that uses it (npm run stop stops ` +
+            `the servers of an earlier npm start), or choose another first port with --port`,
         );
       }
     }
   }
 
-  async #servingOrEnded(): Promise<void> {
+  async #waitUntilReady(): Promise<void> {
     const deadline = performance.now() + SERVING_TIMEOUT_MS;
     for (const server of this.#servers) {
       while (!(await isReady(server))) {
         if (this.#children.get(server)?.isRunning() !== true) {
-          const [reason = 'it printed nothing'] = lastLines(server, 1);
-          throw new Error(`server ${String(server.number)} did not come up: ${reason}`);
+          const [reason = 'its log is empty'] = lastLines(server, 1);
+          throw new Error(`server ${String(server.number)} failed to start: ${reason}`);
         }
         if (performance.now() > deadline) {
           throw new Error(
-            `server ${String(server.number)} does not serve after ${String(SERVING_TIMEOUT_MS / 1000)} s; see ${server.log}`,
+            `server ${String(server.number)} is not ready after ` +
+              `${String(SERVING_TIMEOUT_MS / 1000)} s; see ${server.log}`,
           );
         }
         await sleep(POLL_MS);
@@ -108,13 +113,13 @@ export class LocalCluster {
   #reportServerEnd(server: LocalServer, how: string): void {
     if (this.#stopping) return;
     const { print } = this.#options;
-    print(`server ${String(server.number)} (${server.peer}) ${how}; the end of its log:`);
+    print(`server ${String(server.number)} (${server.peer}) ${how}; last lines of its log:`);
     for (const line of lastLines(server, LOG_LINES_SHOWN)) print(`    ${line}`);
     print(`  start it again in another terminal: ${restartCommand(server)}`);
   }
 }
 
-/** Sends SIGTERM, waits, and kills what is still there. */
+/** Sends SIGTERM to the processes, and SIGKILL to those still running after the timeout. */
 export async function stopProcesses(
   pids: readonly number[],
   options: { readonly timeoutMs: number; readonly print: (line: string) => void },
@@ -123,13 +128,13 @@ export async function stopProcesses(
   const deadline = performance.now() + options.timeoutMs;
   while (pids.some(isAlive) && performance.now() < deadline) await sleep(POLL_MS);
   for (const pid of pids.filter(isAlive)) {
-    options.print(`process ${String(pid)} did not stop in time and is killed`);
+    options.print(`process ${String(pid)} did not stop in time; killing it`);
     signalIfAlive(pid, 'SIGKILL');
   }
   while (pids.some(isAlive)) await sleep(POLL_MS);
 }
 
-async function endedWithin(child: Child, timeoutMs: number): Promise<void> {
+async function waitOrKill(child: Child, timeoutMs: number): Promise<void> {
   const abort = new AbortController();
   const timeout = sleep(timeoutMs, 'late', { signal: abort.signal }).catch(() => 'cancelled');
   const first = await Promise.race([child.ended, timeout]);
@@ -144,7 +149,7 @@ function signalIfAlive(pid: number, signal: NodeJS.Signals): void {
 
 async function isListening(port: number): Promise<boolean> {
   const socket = connect(port, '127.0.0.1');
-  const answered = await new Promise<boolean>((resolve) => {
+  const connected = await new Promise<boolean>((resolve) => {
     socket.once('connect', () => {
       resolve(true);
     });
@@ -153,10 +158,10 @@ async function isListening(port: number): Promise<boolean> {
     });
   });
   socket.destroy();
-  return answered;
+  return connected;
 }
 
-/** Answers whether a server says that it is ready; one that does not answer is not. */
+/** Returns whether the server's readiness endpoint responds with success. */
 async function isReady(server: LocalServer): Promise<boolean> {
   const url = `http://127.0.0.1:${String(server.httpPort)}/readyz`;
   return fetch(url, { signal: AbortSignal.timeout(2000) }).then(

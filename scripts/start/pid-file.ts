@@ -1,7 +1,7 @@
 import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
 
-/** Whether a process can be signalled. */
+/** Returns whether a process with this ID exists. */
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
@@ -12,20 +12,21 @@ export function isAlive(pid: number): boolean {
 }
 
 /**
- * The process a pid file names, if it still runs. A number that was given to another program
- * meanwhile does not count: its command line must contain `program` (checked where /proc exists).
+ * Returns the process ID in a pid file if that process is still running. To detect a reused ID, the
+ * process's command line must contain `program` (checked only where /proc exists).
  */
 export function runningProcess(path: string, program: string): number | undefined {
   const pid = Number(readIfPresent(path)?.trim());
   if (!Number.isSafeInteger(pid) || pid <= 0 || !isAlive(pid)) return undefined;
   const commandLine = readIfPresent(`/proc/${String(pid)}/cmdline`);
   if (commandLine === undefined) return pid;
-  // Whoever started it by hand may have named a file from where they were.
+  // A process that was started manually may have been given a path relative to its working
+  // directory.
   const names = [program, relative(folderOf(pid), program)];
   return names.some((name) => name !== '' && commandLine.includes(name)) ? pid : undefined;
 }
 
-/** Where a process runs; here, when nobody says. */
+/** Returns the working directory of a process, or our own if it cannot be read. */
 function folderOf(pid: number): string {
   try {
     return readlinkSync(`/proc/${String(pid)}/cwd`);
@@ -35,9 +36,9 @@ function folderOf(pid: number): string {
 }
 
 /**
- * Takes a pid file for this process; a file left by a process that is gone is replaced.
+ * Acquires a pid file for this process, replacing a stale one.
  *
- * @returns the process that holds it, or undefined when this one holds it now.
+ * @returns the ID of the process that already holds the file, or undefined on success.
  */
 export function takePidFile(path: string, program: string): number | undefined {
   const holder = runningProcess(path, program);
@@ -46,7 +47,7 @@ export function takePidFile(path: string, program: string): number | undefined {
   try {
     writeFileSync(path, `${String(process.pid)}\n`, { flag: 'wx' });
   } catch (error) {
-    // Another start was faster between the two lines above.
+    // A concurrent `npm start` created the file after it was removed above.
     if (errorCode(error) === 'EEXIST') return runningProcess(path, program) ?? 0;
     throw error;
   }

@@ -4,10 +4,10 @@ import { stringify } from 'yaml';
 import type { StartFlags } from './start-flags.ts';
 
 const HTTP_PORT_OFFSET = 100;
-/** braft's default of 5000 ms would make a killed leader's absence last. */
+/** Shorter than braft's default of 5000 ms, so that failover is quick in the demo. */
 const ELECTION_TIMEOUT_MS = 1000;
 
-/** One server of `npm start`: where it lives and how it is reached. */
+/** The files and addresses of one server of `npm start`. */
 export type LocalServer = {
   readonly number: number;
   readonly folder: string;
@@ -20,12 +20,12 @@ export type LocalServer = {
   readonly peer: string;
 };
 
-/** The pid file of `npm start` itself. */
+/** Returns the path of the pid file of `npm start` itself. */
 export function startPidFile(runtimeDir: string): string {
   return join(runtimeDir, 'start.pid');
 }
 
-/** The servers that `npm start` runs with these flags. */
+/** Returns the servers that `npm start` runs with these flags. */
 export function plannedServers(flags: StartFlags): readonly LocalServer[] {
   return Array.from({ length: flags.serverNum }, (_, number) => {
     const folder = resolve(flags.runtimeDir, String(number));
@@ -45,9 +45,9 @@ export function plannedServers(flags: StartFlags): readonly LocalServer[] {
 }
 
 /**
- * Makes the folders and writes each server's config file.
+ * Creates the folders and writes each server's config file.
  *
- * A group may only be founded by servers that are all new: one that lost its data and founded the
+ * The group is new only if no server has data. A server that lost its data and bootstrapped the
  * group again would forget its votes.
  */
 export function prepareFolders(
@@ -67,13 +67,13 @@ export function prepareFolders(
   return { isNewGroup, empty };
 }
 
-/** The last lines of a server's log. */
+/** Returns the last lines of a server's log. */
 export function lastLines(server: LocalServer, count: number): readonly string[] {
   if (!existsSync(server.log)) return [];
   return readFileSync(server.log, 'utf8').trimEnd().split('\n').slice(-count);
 }
 
-/** The command that starts this server alone again, from the project's folder. */
+/** Returns the shell command, run from the project root, that restarts this server. */
 export function restartCommand(server: LocalServer): string {
   const config = relative(process.cwd(), server.configFile);
   const log = relative(process.cwd(), server.log);
@@ -84,7 +84,10 @@ function isEmpty(folder: string): boolean {
   return !existsSync(folder) || readdirSync(folder).length === 0;
 }
 
-/** Says nothing of initial_state: a server that is started again by hand must not found a group. */
+/**
+ * Renders a server's config. It omits initial_state, so that a manual restart cannot bootstrap a
+ * new group.
+ */
 function configOf(server: LocalServer, flags: StartFlags, conf: string): string {
   return stringify({
     port: server.port,
