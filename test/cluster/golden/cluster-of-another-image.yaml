@@ -54,10 +54,10 @@ spec:
         - |
           atomic exchange 9007199254740991 1 --timeout-ms=60000
           atomic cas 9007199254740991 1 2 --timeout-ms=60000
-          test "$(atomic get 9007199254740991)" = 2
+          test "$(atomic get 9007199254740991 --timeout-ms=60000)" = 2
           # Refused, by its own exit code: any other failure is one.
           code=0
-          atomic cas 9007199254740991 1 3 || code=$?
+          atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5
       securityContext:
         allowPrivilegeEscalation: false
