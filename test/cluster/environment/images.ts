@@ -48,6 +48,8 @@ const ATOMIC = '#!/bin/sh\nexec /usr/bin/node /app/deploy/entrypoint.mjs client 
 
 /** Builds the pause image and the product image. */
 export async function packImages(): Promise<void> {
+  // Nodes import every archive in this folder, so remove those of earlier runs.
+  rmSync(IMAGES_FOLDER, { recursive: true, force: true });
   mkdirSync(IMAGES_FOLDER, { recursive: true });
   // The pause container only has to keep the namespaces of its pod open.
   const pause = { Entrypoint: [BUSYBOX, 'sleep', String(2 ** 31 - 1)], User: '65535:65535' };

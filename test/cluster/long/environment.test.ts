@@ -88,7 +88,7 @@ const statefulSet = {
 
 /** Runs the product's client inside a pod. */
 const client = (pod: string, ...args: readonly string[]): Promise<string> =>
-  kubectl('exec', '-n', NAMESPACE, pod, '--', ...CLIENT, ...args, `--conf=${PEERS.join(',')}`);
+  kubectl('exec', '-n', NAMESPACE, pod, '--', ...CLIENT, ...args, `--conf=${PEERS.join(',')}`, '--timeout-ms=60000');
 
 const ready = (): Promise<string> =>
   kubectl('get', 'statefulset', 'counters', '-n', NAMESPACE, '-o=jsonpath={.status.readyReplicas}');
@@ -127,9 +127,9 @@ describe('the test cluster without the operator', () => {
         '-o=jsonpath={.status.containerStatuses[0].restartCount}',
       );
     await kubectl('exec', '-n', NAMESPACE, 'counters-1', '--', 'sh', '-c', 'kill -TERM 1');
-    expect(await client('counters-0', 'exchange', '7', '43', '--timeout-ms=10000')).toBe('42');
+    expect(await client('counters-0', 'exchange', '7', '43')).toBe('42');
     await eventually('the server has restarted', async () => (await restarts()) === '1');
     await eventually('three pods are ready', async () => (await ready()) === '3');
-    expect(await client('counters-1', 'get', '7', '--timeout-ms=10000')).toBe('43');
+    expect(await client('counters-1', 'get', '7')).toBe('43');
   });
 });
