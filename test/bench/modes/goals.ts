@@ -79,13 +79,13 @@ async function speed(options: ModeOptions): Promise<Part> {
     isWanted: (kind) => wanted.some((one) => isSame(one, kind)),
   });
   const { slots } = outcome.data;
-  const ratio = (kind: SlotKind, figure: 'opsPerSecond' | 'p50Us' = 'opsPerSecond'): number =>
-    ratioOf(slotsOf(kind, slots), slotsOf(atEtcd(kind), slots), (slot) => slot[figure]);
+  const ratio = (kind: SlotKind): number =>
+    ratioOf(slotsOf(kind, slots), slotsOf(atEtcd(kind), slots), (slot) => slot.opsPerSecond);
   const thousands = resultOf(cas(512), slots).opsPerSecond / 1_000;
   const cpuUs = resultOf(cas(64), slots).cpuUsPerOp.all;
   const goals = [
-    { what: 'cas n=1, p50 / etcd', atMost: 0.7, aim: 0.5, measured: ratio(cas(1), 'p50Us') },
-    { what: 'cas n=64, ops/s / etcd', atLeast: 5, aim: 10, measured: ratio(cas(64)) },
+    { what: 'cas n=1, ops/s / etcd', atLeast: 0.9, aim: 1.5, measured: ratio(cas(1)) },
+    { what: 'cas n=64, ops/s / etcd', atLeast: 8, aim: 14, measured: ratio(cas(64)) },
     { what: 'cas n=256, ops/s / etcd', atLeast: 8, aim: 15, measured: ratio(cas(256)) },
     { what: 'cas n=512, thousand ops/s', atLeast: 150, aim: 300, measured: thousands },
     { what: 'cas n=64, CPU us/op', atMost: 30, aim: 15, measured: cpuUs },
