@@ -39,8 +39,8 @@ export async function runOperator(
 ): Promise<void> {
   const metrics = createControllerMetrics();
   const api = connect(metrics);
-  const ports = { api, clock: systemClock, connect: connectReplica, metrics, logger };
-  const { manager, reflectors, recorder } = assembleOperator(options, ports);
+  const deps = { api, clock: systemClock, connect: connectReplica, metrics, logger };
+  const { manager, reflectors, recorder } = assembleOperator(options, deps);
   const health = new HealthServer({
     live: reflectors,
     ready: [manager],
@@ -57,7 +57,7 @@ export async function runOperator(
 }
 
 /** The operator's external dependencies, which tests replace. */
-export type OperatorPorts = {
+export type OperatorDependencies = {
   readonly api: KubernetesApi;
   readonly clock: Clock;
   readonly connect: ConnectReplica;
@@ -68,13 +68,13 @@ export type OperatorPorts = {
 /** Wires up the operator's components. Nothing starts until the manager runs. */
 export function assembleOperator(
   options: OperatorOptions,
-  ports: OperatorPorts,
+  deps: OperatorDependencies,
 ): {
   readonly manager: Manager;
   readonly reflectors: readonly Reflector<KubernetesObject>[];
   readonly recorder: EventRecorder;
 } {
-  const { api, clock, metrics, logger } = ports;
+  const { api, clock, metrics, logger } = deps;
   const queue = new WorkQueue({
     clock,
     maxDelayMs: RETRY_MAX_MS,
@@ -96,21 +96,21 @@ export function assembleOperator(
     clock,
     guardedElsewhere: options.approvalsGuardedElsewhere,
   });
-  const parts = { ...ports, options, stores, queue, recorder, guard, instance };
-  const reflectors = reflectorsOf(parts);
+  const components = { ...deps, options, stores, queue, recorder, guard, instance };
+  const reflectors = reflectorsOf(components);
   const manager = new Manager({
     sources: reflectors,
     workers: [
-      controllerOf(parts),
+      controllerOf(components),
       new ClusterMetrics({ registry: metrics.registry, stores, guard }),
     ],
-    ...(options.leaderElect && { election: electionOf(parts) }),
+    ...(options.leaderElect && { election: electionOf(components) }),
     logger,
   });
   return { manager, reflectors, recorder };
 }
 
-type Parts = OperatorPorts & {
+type Components = OperatorDependencies & {
   readonly options: OperatorOptions;
   readonly stores: ClusterStores;
   readonly queue: WorkQueue;
@@ -128,8 +128,8 @@ function connect(metrics: ControllerMetrics): ApiClient {
   return new ApiClient(config, metrics.requests(server.replace(/^https?:\/\//, '')));
 }
 
-function reflectorsOf(parts: Parts): readonly Reflector<KubernetesObject>[] {
-  const { api, clock, stores, queue, options, metrics, logger } = parts;
+function reflectorsOf(components: Components): readonly Reflector<KubernetesObject>[] {
+  const { api, clock, stores, queue, options, metrics, logger } = components;
   const { namespace } = options;
   const reflect = (
     type: ResourceType,
@@ -163,7 +163,7 @@ function reflectorsOf(parts: Parts): readonly Reflector<KubernetesObject>[] {
     reflect(ATOMIC_CLUSTER, stores.clusters, {
       ...inNamespace,
       onChange: (key, change) => {
-        if (isAskedFor(change)) queue.add(key);
+        if (needsReconcile(change)) queue.add(key);
       },
     }),
     reflect(ATOMIC_CLUSTER_RECOVERY, stores.recoveries, {
@@ -171,7 +171,7 @@ function reflectorsOf(parts: Parts): readonly Reflector<KubernetesObject>[] {
       onChange: (_, change) => {
         const recovery = change.current ?? change.old;
         const key = recovery === undefined ? undefined : clusterKeyOfRecovery(recovery);
-        if (key !== undefined && isAskedFor(change)) queue.add(key);
+        if (key !== undefined && needsReconcile(change)) queue.add(key);
       },
     }),
     ...stores
@@ -184,17 +184,17 @@ function reflectorsOf(parts: Parts): readonly Reflector<KubernetesObject>[] {
 }
 
 /** Returns whether a change needs reconciling. The operator's own status updates do not. */
-function isAskedFor({ old, current }: Change<KubernetesObject>): boolean {
+function needsReconcile({ old, current }: Change<KubernetesObject>): boolean {
   if (old === undefined || current === undefined) return true;
-  const asked = ({ metadata }: KubernetesObject): string =>
+  const inputsOf = ({ metadata }: KubernetesObject): string =>
     JSON.stringify([metadata.generation, metadata.annotations, metadata.deletionTimestamp]);
-  return asked(old) !== asked(current);
+  return inputsOf(old) !== inputsOf(current);
 }
 
-function controllerOf(parts: Parts): Controller {
-  const { queue, options, clock, metrics, logger } = parts;
+function controllerOf(components: Components): Controller {
+  const { queue, options, clock, metrics, logger } = components;
   const reconciler = new ClusterReconciler({
-    ...parts,
+    ...components,
     image: options.image,
     maxConcurrentRolls: options.maxConcurrentRolls,
   });
@@ -210,7 +210,14 @@ function controllerOf(parts: Parts): Controller {
   });
 }
 
-function electionOf({ api, clock, options, metrics, logger, instance }: Parts): LeaderElection {
+function electionOf({
+  api,
+  clock,
+  options,
+  metrics,
+  logger,
+  instance,
+}: Components): LeaderElection {
   return new LeaderElection({
     api,
     clock,

@@ -9,7 +9,7 @@ import {
 import {
   approvalsGuard,
   approverRole,
-  halfwayGuard,
+  deletionsGuard,
   replicasGuards,
   type Guard,
   type GuardObject,
@@ -68,7 +68,7 @@ function chartDefinitions(definitions: readonly object[]): string {
 function plainGuards(): string {
   const guards = [
     approvalsGuard(),
-    halfwayGuard(),
+    deletionsGuard(),
     ...replicasGuards({
       prefix: 'atomicraft-system-atomic-operator',
       operator: 'system:serviceaccount:atomicraft-system:atomic-operator',
@@ -89,7 +89,7 @@ function chartGuards(): string {
     prefix: '{{ .Release.Namespace }}-{{ .Release.Name }}',
     operator: 'system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}',
   });
-  const ofRecoveries = [approvalsGuard(), halfwayGuard()];
+  const ofRecoveries = [approvalsGuard(), deletionsGuard()];
   const texts = [
     yaml([...ofRecoveries.flatMap(({ policy, binding }) => [policy, binding]), approverRole()]),
     ...limited.flatMap((guard) => [yaml([guard.policy]), limitedBinding(guard)]),

@@ -14,14 +14,14 @@ import { strictSchema, structuralSchema } from './structural-schema.ts';
 const NAME_LENGTH_MAX = 40;
 
 /** Suffixes of generated names: cluster `a` has a Service `a-peer` and a member `a-0`. */
-const TAKEN = '-(peer|leader|read|auth|[0-9]+)$';
+const GENERATED_SUFFIXES = '-(peer|leader|read|auth|[0-9]+)$';
 
 /** Names of the built-in `default` ServiceAccount and `kubernetes` Service. */
 const RESERVED = ['default', 'kubernetes'];
 
 const clusterRules = [
   {
-    rule: `!self.metadata.name.matches('${TAKEN}')`,
+    rule: `!self.metadata.name.matches('${GENERATED_SUFFIXES}')`,
     message:
       'a name that ends in -peer, -leader, -read, -auth or a number can collide with the ' +
       'objects of another cluster: choose another name',

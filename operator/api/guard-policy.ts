@@ -25,7 +25,7 @@ export type GuardObject = {
 const PART_OF = { 'app.kubernetes.io/part-of': 'atomicraft' };
 
 /** The spec fields that express an approval, each with its default value as a CEL literal. */
-const APPROVING = {
+const APPROVAL_FIELDS = {
   approvedPlanHash: "''",
   acceptUnfenced: '[]',
   acceptMissing: '[]',
@@ -40,12 +40,12 @@ const APPROVING = {
  */
 export function approvalsGuard(): Guard {
   const { group, plural } = ATOMIC_CLUSTER_RECOVERY;
-  const fields = Object.keys(APPROVING) as (keyof typeof APPROVING)[];
+  const fields = Object.keys(APPROVAL_FIELDS) as (keyof typeof APPROVAL_FIELDS)[];
   const changes = fields.map((field) => `${after(field)} != ${before(field)}`);
   return guardOf(APPROVALS_GUARD, {
     failurePolicy: 'Fail',
     matchConstraints: {
-      ...EVERYWHERE,
+      ...MATCH_DEFAULTS,
       resourceRules: [ruleOf(group, plural, ['CREATE', 'UPDATE'])],
     },
     variables: [
@@ -83,35 +83,40 @@ export function approverRole(): object {
     resources: [plural],
     verbs,
   });
-  const look = ['get', 'list', 'watch'];
+  const readVerbs = ['get', 'list', 'watch'];
   return {
     apiVersion: 'rbac.authorization.k8s.io/v1',
     kind: 'ClusterRole',
     metadata: { name: APPROVER_ROLE, labels: PART_OF },
     rules: [
-      rule(ATOMIC_CLUSTER.plural, look),
-      rule(ATOMIC_CLUSTER_RECOVERY.plural, [...look, 'update', 'patch', APPROVE_VERB]),
+      rule(ATOMIC_CLUSTER.plural, readVerbs),
+      rule(ATOMIC_CLUSTER_RECOVERY.plural, [...readVerbs, 'update', 'patch', APPROVE_VERB]),
     ],
   };
 }
 
 /** States in which disks are closed or already reset. Only the recovery can finish or undo that. */
-const HALFWAY = ['SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'] satisfies RecoveryState[];
+const IN_PROGRESS_STATES = [
+  'SafetyCopy',
+  'Resetting',
+  'Verifying',
+  'ReadOnly',
+] satisfies RecoveryState[];
 
 /** Kubernetes controllers that delete the dependents of a deleted cluster or namespace. */
-const CLEANERS = ['system:kube-controller-manager', 'system:serviceaccount:kube-system:'];
+const GARBAGE_COLLECTORS = ['system:kube-controller-manager', 'system:serviceaccount:kube-system:'];
 
 /**
  * Returns the policy that forbids deleting a recovery in progress, which would leave its cluster
  * closed or read-only.
  */
-export function halfwayGuard(): Guard {
+export function deletionsGuard(): Guard {
   const { group, plural } = ATOMIC_CLUSTER_RECOVERY;
-  const states = HALFWAY.map((state) => `'${state}'`).join(', ');
+  const states = IN_PROGRESS_STATES.map((state) => `'${state}'`).join(', ');
   return guardOf('atomicraft-recovery-deletions', {
     failurePolicy: 'Ignore',
-    matchConstraints: { ...EVERYWHERE, resourceRules: [ruleOf(group, plural, ['DELETE'])] },
-    matchConditions: CLEANERS.map((user, at) => ({
+    matchConstraints: { ...MATCH_DEFAULTS, resourceRules: [ruleOf(group, plural, ['DELETE'])] },
+    matchConditions: GARBAGE_COLLECTORS.map((user, at) => ({
       name: `is-no-cleaner-${String(at + 1)}`,
       expression: `!request.userInfo.username.startsWith('${user}')`,
     })),
@@ -154,7 +159,7 @@ export function replicasGuards({
     guardOf(`${prefix}-replicas`, {
       failurePolicy: 'Ignore',
       matchConstraints: {
-        ...EVERYWHERE,
+        ...MATCH_DEFAULTS,
         objectSelector: managed,
         resourceRules: [ruleOf('apps', 'statefulsets', ['UPDATE'])],
       },
@@ -163,7 +168,7 @@ export function replicasGuards({
     guardOf(`${prefix}-scale`, {
       failurePolicy: 'Ignore',
       matchConstraints: {
-        ...EVERYWHERE,
+        ...MATCH_DEFAULTS,
         resourceRules: [ruleOf('apps', 'statefulsets/scale', ['UPDATE'])],
       },
       // A Scale object has no labels; its selector contains the labels of the pods.
@@ -180,7 +185,7 @@ export function replicasGuards({
 }
 
 /** The API server's defaults, written out so that a stored policy can be compared with this one. */
-const EVERYWHERE = { matchPolicy: 'Equivalent', namespaceSelector: {}, objectSelector: {} };
+const MATCH_DEFAULTS = { matchPolicy: 'Equivalent', namespaceSelector: {}, objectSelector: {} };
 
 function guardOf(name: string, spec: GuardObject['spec']): Guard {
   const apiVersion = 'admissionregistration.k8s.io/v1';
@@ -207,12 +212,12 @@ function ruleOf(group: string, resource: string, operations: readonly string[]):
 }
 
 /** Returns a CEL expression for the value of a field in the request. */
-function after(field: keyof typeof APPROVING): string {
-  return `object.spec.?${field}.orValue(${APPROVING[field]})`;
+function after(field: keyof typeof APPROVAL_FIELDS): string {
+  return `object.spec.?${field}.orValue(${APPROVAL_FIELDS[field]})`;
 }
 
 /** Returns a CEL expression for the value of a field before the request. */
-function before(field: keyof typeof APPROVING): string {
-  const nothing = APPROVING[field];
-  return `(oldObject == null ? ${nothing} : oldObject.spec.?${field}.orValue(${nothing}))`;
+function before(field: keyof typeof APPROVAL_FIELDS): string {
+  const defaultValue = APPROVAL_FIELDS[field];
+  return `(oldObject == null ? ${defaultValue} : oldObject.spec.?${field}.orValue(${defaultValue}))`;
 }

@@ -6,7 +6,7 @@ type Schema = Readonly<Record<string, unknown>>;
  * Converts the input type of a zod schema to a Kubernetes structural schema, with `more` merged in.
  */
 export function structuralSchema(schema: z.ZodType, more: Schema = {}): Schema {
-  return withWholeDefaults(adapted({ ...jsonSchema(schema, 'openapi-3.0'), ...more }) as Schema);
+  return withExpandedDefaults(adapted({ ...jsonSchema(schema, 'openapi-3.0'), ...more }) as Schema);
 }
 
 /** Converts the input type of a zod schema to a plain JSON Schema that rejects unknown fields. */
@@ -32,11 +32,11 @@ function strict(value: unknown): unknown {
 function adapted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(adapted);
   if (typeof value !== 'object' || value === null) return value;
-  const entries = Object.entries(value).filter(([key, field]) => isWanted(key, field));
+  const entries = Object.entries(value).filter(([key, field]) => isSupported(key, field));
   return Object.fromEntries(entries.map(([key, field]) => [key, adapted(field)]));
 }
 
-function isWanted(key: string, field: unknown): boolean {
+function isSupported(key: string, field: unknown): boolean {
   if (key === '$schema' || key === 'propertyNames') return false;
   // Without this keyword the API server prunes unknown fields, unless
   // `x-kubernetes-preserve-unknown-fields` is set.
@@ -55,16 +55,16 @@ function isEmptyOrFalse(schema: unknown): boolean {
  * Expands the default of each object to include the defaults of its fields, because the API server
  * validates an object's default before it applies those.
  */
-function withWholeDefaults(schema: Schema): Schema {
+function withExpandedDefaults(schema: Schema): Schema {
   const properties = schema['properties'] as Readonly<Record<string, Schema>> | undefined;
   if (properties === undefined) return schema;
-  const whole = Object.fromEntries(
-    Object.entries(properties).map(([name, field]) => [name, withWholeDefaults(field)]),
+  const expanded = Object.fromEntries(
+    Object.entries(properties).map(([name, field]) => [name, withExpandedDefaults(field)]),
   );
-  const defaults = Object.entries(whole).filter(([, field]) => 'default' in field);
+  const defaults = Object.entries(expanded).filter(([, field]) => 'default' in field);
   return {
     ...schema,
-    properties: whole,
+    properties: expanded,
     ...('default' in schema && {
       default: Object.fromEntries(defaults.map(([name, field]) => [name, field['default']])),
     }),

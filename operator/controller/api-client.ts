@@ -276,7 +276,7 @@ export class ApiClient implements KubernetesApi {
       throw new ApiError(`no Kubernetes cluster is configured: ${advice}`, { code: 0 });
     }
     const options = await this.#credentials();
-    options.agent = this.#keepingAgent(options.agent);
+    options.agent = this.#keepAliveAgent(options.agent);
     const url = new URL(cluster.server.replace(/\/$/, '') + request.path);
     for (const [name, value] of Object.entries(request.query ?? {})) {
       if (value !== undefined) url.searchParams.set(name, value);
@@ -301,7 +301,7 @@ export class ApiClient implements KubernetesApi {
   }
 
   /** Returns a keep-alive agent. The kubeconfig's own agent connects per request, which is slow. */
-  #keepingAgent(given: RequestOptions['agent']): RequestOptions['agent'] {
+  #keepAliveAgent(given: RequestOptions['agent']): RequestOptions['agent'] {
     if (!(given instanceof Agent) || given.constructor !== Agent) return given;
     const known = this.#agents.get(given);
     if (known !== undefined) return known;

@@ -102,7 +102,7 @@ export class EventRecorder {
     const what = [regarding.metadata.uid ?? '', type, reason, action, note];
     const series = this.#seriesOf(JSON.stringify(what));
     series.count++;
-    if (!this.#mayTell(regarding) || this.#pending >= PENDING_MAX) {
+    if (!this.#takeToken(regarding) || this.#pending >= PENDING_MAX) {
       this.#options.metrics?.dropped();
       return;
     }
@@ -127,7 +127,7 @@ export class EventRecorder {
   }
 
   /** Takes a token from the object's bucket. Returns false if the bucket is empty. */
-  #mayTell({ metadata }: KubernetesObject): boolean {
+  #takeToken({ metadata }: KubernetesObject): boolean {
     const { clock, burst = BURST, refillMs = REFILL_MS } = this.#options;
     const now = clock.now();
     const key = metadata.uid ?? keyText(metadata);
@@ -191,7 +191,7 @@ export class EventRecorder {
         uid,
         resourceVersion,
       },
-      note: cut(note, NOTE_BYTES_MAX),
+      note: truncate(note, NOTE_BYTES_MAX),
     };
   }
 }
@@ -205,7 +205,7 @@ function nameOf({ metadata }: KubernetesObject, suffix: string): string {
 }
 
 /** Truncates text to at most `bytesMax` bytes of UTF-8, at a character boundary. */
-function cut(text: string, bytesMax: number): string {
+function truncate(text: string, bytesMax: number): string {
   const bytes = new TextEncoder().encodeInto(text, new Uint8Array(bytesMax));
   return text.slice(0, bytes.read);
 }

@@ -21,7 +21,7 @@ export type HealthServerOptions = {
   readonly logger: Logger;
 };
 
-type Answer = { readonly status: number; readonly contentType: string; readonly body: string };
+type HttpResult = { readonly status: number; readonly contentType: string; readonly body: string };
 
 /** Serves /healthz, /readyz and /metrics over HTTP. */
 export class HealthServer {
@@ -31,7 +31,7 @@ export class HealthServer {
   constructor(options: HealthServerOptions) {
     this.#options = options;
     this.#server = createServer((request, response) => {
-      void this.#answer(request, response);
+      void this.#result(request, response);
     });
     this.#server.headersTimeout = TIMEOUT_MS;
     this.#server.requestTimeout = TIMEOUT_MS;
@@ -58,9 +58,9 @@ export class HealthServer {
     await closed;
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #result(request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
-      send(request, response, await this.#answerTo(request));
+      send(request, response, await this.#route(request));
     } catch (error) {
       this.#options.logger.warn('a request for health or metrics failed', {
         error: String(error),
@@ -70,15 +70,15 @@ export class HealthServer {
     }
   }
 
-  async #answerTo({ method, url = '/' }: IncomingMessage): Promise<Answer> {
+  async #route({ method, url = '/' }: IncomingMessage): Promise<HttpResult> {
     if (method !== 'GET' && method !== 'HEAD') {
       return { status: 405, contentType: TEXT, body: 'only GET and HEAD are allowed here\n' };
     }
     switch (url.split('?')[0]) {
       case '/healthz':
-        return verdict(this.#options.live);
+        return runChecks(this.#options.live);
       case '/readyz':
-        return verdict(this.#options.ready);
+        return runChecks(this.#options.ready);
       case '/metrics':
         return { status: 200, ...(await this.#options.metrics()) };
       default:
@@ -87,20 +87,20 @@ export class HealthServer {
   }
 }
 
-function verdict(checks: readonly HealthCheck[]): Answer {
+function runChecks(checks: readonly HealthCheck[]): HttpResult {
   const problems = checks.flatMap((check) => check.problem() ?? []);
-  const isWell = problems.length === 0;
-  const body = isWell ? 'ok\n' : `${problems.join('\n')}\n`;
-  return { status: isWell ? 200 : 503, contentType: TEXT, body };
+  const isHealthy = problems.length === 0;
+  const body = isHealthy ? 'ok\n' : `${problems.join('\n')}\n`;
+  return { status: isHealthy ? 200 : 503, contentType: TEXT, body };
 }
 
-function send(request: IncomingMessage, response: ServerResponse, answer: Answer): void {
-  response.writeHead(answer.status, {
-    'content-type': answer.contentType,
-    'content-length': Buffer.byteLength(answer.body),
+function send(request: IncomingMessage, response: ServerResponse, result: HttpResult): void {
+  response.writeHead(result.status, {
+    'content-type': result.contentType,
+    'content-length': Buffer.byteLength(result.body),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
-    ...(answer.status === 405 && { allow: 'GET, HEAD' }),
+    ...(result.status === 405 && { allow: 'GET, HEAD' }),
   });
-  response.end(request.method === 'HEAD' ? undefined : answer.body);
+  response.end(request.method === 'HEAD' ? undefined : result.body);
 }

@@ -236,7 +236,7 @@ export class LeaderElection {
   /** Clears the holder, so that the next leader need not wait for the Lease to expire. */
   async #release(): Promise<void> {
     const { api, lease: key, identity } = this.#options;
-    const giveBack = async (): Promise<void> => {
+    const release = async (): Promise<void> => {
       const lease = await api.get<Lease>(LEASES, key);
       if (lease?.spec?.holderIdentity !== identity) return;
       const renewTime = microTime(this.#clock.wallTime());
@@ -245,7 +245,7 @@ export class LeaderElection {
     };
     const waiting = new AbortController();
     try {
-      await Promise.race([giveBack(), delay(this.#clock, this.#renewDeadlineMs, waiting.signal)]);
+      await Promise.race([release(), delay(this.#clock, this.#renewDeadlineMs, waiting.signal)]);
     } catch (error) {
       const fields = { ...this.#fields(), error: String(error) };
       this.#logger.warn('cannot release the Lease, it will expire', fields);

@@ -47,30 +47,30 @@ export class Manager {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { sources, logger } = this.#options;
-    const parts = new Parts(logger);
+    const supervisor = new Supervisor(logger);
     const reading = new AbortController();
-    const stop = AbortSignal.any([signal, parts.failed]);
-    const running = sources.map((source) => parts.run(source, reading.signal));
+    const stop = AbortSignal.any([signal, supervisor.failed]);
+    const running = sources.map((source) => supervisor.run(source, reading.signal));
     try {
       await settledOrAborted(Promise.all(sources.map(({ synced }) => synced)), stop);
       if (!stop.aborted) {
         this.#isSynced = true;
         logger.info('synced', { sources: sources.length });
-        await this.#lead(parts, stop);
+        await this.#lead(supervisor, stop);
       }
     } finally {
       reading.abort();
       await Promise.all(running);
     }
-    parts.failed.throwIfAborted();
+    supervisor.failed.throwIfAborted();
   }
 
-  async #lead(parts: Parts, stop: AbortSignal): Promise<void> {
+  async #lead(supervisor: Supervisor, stop: AbortSignal): Promise<void> {
     const { workers, election } = this.#options;
     const work = async (lost: AbortSignal): Promise<void> => {
       const ending = AbortSignal.any([stop, lost]);
       const run = (worker: Worker): Promise<void> =>
-        parts.run({ name: worker.name, run: () => worker.run(stop, lost) }, ending);
+        supervisor.run({ name: worker.name, run: () => worker.run(stop, lost) }, ending);
       await Promise.all(workers.map(run));
     };
     if (election === undefined) await work(new AbortController().signal);
@@ -78,10 +78,10 @@ export class Manager {
   }
 }
 
-type Part = { readonly name: string; run(signal: AbortSignal): Promise<void> };
+type Component = { readonly name: string; run(signal: AbortSignal): Promise<void> };
 
 /** Supervises long-running components. The first one to fail or exit early stops the others. */
-class Parts {
+class Supervisor {
   readonly #failed = new AbortController();
   readonly #logger: Logger;
 
@@ -95,7 +95,7 @@ class Parts {
   }
 
   /** Runs a component until it exits. Never throws. */
-  async run(part: Part, signal: AbortSignal): Promise<void> {
+  async run(part: Component, signal: AbortSignal): Promise<void> {
     try {
       await part.run(signal);
       if (!signal.aborted) throw new Error(`${part.name} exited unexpectedly`);

@@ -84,19 +84,19 @@ export class Reflector<T extends KubernetesObject> {
     this.#isRunning = true;
     this.#contactAt = this.#clock.now();
     try {
-      while (!signal.aborted) await this.#turn(signal);
+      while (!signal.aborted) await this.#listAndWatch(signal);
     } finally {
       this.#isRunning = false;
     }
   }
 
-  async #turn(signal: AbortSignal): Promise<void> {
+  async #listAndWatch(signal: AbortSignal): Promise<void> {
     try {
       this.#resourceVersion ??= await this.#list(signal);
       if (this.#resourceVersion !== undefined) await this.#watch(this.#resourceVersion, signal);
     } catch (error) {
       if (signal.aborted) return;
-      await delay(this.#clock, this.#pauseAfter(error), signal);
+      await delay(this.#clock, this.#backoffAfter(error), signal);
     }
   }
 
@@ -109,7 +109,7 @@ export class Reflector<T extends KubernetesObject> {
     if (list === undefined) return undefined;
     metrics?.listed();
     this.#contactAt = this.#clock.now();
-    for (const change of this.store.replace(list.items)) this.#tell(change);
+    for (const change of this.store.replace(list.items)) this.#notify(change);
     this.#synced.resolve(undefined);
     return list.resourceVersion;
   }
@@ -129,7 +129,7 @@ export class Reflector<T extends KubernetesObject> {
       for await (const event of api.watch(type, watch)) {
         events++;
         stall.restart();
-        this.#take(event);
+        this.#handleEvent(event);
       }
     } catch (error) {
       if (stall.signal.aborted) throw new Error('the watch stalled', { cause: error });
@@ -146,7 +146,7 @@ export class Reflector<T extends KubernetesObject> {
     this.#failures = 0;
   }
 
-  #take({ type, object }: WatchEvent): void {
+  #handleEvent({ type, object }: WatchEvent): void {
     if (type === 'ERROR') {
       const { code = 0, reason = '', message = reason } = object as StatusObject;
       throw new ApiError(`the watch ended with an error: ${message}`, { code, reason });
@@ -155,14 +155,14 @@ export class Reflector<T extends KubernetesObject> {
     this.#failures = 0;
     if (type === 'DELETED') {
       const key = keyText(object.metadata);
-      this.#tell({ key, old: this.store.delete(key), current: undefined });
+      this.#notify({ key, old: this.store.delete(key), current: undefined });
     } else if (type !== 'BOOKMARK') {
-      this.#tell(this.store.set(object as T));
+      this.#notify(this.store.set(object as T));
     }
     this.#resourceVersion = object.metadata.resourceVersion;
   }
 
-  #tell({ key, old, current }: KeyedChange<T>): void {
+  #notify({ key, old, current }: KeyedChange<T>): void {
     const { handlers = [], logger, metrics } = this.#options;
     for (const handler of handlers) {
       try {
@@ -178,7 +178,7 @@ export class Reflector<T extends KubernetesObject> {
   }
 
   /** Records a failure and returns the delay in milliseconds before the next attempt. */
-  #pauseAfter(error: unknown): number {
+  #backoffAfter(error: unknown): number {
     const { logger, random, metrics } = this.#options;
     const isGone = error instanceof ApiError && error.isGone;
     if (isGone) this.#resourceVersion = undefined;
@@ -189,8 +189,8 @@ export class Reflector<T extends KubernetesObject> {
     }
     metrics?.failed();
     const backoffMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** failures * (1 + random()));
-    const askedMs = error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0;
-    const pauseMs = Math.max(backoffMs, askedMs);
+    const retryAfterMs = error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0;
+    const pauseMs = Math.max(backoffMs, retryAfterMs);
     logger.warn('list or watch failed, retrying', this.#fields({ error: String(error), pauseMs }));
     return pauseMs;
   }

@@ -49,14 +49,14 @@ export async function writeStatus<T extends KubernetesObject & { readonly status
     readonly fieldManager: string;
   },
 ): Promise<T> {
-  const wanted = plain(status);
+  const desired = plain(status);
   const present = plain(object.status ?? {});
-  if (isDeepStrictEqual(present, wanted)) return object;
+  if (isDeepStrictEqual(present, desired)) return object;
   const { name, namespace, uid, resourceVersion } = object.metadata;
   const key = { name, ...(namespace !== undefined && { namespace }) };
   const body = {
     metadata: { uid, resourceVersion },
-    status: withNulls(present, wanted),
+    status: withNulls(present, desired),
   };
   return api.patch<T>(type, key, { body, subresource: 'status', fieldManager });
 }
@@ -64,12 +64,12 @@ export async function writeStatus<T extends KubernetesObject & { readonly status
 /**
  * Returns `desired` with null for each field that only `present` has, so a merge patch deletes it.
  */
-function withNulls(present: unknown, wanted: unknown): unknown {
-  if (!isMap(present) || !isMap(wanted)) return wanted;
-  const gone = Object.keys(present).filter((name) => !(name in wanted));
+function withNulls(present: unknown, desired: unknown): unknown {
+  if (!isMap(present) || !isMap(desired)) return desired;
+  const gone = Object.keys(present).filter((name) => !(name in desired));
   return Object.fromEntries([
     ...gone.map((name): [string, unknown] => [name, null]),
-    ...Object.entries(wanted).map(([name, value]): [string, unknown] => [
+    ...Object.entries(desired).map(([name, value]): [string, unknown] => [
       name,
       withNulls(present[name], value),
     ]),

@@ -37,7 +37,7 @@ export class WorkQueue {
   /** Keys being processed, with their start times. */
   readonly #processing = new Map<string, number>();
   /** Keys added while they were being processed. */
-  readonly #again = new Set<string>();
+  readonly #dirty = new Set<string>();
   readonly #delayed = new Map<string, Pending>();
   readonly #failures = new Map<string, number>();
   readonly #takers: ((key: string | undefined) => void)[] = [];
@@ -60,7 +60,7 @@ export class WorkQueue {
   add(key: string): void {
     if (this.#isShutDown || this.#ready.has(key)) return;
     if (this.#processing.has(key)) {
-      this.#again.add(key);
+      this.#dirty.add(key);
       return;
     }
     this.#ready.set(key, this.#clock.now());
@@ -120,7 +120,7 @@ export class WorkQueue {
     if (since === undefined) return;
     this.#processing.delete(key);
     this.#metrics?.finished(this.#secondsSince(since));
-    if (this.#again.delete(key)) this.add(key);
+    if (this.#dirty.delete(key)) this.add(key);
     this.#resolveIfDrained();
   }
 
@@ -130,7 +130,7 @@ export class WorkQueue {
     for (const { cancel } of this.#delayed.values()) cancel();
     this.#delayed.clear();
     this.#ready.clear();
-    this.#again.clear();
+    this.#dirty.clear();
     for (const taker of this.#takers.splice(0)) taker(undefined);
     this.#resolveIfDrained();
   }

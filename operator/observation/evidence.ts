@@ -1,4 +1,4 @@
-import type { ClaimView, DiskDamage, Fact, Observed, PodView, VoterView } from './observed.ts';
+import type { ClaimView, DiskCorruption, Fact, Observed, PodView, VoterView } from './observed.ts';
 import {
   hasLostDisk,
   learnerOf,
@@ -15,7 +15,7 @@ const GAP_MAX_MS = 15_000;
 /** Keys of facts that the planner acts on only after they have held for some time. */
 export const diskLostFact = (ordinal: number, incarnation: string): string =>
   `diskLost:${String(ordinal)}:${incarnation}`;
-export const diskDamagedFact = (ordinal: number, { incarnation }: DiskDamage): string =>
+export const diskCorruptFact = (ordinal: number, { incarnation }: DiskCorruption): string =>
   `diskCorrupt:${String(ordinal)}:${incarnation}`;
 export const absentFact = (ordinal: number): string => `absent:${String(ordinal)}`;
 export const claimLostFact = ({ ordinal, uid }: ClaimView): string =>
@@ -25,10 +25,15 @@ export const participatesFact = ({ ordinal, uid }: PodView): string =>
 export const canaryFact = (revision: string): string => `canary:${revision}`;
 
 /** Returns the keys of the facts that hold in this observation. */
-export function factsSeen(observed: Omit<Observed, 'facts' | 'recovery'>): ReadonlySet<string> {
-  const looked = { ...observed, facts: new Map<string, Fact>(), recovery: undefined };
+export function observedFacts(observed: Omit<Observed, 'facts' | 'recovery'>): ReadonlySet<string> {
+  const withoutFacts = { ...observed, facts: new Map<string, Fact>(), recovery: undefined };
   const lost = observed.claims.filter(({ lost }) => lost).map(claimLostFact);
-  return new Set([...groupFacts(looked), ...voterFacts(looked), ...rollFacts(looked), ...lost]);
+  return new Set([
+    ...groupFacts(withoutFacts),
+    ...voterFacts(withoutFacts),
+    ...rollFacts(withoutFacts),
+    ...lost,
+  ]);
 }
 
 /**
@@ -36,23 +41,23 @@ export function factsSeen(observed: Omit<Observed, 'facts' | 'recovery'>): Reado
  * restarts and after a gap between two observations.
  */
 export class FactMemory {
-  readonly #seen = new Map<string, { readonly sinceMs: number; passes: number }>();
-  #lookedAtMs = -Infinity;
+  readonly #seen = new Map<string, { readonly sinceMs: number; observations: number }>();
+  #observedAtMs = -Infinity;
 
   /** Records the facts of one observation and returns their durations. `nowMs` is monotonic. */
-  note(seen: ReadonlySet<string>, nowMs: number): ReadonlyMap<string, Fact> {
-    if (nowMs - this.#lookedAtMs > GAP_MAX_MS) this.#seen.clear();
-    this.#lookedAtMs = nowMs;
+  record(seen: ReadonlySet<string>, nowMs: number): ReadonlyMap<string, Fact> {
+    if (nowMs - this.#observedAtMs > GAP_MAX_MS) this.#seen.clear();
+    this.#observedAtMs = nowMs;
     for (const fact of this.#seen.keys()) if (!seen.has(fact)) this.#seen.delete(fact);
     for (const fact of seen) {
       const known = this.#seen.get(fact);
-      if (known === undefined) this.#seen.set(fact, { sinceMs: nowMs, passes: 1 });
-      else known.passes++;
+      if (known === undefined) this.#seen.set(fact, { sinceMs: nowMs, observations: 1 });
+      else known.observations++;
     }
     return new Map(
-      [...this.#seen].map(([fact, { sinceMs, passes }]) => [
+      [...this.#seen].map(([fact, { sinceMs, observations }]) => [
         fact,
-        { heldMs: nowMs - sinceMs, passes },
+        { heldMs: nowMs - sinceMs, observations },
       ]),
     );
   }
@@ -64,7 +69,7 @@ function groupFacts(observed: Observed): readonly string[] {
     if (spec.hibernate) return [];
     return [
       'noLeader',
-      ...(areAllThere(observed) ? ['noLeaderOfAll'] : []),
+      ...(areAllResponding(observed) ? ['noLeaderOfAll'] : []),
       ...fewVoters(observed),
     ];
   }
@@ -81,33 +86,33 @@ function fewVoters({ group, status, spec }: Observed): readonly string[] {
 }
 
 /** Returns whether all scheduled pods respond and form a quorum, so they should elect a leader. */
-function areAllThere({ pods, statefulSet }: Observed): boolean {
+function areAllResponding({ pods, statefulSet }: Observed): boolean {
   // A server that reports a corrupt disk counts as responding: it is known not to participate.
-  const answer = pods.every(
-    ({ report, damage, node, deleting }) =>
-      !deleting && (report !== undefined || damage !== undefined || node === undefined),
+  const allRespond = pods.every(
+    ({ report, corruption, node, deleting }) =>
+      !deleting && (report !== undefined || corruption !== undefined || node === undefined),
   );
   const reports = pods.flatMap(({ report }) => report ?? []);
   const voters = Math.max(0, ...reports.map((report) => report.voters.length));
   const isQuorum = reports.length >= quorumOf(voters);
-  return answer && isQuorum && pods.length >= (statefulSet?.replicas ?? Infinity);
+  return allRespond && isQuorum && pods.length >= (statefulSet?.replicas ?? Infinity);
 }
 
 function voterFacts(observed: Observed): readonly string[] {
   return (observed.group?.voters ?? []).flatMap((voter) => {
     const pod = podOf(observed, voter.ordinal);
-    if (pod === undefined || isNowhere(pod)) return absence(observed, voter);
+    if (pod === undefined || isUnscheduled(pod)) return absence(observed, voter);
     const incarnation = pod.report?.incarnation ?? '';
     return [
       ...(voter.participating ? [participatesFact(pod)] : []),
       ...(hasLostDisk(voter, pod) ? [diskLostFact(voter.ordinal, incarnation)] : []),
-      ...(pod.damage === undefined ? [] : [diskDamagedFact(voter.ordinal, pod.damage)]),
+      ...(pod.corruption === undefined ? [] : [diskCorruptFact(voter.ordinal, pod.corruption)]),
     ];
   });
 }
 
 /** Returns whether the pod is unscheduled and unresponsive, so its server cannot be running. */
-function isNowhere({ node, report }: PodView): boolean {
+function isUnscheduled({ node, report }: PodView): boolean {
   return node === undefined && report === undefined;
 }
 
@@ -123,10 +128,11 @@ function rollFacts(observed: Observed): readonly string[] {
   const revision = statefulSet?.updateRevision;
   if (revision === undefined || spec.hibernate) return [];
   // Non-voters count as canaries only if there is no leader or the group is waiting for them.
-  const areAllHeard = group === undefined || needsVotersFirst(observed);
+  const countsNonVoters = group === undefined || needsVotersFirst(observed);
   const updated = pods.filter(
     (pod) =>
-      pod.revision === revision && (areAllHeard || voterOf(observed, pod.ordinal) !== undefined),
+      pod.revision === revision &&
+      (countsNonVoters || voterOf(observed, pod.ordinal) !== undefined),
   );
   // New members join together, so one that is waiting for another has not failed.
   const someWait = updated.some(({ report }) => report === undefined);
@@ -134,7 +140,7 @@ function rollFacts(observed: Observed): readonly string[] {
     if (group === undefined) return pod.report !== undefined;
     const voter = voterOf(observed, pod.ordinal);
     const waits = someWait && pod.report?.joined === false;
-    return voter?.participating ?? learnerOf(observed, pod)?.answers ?? waits;
+    return voter?.participating ?? learnerOf(observed, pod)?.responsive ?? waits;
   };
   return updated.length > 0 && !updated.some(works) ? [canaryFact(revision)] : [];
 }

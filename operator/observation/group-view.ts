@@ -40,7 +40,10 @@ export function groupView(cluster: ClusterName, status: ReplicaStatus): GroupVie
     voters: peers.map((peer) => voterView(cluster, status, peer)),
     learners: followers
       .filter(({ peerId }) => !peers.includes(peerId))
-      .map((follower) => ({ incarnation: follower.incarnation, answers: hasAnswered(follower) })),
+      .map((follower) => ({
+        incarnation: follower.incarnation,
+        responsive: hasResponded(follower),
+      })),
   };
 }
 
@@ -58,19 +61,19 @@ function voterView(cluster: ClusterName, status: ReplicaStatus, peer: string): V
   if (follower === undefined)
     return { ordinal, incarnation: '', matchIndex: 0, participating: false };
   const { incarnation, matchIndex } = follower;
-  const participating = takesPart(follower, status.committedIndex);
+  const participating = participates(follower, status.committedIndex);
   return { ordinal, incarnation, matchIndex, participating };
 }
 
 type Follower = ReplicaStatus['followers'][number];
 
-function takesPart(follower: Follower, commitIndex: number): boolean {
+function participates(follower: Follower, commitIndex: number): boolean {
   const { matchIndex, installingSnapshot } = follower;
   const isClose = !installingSnapshot && commitIndex - matchIndex <= LAG_MAX_ENTRIES;
-  return isClose && hasAnswered(follower);
+  return isClose && hasResponded(follower);
 }
 
 /** Returns whether the follower has responded to its leader recently. */
-export function hasAnswered({ lastContactMs }: Pick<Follower, 'lastContactMs'>): boolean {
+export function hasResponded({ lastContactMs }: Pick<Follower, 'lastContactMs'>): boolean {
   return lastContactMs >= 0 && lastContactMs <= CONTACT_MAX_MS;
 }

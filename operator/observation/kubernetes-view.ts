@@ -13,8 +13,8 @@ import {
 import type { ClaimView, PodView, StatefulSetView } from './observed.ts';
 
 /** Time that a node may take to report the termination of a pod. */
-const END_MARGIN_MS = 30_000;
-const NEVER_ENDS =
+const TERMINATION_MARGIN_MS = 30_000;
+const TERMINATION_OVERDUE =
   'its termination is overdue: wait for its node; if the node is permanently down, delete ' +
   'the Node, or taint it node.kubernetes.io/out-of-service=nodeshutdown:NoExecute';
 
@@ -47,7 +47,7 @@ export function podView(
   name: string,
   pod: PodObject,
   now: Date,
-): Omit<PodView, 'report' | 'damage'> | undefined {
+): Omit<PodView, 'report' | 'corruption'> | undefined {
   const { metadata, spec } = pod;
   const ordinal = ordinalOf(name, metadata.name);
   if (ordinal === undefined) return undefined;
@@ -58,7 +58,7 @@ export function podView(
     ready: isReady(pod),
     deleting: metadata.deletionTimestamp !== undefined,
     node: spec?.nodeName,
-    trouble: troubleOf(pod, now),
+    problem: problemOf(pod, now),
   };
 }
 
@@ -81,13 +81,13 @@ export function claimView(objects: ClusterObjects, claim: ClaimObject): ClaimVie
 /**
  * Returns why a pod does not run, as the scheduler or kubelet reports it, or does not terminate.
  */
-function troubleOf(pod: PodObject, now: Date): string | undefined {
+function problemOf(pod: PodObject, now: Date): string | undefined {
   const { conditions, containerStatuses } = pod.status ?? {};
   const { deletionTimestamp } = pod.metadata;
   // The deletion timestamp is the end of the pod's grace period.
   if (deletionTimestamp !== undefined) {
     const lateMs = now.getTime() - Date.parse(deletionTimestamp);
-    return lateMs < END_MARGIN_MS ? undefined : NEVER_ENDS;
+    return lateMs < TERMINATION_MARGIN_MS ? undefined : TERMINATION_OVERDUE;
   }
   const scheduled = conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status === 'False') {

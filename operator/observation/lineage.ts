@@ -4,17 +4,17 @@ import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { Observed } from './observed.ts';
 
 /** Recovery states in which the new lineage can no longer be rolled back. */
-const KEPT_IN = new Set<RecoveryState>(['Reopened', 'Rejoining', 'Completed']);
+const COMMITTED_STATES = new Set<RecoveryState>(['Reopened', 'Rejoining', 'Completed']);
 /**
  * Recovery states in which clients are routed to the new lineage, even if no member serves it yet.
  */
-const LED_TO_NEW_IN = new Set<RecoveryState>([
+const ROUTED_TO_NEW_STATES = new Set<RecoveryState>([
   'Fencing',
   'SafetyCopy',
   'Resetting',
   'Verifying',
   'ReadOnly',
-  ...KEPT_IN,
+  ...COMMITTED_STATES,
 ]);
 
 /**
@@ -24,8 +24,9 @@ const LED_TO_NEW_IN = new Set<RecoveryState>([
  */
 export function lineageOf(observed: Observed): string | undefined {
   const { group, recovery } = observed;
-  const known = notedLineage(observed) ?? group?.lineage ?? lineageOnDisks(observed);
-  if (known === undefined || (recovery !== undefined && !KEPT_IN.has(recovery.state))) return known;
+  const known = recordedLineage(observed) ?? group?.lineage ?? lineageOnDisks(observed);
+  if (known === undefined || (recovery !== undefined && !COMMITTED_STATES.has(recovery.state)))
+    return known;
   return newest([known, group?.lineage, recovery?.newLineage]);
 }
 
@@ -33,7 +34,7 @@ export function lineageOf(observed: Observed): string | undefined {
  * Returns the lineage that the recovery starts, or undefined after a rollback. A disk that still
  * holds a rolled-back lineage was presumed lost.
  */
-export function lineageBegun({ recovery }: Observed): string | undefined {
+export function lineageStarted({ recovery }: Observed): string | undefined {
   return recovery?.state === 'RolledBack' ? undefined : recovery?.newLineage;
 }
 
@@ -42,25 +43,25 @@ export function lineageBegun({ recovery }: Observed): string | undefined {
  * during a recovery can return while no member of the new lineage responds. Trusting its view of
  * members and disks would remove the members of the new lineage.
  */
-export function withoutOutlived<Looked extends Omit<Observed, 'facts' | 'recovery'>>(
-  looked: Looked,
+export function withoutSupersededGroup<T extends Omit<Observed, 'facts' | 'recovery'>>(
+  observation: T,
   recovery: Observed['recovery'],
-): Looked {
-  const { group } = looked;
-  const inForce = lineageOf({ ...looked, recovery, facts: new Map() });
-  if (group === undefined || inForce === undefined) return looked;
-  return supersedes(inForce, group.lineage) ? { ...looked, group: undefined } : looked;
+): T {
+  const { group } = observation;
+  const active = lineageOf({ ...observation, recovery, facts: new Map() });
+  if (group === undefined || active === undefined) return observation;
+  return supersedes(active, group.lineage) ? { ...observation, group: undefined } : observation;
 }
 
 /**
  * Returns the lineage in the status, unless it has been rolled back since. If disks report it
  * anyway, it was started again, because the same plan can be created twice.
  */
-function notedLineage({ status, recovery, pods }: Observed): string | undefined {
-  const noted = status.lineage?.id;
-  if (recovery?.state !== 'RolledBack' || noted !== recovery.newLineage) return noted;
+function recordedLineage({ status, recovery, pods }: Observed): string | undefined {
+  const recorded = status.lineage?.id;
+  if (recovery?.state !== 'RolledBack' || recorded !== recovery.newLineage) return recorded;
   const seen = pods.map(({ report }) => report?.lineage);
-  return seen.includes(recovery.lineage) && !seen.includes(noted) ? recovery.lineage : noted;
+  return seen.includes(recovery.lineage) && !seen.includes(recorded) ? recovery.lineage : recorded;
 }
 
 /** Returns the newest lineage on the cluster's disks, for use when the status was lost. */
@@ -100,7 +101,7 @@ export function clusterIdOf({ status, group, claims, statefulSet }: Observed): s
  */
 export function lineageServed(observed: Observed): string | undefined {
   const { recovery } = observed;
-  if (recovery?.newLineage !== undefined && LED_TO_NEW_IN.has(recovery.state)) {
+  if (recovery?.newLineage !== undefined && ROUTED_TO_NEW_STATES.has(recovery.state)) {
     return recovery.newLineage;
   }
   const known = lineageOf(observed);

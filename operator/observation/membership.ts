@@ -25,7 +25,7 @@ export function faultTolerance(group: GroupView): number {
 }
 
 /** Returns whether the participating voters other than `ordinals` are a quorum of `voters`. */
-export function decidesWithout(
+export function hasQuorumWithout(
   group: GroupView,
   ordinals: readonly number[],
   voters: number,
@@ -35,7 +35,7 @@ export function decidesWithout(
 }
 
 /** Returns the ordinal of the voter with the highest match index. */
-export function bestOf(
+export function mostUpToDate(
   voters: readonly { readonly ordinal: number; readonly matchIndex: number }[],
 ): number | undefined {
   const [first, ...others] = voters;
@@ -87,8 +87,8 @@ export function podsNeeded(observed: Observed): number {
   if (group !== undefined) return afterLast(group.voters.map(({ ordinal }) => ordinal));
   const reported = pods.flatMap(({ report }) => report?.voters ?? []);
   if (reported.length > 0) return afterLast(reported);
-  const noted = (status.members ?? []).filter(({ votes }) => votes);
-  return Math.max(noted.length, podsOfClaims(observed));
+  const recorded = (status.members ?? []).filter(({ votes }) => votes);
+  return Math.max(recorded.length, podsOfClaims(observed));
 }
 
 /** Returns the number of pods needed to use all claims that are not quarantined; at least one. */

@@ -5,9 +5,9 @@ import { podTemplate, templateHash, type PodTemplate } from '../resources/statef
 import { groupView, memberReport } from './group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import type { ClusterObjects } from './kubernetes-objects.ts';
-import { withoutOutlived } from './lineage.ts';
-import type { DiskDamage, Observed, PodView } from './observed.ts';
-import { wantedTls } from './pod-tls.ts';
+import { withoutSupersededGroup } from './lineage.ts';
+import type { DiskCorruption, Observed, PodView } from './observed.ts';
+import { desiredTls } from './pod-tls.ts';
 import type { Replicas } from './replicas.ts';
 
 /** The planner's input, without facts and recovery, plus the data needed to execute an action. */
@@ -23,7 +23,7 @@ export async function observe(
   {
     replicas,
     fence,
-    growthRefused,
+    expansionRejection,
     monitored,
     certificate,
     recovery,
@@ -36,7 +36,7 @@ export async function observe(
     readonly certificate?: Observed['certificate'];
     /** The current or most recent recovery, as it was before this reconciliation. */
     readonly recovery?: Observed['recovery'];
-    readonly growthRefused: (size: string) => string | undefined;
+    readonly expansionRejection: (size: string) => string | undefined;
     /** Returns the server image for the version and repository in the spec. */
     readonly image: (spec: Observed['spec'], status: Observed['status']) => string;
     readonly now: Date;
@@ -46,10 +46,10 @@ export async function observe(
   const { name, namespace = '', annotations, deletionTimestamp, generation } = cluster.metadata;
   const spec = atomicClusterSpecSchema.parse(cluster.spec ?? {});
   const status = cluster.status ?? {};
-  const tls = wantedTls(objects, spec, certificate);
+  const tls = desiredTls(objects, spec, certificate);
   const template = podTemplate({ namespace, name, spec, image: image(spec, status), tls });
-  const servers = await askServers(objects, replicas);
-  const looked: Observation = {
+  const servers = await queryServers(objects, replicas);
+  const observation: Observation = {
     namespace,
     name,
     spec,
@@ -58,7 +58,7 @@ export async function observe(
     template,
     monitored,
     certificate,
-    growthRefused: growthRefused(spec.storage.size),
+    expansionRejection: expansionRejection(spec.storage.size),
     generation: generation ?? 0,
     deleting: deletionTimestamp !== undefined,
     adoptClusterId: annotations?.[ANNOTATIONS.adoptClusterId],
@@ -73,18 +73,21 @@ export async function observe(
     addresses: servers.addresses,
     now: now.toISOString(),
   };
-  return withoutOutlived(looked, recovery);
+  return withoutSupersededGroup(observation, recovery);
 }
 
 type Servers = {
   readonly addresses: ReadonlyMap<number, string>;
   readonly statuses: ReadonlyMap<number, ReplicaStatus>;
   /** Reports of servers that are running but cannot start from their disks. */
-  readonly damages: ReadonlyMap<number, DiskDamage>;
+  readonly corruptions: ReadonlyMap<number, DiskCorruption>;
   readonly leader: ReplicaStatus | undefined;
 };
 
-async function askServers({ cluster, pods }: ClusterObjects, replicas: Replicas): Promise<Servers> {
+async function queryServers(
+  { cluster, pods }: ClusterObjects,
+  replicas: Replicas,
+): Promise<Servers> {
   const { namespace = '' } = cluster.metadata;
   const name: ClusterName = { namespace, name: cluster.metadata.name };
   const addresses = new Map<number, string>();
@@ -96,18 +99,18 @@ async function askServers({ cluster, pods }: ClusterObjects, replicas: Replicas)
   }
   replicas.keepOnly(new Set(addresses.values()));
   const statuses = new Map<number, ReplicaStatus>();
-  const damages = new Map<number, DiskDamage>();
+  const corruptions = new Map<number, DiskCorruption>();
   await Promise.all(
     [...addresses].map(async ([ordinal, ip]) => {
       const status = await replicas.status(ip);
       // The IP address may have been reassigned to another pod.
       if (status === undefined || ordinalOfPeer(name, status.peerId) !== ordinal) return;
       if (!('corruption' in status)) statuses.set(ordinal, status);
-      else damages.set(ordinal, { incarnation: status.incarnation, reason: status.corruption });
+      else corruptions.set(ordinal, { incarnation: status.incarnation, reason: status.corruption });
     }),
   );
   const leader = await confirmedLeader(statuses, addresses, replicas);
-  return { addresses, statuses, damages, leader };
+  return { addresses, statuses, corruptions, leader };
 }
 
 /**
@@ -120,7 +123,7 @@ async function confirmedLeader(
   replicas: Replicas,
 ): Promise<ReplicaStatus | undefined> {
   const leaders = [...statuses].filter(([, { state }]) => state === 'LEADER');
-  leaders.sort(([, a], [, b]) => byHistory(a.lineage, b.lineage) || b.term - a.term);
+  leaders.sort(([, a], [, b]) => byLineage(a.lineage, b.lineage) || b.term - a.term);
   const [first] = leaders;
   const ip = first === undefined ? undefined : addresses.get(first[0]);
   if (first === undefined || ip === undefined) return undefined;
@@ -128,14 +131,14 @@ async function confirmedLeader(
   return confirmed?.peerId === first[1].peerId ? confirmed : undefined;
 }
 
-function byHistory(a: string, b: string): number {
+function byLineage(a: string, b: string): number {
   if (supersedes(a, b)) return -1;
   return supersedes(b, a) ? 1 : 0;
 }
 
 function podViews(
   { cluster, pods }: ClusterObjects,
-  { statuses, damages }: Servers,
+  { statuses, corruptions }: Servers,
   now: Date,
 ): readonly PodView[] {
   const { name, namespace = '' } = cluster.metadata;
@@ -144,12 +147,12 @@ function podViews(
     .flatMap((pod) => podView(name, pod, now) ?? [])
     .map((view) => {
       const status = statuses.get(view.ordinal);
-      const damage = damages.get(view.ordinal);
-      const trouble = damage && `its disk cannot be used: ${damage.reason}`;
+      const corruption = corruptions.get(view.ordinal);
+      const problem = corruption && `its disk cannot be used: ${corruption.reason}`;
       return {
         ...view,
-        damage,
-        trouble: view.trouble ?? trouble,
+        corruption,
+        problem: view.problem ?? problem,
         report: status && memberReport(clusterName, status),
       };
     })

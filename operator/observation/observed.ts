@@ -22,7 +22,7 @@ export type Observed = {
   /** The fence that this operator has claimed; undefined until it has claimed one. */
   readonly fence: number | undefined;
   /** Why Kubernetes recently rejected expanding a volume to the desired size. */
-  readonly growthRefused: string | undefined;
+  readonly expansionRejection: string | undefined;
   /** State of the ServiceMonitor, if it is enabled and has been checked. */
   readonly monitored: Monitored | undefined;
   /** Result of the last certificate check, if TLS is enabled and has been checked. */
@@ -52,7 +52,7 @@ export type Monitored = {
 };
 
 /** A fact that held in each of the last `observations` observations, for `heldMs` in total. */
-export type Fact = { readonly heldMs: number; readonly passes: number };
+export type Fact = { readonly heldMs: number; readonly observations: number };
 
 export type StatefulSetView = {
   readonly uid: string;
@@ -74,15 +74,15 @@ export type PodView = {
   readonly deleting: boolean;
   readonly node: string | undefined;
   /** Why the pod does not run, for example a scheduling failure, an image pull error or a crash. */
-  readonly trouble: string | undefined;
+  readonly problem: string | undefined;
   /** The server's report about its disk; undefined if the server does not respond. */
   readonly report: MemberReport | undefined;
   /** Set if the server responds but cannot start from its disk. */
-  readonly damage: DiskDamage | undefined;
+  readonly corruption: DiskCorruption | undefined;
 };
 
 /** Describes a disk from which a server cannot start. */
-export type DiskDamage = {
+export type DiskCorruption = {
   /** Empty if the incarnation is unreadable too. */
   readonly incarnation: string;
   /** The server's error message. */
@@ -141,7 +141,7 @@ export type GroupView = {
 export type LearnerView = {
   readonly incarnation: string;
   /** True if the learner has responded to the leader recently. */
-  readonly answers: boolean;
+  readonly responsive: boolean;
 };
 
 export type VoterView = {

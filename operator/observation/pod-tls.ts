@@ -21,7 +21,7 @@ export function isCertificateReason(reason: string): reason is CertificateView['
  * accept both, so a running group migrates in two rolling restarts. An unusable Secret leaves the
  * settings unchanged.
  */
-export function wantedTls(
+export function desiredTls(
   { statefulSet, pods }: Pick<ClusterObjects, 'statefulSet' | 'pods'>,
   { tls }: Pick<AtomicClusterSpec, 'tls'>,
   certificate: CertificateView | undefined,
@@ -31,16 +31,20 @@ export function wantedTls(
   const mode = tls.mode === 'Require' ? 'require' : 'prefer';
   // The first pods wait for the Secret, so that a new cluster never starts in plaintext.
   if (statefulSet === undefined) return { secretName, mode };
-  const present = presentTls(statefulSet.spec?.template?.spec);
+  const present = currentTls(statefulSet.spec?.template?.spec);
   if (!USABLE.some((reason) => reason === certificate?.reason)) return present;
-  const isWhole = present !== undefined && pods.every(({ spec }) => presentTls(spec) !== undefined);
-  return { secretName, mode: isWhole ? mode : 'prefer' };
+  const allUseTls =
+    present !== undefined && pods.every(({ spec }) => currentTls(spec) !== undefined);
+  return { secretName, mode: allUseTls ? mode : 'prefer' };
 }
 
 /** Returns the TLS settings in a pod spec, or undefined if the pod does not use TLS. */
-export function presentTls(spec: PodSpec | undefined): PodTls | undefined {
+export function currentTls(spec: PodSpec | undefined): PodTls | undefined {
   const volume = spec?.volumes?.find(({ name }) => name === TLS_VOLUME);
   if (volume === undefined) return undefined;
-  const isOpen = spec?.containers?.[0]?.args?.includes('--tls_mode=prefer') ?? false;
-  return { secretName: volume.secret?.secretName ?? '', mode: isOpen ? 'prefer' : 'require' };
+  const allowsPlaintext = spec?.containers?.[0]?.args?.includes('--tls_mode=prefer') ?? false;
+  return {
+    secretName: volume.secret?.secretName ?? '',
+    mode: allowsPlaintext ? 'prefer' : 'require',
+  };
 }

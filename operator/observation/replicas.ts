@@ -32,8 +32,8 @@ export const connectReplica: ConnectReplica = (address, authSecret, tls) =>
 export type InspectedReplica = GetReplicaResponse;
 
 /** Returns the error with which such a server rejects all other calls. */
-export function unusableDisk(damage: string): MembershipError {
-  return new MembershipError(UNUSABLE_DISK, damage, { number: 0, outcome: 'notProposed' });
+export function unusableDisk(corruption: string): MembershipError {
+  return new MembershipError(UNUSABLE_DISK, corruption, { number: 0, outcome: 'notProposed' });
 }
 
 /** Returns `host:port` of the server in the pod with this IP address. */
@@ -52,7 +52,7 @@ export class Replicas implements Disposable {
   }
 
   /** Sets the IP addresses whose servers use TLS. */
-  speakTls(ips: ReadonlySet<string>): void {
+  setTlsAddresses(ips: ReadonlySet<string>): void {
     // Drop a client whose TLS setting changed: its address may now belong to another pod.
     this.#keep((ip) => this.#withTls.has(ip) === ips.has(ip));
     this.#withTls = ips;

@@ -5,14 +5,14 @@ import type { ClusterName } from '../resources/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import type { PodObject } from '../observation/kubernetes-objects.ts';
-import { presentTls, type CertificateView } from '../observation/pod-tls.ts';
+import { currentTls, type CertificateView } from '../observation/pod-tls.ts';
 import type { Replicas } from '../observation/replicas.ts';
 
 /** Minimum interval between checks of the Secret and the members' certificates. */
-const LOOK_AGAIN_MS = 60_000;
+const RECHECK_MS = 60_000;
 /** The interval while the certificate is unusable or being changed. */
-const LOOK_SOON_MS = 10_000;
-const SHOW_TIMEOUT_MS = 1_000;
+const RECHECK_SOON_MS = 10_000;
+const HANDSHAKE_TIMEOUT_MS = 1_000;
 
 /**
  * Caches the member certificate of one cluster from its Secret. The operator authenticates to the
@@ -43,36 +43,36 @@ export class ClusterCertificate {
 
   /** Reads the Secret, unless it was read recently. `nowMs` is monotonic. */
   async read(api: Pick<KubernetesApi, 'get'>, secretName: string, nowMs: number): Promise<void> {
-    const pauseMs = this.#view?.reason === 'CertificateActive' ? LOOK_AGAIN_MS : LOOK_SOON_MS;
+    const pauseMs = this.#view?.reason === 'CertificateActive' ? RECHECK_MS : RECHECK_SOON_MS;
     if (secretName === this.#secretName && nowMs - this.#readAtMs < pauseMs) return;
     this.#readAtMs = nowMs;
     const { namespace } = this.#cluster;
     const secret = await api.get<SecretObject>(SECRETS, { namespace, name: secretName });
     this.#secretName = secretName;
-    this.#view = this.#takeOver(secret);
+    this.#view = this.#load(secret);
   }
 
   /** Selects TLS or plaintext for each member and, once per read, checks their certificates. */
   async compare(
     pods: readonly PodObject[],
-    replicas: Pick<Replicas, 'at' | 'speakTls'>,
+    replicas: Pick<Replicas, 'at' | 'setTlsAddresses'>,
   ): Promise<void> {
-    replicas.speakTls(new Set(pods.flatMap((pod) => (this.#isCalled(pod) ? ipOf(pod) : []))));
+    replicas.setTlsAddresses(new Set(pods.flatMap((pod) => (this.#usesTls(pod) ? ipOf(pod) : []))));
     if (this.#identity === undefined) return;
-    this.#view ??= await compared(this.#identity, pods, replicas);
+    this.#view ??= await compareCertificates(this.#identity, pods, replicas);
   }
 
   /**
    * Returns whether to call a pod over TLS. Mode `prefer` gets plaintext until a certificate is
    * loaded.
    */
-  #isCalled({ spec }: PodObject): boolean {
-    const tls = presentTls(spec);
+  #usesTls({ spec }: PodObject): boolean {
+    const tls = currentTls(spec);
     return tls?.mode === 'require' || (tls !== undefined && this.#identity !== undefined);
   }
 
   /** Loads the certificate from the Secret. Returns the problem, or undefined if it is usable. */
-  #takeOver(secret: SecretObject | undefined): CertificateView | undefined {
+  #load(secret: SecretObject | undefined): CertificateView | undefined {
     const what = `the Secret ${this.#secretName}`;
     const names = memberCertificateName(this.#cluster);
     if (secret === undefined) {
@@ -89,17 +89,17 @@ export class ClusterCertificate {
   }
 }
 
-async function compared(
+async function compareCertificates(
   { certificate: { fingerprint256, validTo } }: TlsIdentity,
   pods: readonly PodObject[],
   replicas: Pick<Replicas, 'at'>,
 ): Promise<CertificateView> {
-  const plain = pods.filter(({ spec }) => presentTls(spec) === undefined);
+  const plain = pods.filter(({ spec }) => currentTls(spec) === undefined);
   if (plain.length > 0) {
     return { reason: 'Switching', message: `not using TLS yet: ${namesOf(plain)}` };
   }
-  const shown = await Promise.all(pods.map((pod) => shownBy(pod, replicas)));
-  const others = pods.filter((_, at) => (shown[at] ?? fingerprint256) !== fingerprint256);
+  const fingerprints = await Promise.all(pods.map((pod) => fingerprintOf(pod, replicas)));
+  const others = pods.filter((_, at) => (fingerprints[at] ?? fingerprint256) !== fingerprint256);
   if (others.length > 0) {
     const message = `still using a different certificate: ${namesOf(others)}; members load a new one within two minutes`;
     return { reason: 'Renewing', message };
@@ -108,7 +108,7 @@ async function compared(
 }
 
 /** Returns the fingerprint of a member's certificate, or undefined if it does not respond. */
-async function shownBy(
+async function fingerprintOf(
   pod: PodObject,
   replicas: Pick<Replicas, 'at'>,
 ): Promise<string | undefined> {
@@ -118,7 +118,7 @@ async function shownBy(
     ? undefined
     : replicas
         .at(ip)
-        .shownCertificate(SHOW_TIMEOUT_MS)
+        .shownCertificate(HANDSHAKE_TIMEOUT_MS)
         .catch(() => undefined);
 }
 

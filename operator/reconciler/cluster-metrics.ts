@@ -76,12 +76,12 @@ export type ClusterMetricsOptions = {
 export class ClusterMetrics implements Worker {
   readonly name = 'cluster metrics';
   readonly #options: ClusterMetricsOptions;
-  #isWorking = false;
+  #isLeading = false;
 
   constructor(options: ClusterMetricsOptions) {
     this.#options = options;
-    for (const gauge of STATUS_GAUGES) this.#addOfClusters(gauge);
-    this.#addOfClusters({
+    for (const gauge of STATUS_GAUGES) this.#addClusterGauge(gauge);
+    this.#addClusterGauge({
       name: 'atomic_recovery_state',
       help: '1 for the current state of the newest recovery of a cluster.',
       labelNames: ['recovery', 'state'],
@@ -97,12 +97,12 @@ export class ClusterMetrics implements Worker {
 
   async run(stop: AbortSignal, lost: AbortSignal): Promise<void> {
     const end = AbortSignal.any([stop, lost]);
-    this.#isWorking = true;
+    this.#isLeading = true;
     if (!end.aborted) await once(end, 'abort');
-    this.#isWorking = false;
+    this.#isLeading = false;
   }
 
-  #addOfClusters({ name, help, labelNames = [], samples }: ClusterGauge): void {
+  #addClusterGauge({ name, help, labelNames = [], samples }: ClusterGauge): void {
     const { registry, stores } = this.#options;
     const gauge: Gauge = new Gauge({
       name,
@@ -112,7 +112,7 @@ export class ClusterMetrics implements Worker {
       labelNames: ['namespace', 'atomicraft_dev_cluster', ...labelNames],
       collect: () => {
         gauge.reset();
-        if (!this.#isWorking) return;
+        if (!this.#isLeading) return;
         for (const cluster of stores.clusters.list()) {
           const { namespace = '', name: atomicraft_dev_cluster } = cluster.metadata;
           for (const { labels, value } of samples(cluster)) {
@@ -130,7 +130,7 @@ export class ClusterMetrics implements Worker {
       help: '0 if recovery approval permissions are not enforced, otherwise 1.',
       registers: [this.#options.registry],
       collect: async () => {
-        const isGuarded = this.#isWorking ? await this.#isGuarded() : undefined;
+        const isGuarded = this.#isLeading ? await this.#isGuarded() : undefined;
         if (isGuarded === undefined) gauge.remove();
         else gauge.set(Number(isGuarded));
       },

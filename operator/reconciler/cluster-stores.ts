@@ -84,7 +84,7 @@ export class ClusterStores {
   constructor({ clusterWide }: { readonly clusterWide: boolean }) {
     this.nodes = clusterWide ? new ObjectStore({ [BY_HOST]: hostsOf }) : undefined;
     this.volumes = clusterWide ? new ObjectStore() : undefined;
-    this.others = new Map(FOLLOWING.map(({ plural }) => [plural, byCluster()]));
+    this.others = new Map(DERIVED_TYPES.map(({ plural }) => [plural, byCluster()]));
   }
 
   /** Returns the namespaced kinds that belong to clusters, each with its store. */
@@ -96,7 +96,7 @@ export class ClusterStores {
       { type: STATEFUL_SETS, store: this.statefulSets },
       { type: PODS, store: this.pods },
       { type: CLAIMS, store: this.claims },
-      ...FOLLOWING.flatMap((type) => {
+      ...DERIVED_TYPES.flatMap((type) => {
         const store = this.others.get(type.plural);
         return store === undefined ? [] : [{ type, store }];
       }),
@@ -144,12 +144,12 @@ export class ClusterStores {
   }
 
   /** Returns the cluster's objects that are derived from its spec alone. */
-  followingOf(cluster: AtomicClusterObject): readonly {
+  derivedObjectsOf(cluster: AtomicClusterObject): readonly {
     readonly type: ResourceType;
     readonly object: KubernetesObject;
   }[] {
     const key = keyText(cluster.metadata);
-    return FOLLOWING.flatMap((type) =>
+    return DERIVED_TYPES.flatMap((type) =>
       (this.others.get(type.plural)?.byIndex(BY_CLUSTER, key) ?? []).map((object) => ({
         type,
         object,
@@ -158,7 +158,7 @@ export class ClusterStores {
   }
 }
 
-const FOLLOWING: readonly ResourceType[] = [
+const DERIVED_TYPES: readonly ResourceType[] = [
   SERVICES,
   SERVICE_ACCOUNTS,
   CONFIG_MAPS,

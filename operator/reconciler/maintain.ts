@@ -6,30 +6,30 @@ import {
 } from '../controller/kubernetes-object.ts';
 import { ANNOTATIONS, claimName, podName } from '../resources/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
-import type { Attempts } from '../cluster/objects/attempts.ts';
+import type { WriteAttempts } from '../cluster/objects/attempts.ts';
 import type { ClusterStores } from './cluster-stores.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observed } from '../observation/observed.ts';
 import {
   controllerOf,
   isControlledBy,
-  isKept,
-  keepObject,
-  takeOver,
-  type OwnerTools,
+  isUpToDate,
+  ensureObject,
+  adopt,
+  type OwnerDependencies,
 } from '../cluster/objects/ownership.ts';
 import { isForeignClaim } from '../observation/membership.ts';
 import {
-  wantedObjects,
-  wantedPodLabels,
-  type WantedObject,
+  desiredObjects,
+  desiredPodLabels,
+  type DesiredObject,
 } from '../cluster/objects/desired-objects.ts';
 
-export type MaintenanceTools = OwnerTools & {
+export type MaintenanceDependencies = OwnerDependencies & {
   readonly stores: ClusterStores;
   readonly objects: ClusterObjects;
   /** Collects rejected writes. */
-  readonly attempts: Attempts;
+  readonly attempts: WriteAttempts;
 };
 
 /**
@@ -39,46 +39,49 @@ export type MaintenanceTools = OwnerTools & {
  *
  * @throws ApiError if the API server is unreachable.
  */
-export async function maintain(observed: Observed, tools: MaintenanceTools): Promise<void> {
-  const wanted = wantedObjects(observed, tools.owner);
-  await keepStatefulSet(tools);
-  await keepWanted(wanted, tools);
-  await removeUnwanted(wanted, tools);
-  await labelPods(observed, tools);
-  await markClaims(observed, tools);
+export async function maintain(observed: Observed, deps: MaintenanceDependencies): Promise<void> {
+  const desired = desiredObjects(observed, deps.owner);
+  await adoptStatefulSet(deps);
+  await applyDesired(desired, deps);
+  await deleteObsolete(desired, deps);
+  await labelPods(observed, deps);
+  await markClaims(observed, deps);
 }
 
 /** Adopts a StatefulSet, and thus its pods, that a former cluster orphaned. */
-async function keepStatefulSet(tools: MaintenanceTools): Promise<void> {
-  const { objects, owner, attempts } = tools;
+async function adoptStatefulSet(deps: MaintenanceDependencies): Promise<void> {
+  const { objects, owner, attempts } = deps;
   const { statefulSet } = objects;
   if (statefulSet === undefined || isControlledBy(statefulSet, owner.uid)) return;
   const what = nameOf(STATEFUL_SETS, statefulSet);
-  await attempts.write(what, () => takeOver(STATEFUL_SETS, statefulSet, tools));
+  await attempts.write(what, () => adopt(STATEFUL_SETS, statefulSet, deps));
 }
 
-async function keepWanted(wanted: readonly WantedObject[], tools: MaintenanceTools): Promise<void> {
-  const { stores, owner, attempts } = tools;
-  for (const one of wanted) {
+async function applyDesired(
+  desired: readonly DesiredObject[],
+  deps: MaintenanceDependencies,
+): Promise<void> {
+  const { stores, owner, attempts } = deps;
+  for (const one of desired) {
     const { type, object } = one;
-    const seen = stores.others.get(type.plural)?.get(keyText(object.metadata));
-    if (isKept(one, seen, owner)) continue;
-    await attempts.write(nameOf(type, object), () => keepObject(one, seen, tools));
+    const cached = stores.others.get(type.plural)?.get(keyText(object.metadata));
+    if (isUpToDate(one, cached, owner)) continue;
+    await attempts.write(nameOf(type, object), () => ensureObject(one, cached, deps));
   }
 }
 
 /** Deletes objects that the spec has disabled or whose member no longer exists. */
-async function removeUnwanted(
-  wanted: readonly WantedObject[],
-  { api, stores, objects, owner, attempts }: MaintenanceTools,
+async function deleteObsolete(
+  desired: readonly DesiredObject[],
+  { api, stores, objects, owner, attempts }: MaintenanceDependencies,
 ): Promise<void> {
-  for (const { type, object } of stores.followingOf(objects.cluster)) {
-    const isWanted = wanted.some(
+  for (const { type, object } of stores.derivedObjectsOf(objects.cluster)) {
+    const isDesired = desired.some(
       (one) => one.type === type && one.object.metadata.name === object.metadata.name,
     );
     const { uid = '', deletionTimestamp } = object.metadata;
-    const ends = deletionTimestamp !== undefined;
-    if (isWanted || ends || !isControlledBy(object, owner.uid)) continue;
+    const isTerminating = deletionTimestamp !== undefined;
+    if (isDesired || isTerminating || !isControlledBy(object, owner.uid)) continue;
     await attempts.write(nameOf(type, object), () =>
       api.delete(type, object.metadata, { preconditions: { uid } }),
     );
@@ -87,11 +90,11 @@ async function removeUnwanted(
 
 async function labelPods(
   observed: Observed,
-  { api, objects: { pods }, attempts }: MaintenanceTools,
+  { api, objects: { pods }, attempts }: MaintenanceDependencies,
 ): Promise<void> {
   const { namespace, name } = observed;
   for (const view of observed.pods) {
-    const labels = wantedPodLabels(observed, view);
+    const labels = desiredPodLabels(observed, view);
     const key = { namespace, name: podName(name, view.ordinal) };
     const live = pods.find(({ metadata }) => metadata.name === key.name)?.metadata.labels ?? {};
     if (labels === undefined || view.deleting) continue;
@@ -107,22 +110,22 @@ async function labelPods(
 /** Annotates claims with the cluster ID once a group exists, and sets their owner for retention. */
 async function markClaims(
   { namespace, name, group, claims, spec, status }: Observed,
-  { api, owner, objects, attempts }: MaintenanceTools,
+  { api, owner, objects, attempts }: MaintenanceDependencies,
 ): Promise<void> {
   const clusterId = group?.clusterId;
   const owned = spec.storage.retention.whenDeleted === 'Delete';
   const ours = claims.filter(
     (claim) => !claim.deleting && !isForeignClaim(claim, clusterId ?? status.clusterID),
   );
-  for (const { ordinal, uid, clusterId: noted } of ours) {
+  for (const { ordinal, uid, clusterId: recorded } of ours) {
     const key = { namespace, name: claimName(name, ordinal) };
     const live = objects.claims.find(({ metadata }) => metadata.name === key.name);
     const isOwned = isControlledBy(live, owner.uid);
     // The claim will be deleted with a former cluster, or has another owner.
     if (!isOwned && live !== undefined && controllerOf(live) !== undefined) continue;
-    const marks = noted === undefined && clusterId !== undefined;
+    const marks = recorded === undefined && clusterId !== undefined;
     // A claim without the annotation may hold another cluster's data.
-    if (!marks && (noted === undefined || isOwned === owned)) continue;
+    if (!marks && (recorded === undefined || isOwned === owned)) continue;
     const annotations = marks ? { [ANNOTATIONS.clusterId]: clusterId } : {};
     const ownerReferences = owned ? [owner] : [];
     const body = { metadata: { uid, annotations, ownerReferences } };

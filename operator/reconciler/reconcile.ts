@@ -14,24 +14,29 @@ import { authSecretName, OPERATOR } from '../resources/names.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { Action, Plan } from '../cluster/plan/action.ts';
-import { AGAIN_MS, Attempts, withTroubles, type Troubles } from '../cluster/objects/attempts.ts';
+import {
+  WRITE_RETRY_MS,
+  WriteAttempts,
+  withWriteFailures,
+  type WriteFailures,
+} from '../cluster/objects/attempts.ts';
 import { AuthSecret } from '../cluster/objects/auth-secret.ts';
 import { ClusterCertificate } from './cluster-certificate.ts';
 import type { ClusterStores } from './cluster-stores.ts';
 import { unknownConditions } from '../cluster/status/conditions.ts';
-import { factsSeen, FactMemory } from '../observation/evidence.ts';
-import { noteOf } from '../cluster/execute/action-event.ts';
+import { observedFacts, FactMemory } from '../observation/evidence.ts';
+import { eventMessageOf } from '../cluster/execute/action-event.ts';
 import { execute } from '../cluster/execute/execute.ts';
 import { StaleObservation } from '../observation/stale-observation.ts';
 import type { AtomicClusterObject, ClusterObjects } from '../observation/kubernetes-objects.ts';
 import { maintain } from './maintain.ts';
-import { keepServiceMonitor, type MonitorMemory } from '../cluster/objects/monitoring.ts';
+import { reconcileServiceMonitor, type MonitorMemory } from '../cluster/objects/monitoring.ts';
 import { observe, type Observation } from '../observation/observe.ts';
 import {
   controllerOf,
   ForeignObject,
-  isOfFormer,
-  LeavingObject,
+  belongsToFormerCluster,
+  TerminatingObject,
 } from '../cluster/objects/ownership.ts';
 import type { Fact, Observed } from '../observation/observed.ts';
 import type { GuardCheck } from '../recovery/guard-check.ts';
@@ -41,10 +46,10 @@ import { Replicas, type ConnectReplica } from '../observation/replicas.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusOf, type ComputedStatus } from '../cluster/status/status.ts';
 
-const LOOK_AGAIN_MS = 200;
+const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
 /** Delay before a rejected volume expansion is retried; the storage class or quota may change. */
-const GROW_AGAIN_MS = 300_000;
+const EXPANSION_RETRY_MS = 300_000;
 const NOTE_LENGTH_MAX = 500;
 
 /** Dependencies and settings of a `ClusterReconciler`. */
@@ -75,22 +80,26 @@ type Memory = {
   readonly secret: AuthSecret;
   readonly certificate: ClusterCertificate;
   readonly recoveries: Recoveries;
-  troubles: Troubles;
+  writeFailures: WriteFailures;
   fence: number | undefined;
-  growthRefusal: GrowthRefusal | undefined;
+  expansionRejection: ExpansionRejection | undefined;
   monitor: MonitorMemory | undefined;
 };
 
 /** A rejected expansion to `size`. It is retried after `untilMs`. */
-type GrowthRefusal = { readonly size: string; readonly message: string; readonly untilMs: number };
+type ExpansionRejection = {
+  readonly size: string;
+  readonly message: string;
+  readonly untilMs: number;
+};
 
 /** State shared by the steps of one reconciliation. */
-type Pass = {
+type Reconciliation = {
   readonly memory: Memory;
   readonly objects: ClusterObjects;
   readonly owner: OwnerReference;
   readonly context: ReconcileContext;
-  readonly attempts: Attempts;
+  readonly attempts: WriteAttempts;
 };
 
 /** Reconciles AtomicClusters with their specs: observe, plan, execute, update the status. */
@@ -112,60 +121,60 @@ export class ClusterReconciler {
       return {};
     }
     try {
-      return await this.#pass(cluster, this.#memoryOf(key, cluster), context);
+      return await this.#reconciliation(cluster, this.#memoryOf(key, cluster), context);
     } catch (error) {
       if (error instanceof StaleObservation || (error instanceof ApiError && error.isConflict)) {
         context.logger.debug('observation is stale, reconciling again', { reason: error.message });
-        return { requeueAfterMs: LOOK_AGAIN_MS };
+        return { requeueAfterMs: STALE_REQUEUE_MS };
       }
-      await this.#tellUnknown(cluster, error);
+      await this.#reportUnknown(cluster, error);
       throw error;
     }
   }
 
-  async #pass(
+  async #reconciliation(
     cluster: AtomicClusterObject,
     memory: Memory,
     context: ReconcileContext,
   ): Promise<ReconcileResult> {
     const { api, stores, clock } = this.#options;
     const objects = withoutFormerPods(stores.objectsOf(cluster));
-    const attempts = new Attempts(memory.troubles, clock.now());
+    const attempts = new WriteAttempts(memory.writeFailures, clock.now());
     const owner = controllerFor(cluster);
     const { statefulSet } = objects;
     // Wait for garbage collection: a new cluster may inherit only retained objects of a deleted
     // one.
-    if (statefulSet !== undefined && isOfFormer(statefulSet, owner)) {
-      await this.#tellUnknown(cluster, new LeavingObject(STATEFUL_SETS, statefulSet));
+    if (statefulSet !== undefined && belongsToFormerCluster(statefulSet, owner)) {
+      await this.#reportUnknown(cluster, new TerminatingObject(STATEFUL_SETS, statefulSet));
       return { requeueAfterMs: RETRY_MS };
     }
-    const pass = { memory, objects, owner, context, attempts };
-    await this.#readSecret(pass);
-    await this.#readCertificate(pass);
+    const reconciliation = { memory, objects, owner, context, attempts };
+    await this.#readSecret(reconciliation);
+    await this.#readCertificate(reconciliation);
     const observation = await observe(objects, {
       replicas: memory.replicas,
       fence: memory.fence,
       monitored: memory.monitor?.monitored,
       certificate: memory.certificate.view,
       recovery: viewOf(currentOf(stores.recoveriesOf(cluster))),
-      growthRefused: (size) => refusalOf(memory, size, clock.now()),
+      expansionRejection: (size) => expansionRejectionOf(memory, size, clock.now()),
       image: (spec, status) => serverImage(spec, status, this.#options.image),
       now: clock.wallTime(),
     });
-    memory.secret.doubt(observation.pods.some(({ report }) => report === undefined));
-    const facts = memory.facts.note(factsSeen(observation), clock.now());
-    const recovered = await this.#recover(observation, facts, pass);
+    memory.secret.setSuspect(observation.pods.some(({ report }) => report === undefined));
+    const facts = memory.facts.record(observedFacts(observation), clock.now());
+    const recovered = await this.#recover(observation, facts, reconciliation);
     const observed = { ...observation, facts, recovery: recovered.view };
     let next = this.#rollSlots.plan(keyText(cluster.metadata), observed);
     context.signal.throwIfAborted();
     if (!observed.deleting && !observed.spec.paused) {
       await maintain(observed, { api, stores, objects, owner, attempts });
-      await this.#keepSecret(pass);
-      await this.#keepMonitor(observed, pass);
-      next = await this.#act(observation, next, pass);
-      next = this.#tellTroubles(next, pass);
+      await this.#reconcileSecret(reconciliation);
+      await this.#reconcileMonitor(observed, reconciliation);
+      next = await this.#act(observation, next, reconciliation);
+      next = this.#reportWriteFailures(next, reconciliation);
     }
-    await this.#tell(cluster, observed, next);
+    await this.#updateStatus(cluster, observed, next);
     const { requeueAfterMs = next.requeueAfterMs } = recovered;
     return { requeueAfterMs: Math.min(requeueAfterMs, next.requeueAfterMs) };
   }
@@ -174,7 +183,7 @@ export class ClusterReconciler {
   async #recover(
     observation: Observation,
     facts: ReadonlyMap<string, Fact>,
-    { memory, objects, context }: Pass,
+    { memory, objects, context }: Reconciliation,
   ): Promise<RecoveryOutcome> {
     const { api, stores, guard, clock, image: own } = this.#options;
     const recoveries = stores.recoveriesOf(objects.cluster);
@@ -190,7 +199,7 @@ export class ClusterReconciler {
       api,
       unguarded: (recovery) => guard.unguarded(recovery),
       tell: (recovery, { state, message }) => {
-        this.#tellRecovery(recovery, { state, message }, context);
+        this.#reportRecovery(recovery, { state, message }, context);
       },
       images: {
         server: serverImage(observation.spec, observation.status, own),
@@ -201,7 +210,7 @@ export class ClusterReconciler {
     });
   }
 
-  #tellRecovery(
+  #reportRecovery(
     recovery: RecoveryObject,
     { state, message }: { readonly state: string; readonly message: string },
     { logger }: ReconcileContext,
@@ -221,24 +230,24 @@ export class ClusterReconciler {
   }
 
   /** Reports write failures in the plan's status, and each new one in an event. */
-  #tellTroubles(next: Plan, { memory, objects, attempts }: Pass): Plan {
-    for (const { reason, message: note } of attempts.news) {
+  #reportWriteFailures(next: Plan, { memory, objects, attempts }: Reconciliation): Plan {
+    for (const { reason, message: note } of attempts.newFailures) {
       const name = reason === 'Rejected' ? 'ObjectRejected' : reason;
       const about = { type: 'Warning', reason: name, action: 'KeepObject' } as const;
       this.#record(objects.cluster, { ...about, note });
     }
-    memory.troubles = attempts.troubles;
-    return withTroubles(next, attempts.troubles);
+    memory.writeFailures = attempts.failures;
+    return withWriteFailures(next, attempts.failures);
   }
 
-  async #readSecret({ memory, objects, attempts }: Pass): Promise<void> {
+  async #readSecret({ memory, objects, attempts }: Reconciliation): Promise<void> {
     const { api, clock } = this.#options;
     if (objects.statefulSet === undefined) return;
     const what = `Secret ${authSecretName(objects.cluster.metadata.name)}`;
     await attempts.write(what, () => memory.secret.read(api, clock.now()));
   }
 
-  async #readCertificate({ memory, objects, attempts }: Pass): Promise<void> {
+  async #readCertificate({ memory, objects, attempts }: Reconciliation): Promise<void> {
     const { api, clock } = this.#options;
     const { cluster, pods } = objects;
     const secretName = cluster.spec?.tls?.secretName;
@@ -249,12 +258,17 @@ export class ClusterReconciler {
     await memory.certificate.compare(pods, memory.replicas);
   }
 
-  async #keepSecret({ memory, objects: { cluster }, owner, attempts }: Pass): Promise<void> {
+  async #reconcileSecret({
+    memory,
+    objects: { cluster },
+    owner,
+    attempts,
+  }: Reconciliation): Promise<void> {
     const name = authSecretName(cluster.metadata.name);
     await attempts.write(`Secret ${name}`, async () => {
-      const made = await memory.secret.keep({ api: this.#options.api, owner });
-      if (made === undefined) return;
-      const content = made === 'same' ? 'the same content' : 'new content for all members';
+      const created = await memory.secret.recreateIfMissing({ api: this.#options.api, owner });
+      if (created === undefined) return;
+      const content = created === 'same' ? 'the same content' : 'new content for all members';
       this.#record(cluster, {
         type: 'Warning',
         reason: 'SecretMissing',
@@ -264,13 +278,13 @@ export class ClusterReconciler {
     });
   }
 
-  async #keepMonitor(
+  async #reconcileMonitor(
     observed: Observed,
-    { memory, objects: { cluster }, owner, attempts }: Pass,
+    { memory, objects: { cluster }, owner, attempts }: Reconciliation,
   ): Promise<void> {
     const { api, clock } = this.#options;
     const before = memory.monitor?.monitored?.reason;
-    memory.monitor = await keepServiceMonitor(observed, memory.monitor, {
+    memory.monitor = await reconcileServiceMonitor(observed, memory.monitor, {
       api,
       owner,
       attempts,
@@ -287,13 +301,13 @@ export class ClusterReconciler {
   }
 
   /** Executes the plan's action. A failure is reported in the returned plan and retried later. */
-  async #act(observation: Observation, next: Plan, pass: Pass): Promise<Plan> {
+  async #act(observation: Observation, next: Plan, reconciliation: Reconciliation): Promise<Plan> {
     const { action } = next;
     if (action === undefined) return next;
-    const { memory, objects, owner, context, attempts } = pass;
+    const { memory, objects, owner, context, attempts } = reconciliation;
     const { cluster, statefulSet } = objects;
     const { logger } = context;
-    logger.info(action.type, { ...flat(action), operation: next.operation?.type });
+    logger.info(action.type, { ...logFieldsOf(action), operation: next.operation?.type });
     try {
       await execute(action, observation, {
         api: this.#options.api,
@@ -312,17 +326,17 @@ export class ClusterReconciler {
       if (error instanceof StaleObservation || !(error instanceof Error)) throw error;
       if (error instanceof ForeignObject) {
         attempts.failed(`StatefulSet ${cluster.metadata.name}`, error);
-        return { requeueAfterMs: AGAIN_MS };
+        return { requeueAfterMs: WRITE_RETRY_MS };
       }
-      if (action.type === 'growClaim' && error instanceof ApiError && isForGood(error)) {
-        const untilMs = this.#options.clock.now() + GROW_AGAIN_MS;
-        memory.growthRefusal = { size: action.size, message: error.message, untilMs };
+      if (action.type === 'growClaim' && error instanceof ApiError && isPermanent(error)) {
+        const untilMs = this.#options.clock.now() + EXPANSION_RETRY_MS;
+        memory.expansionRejection = { size: action.size, message: error.message, untilMs };
       }
       logger.warn(`${action.type} failed`, { error: error.message });
       this.#event(cluster, action, { type: 'Warning', note: error.message });
-      return refusedPlan(next, error);
+      return planAfterFailure(next, error);
     }
-    const note = noteOf(cluster.metadata.name, action, next.operation);
+    const note = eventMessageOf(cluster.metadata.name, action, next.operation);
     this.#event(cluster, action, { type: 'Normal', note });
     return next;
   }
@@ -343,13 +357,13 @@ export class ClusterReconciler {
     this.#options.recorder.event({ regarding: { ...kind, ...cluster }, ...event, note });
   }
 
-  async #tell(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {
+  async #updateStatus(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {
     const version = observed.spec.version ?? observed.status.version ?? this.#options.image.tag;
     await this.#write(cluster, { ...statusOf(observed, next), version }, observed.generation);
   }
 
   /** Sets the conditions to Unknown when reconciliation fails. */
-  async #tellUnknown(cluster: AtomicClusterObject, error: unknown): Promise<void> {
+  async #reportUnknown(cluster: AtomicClusterObject, error: unknown): Promise<void> {
     const message = error instanceof Error ? error.message : String(error);
     const unknown = unknownConditions(message.slice(0, NOTE_LENGTH_MAX));
     const kept = (cluster.status?.conditions ?? []).filter(
@@ -399,9 +413,9 @@ export class ClusterReconciler {
       ),
       secret: new AuthSecret({ namespace, name }),
       recoveries: new Recoveries({ namespace, name }, this.#options.instance),
-      troubles: new Map(),
+      writeFailures: new Map(),
       fence: undefined,
-      growthRefusal: undefined,
+      expansionRejection: undefined,
       monitor: undefined,
     };
     this.#memories.set(key, memory);
@@ -431,7 +445,7 @@ function controllerFor(cluster: AtomicClusterObject): OwnerReference {
 }
 
 /** Returns the plan after a failed action: stalled if the rejection is permanent, else retrying. */
-function refusedPlan(next: Plan, error: Error): Plan {
+function planAfterFailure(next: Plan, error: Error): Plan {
   const { operation, stalled } = next;
   const rest = {
     ...(operation && { operation }),
@@ -439,33 +453,37 @@ function refusedPlan(next: Plan, error: Error): Plan {
     requeueAfterMs: RETRY_MS,
   };
   const type = next.operation?.type ?? 'Repair';
-  if (isRefusedForGood(next, error))
+  if (isPermanentRejection(next, error))
     return { ...rest, stalled: { reason: 'Rejected', message: error.message } };
   const before = next.operation === undefined ? '' : `${next.operation.message}; `;
   return { ...rest, operation: { type, message: `${before}${error.message}` } };
 }
 
-function refusalOf({ growthRefusal }: Memory, size: string, nowMs: number): string | undefined {
-  if (growthRefusal?.size !== size || growthRefusal.untilMs <= nowMs) return undefined;
-  return growthRefusal.message;
+function expansionRejectionOf(
+  { expansionRejection }: Memory,
+  size: string,
+  nowMs: number,
+): string | undefined {
+  if (expansionRejection?.size !== size || expansionRejection.untilMs <= nowMs) return undefined;
+  return expansionRejection.message;
 }
 
 /** Returns whether a retry will be rejected too until an administrator changes something. */
-function isForGood({ code }: ApiError): boolean {
+function isPermanent({ code }: ApiError): boolean {
   return code === 403 || code === 422;
 }
 
 /**
  * Returns whether the rejection requires an administrator to change the spec or the permissions.
  */
-function isRefusedForGood({ action }: Plan, error: Error): error is ApiError {
+function isPermanentRejection({ action }: Plan, error: Error): error is ApiError {
   if (!(error instanceof ApiError)) return false;
   const applies = action?.type === 'createStatefulSet' || action?.type === 'applyTemplate';
   return error.code === 403 || (applies && (error.code === 400 || error.code === 422));
 }
 
 /** Returns the fields of an action as strings for logging. */
-function flat(action: Action): Readonly<Record<string, string>> {
+function logFieldsOf(action: Action): Readonly<Record<string, string>> {
   const fields = Object.entries(action).filter(([name]) => name !== 'type');
   return Object.fromEntries(fields.map(([name, value]) => [name, String(value)]));
 }

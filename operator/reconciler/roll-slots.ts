@@ -1,7 +1,7 @@
 import type { Plan } from '../cluster/plan/action.ts';
 import type { Observed } from '../observation/observed.ts';
 import { plan } from '../cluster/plan/plan.ts';
-import { LOOK_IDLE_MS } from '../cluster/plan/waiting.ts';
+import { REQUEUE_IDLE_MS } from '../cluster/plan/waiting.ts';
 
 /**
  * Limits how many clusters roll at once because an operator upgrade changed their pod template, so
@@ -42,19 +42,19 @@ export class RollSlots {
   #without(observed: Observed): Plan {
     const templateHash = observed.statefulSet?.templateHash ?? observed.templateHash;
     const next = plan({ ...observed, templateHash });
-    return next.action?.type === 'orphanPods' ? { requeueAfterMs: LOOK_IDLE_MS } : next;
+    return next.action?.type === 'orphanPods' ? { requeueAfterMs: REQUEUE_IDLE_MS } : next;
   }
 
   #isInherited(key: string, observed: Observed): boolean {
     const { statefulSet, templateHash, status, generation } = observed;
     // A generation that no operator has reconciled yet is a user's change.
-    const wasTold = status.observedGeneration === generation;
+    const wasReconciled = status.observedGeneration === generation;
     const lacks =
       statefulSet !== undefined &&
       statefulSet.templateHash !== templateHash &&
       status.failedTemplate !== templateHash;
     if (!this.#inherited.has(key)) {
-      this.#inherited.set(key, lacks && wasTold ? templateHash : undefined);
+      this.#inherited.set(key, lacks && wasReconciled ? templateHash : undefined);
       // A previous operator instance started this rolling update.
       if (!lacks && isRolling(observed)) this.#holders.add(key);
     }
@@ -66,8 +66,8 @@ export class RollSlots {
 function isOver(observed: Observed, { stalled }: Plan): boolean {
   const { group, spec, deleting } = observed;
   if (stalled !== undefined || spec.paused || spec.hibernate || deleting) return true;
-  const isWhole = group?.voters.every(({ participating }) => participating) === true;
-  return isWhole && !isRolling(observed);
+  const isHealthy = group?.voters.every(({ participating }) => participating) === true;
+  return isHealthy && !isRolling(observed);
 }
 
 /** All pods count as outdated until the StatefulSet controller has observed the template. */

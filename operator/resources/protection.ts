@@ -15,8 +15,8 @@ export function disruptionBudget(
   { voters, replicas }: { readonly voters: number; readonly replicas: number },
   owner: OwnerReference,
 ): WithSpec {
-  const tomorrow = Math.min(quorumOf(replicas), voters - 1);
-  const minAvailable = voters <= 1 ? 0 : Math.max(quorumOf(voters), tomorrow);
+  const desiredQuorum = Math.min(quorumOf(replicas), voters - 1);
+  const minAvailable = voters <= 1 ? 0 : Math.max(quorumOf(voters), desiredQuorum);
   return {
     metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
     spec: {

@@ -1,6 +1,6 @@
 import { quantityBytes } from '../../operator/api/quantity.ts';
 import type { Action, Plan } from '../../operator/cluster/plan/action.ts';
-import { FactMemory, factsSeen } from '../../operator/observation/evidence.ts';
+import { FactMemory, observedFacts } from '../../operator/observation/evidence.ts';
 import type {
   ClaimView,
   GroupView,
@@ -102,7 +102,7 @@ export class ModelOperator {
     if (cluster.uid !== this.#clusterUid) this.#forget();
     this.#clusterUid = cluster.uid;
     const looked = this.#observe(cluster);
-    const observed = { ...looked, facts: this.#facts.note(factsSeen(looked), world.nowMs) };
+    const observed = { ...looked, facts: this.#facts.record(observedFacts(looked), world.nowMs) };
     const next = plan(observed);
     this.last = next;
     try {
@@ -150,19 +150,19 @@ export class ModelOperator {
         const { ordinal, uid, revision, ready, deleting, node, trouble } = pod;
         const report = server && reportOf(server);
         const damage = this.#damageOf(pod);
-        const known = { ordinal, uid, revision, ready, deleting, node, report, damage };
-        return { ...known, trouble: trouble ?? damage?.reason };
+        const known = { ordinal, uid, revision, ready, deleting, node, report, corruption: damage };
+        return { ...known, problem: trouble ?? damage?.reason };
       }),
       claims: claims.map((claim) => this.#claimView(claim)),
       group: confirmed ? groupOf(leader, world.nowMs) : undefined,
       fence: this.#fence,
-      growthRefused: this.#growthRefused(),
+      expansionRejection: this.#growthRefused(),
       monitored: undefined,
       now: world.now(),
     };
   }
 
-  #damageOf(pod: PodObject): PodView['damage'] {
+  #damageOf(pod: PodObject): PodView['corruption'] {
     const disk = this.blindTo.has(pod.uid) ? undefined : this.#options.world.inspectedBy(pod);
     return disk && { incarnation: disk.incarnation, reason: 'a bit flipped' };
   }
@@ -433,7 +433,7 @@ function groupOf(
       const contact = contacts.get(at);
       if (contact === undefined) return [];
       const { incarnation, atMs } = contact;
-      return [{ incarnation, answers: nowMs - atMs <= CONTACT_MAX_MS }];
+      return [{ incarnation, responsive: nowMs - atMs <= CONTACT_MAX_MS }];
     }),
   };
 }

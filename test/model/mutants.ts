@@ -41,7 +41,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     return { type: 'joinFresh', ordinal: silent.ordinal, incarnation: report.incarnation };
   }),
   "puts a damaged disk aside while it is a voter's": unless(({ pods }) => {
-    const { ordinal, damage } = pods.find((pod) => pod.damage !== undefined) ?? {};
+    const { ordinal, corruption: damage } = pods.find((pod) => pod.corruption !== undefined) ?? {};
     if (ordinal === undefined || damage === undefined) return undefined;
     return { type: 'joinFresh', ordinal, incarnation: damage.incarnation };
   }),

@@ -2,7 +2,7 @@ import { claimName } from '../../resources/names.ts';
 import type { Action, Plan } from '../plan/action.ts';
 
 /** Returns the message of the event that reports an action, as shown by `kubectl describe`. */
-export function noteOf(name: string, action: Action, operation: Plan['operation']): string {
+export function eventMessageOf(name: string, action: Action, operation: Plan['operation']): string {
   if (operation !== undefined) return operation.message;
   switch (action.type) {
     case 'claimFence':

@@ -24,15 +24,15 @@ import type { Action } from '../plan/action.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
 import type { ClaimObject } from '../../observation/kubernetes-objects.ts';
 import type { Observation } from '../../observation/observe.ts';
-import { replacement } from './merge-patch.ts';
+import { replacementPatch } from './merge-patch.ts';
 import { operationId } from '../plan/operation-id.ts';
 import {
   ForeignObject,
   hasLabels,
   isControlledBy,
-  standingOf,
-  takeOver,
-  type OwnerTools,
+  ownershipOf,
+  adopt,
+  type OwnerDependencies,
 } from '../objects/ownership.ts';
 import type { Replicas } from '../../observation/replicas.ts';
 import { StaleObservation } from '../../observation/stale-observation.ts';
@@ -44,7 +44,7 @@ const CALL_TIMEOUT_MS = 5_000;
 const CHANGE_TIMEOUT_MS = 10_000;
 
 /** Dependencies of `execute`. */
-export type ExecutionTools = {
+export type ExecutionDependencies = {
   readonly api: KubernetesApi;
   readonly replicas: Replicas;
   readonly owner: OwnerReference;
@@ -65,12 +65,12 @@ export type ExecutionTools = {
  */
 export async function execute(
   action: Action,
-  seen: Observation,
-  tools: ExecutionTools,
+  observation: Observation,
+  deps: ExecutionDependencies,
 ): Promise<void> {
-  const live = await confirm(seen, tools);
+  const live = await confirm(observation, deps);
   try {
-    await carryOut(action, seen, { ...tools, live });
+    await dispatch(action, observation, { ...deps, live });
   } catch (error) {
     if (error instanceof ApiError && error.isConflict) throw new StaleObservation(error.message);
     throw error;
@@ -80,14 +80,14 @@ export async function execute(
 type LiveStatefulSet = KubernetesObject & { readonly spec?: { readonly template?: unknown } };
 
 /** Dependencies plus the live StatefulSet, which was confirmed to match the observation. */
-type ConfirmedTools = ExecutionTools & { readonly live: LiveStatefulSet | undefined };
+type ConfirmedDependencies = ExecutionDependencies & { readonly live: LiveStatefulSet | undefined };
 
 /** Checks the observation against the API server, because the caches may lag. */
 async function confirm(
-  seen: Observation,
-  { api, owner, resourceVersions }: ExecutionTools,
+  observation: Observation,
+  { api, owner, resourceVersions }: ExecutionDependencies,
 ): Promise<LiveStatefulSet | undefined> {
-  const key = { namespace: seen.namespace, name: seen.name };
+  const key = { namespace: observation.namespace, name: observation.name };
   const [cluster, set] = await Promise.all([
     api.get(ATOMIC_CLUSTER, key),
     api.get<LiveStatefulSet>(STATEFUL_SETS, key),
@@ -102,17 +102,21 @@ async function confirm(
 }
 
 /** Checks the owner and restores missing labels, without which the caches never see the object. */
-async function confirmOwner(set: KubernetesObject, tools: OwnerTools): Promise<void> {
-  const { owner } = tools;
-  if (standingOf(set, owner) === 'foreign') throw new ForeignObject(STATEFUL_SETS, set);
+async function confirmOwner(set: KubernetesObject, deps: OwnerDependencies): Promise<void> {
+  const { owner } = deps;
+  if (ownershipOf(set, owner) === 'foreign') throw new ForeignObject(STATEFUL_SETS, set);
   const isUnknown = isControlledBy(set, owner.uid) && !hasLabels(set, owner.name);
-  if (isUnknown) await takeOver(STATEFUL_SETS, set, tools);
+  if (isUnknown) await adopt(STATEFUL_SETS, set, deps);
 }
 
-async function carryOut(action: Action, seen: Observation, tools: ConfirmedTools): Promise<void> {
-  if (isServerAction(action)) return callServer(action, seen, tools);
-  if (isPodOrClaimAction(action)) return changePodOrClaim(action, seen, tools);
-  return changeStatefulSet(action, seen, tools);
+async function dispatch(
+  action: Action,
+  observation: Observation,
+  deps: ConfirmedDependencies,
+): Promise<void> {
+  if (isServerAction(action)) return callServer(action, observation, deps);
+  if (isPodOrClaimAction(action)) return changePodOrClaim(action, observation, deps);
+  return changeStatefulSet(action, observation, deps);
 }
 
 const SERVER_ACTIONS = [
@@ -146,10 +150,10 @@ type ActionOf<T extends Action['type']> = Extract<Action, { readonly type: T }>;
 
 async function changeStatefulSet(
   action: Exclude<Action, ServerAction | PodOrClaimAction>,
-  seen: Observation,
-  { api, owner, resourceVersions, live }: ConfirmedTools,
+  observation: Observation,
+  { api, owner, resourceVersions, live }: ConfirmedDependencies,
 ): Promise<void> {
-  const key = { namespace: seen.namespace, name: seen.name };
+  const key = { namespace: observation.namespace, name: observation.name };
   switch (action.type) {
     case 'recordClusterId': {
       const clusterID = action.clusterId ?? randomUUID();
@@ -159,21 +163,21 @@ async function changeStatefulSet(
       return;
     }
     case 'createStatefulSet': {
-      await ensureSecret(api, seen, owner);
-      const object = wholeStatefulSet(seen, owner);
+      await ensureSecret(api, observation, owner);
+      const object = desiredStatefulSet(observation, owner);
       const spec = { ...object.spec, replicas: action.replicas };
       await api.create(STATEFUL_SETS, { ...object, spec });
       return;
     }
     case 'setReplicas': {
-      const { uid } = seen.statefulSet ?? {};
+      const { uid } = observation.statefulSet ?? {};
       const metadata = { uid, resourceVersion: resourceVersions.statefulSet };
       const body = { metadata, spec: { replicas: action.replicas } };
       await api.patch(STATEFUL_SETS, key, { body, fieldManager: SCALE_MANAGER });
       return;
     }
     case 'applyTemplate':
-      return replaceTemplate(api, wholeStatefulSet(seen, owner), live);
+      return replaceTemplate(api, desiredStatefulSet(observation, owner), live);
     case 'orphanPods': {
       const { statefulSet: resourceVersion } = resourceVersions;
       const preconditions = { uid: action.uid, ...(resourceVersion && { resourceVersion }) };
@@ -181,36 +185,36 @@ async function changeStatefulSet(
       return api.delete(STATEFUL_SETS, key, options);
     }
     case 'rollBack':
-      return rollBack(action, seen, { api, owner, live });
+      return rollBack(action, observation, { api, owner, live });
   }
 }
 
 /** Restores the pod template of an older revision from its ControllerRevision. */
 async function rollBack(
   { revision, failedTemplate }: ActionOf<'rollBack'>,
-  seen: Observation,
-  { api, owner, live }: Pick<ConfirmedTools, 'api' | 'owner' | 'live'>,
+  observation: Observation,
+  { api, owner, live }: Pick<ConfirmedDependencies, 'api' | 'owner' | 'live'>,
 ): Promise<void> {
-  const key = { namespace: seen.namespace, name: seen.name };
+  const key = { namespace: observation.namespace, name: observation.name };
   // Record the failed template first, so that it is not retried after a crash.
   const body = { status: { failedTemplate } };
   await api.patch(ATOMIC_CLUSTER, key, { body, subresource: 'status' });
   type Revision = KubernetesObject & {
     readonly data?: { readonly spec?: { readonly template?: PodTemplate } };
   };
-  const kept = await api.get<Revision>(CONTROLLER_REVISIONS, {
-    namespace: seen.namespace,
+  const stored = await api.get<Revision>(CONTROLLER_REVISIONS, {
+    namespace: observation.namespace,
     name: revision,
   });
-  const template = kept?.data?.spec?.template;
+  const template = stored?.data?.spec?.template;
   if (template === undefined)
     throw new Error(`cannot roll back: revision ${revision} no longer exists`);
   const { metadata, spec } = template;
   const hash = `rolled-back-to-${revision}`;
   const object = statefulSet(
-    seen,
+    observation,
     { metadata, spec },
-    { hash, owner, claimSize: claimSizeOf(seen) },
+    { hash, owner, claimSize: claimSizeOf(observation) },
   );
   await replaceTemplate(api, object, live);
 }
@@ -221,34 +225,38 @@ async function rollBack(
  */
 async function replaceTemplate(
   api: KubernetesApi,
-  wanted: ReturnType<typeof statefulSet>,
+  desired: ReturnType<typeof statefulSet>,
   live: LiveStatefulSet | undefined,
 ): Promise<void> {
   if (live === undefined) throw new StaleObservation('the StatefulSet no longer exists');
   const { uid, resourceVersion } = live.metadata;
-  const metadata = { ...wanted.metadata, uid, resourceVersion };
-  const template = replacement(wanted.spec['template'], live.spec?.template);
-  const body = { metadata, spec: { ...wanted.spec, template } };
-  await api.patch(STATEFUL_SETS, wanted.metadata, { body, fieldManager: OPERATOR });
+  const metadata = { ...desired.metadata, uid, resourceVersion };
+  const template = replacementPatch(desired.spec['template'], live.spec?.template);
+  const body = { metadata, spec: { ...desired.spec, template } };
+  await api.patch(STATEFUL_SETS, desired.metadata, { body, fieldManager: OPERATOR });
 }
 
 async function callServer(
   action: ServerAction,
-  seen: Observation,
-  { api, replicas, instance, fenceClaimed }: ExecutionTools,
+  observation: Observation,
+  { api, replicas, instance, fenceClaimed }: ExecutionDependencies,
 ): Promise<void> {
   const serverOf = (ordinal: number | undefined) => {
-    const ip = ordinal === undefined ? undefined : seen.addresses.get(ordinal);
+    const ip = ordinal === undefined ? undefined : observation.addresses.get(ordinal);
     if (ip === undefined) throw new StaleObservation('the server no longer has an address');
     return replicas.at(ip);
   };
   switch (action.type) {
     case 'bootstrap':
-      await serverOf(0).bootstrap(peerId(seen, 0), action.clusterId, CALL_TIMEOUT_MS);
-      return markFirstClaim(seen, action.clusterId, api);
+      await serverOf(0).bootstrap(peerId(observation, 0), action.clusterId, CALL_TIMEOUT_MS);
+      return markFirstClaim(observation, action.clusterId, api);
     case 'joinFresh': {
       const { ordinal, incarnation } = action;
-      return serverOf(ordinal).joinFresh(peerId(seen, ordinal), incarnation, CALL_TIMEOUT_MS);
+      return serverOf(ordinal).joinFresh(
+        peerId(observation, ordinal),
+        incarnation,
+        CALL_TIMEOUT_MS,
+      );
     }
     case 'claimFence': {
       const { fence, configurationIndex: expectedConfigurationIndex } = action;
@@ -257,19 +265,22 @@ async function callServer(
         expectedConfigurationIndex,
         operationId: `claim-${instance}-${String(fence)}`,
       };
-      await serverOf(seen.group?.leader).claimOperator(claim, CALL_TIMEOUT_MS);
+      await serverOf(observation.group?.leader).claimOperator(claim, CALL_TIMEOUT_MS);
       fenceClaimed(fence);
       return;
     }
     case 'changePeers': {
       const { fence, configurationIndex: expectedConfigurationIndex } = action;
-      const peers = action.voters.map((ordinal) => peerId(seen, ordinal));
-      const id = operationId(seen.group?.clusterId ?? '', expectedConfigurationIndex, peers);
+      const peers = action.voters.map((ordinal) => peerId(observation, ordinal));
+      const id = operationId(observation.group?.clusterId ?? '', expectedConfigurationIndex, peers);
       const guard = { fence, expectedConfigurationIndex, operationId: id };
-      return serverOf(seen.group?.leader).changePeers(peers, guard, CHANGE_TIMEOUT_MS);
+      return serverOf(observation.group?.leader).changePeers(peers, guard, CHANGE_TIMEOUT_MS);
     }
     case 'transferLeader':
-      return serverOf(seen.group?.leader).transferLeader(peerId(seen, action.to), CALL_TIMEOUT_MS);
+      return serverOf(observation.group?.leader).transferLeader(
+        peerId(observation, action.to),
+        CALL_TIMEOUT_MS,
+      );
   }
 }
 
@@ -288,10 +299,10 @@ async function markFirstClaim(
 
 async function changePodOrClaim(
   action: PodOrClaimAction,
-  seen: Observation,
-  { api }: ExecutionTools,
+  observation: Observation,
+  { api }: ExecutionDependencies,
 ): Promise<void> {
-  const { namespace, name, now } = seen;
+  const { namespace, name, now } = observation;
   const { ordinal, uid } = action;
   const pod = { namespace, name: podName(name, ordinal) };
   const claim = { namespace, name: claimName(name, ordinal) };
@@ -309,7 +320,7 @@ async function changePodOrClaim(
     case 'releaseClaim':
       return mark(null);
     case 'growClaim': {
-      await confirmSizes(seen, api);
+      await confirmSizes(observation, api);
       const spec = { resources: { requests: { storage: action.size } } };
       await api.patch(CLAIMS, claim, { body: { metadata: { uid }, spec } });
       return;
@@ -333,9 +344,9 @@ async function confirmSizes(
   }
 }
 
-function wholeStatefulSet(seen: Observation, owner: OwnerReference) {
-  const { template, templateHash: hash } = seen;
-  return statefulSet(seen, template, { hash, owner, claimSize: claimSizeOf(seen) });
+function desiredStatefulSet(observation: Observation, owner: OwnerReference) {
+  const { template, templateHash: hash } = observation;
+  return statefulSet(observation, template, { hash, owner, claimSize: claimSizeOf(observation) });
 }
 
 /**

@@ -2,13 +2,13 @@
  * Returns the merge patch (RFC 7386) that turns `live` into exactly `desired`. It also removes
  * defaulted fields, which the API server then restores.
  */
-export function replacement(wanted: unknown, live: unknown): unknown {
-  if (!isMap(wanted) || !isMap(live)) return wanted;
-  const surplus = Object.keys(live).filter((name) => !Object.hasOwn(wanted, name));
+export function replacementPatch(desired: unknown, live: unknown): unknown {
+  if (!isMap(desired) || !isMap(live)) return desired;
+  const surplus = Object.keys(live).filter((name) => !Object.hasOwn(desired, name));
   return {
     ...Object.fromEntries(surplus.map((name) => [name, null])),
     ...Object.fromEntries(
-      Object.entries(wanted).map(([name, value]) => [name, replacement(value, live[name])]),
+      Object.entries(desired).map(([name, value]) => [name, replacementPatch(value, live[name])]),
     ),
   };
 }

@@ -1,58 +1,58 @@
 import { ApiError } from '../../controller/api-error.ts';
 import type { Plan } from '../plan/action.ts';
-import { ForeignObject, LeavingObject } from './ownership.ts';
-import { LOOK_LATER_MS } from '../plan/waiting.ts';
+import { ForeignObject, TerminatingObject } from './ownership.ts';
+import { REQUEUE_LATER_MS } from '../plan/waiting.ts';
 
 /** Delay before a rejected write is retried. */
-export const AGAIN_MS = 10_000;
+export const WRITE_RETRY_MS = 10_000;
 /** HTTP statuses of transient failures: conflict, throttling, unavailability and timeout. */
-const PASSING = [409, 429, 503, 504];
+const TRANSIENT_CODES = [409, 429, 503, 504];
 
 /** The reason why an object could not be written. */
-export type Trouble = {
+export type WriteFailure = {
   /** `Terminating` and `Transient` resolve without an administrator's intervention. */
   readonly reason: 'ForeignObject' | 'Rejected' | 'Terminating' | 'Transient';
   readonly message: string;
   /** Earliest time of the next attempt, in monotonic milliseconds. */
-  readonly againAtMs: number;
+  readonly retryAtMs: number;
 };
 
 /** Write failures by object description, such as `Service counters`. */
-export type Troubles = ReadonlyMap<string, Trouble>;
+export type WriteFailures = ReadonlyMap<string, WriteFailure>;
 
 /**
  * Runs the independent writes of one reconciliation. A rejected write does not block the others: it
  * is recorded for the status and retried after a delay.
  */
-export class Attempts {
-  readonly #before: Troubles;
+export class WriteAttempts {
+  readonly #before: WriteFailures;
   readonly #nowMs: number;
-  readonly #troubles = new Map<string, Trouble>();
+  readonly #failures = new Map<string, WriteFailure>();
 
   /** `before` holds the failures of the previous reconciliation; `nowMs` is monotonic. */
-  constructor(before: Troubles, nowMs: number) {
+  constructor(before: WriteFailures, nowMs: number) {
     this.#before = before;
     this.#nowMs = nowMs;
   }
 
-  get troubles(): Troubles {
-    return this.#troubles;
+  get failures(): WriteFailures {
+    return this.#failures;
   }
 
   /** Failures that need an administrator and did not occur in the previous reconciliation. */
-  get news(): readonly Trouble[] {
-    return [...this.#troubles]
+  get newFailures(): readonly WriteFailure[] {
+    return [...this.#failures]
       .filter(([what, { reason }]) => {
-        return isForPerson(reason) && this.#before.get(what)?.reason !== reason;
+        return needsAdministrator(reason) && this.#before.get(what)?.reason !== reason;
       })
-      .map(([, trouble]) => trouble);
+      .map(([, failure]) => failure);
   }
 
   /** Runs a write unless its retry delay is pending. @throws as `failed` does. */
   async write(what: string, write: () => Promise<unknown>): Promise<void> {
     const known = this.#before.get(what);
-    if (known !== undefined && this.#nowMs < known.againAtMs) {
-      this.#troubles.set(what, known);
+    if (known !== undefined && this.#nowMs < known.retryAtMs) {
+      this.#failures.set(what, known);
       return;
     }
     try {
@@ -68,34 +68,36 @@ export class Attempts {
     if (reason === undefined || !(error instanceof Error)) throw error;
     // The watch reports when a terminating object is gone, and a transient failure may be over by
     // the next reconciliation, so neither needs a delay.
-    const againAtMs = isForPerson(reason) ? this.#nowMs + AGAIN_MS : this.#nowMs;
-    this.#troubles.set(what, { reason, message: error.message, againAtMs });
+    const retryAtMs = needsAdministrator(reason) ? this.#nowMs + WRITE_RETRY_MS : this.#nowMs;
+    this.#failures.set(what, { reason, message: error.message, retryAtMs });
   }
 }
 
-function reasonOf(error: unknown): Trouble['reason'] | undefined {
+function reasonOf(error: unknown): WriteFailure['reason'] | undefined {
   if (error instanceof ForeignObject) return 'ForeignObject';
-  if (error instanceof LeavingObject) return 'Terminating';
+  if (error instanceof TerminatingObject) return 'Terminating';
   if (!(error instanceof ApiError) || error.code === 0) return undefined;
-  return PASSING.includes(error.code) ? 'Transient' : 'Rejected';
+  return TRANSIENT_CODES.includes(error.code) ? 'Transient' : 'Rejected';
 }
 
-function isForPerson(reason: Trouble['reason']): reason is 'ForeignObject' | 'Rejected' {
+function needsAdministrator(
+  reason: WriteFailure['reason'],
+): reason is 'ForeignObject' | 'Rejected' {
   return reason === 'ForeignObject' || reason === 'Rejected';
 }
 
 /** Returns the plan with the write failures added to its operation or stall reason. */
-export function withTroubles(plan: Plan, troubles: Troubles): Plan {
-  const known = [...troubles.values()];
-  const waiting = known.find(({ reason }) => !isForPerson(reason));
-  const bad = known.flatMap(({ reason, message }) =>
-    isForPerson(reason) ? [{ reason, message }] : [],
+export function withWriteFailures(plan: Plan, failures: WriteFailures): Plan {
+  const known = [...failures.values()];
+  const waiting = known.find(({ reason }) => !needsAdministrator(reason));
+  const blocking = known.flatMap(({ reason, message }) =>
+    needsAdministrator(reason) ? [{ reason, message }] : [],
   );
-  const [first] = [...bad.filter(({ reason }) => reason === 'ForeignObject'), ...bad];
+  const [first] = [...blocking.filter(({ reason }) => reason === 'ForeignObject'), ...blocking];
   const operation = waiting && ({ type: 'Repair', message: waiting.message } as const);
-  const requeueAfterMs = Math.min(plan.requeueAfterMs, waiting ? LOOK_LATER_MS : Infinity);
-  const told = { ...(operation && { operation }), ...plan, requeueAfterMs };
-  if (first === undefined || plan.stalled !== undefined) return told;
-  const more = bad.length > 1 ? ` (and ${String(bad.length - 1)} more)` : '';
-  return { ...told, stalled: { reason: first.reason, message: `${first.message}${more}` } };
+  const requeueAfterMs = Math.min(plan.requeueAfterMs, waiting ? REQUEUE_LATER_MS : Infinity);
+  const reported = { ...(operation && { operation }), ...plan, requeueAfterMs };
+  if (first === undefined || plan.stalled !== undefined) return reported;
+  const more = blocking.length > 1 ? ` (and ${String(blocking.length - 1)} more)` : '';
+  return { ...reported, stalled: { reason: first.reason, message: `${first.message}${more}` } };
 }

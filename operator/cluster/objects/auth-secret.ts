@@ -5,11 +5,11 @@ import type { OwnerReference } from '../../controller/kubernetes-object.ts';
 import { secretToSend, type SecretObject } from '../../resources/secret-content.ts';
 import { authSecretName, commonLabels, type ClusterName } from '../../resources/names.ts';
 import { SECRETS } from '../../resources/resource-types.ts';
-import type { OwnerTools } from './ownership.ts';
+import type { OwnerDependencies } from './ownership.ts';
 
 const SECRET_BYTES = 32;
 /** Minimum interval between reads of the Secret. */
-const READ_AGAIN_MS = 10_000;
+const READ_INTERVAL_MS = 10_000;
 
 /**
  * Caches the shared secret that authenticates the peers and administrators of one cluster. The
@@ -22,7 +22,7 @@ export class AuthSecret {
   /** True if the last read found no Secret. */
   #isMissing = false;
   #readAtMs = -Infinity;
-  #isDoubted = false;
+  #isSuspect = false;
 
   constructor(cluster: ClusterName) {
     this.#cluster = cluster;
@@ -35,8 +35,8 @@ export class AuthSecret {
 
   /** Reads the Secret, unless the cached value works or was just read. `nowMs` is monotonic. */
   async read(api: KubernetesApi, nowMs: number): Promise<void> {
-    if (this.#text !== '' && !this.#isDoubted) return;
-    if (nowMs - this.#readAtMs < READ_AGAIN_MS) return;
+    if (this.#text !== '' && !this.#isSuspect) return;
+    if (nowMs - this.#readAtMs < READ_INTERVAL_MS) return;
     this.#readAtMs = nowMs;
     const secret = await api.get<SecretObject>(SECRETS, this.#key);
     this.#isMissing = secret === undefined;
@@ -47,8 +47,8 @@ export class AuthSecret {
   /**
    * Marks the cached value as suspect while a pod is down, unresponsive or rejects the operator.
    */
-  doubt(isDoubted: boolean): void {
-    this.#isDoubted = isDoubted;
+  setSuspect(isSuspect: boolean): void {
+    this.#isSuspect = isSuspect;
   }
 
   /**
@@ -59,13 +59,13 @@ export class AuthSecret {
    * @returns whether the recreated Secret has the same or another value; undefined if none was
    * created.
    */
-  async keep(tools: OwnerTools): Promise<'same' | 'another' | undefined> {
+  async recreateIfMissing(deps: OwnerDependencies): Promise<'same' | 'another' | undefined> {
     if (!this.#isMissing) return undefined;
     this.#isMissing = false;
-    return this.#makeAgain(tools);
+    return this.#recreate(deps);
   }
 
-  async #makeAgain({ api, owner }: OwnerTools): Promise<'same' | 'another' | undefined> {
+  async #recreate({ api, owner }: OwnerDependencies): Promise<'same' | 'another' | undefined> {
     const outcome = this.#text === '' ? 'another' : 'same';
     const text = this.#text === '' ? freshSecret() : this.#text;
     const isNew = await createSecret(api, secretObject(this.#cluster, owner, text));

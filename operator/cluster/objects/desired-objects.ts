@@ -19,10 +19,13 @@ import type { Observed, PodView } from '../../observation/observed.ts';
 import { podsNeeded, voterOf } from '../../observation/membership.ts';
 
 /** An object that must exist with these fields. The live object may have additional fields. */
-export type WantedObject = { readonly type: ResourceType; readonly object: KubernetesObject };
+export type DesiredObject = { readonly type: ResourceType; readonly object: KubernetesObject };
 
 /** Returns the supporting objects of a cluster. Writing them cannot harm the Raft group. */
-export function wantedObjects(observed: Observed, owner: OwnerReference): readonly WantedObject[] {
+export function desiredObjects(
+  observed: Observed,
+  owner: OwnerReference,
+): readonly DesiredObject[] {
   const { spec, group } = observed;
   const voters = group?.voters.length ?? observed.status.voters ?? 0;
   const sizes = { voters, replicas: spec.replicas };
@@ -66,7 +69,7 @@ function membersAtMost(observed: Observed): number {
 /**
  * Returns the labels by which Services and the disruption budget select a pod. Null removes one.
  */
-export function wantedPodLabels(
+export function desiredPodLabels(
   observed: Observed,
   { ordinal, report }: PodView,
 ): Readonly<Record<string, string | null>> | undefined {
@@ -88,16 +91,16 @@ export function wantedPodLabels(
 }
 
 /** Returns whether every field of `desired` has the same value in `live`. */
-export function isContained(wanted: unknown, live: unknown): boolean {
-  if (typeof wanted !== 'object' || wanted === null) return wanted === live;
-  if (Array.isArray(wanted)) {
+export function isContained(desired: unknown, live: unknown): boolean {
+  if (typeof desired !== 'object' || desired === null) return desired === live;
+  if (Array.isArray(desired)) {
     return (
       Array.isArray(live) &&
-      live.length === wanted.length &&
-      wanted.every((element, at) => isContained(element, live[at]))
+      live.length === desired.length &&
+      desired.every((element, at) => isContained(element, live[at]))
     );
   }
   if (typeof live !== 'object' || live === null) return false;
   const fields = live as Readonly<Record<string, unknown>>;
-  return Object.entries(wanted).every(([name, value]) => isContained(value, fields[name]));
+  return Object.entries(desired).every(([name, value]) => isContained(value, fields[name]));
 }

@@ -2,79 +2,79 @@ import { conditionOf } from '../../api/condition.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { SERVICE_MONITORS } from '../../resources/resource-types.ts';
 import { serviceMonitor } from '../../resources/service-monitor.ts';
-import type { Attempts } from './attempts.ts';
+import type { WriteAttempts } from './attempts.ts';
 import type { Monitored, Observed } from '../../observation/observed.ts';
 import {
   ForeignObject,
   isControlledBy,
-  keepObject,
-  LeavingObject,
-  type OwnerTools,
+  ensureObject,
+  TerminatingObject,
+  type OwnerDependencies,
 } from './ownership.ts';
 
 /** ServiceMonitors are not watched, so poll: the CRD may be installed or the object deleted. */
-const LOOK_AGAIN_MS = 300_000;
+const RECHECK_MS = 300_000;
 
 /** Value of `desired` while a disabled ServiceMonitor could not be deleted yet. */
-const LEFT = 'none';
+const PENDING_DELETION = 'none';
 
 /** Result of the last check of the ServiceMonitor. */
 export type MonitorMemory = {
-  readonly wanted: string;
+  readonly desired: string;
   readonly monitored: Monitored | undefined;
-  readonly lookAgainMs: number;
+  readonly recheckAtMs: number;
 };
 
-const GONE: MonitorMemory = { wanted: '', monitored: undefined, lookAgainMs: 0 };
+const GONE: MonitorMemory = { desired: '', monitored: undefined, recheckAtMs: 0 };
 
 /**
  * Creates, updates or deletes the ServiceMonitor according to the spec. A missing CRD or a
  * rejection is reported in the result and does not block the rest of the reconciliation.
  */
-export async function keepServiceMonitor(
+export async function reconcileServiceMonitor(
   observed: Observed,
   known: MonitorMemory | undefined,
-  tools: OwnerTools & { readonly attempts: Attempts; readonly nowMs: number },
+  deps: OwnerDependencies & { readonly attempts: WriteAttempts; readonly nowMs: number },
 ): Promise<MonitorMemory> {
   const { monitoring } = observed.spec;
-  const { owner, nowMs } = tools;
-  const isWanted = monitoring.serviceMonitor === 'Enabled';
+  const { owner, nowMs } = deps;
+  const isEnabled = monitoring.serviceMonitor === 'Enabled';
   const object = serviceMonitor(observed, owner);
-  const wanted = isWanted ? JSON.stringify(object) : '';
-  if (known?.wanted === wanted && (!isWanted || nowMs < known.lookAgainMs)) return known;
-  if (!isWanted) {
-    const mayExist = known?.monitored?.reason === 'Created' || wasMade(observed);
-    return mayExist ? withoutMonitor(observed, tools) : GONE;
+  const desired = isEnabled ? JSON.stringify(object) : '';
+  if (known?.desired === desired && (!isEnabled || nowMs < known.recheckAtMs)) return known;
+  if (!isEnabled) {
+    const mayExist = known?.monitored?.reason === 'Created' || wasCreated(observed);
+    return mayExist ? deleteMonitor(observed, deps) : GONE;
   }
-  const monitored = await make(object, tools);
-  const lookAgainMs = monitored === undefined ? nowMs : nowMs + LOOK_AGAIN_MS;
-  return { wanted, monitored, lookAgainMs };
+  const monitored = await applyMonitor(object, deps);
+  const recheckAtMs = monitored === undefined ? nowMs : nowMs + RECHECK_MS;
+  return { desired, monitored, recheckAtMs };
 }
 
 /** Deletes the ServiceMonitor. A failed deletion is remembered and retried. */
-async function withoutMonitor(
+async function deleteMonitor(
   observed: Observed,
-  tools: OwnerTools & { readonly attempts: Attempts; readonly nowMs: number },
+  deps: OwnerDependencies & { readonly attempts: WriteAttempts; readonly nowMs: number },
 ): Promise<MonitorMemory> {
-  const { attempts, nowMs: lookAgainMs } = tools;
+  const { attempts, nowMs: recheckAtMs } = deps;
   const what = `ServiceMonitor ${observed.name}`;
-  await attempts.write(what, () => remove(observed, tools));
+  await attempts.write(what, () => remove(observed, deps));
   const monitored = { reason: 'Created', message: '' } as const;
-  return attempts.troubles.has(what) ? { wanted: LEFT, monitored, lookAgainMs } : GONE;
+  return attempts.failures.has(what) ? { desired: PENDING_DELETION, monitored, recheckAtMs } : GONE;
 }
 
 /** Applies the ServiceMonitor. Returns undefined while one of a former cluster is terminating. */
-async function make(
+async function applyMonitor(
   object: ReturnType<typeof serviceMonitor>,
-  tools: OwnerTools,
+  deps: OwnerDependencies,
 ): Promise<Monitored | undefined> {
   try {
     // ServiceMonitors are not cached, so read the live object.
-    const live = await tools.api.get(SERVICE_MONITORS, object.metadata);
-    await keepObject({ type: SERVICE_MONITORS, object }, live, tools);
+    const live = await deps.api.get(SERVICE_MONITORS, object.metadata);
+    await ensureObject({ type: SERVICE_MONITORS, object }, live, deps);
     return { reason: 'Created', message: 'the ServiceMonitor selects all members' };
   } catch (error) {
-    if (error instanceof LeavingObject) return undefined;
+    if (error instanceof TerminatingObject) return undefined;
     if (error instanceof ForeignObject) return { reason: 'ForeignObject', message: error.message };
     if (!(error instanceof ApiError) || error.isConflict) throw error;
     if (error.code !== 404) return { reason: 'Rejected', message: error.message };
@@ -87,7 +87,10 @@ async function make(
   }
 }
 
-async function remove({ namespace, name }: Observed, { api, owner }: OwnerTools): Promise<void> {
+async function remove(
+  { namespace, name }: Observed,
+  { api, owner }: OwnerDependencies,
+): Promise<void> {
   const key = { namespace, name };
   const live = await api.get(SERVICE_MONITORS, key);
   if (live === undefined || !isControlledBy(live, owner.uid)) return;
@@ -98,6 +101,6 @@ async function remove({ namespace, name }: Observed, { api, owner }: OwnerTools)
 /**
  * Returns whether the status shows that a previous operator instance created the ServiceMonitor.
  */
-function wasMade({ status }: Observed): boolean {
+function wasCreated({ status }: Observed): boolean {
   return conditionOf(status, 'Monitored')?.status === 'True';
 }

@@ -7,7 +7,7 @@ import {
   type ResourceType,
 } from '../../controller/kubernetes-object.ts';
 import { commonLabels, LABELS, OPERATOR } from '../../resources/names.ts';
-import { isContained, type WantedObject } from './desired-objects.ts';
+import { isContained, type DesiredObject } from './desired-objects.ts';
 
 /**
  * A resource version that no object has: an apply with it either creates the object or conflicts.
@@ -15,17 +15,17 @@ import { isContained, type WantedObject } from './desired-objects.ts';
 const NO_VERSION = '1';
 
 /** Dependencies for writing the objects of one cluster. */
-export type OwnerTools = { readonly api: KubernetesApi; readonly owner: OwnerReference };
+export type OwnerDependencies = { readonly api: KubernetesApi; readonly owner: OwnerReference };
 
 /**
  * The ownership of an object, decided by its controller reference as in Kubernetes' own
  * controllers. An object without a controller can be adopted if it has the cluster's labels, as
  * objects left by `kubectl delete --cascade=orphan` do.
  */
-export type Standing = 'ours' | 'adoptable' | 'terminating' | 'foreign';
+export type Ownership = 'ours' | 'adoptable' | 'terminating' | 'foreign';
 
-export function standingOf(object: KubernetesObject, owner: OwnerReference): Standing {
-  if (object.metadata.deletionTimestamp !== undefined || isOfFormer(object, owner))
+export function ownershipOf(object: KubernetesObject, owner: OwnerReference): Ownership {
+  if (object.metadata.deletionTimestamp !== undefined || belongsToFormerCluster(object, owner))
     return 'terminating';
   const controller = controllerOf(object);
   if (controller === undefined) return hasLabels(object, owner.name) ? 'adoptable' : 'foreign';
@@ -35,7 +35,7 @@ export function standingOf(object: KubernetesObject, owner: OwnerReference): Sta
 /**
  * Returns whether the object belongs to a deleted cluster of the same name and awaits collection.
  */
-export function isOfFormer(object: KubernetesObject, owner: OwnerReference): boolean {
+export function belongsToFormerCluster(object: KubernetesObject, owner: OwnerReference): boolean {
   const controller = controllerOf(object);
   if (controller === undefined || controller.uid === owner.uid) return false;
   return controller.kind === owner.kind && controller.name === owner.name;
@@ -55,20 +55,20 @@ export class ForeignObject extends Error {
 
   constructor({ kind }: ResourceType, object: KubernetesObject) {
     const controller = controllerOf(object);
-    const whose =
+    const cause =
       controller === undefined
         ? 'it has no controller and lacks the labels of this cluster'
         : `it is controlled by ${controller.kind} ${controller.name}`;
     const advice = 'delete or rename it, or give the AtomicCluster another name';
     super(
       `${kind} ${keyText(object.metadata)} does not belong to this cluster and is left ` +
-        `unchanged: ${whose}; ${advice}`,
+        `unchanged: ${cause}; ${advice}`,
     );
   }
 }
 
 /** Thrown when an object is being deleted. The operator recreates it once it is gone. */
-export class LeavingObject extends Error {
+export class TerminatingObject extends Error {
   override readonly name = 'TerminatingObject';
 
   constructor({ kind }: ResourceType, { metadata }: KubernetesObject) {
@@ -77,19 +77,19 @@ export class LeavingObject extends Error {
 }
 
 /** @throws ForeignObject or TerminatingObject unless the cluster may write to the object. */
-function mustBeWritable(type: ResourceType, object: KubernetesObject, owner: OwnerReference): void {
-  const standing = standingOf(object, owner);
-  if (standing === 'foreign') throw new ForeignObject(type, object);
-  if (standing === 'terminating') throw new LeavingObject(type, object);
+function checkWritable(type: ResourceType, object: KubernetesObject, owner: OwnerReference): void {
+  const ownership = ownershipOf(object, owner);
+  if (ownership === 'foreign') throw new ForeignObject(type, object);
+  if (ownership === 'terminating') throw new TerminatingObject(type, object);
 }
 
 /** Returns whether the live object is owned by this cluster and needs no update. */
-export function isKept(
-  { object }: WantedObject,
+export function isUpToDate(
+  { object }: DesiredObject,
   live: KubernetesObject | undefined,
   owner: OwnerReference,
 ): boolean {
-  if (live === undefined || standingOf(live, owner) !== 'ours') return false;
+  if (live === undefined || ownershipOf(live, owner) !== 'ours') return false;
   // The object may have additional owners.
   const { ownerReferences = [] } = live.metadata;
   return isContained({ ...object, metadata: { ...object.metadata, ownerReferences } }, live);
@@ -101,26 +101,29 @@ export function isKept(
  *
  * @throws ForeignObject, TerminatingObject, ApiError (a conflict if `cached` is stale).
  */
-export async function keepObject(
-  wanted: WantedObject,
-  seen: KubernetesObject | undefined,
-  tools: OwnerTools,
+export async function ensureObject(
+  desired: DesiredObject,
+  cached: KubernetesObject | undefined,
+  deps: OwnerDependencies,
 ): Promise<void> {
-  const { type, object } = wanted;
-  if (seen === undefined && (await create(wanted, tools))) return;
-  const live = seen ?? (await tools.api.get(type, object.metadata));
-  if (live === undefined || isKept(wanted, live, tools.owner)) return;
-  mustBeWritable(type, live, tools.owner);
+  const { type, object } = desired;
+  if (cached === undefined && (await create(desired, deps))) return;
+  const live = cached ?? (await deps.api.get(type, object.metadata));
+  if (live === undefined || isUpToDate(desired, live, deps.owner)) return;
+  checkWritable(type, live, deps.owner);
   const { uid = '', resourceVersion = '' } = live.metadata;
   const metadata = { ...object.metadata, uid, resourceVersion };
-  await tools.api.apply(type, { ...object, metadata }, { fieldManager: OPERATOR });
+  await deps.api.apply(type, { ...object, metadata }, { fieldManager: OPERATOR });
 }
 
 /**
  * Creates an object by server-side apply, so that later applies can remove any of its fields.
  * Returns false if it exists.
  */
-async function create({ type, object }: WantedObject, { api }: OwnerTools): Promise<boolean> {
+async function create(
+  { type, object }: DesiredObject,
+  { api }: OwnerDependencies,
+): Promise<boolean> {
   const metadata = { ...object.metadata, resourceVersion: NO_VERSION };
   try {
     await api.apply(type, { ...object, metadata }, { fieldManager: OPERATOR });
@@ -136,12 +139,12 @@ async function create({ type, object }: WantedObject, { api }: OwnerTools): Prom
  *
  * @throws ForeignObject, TerminatingObject, ApiError (a conflict if `object` is stale).
  */
-export async function takeOver(
+export async function adopt(
   type: ResourceType,
   object: KubernetesObject,
-  { api, owner }: OwnerTools,
+  { api, owner }: OwnerDependencies,
 ): Promise<void> {
-  mustBeWritable(type, object, owner);
+  checkWritable(type, object, owner);
   const { uid, resourceVersion, ownerReferences = [] } = object.metadata;
   const others = ownerReferences.filter((one) => one.uid !== owner.uid);
   const labels = commonLabels(owner.name);

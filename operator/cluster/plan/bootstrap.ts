@@ -1,8 +1,8 @@
 import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
 import { podOf, podsOfClaims } from '../../observation/membership.ts';
-import { planCure } from './presence.ts';
-import { LOOK_SOON_MS, waiting } from './waiting.ts';
+import { planTemplateFix } from './presence.ts';
+import { REQUEUE_SOON_MS, waiting } from './waiting.ts';
 
 /**
  * Plans the creation of a one-member group: start pods for the existing volumes, verify that all
@@ -15,15 +15,18 @@ export function planBootstrap(observed: Observed): Plan | undefined {
   if (statefulSet === undefined) return planFirstPods(observed);
   // A volume is annotated once it holds a group. Such a group is restarted, never bootstrapped
   // again.
-  const hasLived = claims.some(({ clusterId }) => clusterId !== undefined);
-  if (hasLived || observed.pods.some(({ report }) => hasMembers(report))) return undefined;
+  const wasBootstrapped = claims.some(({ clusterId }) => clusterId !== undefined);
+  if (wasBootstrapped || observed.pods.some(({ report }) => hasMembers(report))) return undefined;
   if (statefulSet.replicas < podsOfClaims(observed)) return undefined;
   const ordinals = new Set([0, ...claims.map(({ ordinal }) => ordinal)]);
   for (const ordinal of [...ordinals].sort((a, b) => a - b)) {
     const pod = podOf(observed, ordinal);
     const report = pod?.report;
     if (report === undefined)
-      return planCure(observed) ?? waiting('Bootstrap', `${observed.name}-${String(ordinal)}`, pod);
+      return (
+        planTemplateFix(observed) ??
+        waiting('Bootstrap', `${observed.name}-${String(ordinal)}`, pod)
+      );
     if (!isEmpty(report, status.clusterID)) return foreignDisks(observed, report.clusterId);
   }
   return planFirstMember(observed);
@@ -39,7 +42,7 @@ function planFirstPods(observed: Observed): Plan {
   return {
     action: { type: 'createStatefulSet', replicas },
     operation: { type: 'Bootstrap', message: `starting ${String(replicas)} pods` },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -48,7 +51,7 @@ function planFirstMember({ status: { clusterID } }: Observed): Plan {
   return {
     action: { type: 'bootstrap', clusterId: clusterID },
     operation: { type: 'Bootstrap', message: 'bootstrapping the first member' },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -56,7 +59,7 @@ function recordClusterId(clusterId: string | undefined): Plan {
   return {
     action: { type: 'recordClusterId', ...(clusterId !== undefined && { clusterId }) },
     operation: { type: 'Bootstrap', message: 'recording the cluster ID' },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 

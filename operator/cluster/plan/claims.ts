@@ -2,7 +2,7 @@ import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { isForeignClaim, podOf, voterOf } from '../../observation/membership.ts';
-import { LOOK_SOON_MS } from './waiting.ts';
+import { REQUEUE_SOON_MS } from './waiting.ts';
 
 /**
  * Quarantines the volume of a member that a scale-down removed and deletes it after the TTL.
@@ -14,7 +14,7 @@ export function planClaims(observed: Observed): Plan | undefined {
   const ours = claims.filter((claim) => !isForeignClaim(claim, group.clusterId));
   for (const claim of ours) {
     const action = actionFor(observed, claim, statefulSet.replicas);
-    if (action !== undefined) return { action, requeueAfterMs: LOOK_SOON_MS };
+    if (action !== undefined) return { action, requeueAfterMs: REQUEUE_SOON_MS };
   }
   return undefined;
 }

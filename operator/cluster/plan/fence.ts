@@ -1,6 +1,6 @@
 import type { Plan } from './action.ts';
 import type { Observed } from '../../observation/observed.ts';
-import { LOOK_SOON_MS } from './waiting.ts';
+import { REQUEUE_SOON_MS } from './waiting.ts';
 
 /** How long this operator waits before it takes the fence back from another operator. */
 const CONFLICT_MS = 60_000;
@@ -20,11 +20,11 @@ export function planFence({ group, fence, facts }: Observed): Plan | undefined {
   const { configurationIndex } = group;
   return {
     action: { type: 'claimFence', fence: group.fence + 1, configurationIndex },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
 /** Waits for a membership change in progress to finish before any other step starts. */
 export function planChangeInFlight({ group }: Observed): Plan | undefined {
-  return group === undefined || group.stable ? undefined : { requeueAfterMs: LOOK_SOON_MS };
+  return group === undefined || group.stable ? undefined : { requeueAfterMs: REQUEUE_SOON_MS };
 }

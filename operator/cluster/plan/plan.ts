@@ -9,7 +9,7 @@ import { planReplacement } from './replacement.ts';
 import { planRoll, planRollBack } from './roll.ts';
 import { planScale } from './scale.ts';
 import { planVolumes } from './volumes.ts';
-import { LOOK_IDLE_MS } from './waiting.ts';
+import { REQUEUE_IDLE_MS } from './waiting.ts';
 
 /** Planning steps in priority order, preconditions first. The first to return a plan wins. */
 const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
@@ -39,12 +39,12 @@ export function plan(observed: Observed): Plan {
     const next = step(observed);
     if (next !== undefined) return withFailedRollout(observed, next);
   }
-  return withFailedRollout(observed, { requeueAfterMs: LOOK_IDLE_MS });
+  return withFailedRollout(observed, { requeueAfterMs: REQUEUE_IDLE_MS });
 }
 
 /** Plans no change while the cluster is being deleted or is paused. */
 function planNothing({ deleting, spec }: Observed): Plan | undefined {
-  return deleting || spec.paused ? { requeueAfterMs: LOOK_IDLE_MS } : undefined;
+  return deleting || spec.paused ? { requeueAfterMs: REQUEUE_IDLE_MS } : undefined;
 }
 
 /** Reports a failed rollout until the spec changes. The failed template is not retried. */

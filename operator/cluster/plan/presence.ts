@@ -1,11 +1,11 @@
 import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
 import { supersedes } from '../../../client/index.ts';
-import { lineageBegun, lineageOf } from '../../observation/lineage.ts';
+import { lineageStarted, lineageOf } from '../../observation/lineage.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { afterLast, podsNeeded } from '../../observation/membership.ts';
-import { planRoom } from './volumes.ts';
-import { LOOK_IDLE_MS, LOOK_LATER_MS, LOOK_SOON_MS } from './waiting.ts';
+import { planExpansion } from './volumes.ts';
+import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
 const NO_LEADER = {
   type: 'Repair',
@@ -16,11 +16,11 @@ const NO_LEADER = {
 export function planHibernation(observed: Observed): Plan | undefined {
   const { spec, statefulSet } = observed;
   if (!spec.hibernate || statefulSet === undefined) return undefined;
-  if (statefulSet.replicas === 0) return { requeueAfterMs: LOOK_IDLE_MS };
+  if (statefulSet.replicas === 0) return { requeueAfterMs: REQUEUE_IDLE_MS };
   return {
     action: { type: 'setReplicas', replicas: 0 },
     operation: { type: 'Hibernate', message: 'stopping all pods' },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -38,38 +38,40 @@ export function planPods(observed: Observed): Plan | undefined {
     // Pods of a deleted StatefulSet may still vote in a membership change that is in progress.
     const replicas = Math.max(needed, afterLast(observed.pods.map(({ ordinal }) => ordinal)));
     const action = { type: 'createStatefulSet', replicas } as const;
-    return { action, operation, requeueAfterMs: LOOK_SOON_MS };
+    return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
   }
-  if (statefulSet.deleting) return { operation, requeueAfterMs: LOOK_LATER_MS };
+  if (statefulSet.deleting) return { operation, requeueAfterMs: REQUEUE_LATER_MS };
   if (statefulSet.replicas >= needed) return undefined;
   const action = { type: 'setReplicas', replicas: needed } as const;
-  return { action, operation, requeueAfterMs: LOOK_SOON_MS };
+  return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
 /** Stalls the cluster unless all disks belong to the same cluster and lineage. */
 export function planLineage(observed: Observed): Plan | undefined {
   const { group, pods, status, name } = observed;
   const clusterId = status.clusterID ?? group?.clusterId;
-  const known = [lineageOf(observed), lineageBegun(observed)].filter((one) => one !== undefined);
+  const known = [lineageOf(observed), lineageStarted(observed)].filter((one) => one !== undefined);
   const foreign = (own: string): boolean =>
     own !== '' && clusterId !== undefined && own !== clusterId;
-  const strange = (own: string): boolean =>
+  const isUnknownLineage = (own: string): boolean =>
     own !== '' &&
     known.length > 0 &&
     // A lineage that the active one has superseded is expected and is not an inconsistency.
     !known.some((expected) => own === expected || supersedes(expected, own));
-  const odd = pods.find(
+  const mismatchedPod = pods.find(
     ({ report }) =>
       report !== undefined &&
-      (foreign(report.clusterId) || (report.joined && strange(report.lineage))),
+      (foreign(report.clusterId) || (report.joined && isUnknownLineage(report.lineage))),
   );
-  const groupOdd = group !== undefined && (foreign(group.clusterId) || strange(group.lineage));
-  if (odd === undefined && !groupOdd) return undefined;
-  const who = odd === undefined ? 'the leader' : `${name}-${String(odd.ordinal)}`;
+  const groupMismatches =
+    group !== undefined && (foreign(group.clusterId) || isUnknownLineage(group.lineage));
+  if (mismatchedPod === undefined && !groupMismatches) return undefined;
+  const subject =
+    mismatchedPod === undefined ? 'the leader' : `${name}-${String(mismatchedPod.ordinal)}`;
   const message =
-    `${who} does not belong to cluster ${clusterId ?? ''} or to its lineage, so the operator ` +
+    `${subject} does not belong to cluster ${clusterId ?? ''} or to its lineage, so the operator ` +
     'makes no changes: inspect it with atomic admin status';
-  return { stalled: { reason: 'LineageInconsistent', message }, requeueAfterMs: LOOK_IDLE_MS };
+  return { stalled: { reason: 'LineageInconsistent', message }, requeueAfterMs: REQUEUE_IDLE_MS };
 }
 
 /**
@@ -80,11 +82,11 @@ export function planLineage(observed: Observed): Plan | undefined {
 export function planWithoutLeader(observed: Observed): Plan | undefined {
   const { group, spec, facts } = observed;
   if (group !== undefined) return undefined;
-  const help = planCure(observed) ?? planRoom(observed);
-  if (help !== undefined) return help;
+  const repair = planTemplateFix(observed) ?? planExpansion(observed);
+  if (repair !== undefined) return repair;
   const graceMs = durationMs(spec.disasterRecovery.quorumLossGracePeriod);
   if ((facts.get('noLeader')?.heldMs ?? 0) < graceMs) {
-    return { operation: NO_LEADER, requeueAfterMs: LOOK_LATER_MS };
+    return { operation: NO_LEADER, requeueAfterMs: REQUEUE_LATER_MS };
   }
   const message =
     'a majority of the members has not participated for longer than the grace period: ' +
@@ -92,26 +94,26 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
   return {
     stalled: { reason: 'QuorumLost', message },
     operation: NO_LEADER,
-    requeueAfterMs: LOOK_LATER_MS,
+    requeueAfterMs: REQUEUE_LATER_MS,
   };
 }
 
 /** Rolls out a new template to pods that fail to run, or that run but never elect a leader. */
-export function planCure(observed: Observed): Plan | undefined {
+export function planTemplateFix(observed: Observed): Plan | undefined {
   const { statefulSet, pods, templateHash, status } = observed;
   if (statefulSet === undefined) return undefined;
-  const patients = isStuck(observed) ? pods : pods.filter(isBroken);
-  if (patients.length === 0) return undefined;
+  const affected = isStuck(observed) ? pods : pods.filter(isBroken);
+  if (affected.length === 0) return undefined;
   if (statefulSet.templateHash !== templateHash && templateHash !== status.failedTemplate) {
     const action = { type: 'applyTemplate' } as const;
-    return { action, operation: NO_LEADER, requeueAfterMs: LOOK_SOON_MS };
+    return { action, operation: NO_LEADER, requeueAfterMs: REQUEUE_SOON_MS };
   }
   const revision = statefulSet.updateRevision;
-  const outdated = patients.find((pod) => revision !== undefined && pod.revision !== revision);
+  const outdated = affected.find((pod) => revision !== undefined && pod.revision !== revision);
   if (outdated === undefined) return undefined;
   const { ordinal, uid } = outdated;
   const action = { type: 'deletePod', ordinal, uid } as const;
-  return { action, operation: NO_LEADER, requeueAfterMs: LOOK_LATER_MS };
+  return { action, operation: NO_LEADER, requeueAfterMs: REQUEUE_LATER_MS };
 }
 
 /** Returns whether all running pods have responded for long enough to have elected a leader. */
@@ -121,6 +123,6 @@ function isStuck({ spec, facts }: Observed): boolean {
 }
 
 /** Returns whether the pod's server is unresponsive for a known reason. */
-export function isBroken({ report, deleting, trouble }: PodView): boolean {
-  return report === undefined && !deleting && trouble !== undefined;
+export function isBroken({ report, deleting, problem }: PodView): boolean {
+  return report === undefined && !deleting && problem !== undefined;
 }

@@ -1,10 +1,10 @@
 import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 import type { Plan } from './action.ts';
 import type { Observed } from '../../observation/observed.ts';
-import { LOOK_SOON_MS } from './waiting.ts';
+import { REQUEUE_SOON_MS } from './waiting.ts';
 
 /** States from approval until writes resume, in which only the recovery may change the group. */
-const ACTS_ALONE_IN = new Set<RecoveryState>([
+const EXCLUSIVE_STATES = new Set<RecoveryState>([
   'Approved',
   'Fencing',
   'SafetyCopy',
@@ -19,7 +19,7 @@ const ACTS_ALONE_IN = new Set<RecoveryState>([
  * earlier step (presence.ts) keeps their pods running, which is harmless.
  */
 export function planRecovering({ recovery }: Observed): Plan | undefined {
-  if (recovery === undefined || !ACTS_ALONE_IN.has(recovery.state)) return undefined;
+  if (recovery === undefined || !EXCLUSIVE_STATES.has(recovery.state)) return undefined;
   const message = `${recovery.name} is ${recovery.state}: ${recovery.message}`;
-  return { operation: { type: 'Recover', message }, requeueAfterMs: LOOK_SOON_MS };
+  return { operation: { type: 'Recover', message }, requeueAfterMs: REQUEUE_SOON_MS };
 }

@@ -1,15 +1,15 @@
 import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
-import { absentFact, diskDamagedFact, diskLostFact } from '../../observation/evidence.ts';
+import { absentFact, diskCorruptFact, diskLostFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, VoterView } from '../../observation/observed.ts';
-import { decidesWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
-import { gate, LOOK_SOON_MS } from './waiting.ts';
+import { hasQuorumWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
+import { gate, REQUEUE_SOON_MS } from './waiting.ts';
 
 /**
  * How long a lost or corrupt disk must be observed, at least twice, before its voter is removed.
  */
-export const PROOF_MS = 30_000;
-const PROOF_PASSES = 2;
+export const CONFIRMATION_MS = 30_000;
+const CONFIRMATION_OBSERVATIONS = 2;
 
 /**
  * Plans the removal of a voter whose disk is lost or corrupt, because its votes and
@@ -23,8 +23,9 @@ export function planReplacement(observed: Observed): Plan | undefined {
     const why = lossOf(observed, voter);
     if (why === undefined) continue;
     const held = facts.get(why.fact);
-    const proven = (held?.heldMs ?? 0) >= why.afterMs && (held?.passes ?? 0) >= PROOF_PASSES;
-    return planRemoval(observed, group, { voter, why: why.text, proven, fence, policy: spec });
+    const confirmed =
+      (held?.heldMs ?? 0) >= why.afterMs && (held?.observations ?? 0) >= CONFIRMATION_OBSERVATIONS;
+    return planRemoval(observed, group, { voter, why: why.text, confirmed, fence, policy: spec });
   }
   return undefined;
 }
@@ -37,11 +38,11 @@ function lossOf(observed: Observed, voter: VoterView): Loss | undefined {
   const name = `${observed.name}-${String(ordinal)}`;
   if (hasLostDisk(voter, pod)) {
     const fact = diskLostFact(ordinal, pod?.report?.incarnation ?? '');
-    return { fact, afterMs: PROOF_MS, text: `${name} has lost its disk` };
+    return { fact, afterMs: CONFIRMATION_MS, text: `${name} has lost its disk` };
   }
-  if (pod?.damage !== undefined) {
-    const fact = diskDamagedFact(ordinal, pod.damage);
-    return { fact, afterMs: PROOF_MS, text: `the disk of ${name} is corrupt` };
+  if (pod?.corruption !== undefined) {
+    const fact = diskCorruptFact(ordinal, pod.corruption);
+    return { fact, afterMs: CONFIRMATION_MS, text: `the disk of ${name} is corrupt` };
   }
   const fact = absentFact(ordinal);
   if (!observed.facts.has(fact)) return undefined;
@@ -55,18 +56,18 @@ function planRemoval(
   loss: {
     readonly voter: VoterView;
     readonly why: string;
-    readonly proven: boolean;
+    readonly confirmed: boolean;
     readonly fence: number;
     readonly policy: Observed['spec'];
   },
 ): Plan {
-  const { voter, why, proven, fence, policy } = loss;
+  const { voter, why, confirmed, fence, policy } = loss;
   if (policy.storage.onMemberDiskLoss === 'Manual') {
     const advice = 'onMemberDiskLoss is Manual, so the member is not replaced';
     return gate('Replace', `${why}; ${advice}`);
   }
-  if (!proven) return gate('Replace', `${why}: waiting to confirm that this persists`);
-  if (!decidesWithout(group, [voter.ordinal], group.voters.length)) {
+  if (!confirmed) return gate('Replace', `${why}: waiting to confirm that this persists`);
+  if (!hasQuorumWithout(group, [voter.ordinal], group.voters.length)) {
     return gate('Replace', `${why}, and the other members have no quorum to remove it`);
   }
   const voters = group.voters.map(({ ordinal }) => ordinal).filter((o) => o !== voter.ordinal);
@@ -77,6 +78,6 @@ function planRemoval(
       type: 'Replace',
       message: `${why}: removing ${name}-${String(voter.ordinal)} from the group`,
     },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }

@@ -3,8 +3,8 @@ import type { Action, Plan } from './action.ts';
 import { canaryFact, participatesFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, PodView, StatefulSetView } from '../../observation/observed.ts';
 import {
-  bestOf,
-  decidesWithout,
+  mostUpToDate,
+  hasQuorumWithout,
   needsVotersFirst,
   participating,
   podOf,
@@ -12,7 +12,7 @@ import {
   voterOf,
 } from '../../observation/membership.ts';
 import { isBroken } from './presence.ts';
-import { gate, LOOK_LATER_MS, LOOK_SOON_MS } from './waiting.ts';
+import { gate, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
 const SECONDS = 1_000;
 
@@ -32,8 +32,8 @@ export function planRollBack(observed: Observed): Plan | undefined {
   if (lastGoodRevision === undefined || lastGoodRevision === revision) return undefined;
   // A template that is newer than the failing one may fix the problem.
   if (statefulSet.templateHash !== observed.templateHash) return undefined;
-  const begun = statefulSet.templateHash === status.failedTemplate;
-  if (!begun && !hasFailed(observed, revision)) return undefined;
+  const isRollingBack = statefulSet.templateHash === status.failedTemplate;
+  if (!isRollingBack && !hasFailed(observed, revision)) return undefined;
   const { canaryDeadline } = spec.updateStrategy;
   const message = `the first member with the new template did not participate within ${canaryDeadline}`;
   return {
@@ -43,7 +43,7 @@ export function planRollBack(observed: Observed): Plan | undefined {
       failedTemplate: statefulSet.templateHash,
     },
     operation: { type: 'RollBack', message },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -73,10 +73,10 @@ export function planRoll(observed: Observed): Plan | undefined {
   if (revision === undefined) return gate('Roll', 'waiting for the StatefulSet controller');
   const outdated = observed.pods.filter((pod) => pod.revision !== revision);
   if (outdated.length === 0 || spec.updateStrategy.type === 'OnDelete') return undefined;
-  const ending = outdated.find(({ deleting }) => deleting);
-  if (ending !== undefined) {
-    const { ordinal, trouble } = ending;
-    const why = trouble === undefined ? '' : `: ${trouble}`;
+  const terminating = outdated.find(({ deleting }) => deleting);
+  if (terminating !== undefined) {
+    const { ordinal, problem } = terminating;
+    const why = problem === undefined ? '' : `: ${problem}`;
     return gate('Roll', `waiting for ${observed.name}-${String(ordinal)} to terminate${why}`);
   }
   return planNextPod(observed, group, { statefulSet, outdated, revision });
@@ -91,11 +91,11 @@ function planTemplate(
   const { spec } = observed;
   const missing = group.voters.filter((voter) => !voter.participating);
   const failed = updateRevision !== undefined && isOverdue(observed, updateRevision);
-  const cure = failed || observed.pods.some(isBroken);
-  if (!cure && mayGrowFirst(observed)) return undefined;
-  if (missing.length > 0 && !cure) {
+  const isFix = failed || observed.pods.some(isBroken);
+  if (!isFix && mayGrowFirst(observed)) return undefined;
+  if (missing.length > 0 && !isFix) {
     // A non-participating pod may still run a template that was rolled back.
-    const odd = missing
+    const outdated = missing
       .map(({ ordinal }) => podOf(observed, ordinal))
       .find(
         (pod) =>
@@ -105,14 +105,14 @@ function planTemplate(
           isIdle(observed, group, pod.ordinal),
       );
     const isOurs = updateRevision !== undefined && spec.updateStrategy.type !== 'OnDelete';
-    if (odd !== undefined && isOurs) return planRestart(observed, odd, 'deletePod');
+    if (outdated !== undefined && isOurs) return planRestart(observed, outdated, 'deletePod');
     const names = missing.map(({ ordinal }) => `${observed.name}-${String(ordinal)}`).join(', ');
     return gate('Roll', `waiting for ${names} to participate before rolling out a new template`);
   }
   return {
     action: { type: 'applyTemplate' },
     operation: { type: 'Roll', message: 'applying the new template to the StatefulSet' },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -146,7 +146,7 @@ function planNextPod(
   );
   const voters = group.voters.length;
   if (next === undefined) return planLeader(observed, group, revision);
-  if (voters >= SPARE_VOTERS_MIN && !decidesWithout(group, [next.ordinal], voters)) {
+  if (voters >= SPARE_VOTERS_MIN && !hasQuorumWithout(group, [next.ordinal], voters)) {
     const name = `${observed.name}-${String(next.ordinal)}`;
     return gate('Roll', `${name} is needed for the quorum: waiting for another member`);
   }
@@ -160,7 +160,7 @@ function planNextPod(
 function isIdle(observed: Observed, group: GroupView, ordinal: number): boolean {
   const voter = voterOf(observed, ordinal);
   if (voter === undefined) return true;
-  return !voter.participating && decidesWithout(group, [ordinal], group.voters.length);
+  return !voter.participating && hasQuorumWithout(group, [ordinal], group.voters.length);
 }
 
 /** Returns a waiting plan until every voter participates and every updated pod is ready. */
@@ -179,9 +179,9 @@ function unsettled(observed: Observed, ordinal: number, revision: string): strin
   const { facts, spec } = observed;
   const pod = podOf(observed, ordinal);
   if (pod === undefined) return 'it has no pod yet';
-  if (pod.deleting) return pod.trouble ?? 'it is terminating';
+  if (pod.deleting) return pod.problem ?? 'it is terminating';
   if (voterOf(observed, ordinal)?.participating !== true) {
-    return pod.trouble ?? 'it is not participating yet';
+    return pod.problem ?? 'it is not participating yet';
   }
   if (pod.revision !== revision) return undefined;
   const heldMs = facts.get(participatesFact(pod))?.heldMs ?? 0;
@@ -190,18 +190,19 @@ function unsettled(observed: Observed, ordinal: number, revision: string): strin
 }
 
 function planLeader(observed: Observed, group: GroupView, revision: string): Plan {
-  const heirs = participating(group).filter(({ ordinal }) => {
+  const transferees = participating(group).filter(({ ordinal }) => {
     return ordinal !== group.leader && podOf(observed, ordinal)?.revision === revision;
   });
-  const heir = bestOf(heirs);
+  const transferee = mostUpToDate(transferees);
   const leader = group.leader === undefined ? undefined : podOf(observed, group.leader);
-  if (heir === undefined && leader !== undefined) return planRestart(observed, leader, 'deletePod');
-  if (heir === undefined) return gate('Roll', "waiting for the leader's pod");
-  const message = `transferring leadership to ${observed.name}-${String(heir)}, which is up to date`;
+  if (transferee === undefined && leader !== undefined)
+    return planRestart(observed, leader, 'deletePod');
+  if (transferee === undefined) return gate('Roll', "waiting for the leader's pod");
+  const message = `transferring leadership to ${observed.name}-${String(transferee)}, which is up to date`;
   return {
-    action: { type: 'transferLeader', to: heir },
+    action: { type: 'transferLeader', to: transferee },
     operation: { type: 'Roll', message },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -212,5 +213,5 @@ function planRestart(
 ): Plan {
   const action: Action = { type, ordinal, uid };
   const message = `restarting ${name}-${String(ordinal)} with the new template`;
-  return { action, operation: { type: 'Roll', message }, requeueAfterMs: LOOK_LATER_MS };
+  return { action, operation: { type: 'Roll', message }, requeueAfterMs: REQUEUE_LATER_MS };
 }

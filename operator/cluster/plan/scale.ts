@@ -1,18 +1,18 @@
 import { durationMs } from '../../api/duration.ts';
 import type { Action, Plan } from './action.ts';
 import { claimLostFact } from '../../observation/evidence.ts';
-import type { DiskDamage, GroupView, Observed, PodView } from '../../observation/observed.ts';
+import type { DiskCorruption, GroupView, Observed, PodView } from '../../observation/observed.ts';
 import {
   afterLast,
-  bestOf,
-  decidesWithout,
+  mostUpToDate,
+  hasQuorumWithout,
   learnerOf,
   participating,
   podOf,
   quorumOf,
   SPARE_VOTERS_MIN,
 } from '../../observation/membership.ts';
-import { gate, LOOK_SOON_MS, waiting } from './waiting.ts';
+import { gate, REQUEUE_SOON_MS, waiting } from './waiting.ts';
 
 /**
  * Returns the next step towards the desired number of voters, or towards re-adding a removed
@@ -38,7 +38,7 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
   const { spec, statefulSet, name } = observed;
   const present = group.voters.map(({ ordinal }) => ordinal);
   const next = stepTowards(present.length, spec.replicas);
-  const newcomers = freeOrdinals(present, next - present.length);
+  const newMembers = freeOrdinals(present, next - present.length);
   const healthy = participating(group).length;
   // Count new members as down: the current voters must form a quorum of the larger group. Groups of
   // one or two tolerate no failure; there the new members catch up first in any case.
@@ -46,37 +46,37 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
     const text = `only ${String(healthy)} of ${String(present.length)} voters are participating`;
     return gate('ScaleUp', `${text}: waiting for a quorum of ${String(next)}`);
   }
-  const pods = afterLast([...present, ...newcomers]);
-  const operation = { type: 'ScaleUp', message: `adding ${names(name, newcomers)}` } as const;
+  const pods = afterLast([...present, ...newMembers]);
+  const operation = { type: 'ScaleUp', message: `adding ${names(name, newMembers)}` } as const;
   if ((statefulSet?.replicas ?? 0) < pods) {
     const action = { type: 'setReplicas', replicas: pods } as const;
-    return { action, operation, requeueAfterMs: LOOK_SOON_MS };
+    return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
   }
-  for (const ordinal of newcomers) {
-    const step = planNewcomer(observed, ordinal);
+  for (const ordinal of newMembers) {
+    const step = planNewMember(observed, ordinal);
     if (step !== undefined) return step;
   }
   const { configurationIndex } = group;
-  const voters = [...present, ...newcomers].sort((a, b) => a - b);
+  const voters = [...present, ...newMembers].sort((a, b) => a - b);
   const action: Action = { type: 'changePeers', voters, configurationIndex, fence };
-  return { action, operation, requeueAfterMs: LOOK_SOON_MS };
+  return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
 /**
  * Returns the step required before a pod can join the group, or undefined if it is ready to join.
  */
-function planNewcomer(observed: Observed, ordinal: number): Plan | undefined {
+function planNewMember(observed: Observed, ordinal: number): Plan | undefined {
   const pod = podOf(observed, ordinal);
   const name = `${observed.name}-${String(ordinal)}`;
   const report = pod?.report;
-  if (pod?.damage !== undefined && !pod.deleting)
-    return planDamagedNewcomer(name, ordinal, pod.damage);
+  if (pod?.corruption !== undefined && !pod.deleting)
+    return planCorruptNewMember(name, ordinal, pod.corruption);
   if (report === undefined || pod === undefined || pod.deleting) {
-    return planMissingNewcomer(observed, ordinal, pod);
+    return planMissingNewMember(observed, ordinal, pod);
   }
   // A former member's disk must not rejoin with its old identity and data.
   if (!report.joined || learnerOf(observed, pod) !== undefined) {
-    return planKeptClaim(observed, ordinal);
+    return planClaimRelease(observed, ordinal);
   }
   return planFreshStart(name, ordinal, report);
 }
@@ -89,14 +89,14 @@ function planFreshStart(
   return {
     action: { type: 'joinFresh', ordinal, incarnation },
     operation: { type: 'ScaleUp', message: `${name} is quarantining its old data` },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
 /** Plans a fresh start for a corrupt disk. The unreadable data is kept for later inspection. */
-function planDamagedNewcomer(name: string, ordinal: number, damage: DiskDamage): Plan {
-  if (damage.incarnation !== '') return planFreshStart(name, ordinal, damage);
-  const text = `the disk of ${name} cannot be used or quarantined: ${damage.reason}`;
+function planCorruptNewMember(name: string, ordinal: number, corruption: DiskCorruption): Plan {
+  if (corruption.incarnation !== '') return planFreshStart(name, ordinal, corruption);
+  const text = `the disk of ${name} cannot be used or quarantined: ${corruption.reason}`;
   return gate('ScaleUp', `${text}; delete its volume claim and its pod to give it a new one`);
 }
 
@@ -104,18 +104,18 @@ function planDamagedNewcomer(name: string, ordinal: number, damage: DiskDamage):
  * Releases a quarantined claim before its member votes: without a leader, the claims determine
  * which pods are needed.
  */
-function planKeptClaim({ claims, name }: Observed, ordinal: number): Plan | undefined {
+function planClaimRelease({ claims, name }: Observed, ordinal: number): Plan | undefined {
   const claim = claims.find((one) => one.ordinal === ordinal);
   if (claim?.quarantinedAt === undefined || claim.deleting) return undefined;
   return {
     action: { type: 'releaseClaim', ordinal, uid: claim.uid },
     operation: { type: 'ScaleUp', message: `adding ${names(name, [ordinal])}` },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
 /** Waits for a missing pod, or deletes its claim if a lost volume makes it unschedulable. */
-function planMissingNewcomer(observed: Observed, ordinal: number, pod: PodView | undefined): Plan {
+function planMissingNewMember(observed: Observed, ordinal: number, pod: PodView | undefined): Plan {
   const name = `${observed.name}-${String(ordinal)}`;
   const claim = observed.claims.find((one) => one.ordinal === ordinal);
   if (claim?.lost !== true || claim.deleting || pod?.node !== undefined) {
@@ -134,7 +134,7 @@ function planMissingNewcomer(observed: Observed, ordinal: number, pod: PodView |
       type: 'Replace',
       message: `replacing the volume of ${name}: the volume, or its node, is gone`,
     },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -143,26 +143,26 @@ function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
   const { spec, name } = observed;
   const present = group.voters.map(({ ordinal }) => ordinal).sort((a, b) => a - b);
   const next = stepTowards(present.length, spec.replicas);
-  const victims = present.slice(next);
+  const leaving = present.slice(next);
   const staying = present.slice(0, next);
-  if (!decidesWithout(group, victims, staying.length)) {
-    const text = `${names(name, staying)} would have no quorum without ${names(name, victims)}`;
+  if (!hasQuorumWithout(group, leaving, staying.length)) {
+    const text = `${names(name, staying)} would have no quorum without ${names(name, leaving)}`;
     return gate('ScaleDown', `${text}: waiting for them to participate`);
   }
-  const operation = { type: 'ScaleDown', message: `removing ${names(name, victims)}` } as const;
-  if (group.leader !== undefined && victims.includes(group.leader)) {
-    const heirs = participating(group).filter(({ ordinal }) => staying.includes(ordinal));
-    const to = bestOf(heirs);
+  const operation = { type: 'ScaleDown', message: `removing ${names(name, leaving)}` } as const;
+  if (group.leader !== undefined && leaving.includes(group.leader)) {
+    const transferees = participating(group).filter(({ ordinal }) => staying.includes(ordinal));
+    const to = mostUpToDate(transferees);
     if (to === undefined) return gate('ScaleDown', 'waiting for a member that can become leader');
     return {
       action: { type: 'transferLeader', to },
       operation: { ...operation, message: `transferring leadership to ${name}-${String(to)}` },
-      requeueAfterMs: LOOK_SOON_MS,
+      requeueAfterMs: REQUEUE_SOON_MS,
     };
   }
   const { configurationIndex } = group;
   const action: Action = { type: 'changePeers', voters: staying, configurationIndex, fence };
-  return { action, operation, requeueAfterMs: LOOK_SOON_MS };
+  return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
 /**
@@ -173,7 +173,7 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
   const present = group.voters.map(({ ordinal }) => ordinal).sort((a, b) => a - b);
   const last = Math.max(...present);
   if (last < present.length) return undefined;
-  const newcomers = freeOrdinals(present, 1);
+  const newMembers = freeOrdinals(present, 1);
   const staying = present.filter((ordinal) => ordinal !== last);
   const healthy = participating(group).filter(({ ordinal }) => ordinal !== last);
   const needed = present.length < SPARE_VOTERS_MIN ? staying.length : quorumOf(present.length);
@@ -183,19 +183,19 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
       `waiting for ${names(name, staying)} before removing ${names(name, [last])}`,
     );
   }
-  for (const ordinal of newcomers) {
-    const step = planNewcomer(observed, ordinal);
+  for (const ordinal of newMembers) {
+    const step = planNewMember(observed, ordinal);
     if (step !== undefined) return step;
   }
-  const message = `replacing ${names(name, [last])} with ${names(name, newcomers)}`;
-  const to = group.leader === last ? bestOf(healthy) : undefined;
-  const voters = [...staying, ...newcomers].sort((a, b) => a - b);
+  const message = `replacing ${names(name, [last])} with ${names(name, newMembers)}`;
+  const to = group.leader === last ? mostUpToDate(healthy) : undefined;
+  const voters = [...staying, ...newMembers].sort((a, b) => a - b);
   const { configurationIndex } = group;
   const action: Action =
     to === undefined
       ? { type: 'changePeers', voters, configurationIndex, fence }
       : { type: 'transferLeader', to };
-  return { action, operation: { type: 'ScaleUp', message }, requeueAfterMs: LOOK_SOON_MS };
+  return { action, operation: { type: 'ScaleUp', message }, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
 /** Stops pods above the highest member, whose servers have left the group or never joined it. */
@@ -205,7 +205,7 @@ function planSurplusPods({ statefulSet, name }: Observed, group: GroupView): Pla
   return {
     action: { type: 'setReplicas', replicas: needed },
     operation: { type: 'ScaleDown', message: `stopping ${name}-${String(needed)} and higher pods` },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 

@@ -2,27 +2,27 @@ import { bytesOf, quantityBytes } from '../../api/quantity.ts';
 import { claimName } from '../../resources/names.ts';
 import type { Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
-import { LOOK_IDLE_MS, LOOK_SOON_MS } from './waiting.ts';
+import { REQUEUE_IDLE_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
 /**
  * Expands the volumes to the desired size, one at a time and while members keep running; never
  * shrinks them. Then updates the StatefulSet, which would otherwise create volumes of the old size.
  */
 export function planVolumes(observed: Observed): Plan | undefined {
-  const { spec, growthRefused, name } = observed;
-  const late = lateClaims(observed);
-  const growing = late.find(isGrowing);
+  const { spec, expansionRejection, name } = observed;
+  const undersized = undersizedClaims(observed);
+  const growing = undersized.find(isGrowing);
   if (growing !== undefined) {
     const text = growing.growth ?? 'waiting for the storage driver to expand it';
     return wait(`${claimName(name, growing.ordinal)}: ${text}`);
   }
-  const [first] = late;
+  const [first] = undersized;
   if (first === undefined) return planClaimSize(observed);
-  if (growthRefused !== undefined) {
-    const message = `cannot expand the volumes to ${spec.storage.size}: ${growthRefused}`;
-    return { stalled: { reason: 'Rejected', message }, requeueAfterMs: LOOK_IDLE_MS };
+  if (expansionRejection !== undefined) {
+    const message = `cannot expand the volumes to ${spec.storage.size}: ${expansionRejection}`;
+    return { stalled: { reason: 'Rejected', message }, requeueAfterMs: REQUEUE_IDLE_MS };
   }
-  const next = late.find(({ bound }) => bound);
+  const next = undersized.find(({ bound }) => bound);
   if (next === undefined) return wait(`${claimName(name, first.ordinal)} is not bound yet`);
   const { ordinal, uid } = next;
   const { size } = spec.storage;
@@ -30,7 +30,7 @@ export function planVolumes(observed: Observed): Plan | undefined {
   return {
     action: { type: 'growClaim', ordinal, uid, size },
     operation: { type: 'Grow', message },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
@@ -38,21 +38,21 @@ export function planVolumes(observed: Observed): Plan | undefined {
  * Returns the next volume expansion, if any. Servers exit when their disks are full and can elect a
  * leader only once they have free space.
  */
-export function planRoom(observed: Observed): Plan | undefined {
+export function planExpansion(observed: Observed): Plan | undefined {
   const next = planVolumes(observed);
   return next?.action?.type === 'growClaim' ? next : undefined;
 }
 
 /** Returns the claims in use that are smaller than the desired size. */
-export function lateClaims({
+export function undersizedClaims({
   claims,
   spec,
 }: Pick<Observed, 'claims' | 'spec'>): readonly ClaimView[] {
-  const wanted = quantityBytes(spec.storage.size);
+  const desired = quantityBytes(spec.storage.size);
   return claims.filter(
-    ({ deleting, quarantinedAt, requestedBytes = wanted, capacityBytes = wanted, bound }) => {
+    ({ deleting, quarantinedAt, requestedBytes = desired, capacityBytes = desired, bound }) => {
       const has = bound ? Math.min(requestedBytes, capacityBytes) : requestedBytes;
-      return !deleting && quarantinedAt === undefined && has < wanted;
+      return !deleting && quarantinedAt === undefined && has < desired;
     },
   );
 }
@@ -73,13 +73,13 @@ function planClaimSize(observed: Observed): Plan | undefined {
   if (present >= quantityBytes(spec.storage.size)) return undefined;
   // A claim that has not been observed yet may be too small.
   const hasVolume = (ordinal: number) => claims.some((claim) => claim.ordinal === ordinal);
-  const isWhole =
+  const isHealthy =
     group?.voters.every(({ ordinal, participating }) => participating && hasVolume(ordinal)) ===
     true;
-  const isCalm = pods.every(
+  const isRolledOut = pods.every(
     ({ deleting, revision }) => !deleting && revision === statefulSet.updateRevision,
   );
-  if (!isWhole || !isCalm || statefulSet.templateHash !== templateHash) {
+  if (!isHealthy || !isRolledOut || statefulSet.templateHash !== templateHash) {
     return wait(
       'all members must participate and have known volumes before the StatefulSet is recreated',
     );
@@ -90,10 +90,10 @@ function planClaimSize(observed: Observed): Plan | undefined {
       type: 'Grow',
       message: 'recreating the StatefulSet so that new volumes get the new size',
     },
-    requeueAfterMs: LOOK_SOON_MS,
+    requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
 function wait(message: string): Plan {
-  return { operation: { type: 'Grow', message }, requeueAfterMs: LOOK_IDLE_MS };
+  return { operation: { type: 'Grow', message }, requeueAfterMs: REQUEUE_IDLE_MS };
 }

@@ -2,24 +2,24 @@ import type { OperationType, Plan } from './action.ts';
 import type { PodView } from '../../observation/observed.ts';
 
 /** Requeue delay while an operation is in progress. */
-export const LOOK_SOON_MS = 500;
+export const REQUEUE_SOON_MS = 500;
 /** Requeue delay while waiting for an external event. */
-export const LOOK_LATER_MS = 1_000;
+export const REQUEUE_LATER_MS = 1_000;
 /**
  * Requeue delay when idle. It bounds how soon a new leader or an unresponsive member is noticed.
  */
-export const LOOK_IDLE_MS = 5_000;
+export const REQUEUE_IDLE_MS = 5_000;
 
 /** Returns a plan that waits for a pod and reports why the pod is not ready. */
 export function waiting(type: OperationType, name: string, pod: PodView | undefined): Plan {
   const state =
     pod === undefined
       ? 'does not exist yet'
-      : (pod.trouble ?? (pod.deleting ? 'is terminating' : 'is not responding yet'));
+      : (pod.problem ?? (pod.deleting ? 'is terminating' : 'is not responding yet'));
   return gate(type, `waiting for pod ${name}: ${state}`);
 }
 
 /** Returns a plan without an action. `message` describes what the operation is waiting for. */
 export function gate(type: OperationType, message: string): Plan {
-  return { operation: { type, message }, requeueAfterMs: LOOK_LATER_MS };
+  return { operation: { type, message }, requeueAfterMs: REQUEUE_LATER_MS };
 }

@@ -4,7 +4,7 @@ import { claimName } from '../../resources/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
 import type { GroupView, Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, quorumOf } from '../../observation/membership.ts';
-import { lateClaims } from '../plan/volumes.ts';
+import { undersizedClaims } from '../plan/volumes.ts';
 
 /** Messages copied from a recovery are truncated to this length to fit in a condition. */
 const MESSAGE_LENGTH_MAX = 2_048;
@@ -70,7 +70,7 @@ function ready(observed: Observed, plan: Plan): ConditionState {
     reason,
     message,
   });
-  if (isAsleep(observed)) {
+  if (isHibernated(observed)) {
     return no('Hibernated', 'the pods are stopped: to start them, set spec.hibernate: false');
   }
   if (plan.stalled?.reason === 'QuorumLost') return no('QuorumLost', plan.stalled.message);
@@ -80,8 +80,8 @@ function ready(observed: Observed, plan: Plan): ConditionState {
     return no(group === undefined ? withoutLeader(observed) : READY_DURING[type], message);
   }
   if (group === undefined) return no(withoutLeader(observed), 'no leader is confirmed by a quorum');
-  const lack = lackOf(group, spec);
-  if (lack !== undefined) return no(...lack);
+  const shortfall = shortfallOf(group, spec);
+  if (shortfall !== undefined) return no(...shortfall);
   const message = `${String(group.voters.length)} members are participating`;
   return { type: 'Ready', status: 'True', reason: spec.paused ? 'Paused' : 'Running', message };
 }
@@ -89,7 +89,7 @@ function ready(observed: Observed, plan: Plan): ConditionState {
 /**
  * Returns how the group differs from the spec while it has a leader and no operation is running.
  */
-function lackOf(
+function shortfallOf(
   group: GroupView,
   { replicas, paused }: Observed['spec'],
 ): readonly [ReasonOf<'Ready'>, string] | undefined {
@@ -104,7 +104,7 @@ function lackOf(
 }
 
 /** Also checks for a leader, because a paused operator does not stop the pods. */
-function isAsleep({ spec, group }: Observed): boolean {
+function isHibernated({ spec, group }: Observed): boolean {
   return spec.hibernate && group === undefined;
 }
 
@@ -203,18 +203,21 @@ const REQUIRED_DURING: Readonly<Record<RecoveryState, ReasonOf<'RecoveryRequired
 
 function recoveryRequired({ recovery, name, namespace }: Observed, plan: Plan): ConditionState {
   const type = 'RecoveryRequired';
-  const told =
+  const recoveryMessage =
     recovery === undefined ? '' : `${recovery.name} is ${recovery.state}: ${recovery.message}`;
   const reason = recovery === undefined ? undefined : REQUIRED_DURING[recovery.state];
   if (reason !== undefined) {
-    return { type, status: 'True', reason, message: told.slice(0, MESSAGE_LENGTH_MAX) };
+    return { type, status: 'True', reason, message: recoveryMessage.slice(0, MESSAGE_LENGTH_MAX) };
   }
   if (plan.stalled?.reason !== 'QuorumLost') {
     const message = 'a majority is participating, or is not known to be lost';
     return { type, status: 'False', reason: 'NotNeeded', message };
   }
   const advice = `restore members, or create a plan: kubectl atomic recover plan ${name} -n ${namespace}`;
-  const message = (told === '' ? advice : `${advice}; ${told}`).slice(0, MESSAGE_LENGTH_MAX);
+  const message = (recoveryMessage === '' ? advice : `${advice}; ${recoveryMessage}`).slice(
+    0,
+    MESSAGE_LENGTH_MAX,
+  );
   return { type, status: 'True', reason: 'MajorityLost', message };
 }
 
@@ -250,22 +253,24 @@ function membersUpToDate({ statefulSet, pods, status, templateHash }: Observed):
 }
 
 function storageReady(observed: Observed, { operation }: Plan): ConditionState {
-  const { claims, spec, name, growthRefused } = observed;
+  const { claims, spec, name, expansionRejection } = observed;
   const type = 'StorageReady';
   const used = claims.filter(({ ordinal }) => ordinal < spec.replicas);
-  const late = lateClaims({ claims, spec }).map(({ ordinal }) => claimName(name, ordinal));
+  const undersized = undersizedClaims({ claims, spec }).map(({ ordinal }) =>
+    claimName(name, ordinal),
+  );
   if (used.length === 0) {
     return { type, status: 'Unknown', reason: 'Unknown', message: 'there are no volumes yet' };
   }
   const waiting = used.filter(({ bound }) => !bound).length;
-  if (waiting === 0 && late.length > 0) {
+  if (waiting === 0 && undersized.length > 0) {
     const { size } = spec.storage;
-    if (growthRefused !== undefined) {
-      const message = `cannot expand ${late.join(', ')} to ${size}: ${growthRefused}`;
+    if (expansionRejection !== undefined) {
+      const message = `cannot expand ${undersized.join(', ')} to ${size}: ${expansionRejection}`;
       return { type, status: 'False', reason: 'ExpansionRejected', message };
     }
     const message =
-      `${late.join(', ')} are smaller than ${size}: ` +
+      `${undersized.join(', ')} are smaller than ${size}: ` +
       `${operation?.message ?? 'they are expanded after all other operations'}`;
     return { type, status: 'False', reason: 'Growing', message };
   }

@@ -56,13 +56,13 @@ function lineageStatus(observed: Observed): Pick<AtomicClusterStatus, 'lineage'>
 
 function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
   const { group, name, status } = observed;
-  const noted = status.configurationIndex;
+  const recorded = status.configurationIndex;
   // Indexes of different lineages are not comparable.
-  const isKept = noted !== undefined && status.lineage?.id === lineageOf(observed);
-  const kept = isKept ? { configurationIndex: noted } : {};
+  const isKept = recorded !== undefined && status.lineage?.id === lineageOf(observed);
+  const kept = isKept ? { configurationIndex: recorded } : {};
   if (group === undefined) {
     // Report the last recorded size of the active group; the leader is unknown.
-    const voters = notedVoters(observed).length;
+    const voters = recordedVoters(observed).length;
     return { ...(voters > 0 && { voters, quorum: quorumOf(voters) }), ...kept };
   }
   const voters = group.voters.length;
@@ -72,7 +72,7 @@ function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
     term: group.term,
     quorum: quorumOf(voters),
     faultTolerance: faultTolerance(group),
-    ...(isInForce(observed) ? { configurationIndex: group.configurationIndex } : kept),
+    ...(isActiveLineage(observed) ? { configurationIndex: group.configurationIndex } : kept),
   };
 }
 
@@ -80,7 +80,7 @@ function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
  * Returns whether the observed group is in the cluster's active lineage. While a recovery can still
  * be rolled back, the status keeps the previous membership, which another plan would be based on.
  */
-function isInForce(observed: Observed): boolean {
+function isActiveLineage(observed: Observed): boolean {
   const { group } = observed;
   return group !== undefined && group.lineage === lineageOf(observed);
 }
@@ -104,7 +104,7 @@ function watermarkOf({ group, status, now }: Observed): Pick<AtomicClusterStatus
 function revisionsOf(observed: Observed): Partial<AtomicClusterStatus> {
   const { status, statefulSet, templateHash } = observed;
   const { failedTemplate } = status;
-  const good = runsWell(observed) ? statefulSet?.updateRevision : status.lastGoodRevision;
+  const good = isRevisionHealthy(observed) ? statefulSet?.updateRevision : status.lastGoodRevision;
   return {
     ...(good !== undefined && { lastGoodRevision: good }),
     ...(failedTemplate === templateHash && { failedTemplate }),
@@ -112,7 +112,7 @@ function revisionsOf(observed: Observed): Partial<AtomicClusterStatus> {
 }
 
 /** Returns whether every voter participates and runs the current revision. */
-function runsWell({ group, pods, statefulSet }: Observed): boolean {
+function isRevisionHealthy({ group, pods, statefulSet }: Observed): boolean {
   const revision = statefulSet?.updateRevision;
   if (group === undefined || revision === undefined) return false;
   return group.voters.every(
@@ -123,7 +123,7 @@ function runsWell({ group, pods, statefulSet }: Observed): boolean {
 
 function membersOf(observed: Observed): MemberState[] {
   const voters = observed.group?.voters.map(({ ordinal }) => ordinal) ?? [];
-  const before = isInForce(observed) ? [] : notedVoters(observed);
+  const before = isActiveLineage(observed) ? [] : recordedVoters(observed);
   const pods = observed.pods.map(({ ordinal }) => ordinal);
   const ordinals = new Set([...voters, ...before, ...pods]);
   return [...ordinals].sort((a, b) => a - b).map((ordinal) => memberOf(observed, ordinal));
@@ -132,7 +132,7 @@ function membersOf(observed: Observed): MemberState[] {
 /**
  * Returns the voters recorded in the status. They remain voters until a leader reports otherwise.
  */
-function notedVoters({ name, status }: Observed): readonly number[] {
+function recordedVoters({ name, status }: Observed): readonly number[] {
   const voters = (status.members ?? []).filter(({ votes }) => votes);
   return voters.map((member) => Number(member.name.slice(name.length + 1)));
 }
@@ -149,12 +149,12 @@ function memberOf(observed: Observed, ordinal: number): MemberState {
     ...(incarnation !== undefined && { incarnation }),
     role: roleOf(observed, ordinal, isVoter),
     state: stateOf(observed, ordinal, pod),
-    votes: isInForce(observed) ? isVoter : voted,
-    ...whereabouts(pod),
+    votes: isActiveLineage(observed) ? isVoter : voted,
+    ...nodeAndVersion(pod),
   };
 }
 
-function whereabouts(pod: PodView | undefined): Pick<MemberState, 'node' | 'version'> {
+function nodeAndVersion(pod: PodView | undefined): Pick<MemberState, 'node' | 'version'> {
   const { node, report } = pod ?? {};
   return {
     ...(report !== undefined && report.version !== '' && { version: report.version }),
@@ -174,7 +174,7 @@ function stateOf(
 ): MemberState['state'] {
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return 'Participating';
-  if (pod?.damage !== undefined) return 'DiskCorrupt';
+  if (pod?.corruption !== undefined) return 'DiskCorrupt';
   if (pod?.report === undefined) return 'Unreachable';
   if (voter === undefined) {
     if (!pod.report.joined) return 'Joining';

@@ -1,6 +1,6 @@
 import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
-import { noteOf } from '../../cluster/execute/action-event.ts';
+import { eventMessageOf } from '../../cluster/execute/action-event.ts';
 import { adviceFor, OPERATOR_PODS } from '../render/advice.ts';
 import { conditionsAmiss, recoveryAdvice } from '../observe/unhealthy-conditions.ts';
 import { findCluster } from '../kube/clusters.ts';
@@ -114,7 +114,7 @@ function gatesOf({ cluster }: Look): readonly Gate[] {
 const HOLDING: ReadonlySet<string> = new Set(['Paused', 'Hibernated']);
 
 function nextOf(name: string, { action, operation, stalled }: Plan): string | undefined {
-  if (action !== undefined) return noteOf(name, action, operation);
+  if (action !== undefined) return eventMessageOf(name, action, operation);
   return stalled?.message ?? operation?.message;
 }
 

@@ -1,6 +1,6 @@
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { hasLostDisk, podOf, voterOf } from '../../observation/membership.ts';
-import { PROOF_MS } from '../../cluster/plan/replacement.ts';
+import { CONFIRMATION_MS } from '../../cluster/plan/replacement.ts';
 import { podName } from '../../resources/names.ts';
 import { podTrouble } from './pod-error.ts';
 import { durationText } from '../render/text.ts';
@@ -18,7 +18,7 @@ function facts({ facts: seen, spec, name }: Observed): readonly string[] {
     const wait = (setting: string): string => `continuously for ${setting}`;
     switch (kind) {
       case 'diskLost':
-        return `${pod} to report a different disk, ${wait(durationText(PROOF_MS))}`;
+        return `${pod} to report a different disk, ${wait(durationText(CONFIRMATION_MS))}`;
       case 'absent':
       case 'claimLost':
         return (

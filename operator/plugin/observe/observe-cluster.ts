@@ -1,7 +1,7 @@
 import { atomicClusterSpecSchema, type AtomicClusterStatus } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
-import { factsSeen } from '../../observation/evidence.ts';
+import { observedFacts } from '../../observation/evidence.ts';
 import type {
   AtomicClusterObject,
   ClaimObject,
@@ -13,7 +13,7 @@ import type {
 import { observe, type Observation } from '../../observation/observe.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { plan } from '../../cluster/plan/plan.ts';
-import { isCertificateReason, wantedTls } from '../../observation/pod-tls.ts';
+import { isCertificateReason, desiredTls } from '../../observation/pod-tls.ts';
 import { statusOf } from '../../cluster/status/status.ts';
 import { viewOf } from '../../recovery/recovery-object.ts';
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
@@ -65,7 +65,7 @@ export async function lookAt(
     fence: 0,
     monitored: undefined,
     now: ports.clock.wallTime(),
-    growthRefused: () => growthRefusal(cluster),
+    expansionRejection: () => growthRefusal(cluster),
     certificate: toldCertificate(cluster),
     recovery,
     image: (spec, status) => serverImage(spec, status, liveImage(objects.statefulSet)),
@@ -80,7 +80,9 @@ export async function lookAt(
 }
 
 function justSeen(observed: Omit<Observed, 'facts'>): Observed['facts'] {
-  return new Map([...factsSeen(observed)].map((fact) => [fact, { heldMs: 0, passes: 1 }]));
+  return new Map(
+    [...observedFacts(observed)].map((fact) => [fact, { heldMs: 0, observations: 1 }]),
+  );
 }
 
 function withGoal(cluster: AtomicClusterObject, { replicas, version }: Goal): AtomicClusterObject {
@@ -198,7 +200,7 @@ function wantedTemplate(
   const { spec: input = {}, status = {} } = cluster;
   const spec = atomicClusterSpecSchema.parse(input);
   const image = serverImage(spec, status, liveImage(statefulSet));
-  const tls = wantedTls(objects, spec, certificate);
+  const tls = desiredTls(objects, spec, certificate);
   if (wanted !== templateHash(podTemplate({ namespace, name, spec, image, tls }))) return wanted;
   return toldTemplate(cluster, statefulSet) ?? wanted;
 }

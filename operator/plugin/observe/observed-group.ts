@@ -2,7 +2,7 @@ import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetReplicaResponse, GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { MemberState } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
-import { hasAnswered } from '../../observation/group-view.ts';
+import { hasResponded } from '../../observation/group-view.ts';
 import type { AtomicClusterObject, PodObject } from '../../observation/kubernetes-objects.ts';
 import { quorumOf } from '../../observation/membership.ts';
 import { addressOf, Replicas, unusableDisk, type Replica } from '../../observation/replicas.ts';
@@ -201,7 +201,7 @@ class SeenGroup {
 
   #hasQuorum(): boolean {
     const voters = this.#membership().peers;
-    const others = this.#followers().filter((one) => one.voter && hasAnswered(one));
+    const others = this.#followers().filter((one) => one.voter && hasResponded(one));
     return others.length + 1 >= quorumOf(voters.length);
   }
 

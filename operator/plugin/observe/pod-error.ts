@@ -3,5 +3,5 @@ import type { PodView } from '../../observation/observed.ts';
 /** Returns why a pod is not running according to Kubernetes, or undefined if it is running. */
 export function podTrouble(pod: PodView | undefined): string | undefined {
   if (pod === undefined) return 'it has no pod';
-  return pod.deleting ? 'its pod is terminating' : pod.trouble;
+  return pod.deleting ? 'its pod is terminating' : pod.problem;
 }

@@ -53,7 +53,7 @@ export function adviceFor(observed: Observed, stalled: string | undefined): read
 }
 
 function podAdvice({ name, namespace }: Observed, pod: PodView): readonly string[] {
-  const { ordinal, deleting, trouble, report, node } = pod;
+  const { ordinal, deleting, problem: trouble, report, node } = pod;
   const known = podName(name, ordinal);
   const of = `${known} -n ${namespace}`;
   if (deleting && report === undefined && node !== undefined) {

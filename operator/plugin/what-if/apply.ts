@@ -38,8 +38,8 @@ function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observe
     case 'joinFresh':
       return withPod(observed, action.ordinal, {
         report: emptyReport(action.ordinal),
-        damage: undefined,
-        trouble: undefined,
+        corruption: undefined,
+        problem: undefined,
       });
     case 'changePeers':
       return withVoters(observed, action.voters);
@@ -115,11 +115,11 @@ function newPod(observed: Observed, ordinal: number): PodView {
     ordinal,
     uid: `${PLANNED}-${String(ordinal)}`,
     node: PLANNED,
-    trouble: undefined,
+    problem: undefined,
     ready: true,
     deleting: false,
     report: reportOf(observed, ordinal),
-    damage: undefined,
+    corruption: undefined,
     revision: observed.statefulSet?.updateRevision ?? PLANNED,
   };
 }
@@ -237,7 +237,7 @@ function withRestarted(observed: Observed, ordinal: number): Observed {
   const { group } = observed;
   const pod = restartedPod(observed, ordinal);
   const restarted = withPod(observed, ordinal, pod);
-  if (group === undefined || pod.damage !== undefined) return restarted;
+  if (group === undefined || pod.corruption !== undefined) return restarted;
   const term = group.leader === ordinal ? group.term + 1 : group.term;
   return { ...restarted, group: { ...withParticipants(group, [ordinal]), term } };
 }
@@ -252,9 +252,9 @@ function restartedPod(observed: Observed, ordinal: number): Partial<PodView> {
     revision: statefulSet?.updateRevision ?? PLANNED,
     node: before?.node ?? PLANNED,
   };
-  if (pod.damage !== undefined) return pod;
+  if (pod.corruption !== undefined) return pod;
   const report = before?.report ?? reportOf(observed, ordinal);
-  return { ...pod, ready: true, trouble: undefined, report };
+  return { ...pod, ready: true, problem: undefined, report };
 }
 
 /** Deletes a volume claim. If its pod exists, the pod gets a new, empty volume. */

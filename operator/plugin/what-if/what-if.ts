@@ -1,6 +1,6 @@
 import type { Action, OperationType, Plan } from '../../cluster/plan/action.ts';
-import { noteOf } from '../../cluster/execute/action-event.ts';
-import { factsSeen } from '../../observation/evidence.ts';
+import { eventMessageOf } from '../../cluster/execute/action-event.ts';
+import { observedFacts } from '../../observation/evidence.ts';
 import type { Fact, Observed } from '../../observation/observed.ts';
 import { faultTolerance, voterOf } from '../../observation/membership.ts';
 import { plan } from '../../cluster/plan/plan.ts';
@@ -8,8 +8,8 @@ import { apply } from './apply.ts';
 
 /** Far more steps than any change to a nine-member cluster takes. */
 const STEPS_MAX = 200;
-const JUST_SEEN: Fact = { heldMs: 0, passes: 1 };
-const HELD_LONG: Fact = { heldMs: Number.MAX_SAFE_INTEGER, passes: 1_000 };
+const JUST_SEEN: Fact = { heldMs: 0, observations: 1 };
+const HELD_LONG: Fact = { heldMs: Number.MAX_SAFE_INTEGER, observations: 1_000 };
 
 /** One action that the operator would take, or one wait. */
 export type Step = {
@@ -73,7 +73,7 @@ function planWhenProven(world: Observed): Plan {
 /** Gives every fact the duration `fact`, except that participation always counts as long-held. */
 function factsOf(world: Observed, fact: Fact): Observed['facts'] {
   const lasting = (name: string): Fact => (name.startsWith('participates:') ? HELD_LONG : fact);
-  return new Map([...factsSeen(world)].map((name) => [name, lasting(name)]));
+  return new Map([...observedFacts(world)].map((name) => [name, lasting(name)]));
 }
 
 function reasonOf({ action, stalled, operation }: Plan): string | undefined {
@@ -93,7 +93,7 @@ function stepOf(world: Observed, { action, operation }: Plan, before = world): S
     operation: operation?.type,
     action: action?.type,
     leader,
-    message: action === undefined ? '' : noteOf(name, action, operation),
+    message: action === undefined ? '' : eventMessageOf(name, action, operation),
     voters: group?.voters.length,
     tolerance: group && faultTolerance(group),
     toleranceMeanwhile: toleranceDuring(action, before, world),

@@ -77,7 +77,7 @@ function seenPod(
   { pods, nodesByName }: Pick<ClusterObjects, 'pods' | 'nodesByName'>,
   name: string,
 ): SeenPod {
-  const { uid, node, deleting, trouble } = view;
+  const { uid, node, deleting, problem: trouble } = view;
   const live = pods.find(({ metadata }) => metadata.name === name);
   const known = node === undefined ? undefined : nodesByName?.get(node);
   return {

@@ -65,7 +65,7 @@ export class VolumeReaders {
       inventory.members.filter(isIdle).map((member) => [this.#jobOf(inventory, member), member]),
     );
     await this.#endOthers(idle, pass);
-    const held = this.#idle.note(new Set(idle.keys()), pass.nowMs);
+    const held = this.#idle.record(new Set(idle.keys()), pass.nowMs);
     const readings = new Map<number, VolumeReading | undefined>();
     for (const [job, member] of idle) {
       const mayBegin = pass.mayBegin && (held.get(job)?.heldMs ?? 0) >= IDLE_MS;

@@ -50,16 +50,16 @@ export function pod(ordinal: number, more: Partial<PodView> = {}): PodView {
     ready: true,
     deleting: false,
     node: `node-${String(ordinal)}`,
-    trouble: undefined,
+    problem: undefined,
     report: report(ordinal),
-    damage: undefined,
+    corruption: undefined,
     ...more,
   };
 }
 
 /** A pod whose image cannot be pulled. */
 export function brokenPod(ordinal: number, more: Partial<PodView> = {}): PodView {
-  return pod(ordinal, { ready: false, report: undefined, trouble: 'ImagePullBackOff', ...more });
+  return pod(ordinal, { ready: false, report: undefined, problem: 'ImagePullBackOff', ...more });
 }
 
 export function claim(ordinal: number, more: Partial<ClaimView> = {}): ClaimView {
@@ -121,7 +121,7 @@ export function statefulSet(
 export function facts(...names: readonly (string | readonly [string, Fact])[]): Observed['facts'] {
   return new Map(
     names.map((one) =>
-      typeof one === 'string' ? ([one, { heldMs: 3_600_000, passes: 100 }] as const) : one,
+      typeof one === 'string' ? ([one, { heldMs: 3_600_000, observations: 100 }] as const) : one,
     ),
   );
 }
@@ -145,7 +145,7 @@ export function observed(members = 3, more: Partial<Observed> = {}): Observed {
     claims: ordinals.map((ordinal) => claim(ordinal)),
     group: group(ordinals),
     fence: 1,
-    growthRefused: undefined,
+    expansionRejection: undefined,
     monitored: undefined,
     facts: facts(),
     now: '2030-01-01T00:00:00.000Z',

@@ -1,4 +1,4 @@
-import { assembleOperator, type OperatorPorts } from '../../../operator/atomic-operator.ts';
+import { assembleOperator, type OperatorDependencies } from '../../../operator/atomic-operator.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { recordingLogger } from '../kubernetes/recording-logger.ts';
 
@@ -8,7 +8,7 @@ export class RunningOperator {
   readonly #end: Promise<void>;
 
   constructor(
-    ports: Pick<OperatorPorts, 'api' | 'clock' | 'connect'> & Partial<OperatorPorts>,
+    ports: Pick<OperatorDependencies, 'api' | 'clock' | 'connect'> & Partial<OperatorDependencies>,
     workers = 16,
   ) {
     const { manager, recorder } = assembleOperator(

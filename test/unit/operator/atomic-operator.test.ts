@@ -163,11 +163,11 @@ describe('an operator with many clusters', () => {
       await clock.advance(30 * MINUTES);
       expect(condition()).toMatchObject({ status: 'False', reason: 'CRDMissing' });
       expect(kubernetes.settled()).toBe(1);
-      const told = kubernetes.api
+      const events = kubernetes.api
         .peekAll<EventObject>(EVENTS)
         .filter(({ reason }) => reason === 'ServiceMonitorCRDMissing');
-      expect(told).toHaveLength(1);
-      expect(told[0]?.series).toBeUndefined();
+      expect(events).toHaveLength(1);
+      expect(events[0]?.series).toBeUndefined();
       kubernetes.servesServiceMonitors = true;
       await clock.advance(6 * MINUTES);
       expect(monitors()).toHaveLength(1);

@@ -60,11 +60,11 @@ describe.each(Object.entries(DEFINITIONS))('the definition of %s', (_, definitio
   });
 
   it('describes every field', () => {
-    const silent = schemasOf(definition).filter(
+    const undescribed = schemasOf(definition).filter(
       ([path, { description }]) =>
         description === undefined && !/\.(additionalProperties|metadata|items)$/.test(path),
     );
-    expect(silent.map(([path]) => path)).toEqual([]);
+    expect(undescribed.map(([path]) => path)).toEqual([]);
   });
 
   it('limits the length of every string and list, which bounds the cost of CEL rules', () => {

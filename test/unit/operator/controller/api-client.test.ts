@@ -81,7 +81,7 @@ async function serve(request: IncomingMessage, response: ServerResponse): Promis
   handle(request, response, body);
 }
 
-function answering(status: number, body: unknown, headers: Record<string, string> = {}): Handler {
+function responding(status: number, body: unknown, headers: Record<string, string> = {}): Handler {
   return (_request, response) => {
     response.writeHead(status, { 'content-type': 'application/json', ...headers });
     response.end(typeof body === 'string' ? body : JSON.stringify(body));
@@ -102,7 +102,7 @@ async function all(events: AsyncIterable<WatchEvent>): Promise<readonly string[]
 describe('ApiClient', () => {
   it('sends its credentials and returns an object with unknown fields intact', async () => {
     const object = { ...widget('a'), fieldOfTomorrow: 1 };
-    handle = answering(200, object);
+    handle = responding(200, object);
     expect(await client.get(WIDGETS, KEY)).toEqual(object);
     expect(seen).toEqual([
       expect.objectContaining({ method: 'GET', path: OBJECT, authorization: 'Bearer secret' }),
@@ -111,7 +111,7 @@ describe('ApiClient', () => {
   });
 
   it('tolerates 404 in get and delete, but not in patch', async () => {
-    handle = answering(404, { kind: 'Status', reason: 'NotFound', message: 'no such widget' });
+    handle = responding(404, { kind: 'Status', reason: 'NotFound', message: 'no such widget' });
     expect(await client.get(WIDGETS, KEY)).toBeUndefined();
     await client.delete(WIDGETS, KEY);
     await expect(client.patch(WIDGETS, KEY, { body: {} })).rejects.toMatchObject({ code: 404 });
@@ -123,7 +123,7 @@ describe('ApiClient', () => {
       { items: [widget('c')], metadata: { resourceVersion: '9', continue: '' } },
     ];
     handle = (...call) => {
-      answering(200, pages.shift())(...call);
+      responding(200, pages.shift())(...call);
     };
     const list = await client.list(WIDGETS, { labelSelector: 'app=x,!old' });
     expect(list.items.map(({ metadata }) => metadata.name)).toEqual(['a', 'b', 'c']);
@@ -199,7 +199,7 @@ describe('ApiClient', () => {
       },
     },
   ])('$what', async ({ call, sent, body }) => {
-    handle = answering(200, widget('a'));
+    handle = responding(200, widget('a'));
     await call();
     expect(seen).toEqual([expect.objectContaining({ ...sent, body })]);
   });
@@ -238,7 +238,7 @@ describe('the errors of ApiClient', () => {
   ])(
     'carry the details of the response: $status',
     async ({ status, headers, body, error, text }) => {
-      handle = answering(status, body, headers);
+      handle = responding(status, body, headers);
       const failure: unknown = await client
         .patch(WIDGETS, KEY, { body: {} })
         .catch((e: unknown) => e);
@@ -262,7 +262,7 @@ describe('the errors of ApiClient', () => {
       response.write('{"meta', () => response.destroy());
     };
     await expect(client.get(WIDGETS, KEY)).rejects.toMatchObject({ name: 'ApiError', code: 0 });
-    handle = answering(200, '<html>welcome</html>');
+    handle = responding(200, '<html>welcome</html>');
     await expect(client.get(WIDGETS, KEY)).rejects.toMatchObject({ name: 'ApiError', code: 0 });
   });
 
@@ -296,14 +296,14 @@ describe('a watch of ApiClient', () => {
   });
 
   it('throws an ApiError when it cannot be opened, is interrupted or receives invalid JSON', async () => {
-    handle = answering(410, { reason: 'Expired', message: 'too old' });
+    handle = responding(410, { reason: 'Expired', message: 'too old' });
     await expect(all(watching())).rejects.toMatchObject({ isGone: true });
     handle = (_request, response) => {
       response.writeHead(200);
       response.write(line('ADDED', 'a'), () => response.destroy());
     };
     await expect(all(watching())).rejects.toMatchObject({ name: 'ApiError', code: 0 });
-    handle = answering(200, 'not json\n');
+    handle = responding(200, 'not json\n');
     await expect(all(watching())).rejects.toMatchObject({ name: 'ApiError', code: 0 });
   });
 

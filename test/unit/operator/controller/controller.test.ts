@@ -171,23 +171,23 @@ describe('Controller', () => {
   });
 
   it('reports outcomes and durations', async () => {
-    const told: unknown[] = [];
-    const answers = [{}, { requeueAfterMs: 1e9 }, new Error('no')];
+    const reported: unknown[] = [];
+    const results = [{}, { requeueAfterMs: 1e9 }, new Error('no')];
     const { queue, clock } = setUp(
       () => {
-        const answer = answers.shift() ?? {};
-        return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer);
+        const result = results.shift() ?? {};
+        return result instanceof Error ? Promise.reject(result) : Promise.resolve(result);
       },
       {
         metrics: {
-          started: () => told.push('started'),
-          finished: (outcome, seconds) => told.push([outcome, seconds]),
+          started: () => reported.push('started'),
+          finished: (outcome, seconds) => reported.push([outcome, seconds]),
         },
       },
     );
     for (const key of ['a', 'b', 'c']) queue.add(key);
     await clock.advance(1);
-    expect(told).toEqual([
+    expect(reported).toEqual([
       'started',
       ['success', 0],
       'started',

@@ -214,11 +214,11 @@ describe('watches of the fake', () => {
     const signal = new AbortController().signal;
     const options = { resourceVersion, timeoutSeconds: 300, signal, labelSelector: 'app=x' };
     const seen: string[] = [];
-    const tell = ({ type, object }: WatchEvent): void => {
+    const record = ({ type, object }: WatchEvent): void => {
       seen.push(`${type} ${object.metadata.name} ${object.metadata.resourceVersion ?? ''}`);
     };
     void (async () => {
-      for await (const event of server.watch(WIDGETS, options)) tell(event);
+      for await (const event of server.watch(WIDGETS, options)) record(event);
       seen.push('ended');
     })().catch((error: unknown) => seen.push(String(error)));
     await settled();

@@ -26,26 +26,26 @@ afterEach(async () => {
   await server.close();
 });
 
-async function ask(path: string, method = 'GET') {
+async function request(path: string, method = 'GET') {
   const response = await fetch(`${address}${path}`, { method });
   return { status: response.status, body: await response.text(), headers: response.headers };
 }
 
 describe('HealthServer', () => {
   it.each(['/healthz', '/readyz', '/healthz?verbose'])('reports ok at %s', async (path) => {
-    expect(await ask(path)).toMatchObject({ status: 200, body: 'ok\n' });
+    expect(await request(path)).toMatchObject({ status: 200, body: 'ok\n' });
   });
 
   it('distinguishes liveness from readiness', async () => {
     problems.ready = 'not synced';
-    expect(await ask('/readyz')).toMatchObject({ status: 503, body: 'not synced\n' });
-    expect(await ask('/healthz')).toMatchObject({ status: 200 });
+    expect(await request('/readyz')).toMatchObject({ status: 503, body: 'not synced\n' });
+    expect(await request('/healthz')).toMatchObject({ status: 200 });
     problems.live = 'no contact';
-    expect(await ask('/healthz')).toMatchObject({ status: 503, body: 'no contact\n' });
+    expect(await request('/healthz')).toMatchObject({ status: 503, body: 'no contact\n' });
   });
 
   it('serves metrics', async () => {
-    const { status, body, headers } = await ask('/metrics');
+    const { status, body, headers } = await request('/metrics');
     expect([status, headers.get('content-type')]).toEqual([
       200,
       'text/plain; version=0.0.4; charset=utf-8',
@@ -59,22 +59,22 @@ describe('HealthServer', () => {
     ['POST', '/healthz', 405],
     ['DELETE', '/metrics', 405],
   ])('responds to %s %s with %d', async (method, path, status) => {
-    expect(await ask(path, method)).toMatchObject({ status });
+    expect(await request(path, method)).toMatchObject({ status });
   });
 
   it('responds to HEAD without a body', async () => {
-    expect(await ask('/healthz', 'HEAD')).toMatchObject({ status: 200, body: '' });
+    expect(await request('/healthz', 'HEAD')).toMatchObject({ status: 200, body: '' });
   });
 
   it('survives metrics that cannot be read', async () => {
     failing = true;
-    expect(await ask('/metrics')).toMatchObject({ status: 500 });
-    expect(await ask('/healthz')).toMatchObject({ status: 200 });
+    expect(await request('/metrics')).toMatchObject({ status: 500 });
+    expect(await request('/healthz')).toMatchObject({ status: 200 });
   });
 
   it('can be closed twice', async () => {
     await server.close();
     await server.close();
-    await expect(ask('/healthz')).rejects.toThrow('fetch failed');
+    await expect(request('/healthz')).rejects.toThrow('fetch failed');
   });
 });

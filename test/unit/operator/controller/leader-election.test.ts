@@ -40,14 +40,14 @@ function candidate(
   options: Pick<LeaderElectionOptions, 'api'> & Partial<LeaderElectionOptions>,
 ) {
   const logger = recordingLogger();
-  const told: boolean[] = [];
+  const reported: boolean[] = [];
   const election = new LeaderElection({
     lease: KEY,
     identity,
     clock,
     logger,
     random: () => 0,
-    metrics: { leading: (isLeading) => told.push(isLeading) },
+    metrics: { leading: (isLeading) => reported.push(isLeading) },
     ...options,
   });
   const [stop, finish] = [new AbortController(), Promise.withResolvers<undefined>()];
@@ -69,7 +69,7 @@ function candidate(
       end(error instanceof LeadershipLost ? 'lost' : String(error));
     },
   );
-  return { state, stop, finish, running, told, logger };
+  return { state, stop, finish, running, told: reported, logger };
 }
 
 describe('LeaderElection', () => {

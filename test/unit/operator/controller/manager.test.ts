@@ -5,22 +5,22 @@ import { recordingLogger } from '../../../support/kubernetes/recording-logger.ts
 import { settled } from '../../../support/manual-clock.ts';
 
 /** Returns a component that the test controls and that logs its lifecycle to `events`. */
-function part(name: string, story: string[]) {
+function part(name: string, events: string[]) {
   const [synced, drained] = [
     Promise.withResolvers<undefined>(),
     Promise.withResolvers<undefined>(),
   ];
   const run = async (stop: AbortSignal, lost?: AbortSignal): Promise<void> => {
-    story.push(`${name} starts`);
-    stop.addEventListener('abort', () => story.push(`${name} is to stop`));
-    lost?.addEventListener('abort', () => story.push(`${name} is aborted`));
+    events.push(`${name} starts`);
+    stop.addEventListener('abort', () => events.push(`${name} is to stop`));
+    lost?.addEventListener('abort', () => events.push(`${name} is aborted`));
     await drained.promise;
-    story.push(`${name} ended`);
+    events.push(`${name} ended`);
   };
   return { name, run, synced: synced.promise, sync: synced.resolve, drained };
 }
 
-function fakeElection(story: string[]) {
+function fakeElection(events: string[]) {
   const [elected, lost] = [Promise.withResolvers<undefined>(), new AbortController()];
   const failed = Promise.withResolvers<never>();
   const run: NonNullable<ManagerOptions['election']>['run'] = async (signal, onLeading) => {
@@ -32,7 +32,7 @@ function fakeElection(story: string[]) {
     await Promise.race([elected.promise, stopped]);
     if (signal.aborted) return;
     await Promise.race([onLeading(lost.signal), failed.promise]);
-    story.push('released');
+    events.push('released');
   };
   const lose = (): void => {
     lost.abort();
@@ -42,9 +42,9 @@ function fakeElection(story: string[]) {
 }
 
 function setUp() {
-  const story: string[] = [];
-  const [source, worker] = [part('source', story), part('worker', story)];
-  const { election, elect, lose } = fakeElection(story);
+  const events: string[] = [];
+  const [source, worker] = [part('source', events), part('worker', events)];
+  const { election, elect, lose } = fakeElection(events);
   const stop = new AbortController();
   const manager = new Manager({
     sources: [source],
@@ -56,7 +56,7 @@ function setUp() {
     () => 'ended',
     (error: unknown) => String(error),
   );
-  return { story, source, worker, elect, lose, stop, manager, running };
+  return { story: events, source, worker, elect, lose, stop, manager, running };
 }
 
 /** Returns a manager that is the leader. */
@@ -71,28 +71,28 @@ async function leading() {
 
 describe('Manager', () => {
   it('starts workers only when it has synced and is the leader', async () => {
-    const { story, source, elect, manager } = setUp();
+    const { story: events, source, elect, manager } = setUp();
     elect(undefined);
     await settled();
-    expect([story, manager.problem()]).toEqual([
+    expect([events, manager.problem()]).toEqual([
       ['source starts'],
       'the initial lists from the API server are not complete',
     ]);
     source.sync(undefined);
     await settled();
-    expect([story, manager.problem()]).toEqual([['source starts', 'worker starts'], undefined]);
+    expect([events, manager.problem()]).toEqual([['source starts', 'worker starts'], undefined]);
   });
 
   it('is ready while another process is the leader', async () => {
-    const { story, source, manager } = setUp();
+    const { story: events, source, manager } = setUp();
     source.sync(undefined);
     await settled();
-    expect([story, manager.problem()]).toEqual([['source starts'], undefined]);
+    expect([events, manager.problem()]).toEqual([['source starts'], undefined]);
   });
 
   it('runs without an election', async () => {
-    const story: string[] = [];
-    const worker = part('worker', story);
+    const events: string[] = [];
+    const worker = part('worker', events);
     const manager = new Manager({ sources: [], workers: [worker], logger: recordingLogger() });
     const stop = new AbortController();
     const running = manager.run(stop.signal);
@@ -100,19 +100,19 @@ describe('Manager', () => {
     stop.abort();
     worker.drained.resolve(undefined);
     await running;
-    expect(story).toEqual(['worker starts', 'worker is to stop', 'worker ended']);
+    expect(events).toEqual(['worker starts', 'worker is to stop', 'worker ended']);
   });
 
   it('shuts down in order: workers drain, the Lease is released, sources end', async () => {
-    const { story, source, worker, stop, running } = await leading();
+    const { story: events, source, worker, stop, running } = await leading();
     stop.abort();
     await settled();
-    expect(story).toEqual(['worker is to stop']);
+    expect(events).toEqual(['worker is to stop']);
     worker.drained.resolve(undefined);
     await settled();
     source.drained.resolve(undefined);
     expect(await running).toBe('ended');
-    expect(story).toEqual([
+    expect(events).toEqual([
       'worker is to stop',
       'worker ended',
       'released',
@@ -122,12 +122,12 @@ describe('Manager', () => {
   });
 
   it('exits when stopped before it has synced', async () => {
-    const { story, source, stop, running } = setUp();
+    const { story: events, source, stop, running } = setUp();
     stop.abort();
     await settled();
     source.drained.resolve(undefined);
     expect(await running).toBe('ended');
-    expect(story).not.toContain('worker starts');
+    expect(events).not.toContain('worker starts');
   });
 
   it('exits when stopped while another process is the leader', async () => {
@@ -141,12 +141,12 @@ describe('Manager', () => {
   });
 
   it('aborts the workers and fails without waiting for them when leadership is lost', async () => {
-    const { story, source, lose, running } = await leading();
+    const { story: events, source, lose, running } = await leading();
     lose();
     source.drained.resolve(undefined);
     expect(await running).toBe('LeadershipLost: lost');
-    expect(story).toContain('worker is aborted');
-    expect(story).not.toContain('worker ended');
+    expect(events).toContain('worker is aborted');
+    expect(events).not.toContain('worker ended');
   });
 
   it.each([

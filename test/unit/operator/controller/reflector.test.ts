@@ -194,11 +194,11 @@ describe('Reflector, on failures,', () => {
 
   it('respects Retry-After', async () => {
     const busy = new ApiError('busy', { code: 500, retryAfterMs: 7_000 });
-    let answers = [busy];
+    let responses = [busy];
     const before = ({ verb }: FakeRequest) =>
-      verb === 'watch' ? (answers.shift() ?? 'proceed') : 'proceed';
+      verb === 'watch' ? (responses.shift() ?? 'proceed') : 'proceed';
     const { clock, requests } = await setUp({ before });
-    answers = [];
+    responses = [];
     await clock.advance(6_999);
     expect(requests).toHaveLength(2);
     await clock.advance(1);
@@ -252,7 +252,7 @@ describe('Reflector, on failures,', () => {
   });
 
   it('continues and notifies the other handlers when one throws', async () => {
-    const told: string[] = [];
+    const notified: string[] = [];
     let failures = 0;
     const { server, logger, reflector } = await setUp({
       options: {
@@ -265,13 +265,13 @@ describe('Reflector, on failures,', () => {
           () => {
             throw new Error('handler is broken');
           },
-          (key) => told.push(key),
+          (key) => notified.push(key),
         ],
       },
     });
     server.put(WIDGETS, widget('b'));
     await settled();
-    expect([told, failures]).toEqual([['demo/a', 'demo/b'], 2]);
+    expect([notified, failures]).toEqual([['demo/a', 'demo/b'], 2]);
     expect(logger.lines.filter(({ level }) => level === 'error')).toHaveLength(2);
     expect(namesIn(reflector)).toEqual(['a', 'b']);
   });

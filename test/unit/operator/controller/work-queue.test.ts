@@ -142,13 +142,13 @@ describe('WorkQueue, after shutdown,', () => {
 
 describe('the metrics of a WorkQueue', () => {
   it('report depth, wait time, work time and retries', async () => {
-    const told: unknown[] = [];
+    const reported: unknown[] = [];
     const { clock, queue } = setUp({
       metrics: {
-        added: (depth) => told.push(['added', depth]),
-        taken: (seconds, depth) => told.push(['taken', seconds, depth]),
-        finished: (seconds) => told.push(['finished', seconds]),
-        retried: () => told.push(['retried']),
+        added: (depth) => reported.push(['added', depth]),
+        taken: (seconds, depth) => reported.push(['taken', seconds, depth]),
+        finished: (seconds) => reported.push(['finished', seconds]),
+        retried: () => reported.push(['retried']),
       },
     });
     queue.add('a');
@@ -158,6 +158,6 @@ describe('the metrics of a WorkQueue', () => {
     await clock.advance(500);
     queue.addRateLimited('a');
     queue.done('a');
-    expect(told).toEqual([['added', 1], ['taken', 2, 0], ['retried'], ['finished', 0.5]]);
+    expect(reported).toEqual([['added', 1], ['taken', 2, 0], ['retried'], ['finished', 0.5]]);
   });
 });

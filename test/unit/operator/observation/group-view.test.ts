@@ -39,9 +39,9 @@ describe('a follower', () => {
 
   it('outside the configuration is a learner, responsive or not', () => {
     const { learners } = seen({ peerId: third, incarnation: 'disk', lastContactMs: 10 });
-    expect(learners).toEqual([{ incarnation: 'disk', answers: true }]);
+    expect(learners).toEqual([{ incarnation: 'disk', responsive: true }]);
     const silent = seen({ peerId: third, incarnation: 'disk', lastContactMs: 3_001 });
-    expect(silent.learners).toEqual([{ incarnation: 'disk', answers: false }]);
+    expect(silent.learners).toEqual([{ incarnation: 'disk', responsive: false }]);
   });
 });
 
@@ -52,8 +52,8 @@ describe('a voter', () => {
   });
 
   it('that is not a pod of the cluster causes an error, so that no plan ignores it', () => {
-    const stranger = { peers: ['10.0.0.1:8100:0:0'] };
-    expect(() => seen({}, stranger)).toThrow('10.0.0.1:8100:0:0 of the group is not a pod');
+    const nonMember = { peers: ['10.0.0.1:8100:0:0'] };
+    expect(() => seen({}, nonMember)).toThrow('10.0.0.1:8100:0:0 of the group is not a pod');
   });
 });
 

@@ -28,24 +28,24 @@ const NOTHING: ClusterObjects = {
 const NOW = new Date('2030-01-01T00:00:00Z');
 const STOPPED = 'does not respond';
 
-type Answer = Partial<GetStatusResponse> | typeof STOPPED;
+type ServerResponse = Partial<GetStatusResponse> | typeof STOPPED;
 
 /** Observes a group in which pod `c-N` has address `N` and returns the given responses. */
 async function groupSeen(
-  answers: readonly Answer[],
-  confirmations: Readonly<Record<number, Answer>>,
+  responses: readonly ServerResponse[],
+  confirmations: Readonly<Record<number, ServerResponse>>,
 ) {
-  const answerOf = (answer: Answer | undefined): Promise<GetStatusResponse> =>
-    answer === undefined || answer === STOPPED
+  const respond = (response: ServerResponse | undefined): Promise<GetStatusResponse> =>
+    response === undefined || response === STOPPED
       ? Promise.reject(new Error('silence'))
-      : Promise.resolve(GetStatusResponse.fromPartial(answer));
+      : Promise.resolve(GetStatusResponse.fromPartial(response));
   const connect = (address: string): Replica => {
     const at = Number(address.split(':')[0]);
     const status: Replica['status'] = ({ linearizable }) =>
-      answerOf(linearizable ? confirmations[at] : answers[at]);
+      respond(linearizable ? confirmations[at] : responses[at]);
     return { status, [Symbol.dispose]: () => undefined } as Replica;
   };
-  const { group } = await observeWith(connect, answers.length);
+  const { group } = await observeWith(connect, responses.length);
   return group;
 }
 
@@ -61,14 +61,14 @@ function observeWith(connect: (address: string) => Replica, count: number) {
       replicas: new Replicas(connect),
       fence: undefined,
       monitored: undefined,
-      growthRefused: () => undefined,
+      expansionRejection: () => undefined,
       image: () => 'servers:1',
       now: NOW,
     },
   );
 }
 
-const says = (ordinal: number, state: string, term: number): Answer => ({
+const statusOf = (ordinal: number, state: string, term: number): ServerResponse => ({
   peerId: peerId(CLUSTER, ordinal),
   state,
   term,
@@ -76,25 +76,31 @@ const says = (ordinal: number, state: string, term: number): Answer => ({
 });
 
 describe('the leader', () => {
-  const twoLeaders = [says(0, 'LEADER', 3), says(1, 'LEADER', 5), says(2, 'FOLLOWER', 5)];
+  const twoLeaders = [
+    statusOf(0, 'LEADER', 3),
+    statusOf(1, 'LEADER', 5),
+    statusOf(2, 'FOLLOWER', 5),
+  ];
 
   it('is the one with the highest term, with the status that a quorum confirmed', async () => {
     const group = await groupSeen(twoLeaders, {
-      0: says(0, 'LEADER', 3),
-      1: says(1, 'LEADER', 6),
+      0: statusOf(0, 'LEADER', 3),
+      1: statusOf(1, 'LEADER', 6),
     });
     expect(group).toMatchObject({ leader: 1, term: 6 });
   });
 
   it.each([
-    ['no quorum confirms it', { 0: says(0, 'LEADER', 3), 1: STOPPED }],
-    ['its address was reassigned to another server', { 1: says(2, 'LEADER', 6) }],
+    ['no quorum confirms it', { 0: statusOf(0, 'LEADER', 3), 1: STOPPED }],
+    ['its address was reassigned to another server', { 1: statusOf(2, 'LEADER', 6) }],
   ] as const)('is unknown when %s', async (_, confirmations) => {
     expect(await groupSeen(twoLeaders, confirmations)).toBeUndefined();
   });
 
   it('is unknown when only followers respond', async () => {
-    const group = await groupSeen([says(0, 'FOLLOWER', 3), STOPPED], { 0: says(0, 'LEADER', 3) });
+    const group = await groupSeen([statusOf(0, 'FOLLOWER', 3), STOPPED], {
+      0: statusOf(0, 'LEADER', 3),
+    });
     expect(group).toBeUndefined();
   });
 });
@@ -113,21 +119,21 @@ describe('a server that cannot start from its disk', () => {
     expect(group).toBeUndefined();
     expect(pods[0]).toMatchObject({
       report: undefined,
-      trouble: 'its disk cannot be used: a bit flipped',
-      damage: { incarnation: 'disk-0', reason: 'a bit flipped' },
+      problem: 'its disk cannot be used: a bit flipped',
+      corruption: { incarnation: 'disk-0', reason: 'a bit flipped' },
     });
   });
 });
 
 describe('a pod', () => {
-  const ending = (late: number) => {
+  const problemAfter = (late: number) => {
     const deletionTimestamp = new Date(NOW.getTime() - late).toISOString();
-    return podView('c', { metadata: { ...CLUSTER, name: 'c-1', deletionTimestamp } }, NOW)?.trouble;
+    return podView('c', { metadata: { ...CLUSTER, name: 'c-1', deletionTimestamp } }, NOW)?.problem;
   };
 
   it('whose termination is overdue is reported with a remedy', () => {
-    expect(ending(29_000)).toBeUndefined();
-    expect(ending(30_000)).toContain('out-of-service');
+    expect(problemAfter(29_000)).toBeUndefined();
+    expect(problemAfter(30_000)).toContain('out-of-service');
   });
 });
 

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { atomicClusterSpecSchema } from '../../../../operator/api/atomic-cluster.ts';
 import type { PodSpec } from '../../../../operator/observation/kubernetes-objects.ts';
 import {
-  presentTls,
-  wantedTls,
+  currentTls,
+  desiredTls,
   type CertificateView,
 } from '../../../../operator/observation/pod-tls.ts';
 import { podTemplate } from '../../../../operator/resources/stateful-set.ts';
@@ -28,26 +28,26 @@ type Live = {
   readonly pods: readonly (PodTls | undefined)[];
 };
 
-function wanted(
+function desired(
   mode: 'Prefer' | 'Require',
   live: Live,
   certificate: CertificateView | undefined,
 ): PodTls | undefined {
   const statefulSet = { metadata: CLUSTER, spec: { template: { spec: podSpec(live.template) } } };
   const pods = live.pods.map((tls) => ({ metadata: CLUSTER, spec: podSpec(tls) }));
-  return wantedTls({ statefulSet, pods }, specOf(mode), certificate);
+  return desiredTls({ statefulSet, pods }, specOf(mode), certificate);
 }
 
 describe('the TLS settings of pods', () => {
   it.each([PLAIN, PREFER, REQUIRE])('are read from their specs: %j', (tls) => {
-    expect(presentTls(podSpec(tls))).toEqual(tls);
+    expect(currentTls(podSpec(tls))).toEqual(tls);
   });
 
   it('follow the spec from the first pod on, whether or not the Secret exists', () => {
     const nothing = { statefulSet: undefined, pods: [] };
-    expect(wantedTls(nothing, specOf('Require'), undefined)).toEqual(REQUIRE);
-    expect(wantedTls(nothing, specOf('Prefer'), undefined)).toEqual(PREFER);
-    expect(wantedTls(nothing, specOf(), undefined)).toBeUndefined();
+    expect(desiredTls(nothing, specOf('Require'), undefined)).toEqual(REQUIRE);
+    expect(desiredTls(nothing, specOf('Prefer'), undefined)).toEqual(PREFER);
+    expect(desiredTls(nothing, specOf(), undefined)).toBeUndefined();
   });
 
   it.each([
@@ -59,12 +59,12 @@ describe('the TLS settings of pods', () => {
     ['all pods are stopped', PLAIN, [], PREFER],
     ['a pod came back from an older template', REQUIRE, [REQUIRE, PLAIN, REQUIRE], PREFER],
   ] as const)('migrate in two rolling restarts: %s', (_, template, pods, expected) => {
-    expect(wanted('Require', { template, pods }, GOOD)).toEqual(expected);
+    expect(desired('Require', { template, pods }, GOOD)).toEqual(expected);
   });
 
   it('keep accepting plaintext in mode Prefer', () => {
     for (const tls of [PREFER, REQUIRE]) {
-      expect(wanted('Prefer', { template: tls, pods: [tls, tls] }, GOOD)).toEqual(PREFER);
+      expect(desired('Prefer', { template: tls, pods: [tls, tls] }, GOOD)).toEqual(PREFER);
     }
   });
 
@@ -74,7 +74,7 @@ describe('the TLS settings of pods', () => {
     ['is for another name', { reason: 'CertificateInvalid', message: '' }],
   ] as const)('do not change if the Secret %s', (_, certificate) => {
     for (const tls of [PLAIN, PREFER, REQUIRE]) {
-      expect(wanted('Require', { template: tls, pods: [tls, tls] }, certificate)).toEqual(tls);
+      expect(desired('Require', { template: tls, pods: [tls, tls] }, certificate)).toEqual(tls);
     }
   });
 });

@@ -2,7 +2,7 @@
 // which was partitioned, is observed again.
 import { describe, expect, it } from '@jest/globals';
 import { conditionsOf } from '../../../../operator/cluster/status/conditions.ts';
-import { lineageOf, withoutOutlived } from '../../../../operator/observation/lineage.ts';
+import { lineageOf, withoutSupersededGroup } from '../../../../operator/observation/lineage.ts';
 import type { Observed } from '../../../../operator/observation/observed.ts';
 import { plan } from '../../../../operator/cluster/plan/plan.ts';
 import * as world from '../../../support/operator/observed.ts';
@@ -19,7 +19,7 @@ const recovery: NonNullable<Observed['recovery']> = {
 
 function seen(more: Partial<Observed> = {}): Observed {
   const report = (ordinal: number) => world.report(ordinal, { lineage: OLD });
-  const looked = world.observed(3, {
+  const observation = world.observed(3, {
     status: { clusterID: 'cluster', lineage: { id: NEW, sequence: 1 } },
     group: world.group([world.voter(0, { participating: false }), 1, 2], {
       lineage: OLD,
@@ -32,14 +32,14 @@ function seen(more: Partial<Observed> = {}): Observed {
     ],
     ...more,
   });
-  return withoutOutlived(looked, looked.recovery);
+  return withoutSupersededGroup(observation, observation.recovery);
 }
 
 describe('an old majority that returns while no member of the new lineage responds', () => {
   it("does not cause the removal of the new lineage's member for a corrupt disk", () => {
-    const damage = { incarnation: world.diskOf(0), reason: 'a checksum' };
+    const corruption = { incarnation: world.diskOf(0), reason: 'a checksum' };
     const facts = world.facts(`diskCorrupt:0:${world.diskOf(0)}`);
-    const pods = seen().pods.map((one) => (one.ordinal === 0 ? { ...one, damage } : one));
+    const pods = seen().pods.map((one) => (one.ordinal === 0 ? { ...one, corruption } : one));
     expect(plan(seen({ pods, facts })).action).toBeUndefined();
   });
 
@@ -56,23 +56,25 @@ describe('an old majority that returns while no member of the new lineage respon
 
   it('is not reported as available, even if the status was lost', () => {
     for (const status of [seen().status, { clusterID: 'cluster' }]) {
-      const looked = seen({ status });
-      const available = conditionsOf(looked, plan(looked)).find(({ type }) => type === 'Available');
+      const observation = seen({ status });
+      const available = conditionsOf(observation, plan(observation)).find(
+        ({ type }) => type === 'Available',
+      );
       expect(available).toMatchObject({ status: 'False' });
     }
   });
 });
 
 it('an old majority is active again after an administrator deletes all records of the new lineage', () => {
-  const looked = seen({ status: { clusterID: 'cluster' }, recovery: undefined });
-  expect(looked.group).toMatchObject({ lineage: OLD });
-  expect(lineageOf(looked)).toBe(OLD);
+  const observation = seen({ status: { clusterID: 'cluster' }, recovery: undefined });
+  expect(observation.group).toMatchObject({ lineage: OLD });
+  expect(lineageOf(observation)).toBe(OLD);
 });
 
 it('a group whose recovery was rolled back is active again, whatever the status records', () => {
-  const looked = seen({ recovery: { ...recovery, state: 'RolledBack' } });
-  expect(looked.group).toMatchObject({ lineage: OLD });
-  expect(lineageOf(looked)).toBe(OLD);
+  const observation = seen({ recovery: { ...recovery, state: 'RolledBack' } });
+  expect(observation.group).toMatchObject({ lineage: OLD });
+  expect(lineageOf(observation)).toBe(OLD);
 });
 
 it('a plan that was rolled back, recreated and executed is active although only the first recovery remains', () => {

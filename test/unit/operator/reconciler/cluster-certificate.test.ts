@@ -11,11 +11,11 @@ const CLUSTER = { namespace: 'demo', name: 'c' };
 const MEMBERS = '*.c-peer.demo.svc';
 const MINUTE_MS = 60_000;
 
-const authority = new TestAuthority('of the cluster');
+const ca = new TestAuthority('of the cluster');
 
 let certificate: ClusterCertificate;
 let secret: SecretObject | undefined;
-let readings: number;
+let reads: number;
 let nowMs: number;
 /** Addresses that the operator calls over TLS. */
 let called: ReadonlySet<string>;
@@ -24,17 +24,17 @@ let shown: string | undefined;
 
 beforeEach(() => {
   certificate = new ClusterCertificate(CLUSTER);
-  [secret, readings, nowMs, called, shown] = [undefined, 0, 0, new Set(), undefined];
+  [secret, reads, nowMs, called, shown] = [undefined, 0, 0, new Set(), undefined];
 });
 
 const api = {
   get: <T extends KubernetesObject>(): Promise<T | undefined> => {
-    readings++;
+    reads++;
     return Promise.resolve(secret as T | undefined);
   },
 };
 const replicas = {
-  speakTls: (ips: ReadonlySet<string>) => {
+  setTlsAddresses: (ips: ReadonlySet<string>) => {
     called = ips;
   },
   at: () => ({ shownCertificate: () => Promise.resolve(shown) }) as unknown as Replica,
@@ -42,8 +42,8 @@ const replicas = {
 
 /** Puts a certificate into the Secret and returns its fingerprint. */
 function certify(names: readonly string[], lifeMs = MINUTE_MS): string {
-  const { cert, key } = authority.issue({ names, lifeMs });
-  const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert };
+  const { cert, key } = ca.issue({ names, lifeMs });
+  const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca.cert };
   const data = Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));
   secret = { metadata: { ...CLUSTER, name: 'members' }, data };
   return new X509Certificate(cert).fingerprint256;
@@ -58,7 +58,7 @@ function pod(ordinal: number, mode: 'none' | 'prefer' | 'require'): PodObject {
   };
 }
 
-async function look(...pods: readonly PodObject[]): Promise<string | undefined> {
+async function check(...pods: readonly PodObject[]): Promise<string | undefined> {
   await certificate.read(api, 'members', nowMs);
   await certificate.compare(pods, replicas);
   return certificate.view?.reason;
@@ -67,8 +67,8 @@ async function look(...pods: readonly PodObject[]): Promise<string | undefined> 
 describe('the certificate of the members', () => {
   it('is read once a minute while it is valid', async () => {
     shown = certify([MEMBERS]);
-    for (; nowMs < 10 * MINUTE_MS; nowMs += 5_000) await look(pod(0, 'require'));
-    expect(readings).toBe(10);
+    for (; nowMs < 10 * MINUTE_MS; nowMs += 5_000) await check(pod(0, 'require'));
+    expect(reads).toBe(10);
   });
 
   it.each([
@@ -78,37 +78,37 @@ describe('the certificate of the members', () => {
     ['it is valid, and some members have none', () => certify([MEMBERS]), 'Switching'],
   ])('is checked: %s', async (_, prepare, reason) => {
     prepare();
-    expect(await look(pod(0, 'none'), pod(1, 'prefer'))).toBe(reason);
+    expect(await check(pod(0, 'none'), pod(1, 'prefer'))).toBe(reason);
   });
 
   it('is compared with the certificates that members present', async () => {
     shown = certify([MEMBERS]);
-    expect(await look(pod(0, 'require'))).toBe('CertificateActive');
+    expect(await check(pod(0, 'require'))).toBe('CertificateActive');
     const next = certify([MEMBERS]);
     nowMs += MINUTE_MS;
-    expect(await look(pod(0, 'require'))).toBe('Renewing');
+    expect(await check(pod(0, 'require'))).toBe('Renewing');
     shown = next;
     nowMs += MINUTE_MS;
-    expect(await look(pod(0, 'require'))).toBe('CertificateActive');
+    expect(await check(pod(0, 'require'))).toBe('CertificateActive');
   });
 
   it('stays in use when the Secret is deleted', async () => {
     certify([MEMBERS]);
-    await look(pod(0, 'require'));
+    await check(pod(0, 'require'));
     const before = certificate.current();
     secret = undefined;
     nowMs += MINUTE_MS;
-    expect(await look(pod(0, 'require'))).toBe('SecretMissing');
+    expect(await check(pod(0, 'require'))).toBe('SecretMissing');
     expect(certificate.current()).toBe(before);
   });
 
   it('is used for members with TLS; until it is loaded, only for those that require TLS', async () => {
     const pods = [pod(0, 'none'), pod(1, 'prefer'), pod(2, 'require')];
-    await look(...pods);
+    await check(...pods);
     expect([...called]).toEqual(['2']);
     certify([MEMBERS]);
     nowMs += MINUTE_MS;
-    await look(...pods);
+    await check(...pods);
     expect([...called]).toEqual(['1', '2']);
   });
 });

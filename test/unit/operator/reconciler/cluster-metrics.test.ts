@@ -25,7 +25,7 @@ const COUNTERS: AtomicClusterObject = {
 };
 
 /** Starts the metrics of a leading operator. `problem` is the result of the guard check. */
-function world(problem: () => Promise<string | undefined> = () => Promise.resolve(undefined)) {
+function setUp(problem: () => Promise<string | undefined> = () => Promise.resolve(undefined)) {
   const stores = new ClusterStores({ clusterWide: false });
   const { registry, text } = createControllerMetrics();
   const metrics = new ClusterMetrics({ registry, stores, guard: { problem } });
@@ -42,7 +42,7 @@ function world(problem: () => Promise<string | undefined> = () => Promise.resolv
 
 describe('the metrics of clusters', () => {
   it('export the status with the same labels as the metrics of the members', async () => {
-    const { stores, lines, end } = world();
+    const { stores, lines, end } = setUp();
     stores.clusters.set(COUNTERS);
     expect(await lines()).toEqual([
       `atomic_cluster_condition{${CLUSTER},type="Ready",status="False",reason="MembersMissing"} 1`,
@@ -56,7 +56,7 @@ describe('the metrics of clusters', () => {
   });
 
   it('drop the series of a deleted cluster', async () => {
-    const { stores, lines, end } = world();
+    const { stores, lines, end } = setUp();
     stores.clusters.set(COUNTERS);
     await lines();
     stores.clusters.delete('demo/counters');
@@ -65,7 +65,7 @@ describe('the metrics of clusters', () => {
   });
 
   it('export the state of the newest recovery only', async () => {
-    const { stores, lines, end } = world();
+    const { stores, lines, end } = setUp();
     stores.clusters.set({ metadata: COUNTERS.metadata });
     const recover = (name: string, creationTimestamp: string, state: RecoveryState): void => {
       stores.recoveries.set({
@@ -83,17 +83,17 @@ describe('the metrics of clusters', () => {
   });
 
   it('are exported only while the operator is the leader', async () => {
-    const { stores, lines, end } = world();
+    const { stores, lines, end } = setUp();
     stores.clusters.set(COUNTERS);
     await end();
     expect(await lines()).toEqual([]);
   });
 
   it('report unguarded approvals, and omit the gauge when the check fails', async () => {
-    const unguarded = world(() => Promise.resolve('there is no policy'));
+    const unguarded = setUp(() => Promise.resolve('there is no policy'));
     expect(await unguarded.lines()).toEqual(['atomic_recovery_approvals_guarded 0']);
     await unguarded.end();
-    const silent = world(() => Promise.reject(new Error('no response')));
+    const silent = setUp(() => Promise.reject(new Error('no response')));
     expect(await silent.lines()).toEqual([]);
     await silent.end();
   });

@@ -16,10 +16,10 @@ import {
 const NEW = 'rev-2';
 /** A StatefulSet with the template of the previous operator version. */
 const lacking = { statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
-const told = { clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } };
-const inherited = observed(3, { ...lacking, status: { ...told, observedGeneration: 1 } });
+const recorded = { clusterID: 'cluster', lineage: { id: 'lineage', sequence: 0 } };
+const inherited = observed(3, { ...lacking, status: { ...recorded, observedGeneration: 1 } });
 const rolling = observed(3, { statefulSet: statefulSet(3, { updateRevision: NEW }) });
-const whole = observed(3, {
+const rolledOut = observed(3, {
   statefulSet: statefulSet(3, { updateRevision: NEW }),
   pods: [0, 1, 2].map((ordinal) => pod(ordinal, { revision: NEW })),
 });
@@ -39,7 +39,7 @@ describe('clusters whose template changes with an operator upgrade', () => {
     expect(admitted('b', inherited)).toBeUndefined();
     expect(admitted('a', rolling)?.type).toBe('evictPod');
     expect(admitted('b', inherited)).toBeUndefined();
-    expect(admitted('a', whole)).toBeUndefined();
+    expect(admitted('a', rolledOut)).toBeUndefined();
     expect(admitted('b', inherited)?.type).toBe('applyTemplate');
   });
 
@@ -47,7 +47,12 @@ describe('clusters whose template changes with an operator upgrade', () => {
     admitted('a', inherited);
     const short = group([0, 1, voter(2, { participating: false })]);
     for (const state of [short, undefined]) {
-      admitted('a', { ...whole, group: state, statefulSet: rolling.statefulSet, pods: [pod(0)] });
+      admitted('a', {
+        ...rolledOut,
+        group: state,
+        statefulSet: rolling.statefulSet,
+        pods: [pod(0)],
+      });
       expect(admitted('b', inherited)).toBeUndefined();
     }
   });

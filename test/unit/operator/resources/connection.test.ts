@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { withCounterFlags } from '../../../../client/cli/commands/counter-flags.ts';
 import type { RecoveryState } from '../../../../operator/api/atomic-cluster-recovery.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
-import { wantedObjects } from '../../../../operator/cluster/objects/desired-objects.ts';
+import { desiredObjects } from '../../../../operator/cluster/objects/desired-objects.ts';
 import { group, nothingYet, observed } from '../../../support/operator/observed.ts';
 
 const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name: 'c', uid: 'u' };
@@ -13,7 +13,7 @@ const NEW_LINEAGE = `${LINEAGE}.0123456789abcdef`;
 type ConfigMap = KubernetesObject & { readonly data: Readonly<Record<string, string>> };
 
 function connectionOf(cluster: ReturnType<typeof observed>): ConfigMap {
-  const found = wantedObjects(cluster, owner).filter(({ type }) => type.kind === 'ConfigMap');
+  const found = desiredObjects(cluster, owner).filter(({ type }) => type.kind === 'ConfigMap');
   expect(found).toHaveLength(1);
   return found[0]?.object as ConfigMap;
 }

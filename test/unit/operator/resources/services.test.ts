@@ -4,7 +4,7 @@ import { spec } from '../../../support/operator/observed.ts';
 
 const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name: 'c', uid: 'u' };
 
-function made(input: object = {}, lineage?: string) {
+function servicesOf(input: object = {}, lineage?: string) {
   const cluster = { namespace: 'demo', name: 'c', spec: spec(input) };
   const objects = services(cluster, { members: 2, owner, lineage });
   return new Map(objects.map((object) => [object.metadata.name, object]));
@@ -18,7 +18,7 @@ const OF_CLUSTER = {
 
 describe('the Services of a cluster', () => {
   it('are one for each member and four more, all owned by it', () => {
-    const all = made();
+    const all = servicesOf();
     expect([...all.keys()].sort()).toEqual(['c', 'c-0', 'c-1', 'c-leader', 'c-peer', 'c-read']);
     for (const { metadata } of all.values()) {
       expect(metadata.namespace).toBe('demo');
@@ -33,26 +33,28 @@ describe('the Services of a cluster', () => {
     ['c-read', { 'atomicraft.dev/role': 'follower' }],
     ['c-1', { 'statefulset.kubernetes.io/pod-name': 'c-1' }],
   ])('select by labels that pods have: %s', (name, more) => {
-    expect(made().get(name)?.spec['selector']).toEqual({ ...OF_CLUSTER, ...more });
+    expect(servicesOf().get(name)?.spec['selector']).toEqual({ ...OF_CLUSTER, ...more });
   });
 
   it.each(['c', 'c-leader', 'c-read'])(
     'route clients only to the active lineage once there is more than one: %s',
     (name) => {
-      const selector = made({}, 'abc').get(name)?.spec['selector'];
+      const selector = servicesOf({}, 'abc').get(name)?.spec['selector'];
       expect(selector).toMatchObject({ ...OF_CLUSTER, 'atomicraft.dev/lineage': 'abc' });
-      expect(made({}, 'abc').get('c-peer')?.spec['selector']).toEqual(OF_CLUSTER);
+      expect(servicesOf({}, 'abc').get('c-peer')?.spec['selector']).toEqual(OF_CLUSTER);
     },
   );
 
   it('route clients only to ready pods, and peers to all pods', () => {
-    const early = [...made()].filter(([, { spec: of }]) => of['publishNotReadyAddresses'] === true);
+    const early = [...servicesOf()].filter(
+      ([, { spec: of }]) => of['publishNotReadyAddresses'] === true,
+    );
     expect(early.map(([name]) => name).sort()).toEqual(['c-0', 'c-1', 'c-peer']);
   });
 
   it('apply the type and annotations of the spec only to the client Service', () => {
     const service = { type: 'LoadBalancer', annotations: { pool: 'inner' } };
-    for (const [name, { metadata, spec: of }] of made({ service })) {
+    for (const [name, { metadata, spec: of }] of servicesOf({ service })) {
       const isForClients = name === 'c';
       expect(of['type']).toBe(isForClients ? 'LoadBalancer' : undefined);
       expect(metadata.annotations).toEqual(isForClients ? { pool: 'inner' } : undefined);
@@ -60,7 +62,9 @@ describe('the Services of a cluster', () => {
   });
 
   it('expose metrics only on the headless Service', () => {
-    const http = [...made()].filter(([, { spec: of }]) => JSON.stringify(of).includes('"http"'));
+    const http = [...servicesOf()].filter(([, { spec: of }]) =>
+      JSON.stringify(of).includes('"http"'),
+    );
     expect(http.map(([name]) => name)).toEqual(['c-peer']);
   });
 });

@@ -1,7 +1,10 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
 import type { Action } from '../../../../../operator/cluster/plan/action.ts';
-import { execute, type ExecutionTools } from '../../../../../operator/cluster/execute/execute.ts';
+import {
+  execute,
+  type ExecutionDependencies,
+} from '../../../../../operator/cluster/execute/execute.ts';
 import { StaleObservation } from '../../../../../operator/observation/stale-observation.ts';
 import type { ClaimObject } from '../../../../../operator/observation/kubernetes-objects.ts';
 import type { Observation } from '../../../../../operator/observation/observe.ts';
@@ -33,13 +36,13 @@ type SetObject = KubernetesObject & {
 };
 
 /** Calls made to servers: method and arguments. */
-let asked: unknown[][];
+let calls: unknown[][];
 /** A concurrent change that happens just before a request takes effect. */
 let meanwhile: (request: FakeRequest) => void;
 let api: FakeApiServer;
 
 beforeEach(() => {
-  asked = [];
+  calls = [];
   meanwhile = () => undefined;
   api = new FakeApiServer({
     clock: new FakeClock(),
@@ -69,19 +72,19 @@ function seen(more: Partial<Observation> = {}): Observation {
   return { ...seen, statefulSet: statefulSet(3, { uid }), template, addresses, ...more };
 }
 
-function tools(more: Partial<ExecutionTools> = {}): ExecutionTools {
+function deps(more: Partial<ExecutionDependencies> = {}): ExecutionDependencies {
   const replica = new Proxy({} as Replica, {
     get: (_, method) =>
       method === Symbol.dispose
         ? undefined
-        : (...args: unknown[]) => Promise.resolve(asked.push([method, ...args])),
+        : (...args: unknown[]) => Promise.resolve(calls.push([method, ...args])),
   });
   return {
     api,
     owner: OWNER,
     instance: 'me',
     replicas: new Replicas(() => replica),
-    fenceClaimed: (fence) => asked.push(['fenceClaimed', fence]),
+    fenceClaimed: (fence) => calls.push(['fenceClaimed', fence]),
     resourceVersions: {
       cluster: api.peek(ATOMIC_CLUSTER, CLUSTER)?.metadata.resourceVersion,
       statefulSet: api.peek(STATEFUL_SETS, CLUSTER)?.metadata.resourceVersion,
@@ -126,13 +129,13 @@ describe('no action is executed', () => {
     ['the StatefulSet has changed', STATEFUL_SETS],
   ])('when %s since the observation', async (_, type) => {
     for (const action of actions()) {
-      const stale = tools();
+      const stale = deps();
       const live = api.peek(type, CLUSTER) ?? { metadata: CLUSTER };
       const annotations = { before: action.type };
       api.put(type, { ...live, metadata: { ...live.metadata, annotations } });
       await expect(execute(action, seen(), stale)).rejects.toBeInstanceOf(StaleObservation);
     }
-    expect({ writes: api.writes, asked }).toEqual({ writes: [], asked: [] });
+    expect({ writes: api.writes, asked: calls }).toEqual({ writes: [], asked: [] });
   });
 });
 
@@ -150,7 +153,7 @@ describe('an object', () => {
         api.put(kind, { metadata: key });
       }
       const before = [api.peek(PODS, POD), api.peek(CLAIMS, CLAIM)];
-      await expect(execute(action, seen(), tools())).rejects.toThrow();
+      await expect(execute(action, seen(), deps())).rejects.toThrow();
       expect([api.peek(PODS, POD), api.peek(CLAIMS, CLAIM)]).toEqual(before);
     },
   );
@@ -168,8 +171,8 @@ describe('a volume', () => {
       const { uid = '' } = claims.find((one) => one.ordinal === ordinal) ?? {};
       return { type: 'growClaim', ordinal, uid, size: '5Gi' };
     };
-    await execute(grow(1), seen({ claims }), tools());
-    const second = execute(grow(2), seen({ claims }), tools());
+    await execute(grow(1), seen({ claims }), deps());
+    const second = execute(grow(2), seen({ claims }), deps());
     await expect(second).rejects.toBeInstanceOf(StaleObservation);
     const sizes = api.peekAll<ClaimObject>(CLAIMS).map(({ spec }) => spec?.resources?.requests);
     expect(sizes).toEqual([{ storage: '5Gi' }, { storage: '1Gi' }]);
@@ -190,14 +193,14 @@ describe('the StatefulSet', () => {
         const metadata = { ...live.metadata, annotations };
         changed = api.put(STATEFUL_SETS, { ...live, metadata });
       };
-      await expect(execute(action, seen(), tools())).rejects.toBeInstanceOf(StaleObservation);
+      await expect(execute(action, seen(), deps())).rejects.toBeInstanceOf(StaleObservation);
       expect(changed).toBeDefined();
       expect(set()).toEqual(changed);
     },
   );
 
   it('gets exactly the desired template and keeps its replica count', async () => {
-    await execute({ type: 'applyTemplate' }, seen(), tools());
+    await execute({ type: 'applyTemplate' }, seen(), deps());
     const { template, replicas } = set()?.spec ?? {};
     expect(template).toEqual(seen().template);
     expect(replicas).toBe(3);
@@ -206,13 +209,13 @@ describe('the StatefulSet', () => {
   it('is created with the pods that its members need, and with a Secret', async () => {
     api.remove(STATEFUL_SETS, CLUSTER);
     const gone = seen({ statefulSet: undefined });
-    await execute({ type: 'createStatefulSet', replicas: 5 }, gone, tools());
+    await execute({ type: 'createStatefulSet', replicas: 5 }, gone, deps());
     expect(set()?.spec.replicas).toBe(5);
     const key = { namespace: 'demo', name: authSecretName('c') };
     const secret = api.peek(SECRETS, key);
     expect(secret).toBeDefined();
     api.remove(STATEFUL_SETS, CLUSTER);
-    await execute({ type: 'createStatefulSet', replicas: 5 }, gone, tools());
+    await execute({ type: 'createStatefulSet', replicas: 5 }, gone, deps());
     expect(api.peek(SECRETS, key)).toEqual(secret);
   });
 });
@@ -228,20 +231,20 @@ describe('a rollback', () => {
       data,
     };
     api.put(CONTROLLER_REVISIONS, revision);
-    const noted: unknown[] = [];
+    const recorded: unknown[] = [];
     meanwhile = ({ verb, type }) => {
       type Cluster = KubernetesObject & { readonly status?: { readonly failedTemplate?: string } };
       const status = api.peek<Cluster>(ATOMIC_CLUSTER, CLUSTER)?.status;
       if (verb === 'patch' && type.plural === STATEFUL_SETS.plural)
-        noted.push(status?.failedTemplate);
+        recorded.push(status?.failedTemplate);
     };
-    await execute(action, seen(), tools());
-    expect(noted).toEqual(['hash-2']);
+    await execute(action, seen(), deps());
+    expect(recorded).toEqual(['hash-2']);
     expect(set()?.spec.template).toEqual(kept);
   });
 
   it('fails if the previous revision no longer exists', async () => {
-    await expect(execute(action, seen(), tools())).rejects.toThrow('c-rev no longer exists');
+    await expect(execute(action, seen(), deps())).rejects.toThrow('c-rev no longer exists');
   });
 });
 
@@ -254,33 +257,33 @@ describe('the leader', () => {
   });
 
   it('receives a membership change guarded by the observed configuration index and fence', async () => {
-    await execute(change([0, 1]), seen(), tools());
+    await execute(change([0, 1]), seen(), deps());
     const peers = [0, 1].map((ordinal) => peerId(CLUSTER, ordinal));
-    expect(asked).toEqual([
+    expect(calls).toEqual([
       ['changePeers', peers, expect.objectContaining({ fence: 7 }), expect.any(Number)],
     ]);
-    expect(asked[0]?.[2]).toMatchObject({ expectedConfigurationIndex: 10 });
+    expect(calls[0]?.[2]).toMatchObject({ expectedConfigurationIndex: 10 });
   });
 
   it('receives the same operation ID only for the same change', async () => {
     for (const one of [change([0, 1]), change([0, 1]), change([0]), change([0, 1], 11)])
-      await execute(one, seen(), tools());
-    const ids = asked.map(([, , guard]) => (guard as { readonly operationId: string }).operationId);
+      await execute(one, seen(), deps());
+    const ids = calls.map(([, , guard]) => (guard as { readonly operationId: string }).operationId);
     expect(ids[1]).toBe(ids[0]);
     expect(new Set(ids).size).toBe(3);
   });
 
   it('must accept a fence before the operator uses it', async () => {
-    await execute({ type: 'claimFence', fence: 2, configurationIndex: 10 }, seen(), tools());
+    await execute({ type: 'claimFence', fence: 2, configurationIndex: 10 }, seen(), deps());
     const claim = { fence: 2, expectedConfigurationIndex: 10, operationId: 'claim-me-2' };
-    expect(asked).toEqual([
+    expect(calls).toEqual([
       ['claimOperator', claim, expect.any(Number)],
       ['fenceClaimed', 2],
     ]);
   });
 
   it('is not called if its address is unknown', async () => {
-    const lost = execute(change([0, 1]), seen({ addresses: new Map() }), tools());
+    const lost = execute(change([0, 1]), seen({ addresses: new Map() }), deps());
     await expect(lost).rejects.toBeInstanceOf(StaleObservation);
   });
 });
@@ -288,7 +291,7 @@ describe('the leader', () => {
 describe('a member', () => {
   it('is told to quarantine only the observed incarnation', async () => {
     const action = { type: 'joinFresh', ordinal: 1, incarnation: 'disk-1' } as const;
-    await execute(action, seen(), tools());
-    expect(asked).toEqual([['joinFresh', peerId(CLUSTER, 1), 'disk-1', expect.any(Number)]]);
+    await execute(action, seen(), deps());
+    expect(calls).toEqual([['joinFresh', peerId(CLUSTER, 1), 'disk-1', expect.any(Number)]]);
   });
 });

@@ -37,10 +37,10 @@ afterEach(() => operator?.stop());
 
 const connect: ConnectReplica = (address, secret) => {
   const server = kubernetes.members.connect(address, secret);
-  const refuses = (): boolean => accepted?.includes(secret()) === false;
+  const rejects = (): boolean => accepted?.includes(secret()) === false;
   return {
     ...server,
-    status: (options) => (refuses() ? Promise.reject(new Error('EACCES')) : server.status(options)),
+    status: (options) => (rejects() ? Promise.reject(new Error('EACCES')) : server.status(options)),
   };
 };
 
@@ -62,7 +62,7 @@ function write(content: string): void {
   kubernetes.api.put(SECRETS, changed);
 }
 
-function readings(): number {
+function readCount(): number {
   const { requests } = kubernetes.api;
   return requests.filter(({ verb, type }) => verb === 'get' && type === SECRETS).length;
 }
@@ -84,9 +84,9 @@ function breakPod(ordinal: number): void {
 
 describe('the secret of a cluster', () => {
   it('is read once while all servers accept it', async () => {
-    const before = readings();
+    const before = readCount();
     await clock.advance(10 * MINUTE_MS);
-    expect(readings()).toBe(before);
+    expect(readCount()).toBe(before);
   });
 
   it('can be rotated', async () => {
@@ -102,11 +102,11 @@ describe('the secret of a cluster', () => {
   });
 
   it('is reread at a limited rate while servers reject it', async () => {
-    const before = readings();
+    const before = readCount();
     accepted = [NEW];
     await clock.advance(MINUTE_MS);
-    expect(readings() - before).toBeGreaterThanOrEqual(5);
-    expect(readings() - before).toBeLessThanOrEqual(7);
+    expect(readCount() - before).toBeGreaterThanOrEqual(5);
+    expect(readCount() - before).toBeLessThanOrEqual(7);
     write(NEW);
     await clock.advance(15 * SECOND_MS);
     expect(kubernetes.cluster(0)?.status?.readyReplicas).toBe(3);
@@ -184,11 +184,11 @@ describe('the log and the events', () => {
     write(NEW);
     accepted = [NEW];
     await clock.advance(MINUTE_MS);
-    const told = JSON.stringify([
+    const output = JSON.stringify([
       logger.lines,
       kubernetes.api.peekAll(EVENTS),
       kubernetes.cluster(0),
     ]);
-    for (const secret of secrets) expect(told).not.toContain(secret);
+    for (const secret of secrets) expect(output).not.toContain(secret);
   });
 });

@@ -26,47 +26,47 @@ let clock: FakeClock;
 let kubernetes: FakeKubernetes;
 let operator: RunningOperator | undefined;
 /** Errors that the API server returns for writes, by plural name of the kind. */
-let refusals: ReadonlyMap<string, ApiError>;
+let rejections: ReadonlyMap<string, ApiError>;
 /** Number of rejected writes. */
-let refused: number;
+let rejected: number;
 
 beforeEach(() => {
   clock = new FakeClock();
   kubernetes = new FakeKubernetes(clock);
-  refusals = new Map();
-  refused = 0;
+  rejections = new Map();
+  rejected = 0;
   const { members, api } = kubernetes;
-  operator = new RunningOperator({ api: refusing(api), clock, connect: members.connect });
+  operator = new RunningOperator({ api: rejecting(api), clock, connect: members.connect });
 });
 
 afterEach(() => operator?.stop());
 
-function refusing(api: KubernetesApi): KubernetesApi {
-  const answer = <T>({ plural }: { readonly plural: string }, write: () => Promise<T>) => {
-    const refusal = refusals.get(plural);
-    if (refusal === undefined) return write();
-    refused++;
-    return Promise.reject(refusal);
+function rejecting(api: KubernetesApi): KubernetesApi {
+  const respond = <T>({ plural }: { readonly plural: string }, write: () => Promise<T>) => {
+    const rejection = rejections.get(plural);
+    if (rejection === undefined) return write();
+    rejected++;
+    return Promise.reject(rejection);
   };
   return new Proxy(api, {
     get: (target, name: keyof KubernetesApi) => {
       if (name === 'apply')
         return (...args: Parameters<KubernetesApi['apply']>) =>
-          answer(args[0], () => target.apply(...args));
+          respond(args[0], () => target.apply(...args));
       if (name === 'patch')
         return (...args: Parameters<KubernetesApi['patch']>) =>
-          answer(args[0], () => target.patch(...args));
+          respond(args[0], () => target.patch(...args));
       if (name === 'delete')
         return (...args: Parameters<KubernetesApi['delete']>) =>
-          answer(args[0], () => target.delete(...args));
+          respond(args[0], () => target.delete(...args));
       return target[name].bind(target);
     },
   });
 }
 
-function refuse(type: { readonly plural: string }, code = 403): void {
+function reject(type: { readonly plural: string }, code = 403): void {
   const message = `an admission webhook denied the request for ${type.plural}`;
-  refusals = new Map([[type.plural, new ApiError(message, { code })]]);
+  rejections = new Map([[type.plural, new ApiError(message, { code })]]);
 }
 
 async function settle(): Promise<void> {
@@ -86,7 +86,7 @@ describe('a cluster with one rejected object', () => {
   beforeEach(async () => {
     kubernetes.applyClusters(1, {});
     await settle();
-    refuse(NETWORK_POLICIES);
+    reject(NETWORK_POLICIES);
     kubernetes.api.remove(NETWORK_POLICIES, CLUSTER);
     await clock.advance(SECOND_MS);
   });
@@ -115,19 +115,19 @@ describe('a cluster with one rejected object', () => {
   });
 
   it('retries the write at a limited rate', async () => {
-    const before = refused;
+    const before = rejected;
     await clock.advance(MINUTE_MS);
-    expect(refused - before).toBeGreaterThanOrEqual(4);
-    expect(refused - before).toBeLessThanOrEqual(6);
-    refusals = new Map();
+    expect(rejected - before).toBeGreaterThanOrEqual(4);
+    expect(rejected - before).toBeLessThanOrEqual(6);
+    rejections = new Map();
     await settle();
     expect(kubernetes.api.peek(NETWORK_POLICIES, CLUSTER)).toBeDefined();
   });
 
   it('emits the event again when the rejection recurs', async () => {
-    refusals = new Map();
+    rejections = new Map();
     await settle();
-    refuse(NETWORK_POLICIES);
+    reject(NETWORK_POLICIES);
     kubernetes.api.remove(NETWORK_POLICIES, CLUSTER);
     await clock.advance(SECOND_MS);
     expect(kubernetes.events('ObjectRejected').map(({ series }) => series?.count)).toEqual([2]);
@@ -139,25 +139,25 @@ describe('reconciliation', () => {
     ['pod updates are rejected', PODS],
     ['claim updates are rejected', CLAIMS],
   ])('continues while %s', async (_, type) => {
-    refuse(type);
+    reject(type);
     kubernetes.applyClusters(1, {});
     await clock.advance(MINUTE_MS);
     expect(kubernetes.cluster(0)?.status?.voters).toBe(3);
     expect(kubernetes.condition('Stalled')?.reason).toBe('Rejected');
-    refusals = new Map();
+    rejections = new Map();
     await settle();
   });
 
   it.each([409, 429, 503, 504])('continues while a write fails with status %d', async (code) => {
     kubernetes.applyClusters(1, {});
     await settle();
-    refuse(DISRUPTION_BUDGETS, code);
+    reject(DISRUPTION_BUDGETS, code);
     kubernetes.applyClusters(1, { replicas: 5 });
     await clock.advance(MINUTE_MS);
     expect(kubernetes.cluster(0)?.status?.voters).toBe(5);
     // At most about one retry per second.
-    expect(refused).toBeLessThan(130);
-    refusals = new Map();
+    expect(rejected).toBeLessThan(130);
+    rejections = new Map();
     await settle();
   });
 
@@ -165,11 +165,11 @@ describe('reconciliation', () => {
     kubernetes.applyClusters(1, { monitoring: { serviceMonitor: 'Enabled' } });
     await settle();
     expect(kubernetes.api.peekAll(SERVICE_MONITORS)).toHaveLength(1);
-    refuse(SERVICE_MONITORS);
+    reject(SERVICE_MONITORS);
     kubernetes.applyClusters(1, {});
     await clock.advance(3 * SECOND_MS);
     expect(kubernetes.api.peekAll(SERVICE_MONITORS)).toHaveLength(1);
-    refusals = new Map();
+    rejections = new Map();
     await clock.advance(MINUTE_MS);
     expect(kubernetes.api.peekAll(SERVICE_MONITORS)).toHaveLength(0);
   });
@@ -177,12 +177,12 @@ describe('reconciliation', () => {
   it('continues after a conflict and retries the write', async () => {
     kubernetes.applyClusters(1, {});
     await settle();
-    refuse(NETWORK_POLICIES, 409);
+    reject(NETWORK_POLICIES, 409);
     kubernetes.api.remove(NETWORK_POLICIES, CLUSTER);
     await scaleByHand(1);
     await clock.advance(5 * SECOND_MS);
     expect(kubernetes.condition('Stalled')?.status).toBe('False');
-    refusals = new Map();
+    rejections = new Map();
     await clock.advance(SECOND_MS);
     expect(replicas()).toBe(3);
     await settle();

@@ -141,8 +141,8 @@ describe('a fact', () => {
   it('restarts its timer after a gap between observations', () => {
     const memory = new FactMemory();
     const fact = new Set(['noLeader']);
-    memory.note(fact, 0);
-    expect(memory.note(fact, 5_000).get('noLeader')?.heldMs).toBe(5_000);
-    expect(memory.note(fact, 305_000).get('noLeader')).toEqual({ heldMs: 0, passes: 1 });
+    memory.record(fact, 0);
+    expect(memory.record(fact, 5_000).get('noLeader')?.heldMs).toBe(5_000);
+    expect(memory.record(fact, 305_000).get('noLeader')).toEqual({ heldMs: 0, observations: 1 });
   });
 });

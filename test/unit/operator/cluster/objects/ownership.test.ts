@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ATOMIC_CLUSTER } from '../../../../../operator/api/atomic-cluster.ts';
-import { standingOf } from '../../../../../operator/cluster/objects/ownership.ts';
+import { ownershipOf } from '../../../../../operator/cluster/objects/ownership.ts';
 import type { KubernetesApi } from '../../../../../operator/controller/api-client.ts';
 import type {
   KubernetesObject,
@@ -89,8 +89,8 @@ describe('the ownership of an object', () => {
       { labels, ownerReferences: [{ ...owner, uid: 'former' }] },
     ],
     ['terminating', 'it is being deleted', { ownerReferences: [owner], deletionTimestamp }],
-  ] as const)('is %s when %s', (standing, _, metadata) => {
-    expect(standingOf({ metadata: { ...CLUSTER, ...metadata } }, owner)).toBe(standing);
+  ] as const)('is %s when %s', (ownership, _, metadata) => {
+    expect(ownershipOf({ metadata: { ...CLUSTER, ...metadata } }, owner)).toBe(ownership);
   });
 });
 
@@ -159,8 +159,8 @@ describe.each(FOREIGN)('a foreign %s', (kind, type, object) => {
     await clock.advance(MINUTE_MS);
     const { length } = kubernetes.api.requests;
     await clock.advance(MINUTE_MS);
-    const asked = kubernetes.api.requests.slice(length).filter(({ verb }) => verb !== 'watch');
-    expect(asked.length).toBeLessThanOrEqual(14);
+    const requests = kubernetes.api.requests.slice(length).filter(({ verb }) => verb !== 'watch');
+    expect(requests.length).toBeLessThanOrEqual(14);
     expect(kubernetes.events('ForeignObject').map(({ series }) => series)).toEqual([undefined]);
   });
 });
@@ -253,7 +253,7 @@ describe('a StatefulSet without our labels', () => {
 });
 
 describe('objects left by a deleted cluster', () => {
-  async function madeAgain(spec: object = {}): Promise<void> {
+  async function recreateCluster(spec: object = {}): Promise<void> {
     start();
     kubernetes.applyClusters(1, {});
     await settle();
@@ -269,13 +269,13 @@ describe('objects left by a deleted cluster', () => {
     ['StatefulSet', STATEFUL_SETS, CLUSTER],
     ['Service', SERVICES, CLUSTER],
   ] as const)('are adopted: %s', async (_, type, key) => {
-    await madeAgain();
+    await recreateCluster();
     const owners = kubernetes.api.peek(type, key)?.metadata.ownerReferences;
     expect(owners?.map(({ uid }) => uid)).toEqual([kubernetes.cluster(0)?.metadata.uid]);
   });
 
   it('are deleted with the new cluster, except the Secret, which the operator may not update', async () => {
-    await madeAgain();
+    await recreateCluster();
     kubernetes.api.remove(ATOMIC_CLUSTER, CLUSTER);
     await clock.advance(10 * SECOND_MS);
     for (const type of [STATEFUL_SETS, SERVICES, SERVICE_ACCOUNTS]) {

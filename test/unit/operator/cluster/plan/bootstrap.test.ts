@@ -22,8 +22,8 @@ describe('planBootstrap', () => {
   it('records a cluster ID before bootstrapping the first member', () => {
     const seen = { statefulSet: statefulSet(1), pods: [fresh(0)], claims: [unmarked(0)] };
     expect(plan(nothingYet(seen)).action).toEqual({ type: 'recordClusterId' });
-    const noted = nothingYet({ ...seen, status: { clusterID: 'cluster' } });
-    expect(plan(noted).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
+    const recorded = nothingYet({ ...seen, status: { clusterID: 'cluster' } });
+    expect(plan(recorded).action).toEqual({ type: 'bootstrap', clusterId: 'cluster' });
   });
 
   it('never bootstraps an empty disk whose volume has held a group', () => {
@@ -68,13 +68,13 @@ describe('planBootstrap', () => {
 
   it('adopts the volumes of another cluster only on request, then restarts its members', () => {
     const claims = [claim(0), claim(1), claim(2, { quarantinedAt: '2029-12-31T00:00:00Z' })];
-    const asked = plan(nothingYet({ claims }));
-    expect(asked.stalled?.reason).toBe('ForeignDisks');
-    expect(asked.stalled?.message).toContain('adopt-cluster-id=cluster');
+    const stalled = plan(nothingYet({ claims }));
+    expect(stalled.stalled?.reason).toBe('ForeignDisks');
+    expect(stalled.stalled?.message).toContain('adopt-cluster-id=cluster');
     const adopted = nothingYet({ claims, adoptClusterId: 'cluster' });
     expect(plan(adopted).action).toEqual({ type: 'recordClusterId', clusterId: 'cluster' });
-    const noted = { ...adopted, status: { clusterID: 'cluster' } };
-    expect(plan(noted).action).toEqual({ type: 'createStatefulSet', replicas: 2 });
+    const recorded = { ...adopted, status: { clusterID: 'cluster' } };
+    expect(plan(recorded).action).toEqual({ type: 'createStatefulSet', replicas: 2 });
   });
 
   it('does not bootstrap a disk that reports another cluster', () => {

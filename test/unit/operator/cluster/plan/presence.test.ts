@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { factsSeen } from '../../../../../operator/observation/evidence.ts';
+import { observedFacts } from '../../../../../operator/observation/evidence.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import {
@@ -104,7 +104,7 @@ describe('planWithoutLeader', () => {
 
   it('restarts running pods only if all respond and there has long been no leader', () => {
     const stuck = observed(3, down);
-    const held = (seen: Observed) => ({ ...seen, facts: facts(...factsSeen(seen)) });
+    const held = (seen: Observed) => ({ ...seen, facts: facts(...observedFacts(seen)) });
     expect(plan(held(stuck)).action).toEqual({ type: 'applyTemplate' });
     expect(plan(stuck).action).toBeUndefined();
     const unseen = observed(3, { ...down, pods: [pod(0), pod(1, { report: undefined }), pod(2)] });

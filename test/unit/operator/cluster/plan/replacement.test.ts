@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import {
   absentFact,
-  diskDamagedFact,
+  diskCorruptFact,
   diskLostFact,
 } from '../../../../../operator/observation/evidence.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
@@ -19,55 +19,58 @@ import {
 const silent = voter(1, { participating: false });
 const emptied = pod(1, { report: { ...emptyReport(1), incarnation: 'new-disk' } });
 const lost = { pods: [pod(0), emptied, pod(2)], group: group([0, silent, 2]) };
-const PROOF = diskLostFact(1, 'new-disk');
+const DISK_LOST = diskLostFact(1, 'new-disk');
 const REMOVAL = { type: 'changePeers', voters: [0, 2], configurationIndex: 10, fence: 1 };
 
 describe('planReplacement', () => {
   it('removes a voter whose empty disk has been observed for long enough', () => {
-    expect(plan(observed(3, { ...lost, facts: facts(PROOF) })).action).toEqual(REMOVAL);
+    expect(plan(observed(3, { ...lost, facts: facts(DISK_LOST) })).action).toEqual(REMOVAL);
   });
 
   it.each([
-    ['too briefly', { heldMs: 29_000, passes: 9 }],
-    ['only once', { heldMs: 60_000, passes: 1 }],
+    ['too briefly', { heldMs: 29_000, observations: 9 }],
+    ['only once', { heldMs: 60_000, observations: 1 }],
   ])('does not act on a loss that was observed %s', (_, fact) => {
-    const next = plan(observed(3, { ...lost, facts: facts([PROOF, fact]) }));
+    const next = plan(observed(3, { ...lost, facts: facts([DISK_LOST, fact]) }));
     expect(next.action).toBeUndefined();
     expect(next.operation?.type).toBe('Replace');
   });
 
   it('never removes a voter that is merely unresponsive', () => {
     const pods = [pod(0), pod(1, { report: undefined }), pod(2)];
-    const next = plan(observed(3, { pods, group: group([0, silent, 2]), facts: facts(PROOF) }));
+    const next = plan(observed(3, { pods, group: group([0, silent, 2]), facts: facts(DISK_LOST) }));
     expect(next.action).toBeUndefined();
   });
 
   it('removes no voter when the others have no quorum', () => {
     const other = voter(2, { participating: false });
     const next = plan(
-      observed(3, { ...lost, group: group([0, silent, other]), facts: facts(PROOF) }),
+      observed(3, { ...lost, group: group([0, silent, other]), facts: facts(DISK_LOST) }),
     );
     expect(next.action).toBeUndefined();
   });
 
   it('only reports the loss when onMemberDiskLoss is Manual', () => {
     const manual = spec({ storage: { onMemberDiskLoss: 'Manual' } });
-    const next = plan(observed(3, { ...lost, spec: manual, facts: facts(PROOF) }));
+    const next = plan(observed(3, { ...lost, spec: manual, facts: facts(DISK_LOST) }));
     expect(next.action).toBeUndefined();
     expect(next.operation?.message).toContain('Manual');
   });
 
   it('removes a voter with a corrupt disk, quarantines its data, then adds it again', () => {
-    const damage = { incarnation: 'disk-1', reason: 'a bit flipped' };
-    const inspecting = pod(1, { report: undefined, ready: false, damage });
+    const corruption = { incarnation: 'disk-1', reason: 'a bit flipped' };
+    const inspecting = pod(1, { report: undefined, ready: false, corruption });
     const pods = [pod(0), inspecting, pod(2)];
-    const damaged = observed(3, { pods, group: group([0, silent, 2]) });
-    const fact = diskDamagedFact(1, damage);
-    const justSeen = plan({ ...damaged, facts: facts([fact, { heldMs: 29_000, passes: 9 }]) });
+    const corrupt = observed(3, { pods, group: group([0, silent, 2]) });
+    const fact = diskCorruptFact(1, corruption);
+    const justSeen = plan({
+      ...corrupt,
+      facts: facts([fact, { heldMs: 29_000, observations: 9 }]),
+    });
     expect(justSeen.action).toBeUndefined();
     expect(justSeen.operation?.message).toContain('the disk of c-1 is corrupt');
-    expect(plan({ ...damaged, facts: facts(fact) }).action).toEqual(REMOVAL);
-    const removed = { ...damaged, group: group([0, 2]) };
+    expect(plan({ ...corrupt, facts: facts(fact) }).action).toEqual(REMOVAL);
+    const removed = { ...corrupt, group: group([0, 2]) };
     expect(plan(removed).action).toEqual({
       type: 'joinFresh',
       ordinal: 1,
@@ -83,8 +86,8 @@ describe('planReplacement', () => {
   });
 
   it('asks the administrator for a new volume when a corrupt disk cannot be quarantined', () => {
-    const damage = { incarnation: '', reason: 'permission denied' };
-    const pods = [pod(0), pod(1, { report: undefined, damage }), pod(2)];
+    const corruption = { incarnation: '', reason: 'permission denied' };
+    const pods = [pod(0), pod(1, { report: undefined, corruption }), pod(2)];
     const next = plan(observed(3, { pods, group: group([0, 2]) }));
     expect(next.action).toBeUndefined();
     expect(next.operation?.message).toMatch(/permission denied; delete its volume claim/);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import {
   canaryFact,
-  factsSeen,
+  observedFacts,
   participatesFact,
 } from '../../../../../operator/observation/evidence.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
@@ -93,10 +93,10 @@ describe('planRoll', () => {
 
 describe('a group of two that should have three voters', () => {
   // Member 1 was replaced: 0 and 2 are voters, and 1 is waiting to be added.
-  const newcomer = (more: object) => pod(1, { report: emptyReport(1), ...more });
+  const newMember = (more: object) => pod(1, { report: emptyReport(1), ...more });
   const few = (more: Partial<Observed>) =>
     observed(3, {
-      pods: [pod(0), newcomer({ revision: NEW }), pod(2)],
+      pods: [pod(0), newMember({ revision: NEW }), pod(2)],
       group: group([0, 2]),
       ...more,
     });
@@ -106,7 +106,7 @@ describe('a group of two that should have three voters', () => {
   });
 
   it('does not get a new template until then', () => {
-    const pods = [pod(0), newcomer({}), pod(2)];
+    const pods = [pod(0), newMember({}), pod(2)];
     const old = { pods, statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
     expect(plan(few(old)).action).toMatchObject({ type: 'changePeers', voters: [0, 1, 2] });
   });
@@ -122,26 +122,26 @@ describe('a group of two that should have three voters', () => {
   it('uses the new member as the canary and rolls back if it fails', () => {
     const pods = [pod(0), brokenPod(1, { revision: NEW }), pod(2)];
     const failing = few({ ...applied, pods, status: { lastGoodRevision: 'rev-1' } });
-    expect(factsSeen(failing).has(canaryFact(NEW))).toBe(true);
+    expect(observedFacts(failing).has(canaryFact(NEW))).toBe(true);
     const overdue = plan({ ...failing, facts: facts(canaryFact(NEW)) });
     expect(overdue.action).toMatchObject({ type: 'rollBack', revision: 'rev-1' });
   });
 
   it('does not blame the template when a new member waits for another that cannot run', () => {
-    const waits = newcomer({ revision: NEW });
+    const waits = newMember({ revision: NEW });
     const pods = [pod(0), waits, brokenPod(2, { revision: NEW, node: undefined })];
     const growing = few({ ...applied, pods, group: group([0]) });
-    expect(factsSeen(growing).has(canaryFact(NEW))).toBe(false);
+    expect(observedFacts(growing).has(canaryFact(NEW))).toBe(false);
     const alone = few({ ...applied, pods: [pod(0), waits, pod(2)] });
-    expect(factsSeen(alone).has(canaryFact(NEW))).toBe(true);
+    expect(observedFacts(alone).has(canaryFact(NEW))).toBe(true);
   });
 
   it('does not count a new member that is catching up as failed', () => {
-    const learners = [{ incarnation: 'disk-1', answers: true }];
+    const learners = [{ incarnation: 'disk-1', responsive: true }];
     const learning = few({ ...applied, group: group([0, 2], { learners }) });
-    expect(factsSeen(learning).has(canaryFact(NEW))).toBe(false);
-    const silent = group([0, 2], { learners: [{ incarnation: 'disk-1', answers: false }] });
-    expect(factsSeen({ ...learning, group: silent }).has(canaryFact(NEW))).toBe(true);
+    expect(observedFacts(learning).has(canaryFact(NEW))).toBe(false);
+    const silent = group([0, 2], { learners: [{ incarnation: 'disk-1', responsive: false }] });
+    expect(observedFacts({ ...learning, group: silent }).has(canaryFact(NEW))).toBe(true);
   });
 });
 
@@ -191,8 +191,8 @@ describe('planRollBack', () => {
     const next = plan(observed(3, { statefulSet: back, status }));
     expect(next.action).toBeUndefined();
     expect(next.stalled?.reason).toBe('RolloutFailed');
-    const told = statusOf(observed(3, { statefulSet: back, status }), next);
-    expect(told.failedTemplate).toBe('hash-1');
+    const newStatus = statusOf(observed(3, { statefulSet: back, status }), next);
+    expect(newStatus.failedTemplate).toBe('hash-1');
     const corrected = observed(3, { statefulSet: back, status, templateHash: 'hash-2' });
     expect(plan(corrected).action).toEqual({ type: 'applyTemplate' });
   });
@@ -200,9 +200,9 @@ describe('planRollBack', () => {
 
 describe('the canary', () => {
   it('does not pass because a non-member pod runs the new template', () => {
-    const newcomer = pod(3, { revision: NEW, report: report(3) });
-    const pods = [pod(0), pod(1), brokenPod(2, { revision: NEW }), newcomer];
+    const newMember = pod(3, { revision: NEW, report: report(3) });
+    const pods = [pod(0), pod(1), brokenPod(2, { revision: NEW }), newMember];
     const seen = observed(3, { ...applied, pods, group: group([0, 1, silent(2)]) });
-    expect(factsSeen(seen).has(canaryFact(NEW))).toBe(true);
+    expect(observedFacts(seen).has(canaryFact(NEW))).toBe(true);
   });
 });

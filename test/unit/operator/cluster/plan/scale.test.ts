@@ -42,7 +42,9 @@ describe('growing', () => {
   });
 
   it('does not reset a learner that the leader is catching up', () => {
-    const seen = { group: group([0, 1], { learners: [{ incarnation: 'disk-2', answers: true }] }) };
+    const seen = {
+      group: group([0, 1], { learners: [{ incarnation: 'disk-2', responsive: true }] }),
+    };
     expect(plan(observed(3, { ...size(3), ...seen })).action?.type).toBe('changePeers');
   });
 

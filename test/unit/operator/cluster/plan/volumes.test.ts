@@ -14,7 +14,7 @@ import {
 } from '../../../../support/operator/observed.ts';
 
 const GIBIBYTE = 2 ** 30;
-const asked = (size: string) => ({ spec: spec({ storage: { size } }) });
+const withSize = (size: string) => ({ spec: spec({ storage: { size } }) });
 const sized = (ordinal: number, requested: number, capacity = requested) =>
   claim(ordinal, { requestedBytes: requested * GIBIBYTE, capacityBytes: capacity * GIBIBYTE });
 
@@ -32,8 +32,8 @@ describe('volumes that are smaller than desired', () => {
       uid: `claim-${String(ordinal)}`,
       size: '5Gi',
     });
-    expect(plan(observed(3, asked('5Gi'))).action).toEqual(grow(0));
-    const first = observed(3, { ...asked('5Gi'), claims: [sized(0, 5), claim(1), claim(2)] });
+    expect(plan(observed(3, withSize('5Gi'))).action).toEqual(grow(0));
+    const first = observed(3, { ...withSize('5Gi'), claims: [sized(0, 5), claim(1), claim(2)] });
     expect(plan(first).action).toEqual(grow(1));
   });
 
@@ -42,7 +42,7 @@ describe('volumes that are smaller than desired', () => {
     ['an intermediate size', sized(0, 2, 1)],
   ])('wait for one that is expanding to %s', (_, growing) => {
     const pending = { ...growing, growth: 'its file system grows when its pod starts' };
-    const seen = observed(3, { ...asked('5Gi'), claims: [pending, claim(1), claim(2)] });
+    const seen = observed(3, { ...withSize('5Gi'), claims: [pending, claim(1), claim(2)] });
     expect(plan(seen).action).toBeUndefined();
     expect(conditionOf(seen, 'StorageReady')).toMatchObject({
       status: 'False',
@@ -53,7 +53,7 @@ describe('volumes that are smaller than desired', () => {
 
   it('are expanded without a leader too, because full disks may prevent an election', () => {
     const lost = observed(3, {
-      ...asked('5Gi'),
+      ...withSize('5Gi'),
       group: undefined,
       facts: facts('noLeader'),
     });
@@ -63,7 +63,7 @@ describe('volumes that are smaller than desired', () => {
   });
 
   it('leave the cluster Ready and Reconciling', () => {
-    const seen = observed(3, asked('5Gi'));
+    const seen = observed(3, withSize('5Gi'));
     expect(conditionOf(seen, 'Ready')?.status).toBe('True');
     expect(conditionOf(seen, 'Reconciling')?.status).toBe('True');
   });
@@ -74,13 +74,13 @@ describe('volumes that are smaller than desired', () => {
   });
 
   it('are not retried after a rejection, and do not block other steps', () => {
-    const refused = { growthRefused: 'the class does not allow it' };
-    const seen = observed(3, { ...asked('5Gi'), ...refused });
+    const rejected = { expansionRejection: 'the class does not allow it' };
+    const seen = observed(3, { ...withSize('5Gi'), ...rejected });
     expect(plan(seen)).toMatchObject({ stalled: { reason: 'Rejected' } });
     expect(plan(seen).action).toBeUndefined();
     expect(conditionOf(seen, 'StorageReady')).toMatchObject({ reason: 'ExpansionRejected' });
     const larger = observed(3, {
-      ...refused,
+      ...rejected,
       spec: spec({ replicas: 5, storage: { size: '5Gi' } }),
     });
     expect(plan(larger).action?.type).toBe('setReplicas');
@@ -92,9 +92,12 @@ describe('volumes that are not touched', () => {
     ['larger than desired', { claims: grown, statefulSet: statefulSet(3, { claimSize: '5Gi' }) }],
     [
       'of an unknown size',
-      { ...asked('5Gi'), claims: [0, 1, 2].map(unknown), statefulSet: ofSize() },
+      { ...withSize('5Gi'), claims: [0, 1, 2].map(unknown), statefulSet: ofSize() },
     ],
-    ['in quarantine', { ...asked('5Gi'), claims: [...grown, aside(3)], statefulSet: ofSize() }],
+    [
+      'in quarantine',
+      { ...withSize('5Gi'), claims: [...grown, quarantined(3)], statefulSet: ofSize() },
+    ],
   ])('are those %s', (_, seen) => {
     expect(plan(observed(3, seen)).action).toBeUndefined();
   });
@@ -102,7 +105,7 @@ describe('volumes that are not touched', () => {
   function unknown(ordinal: number) {
     return claim(ordinal, { requestedBytes: undefined, capacityBytes: undefined });
   }
-  function aside(ordinal: number) {
+  function quarantined(ordinal: number) {
     return claim(ordinal, { quarantinedAt: '2029-12-31T00:00:00Z' });
   }
   function ofSize() {
@@ -111,7 +114,7 @@ describe('volumes that are not touched', () => {
 });
 
 describe('the StatefulSet', () => {
-  const ready = { ...asked('5Gi'), claims: grown };
+  const ready = { ...withSize('5Gi'), claims: grown };
 
   it('is recreated, keeping its pods, when all volumes are expanded', () => {
     expect(plan(observed(3, ready)).action).toEqual({ type: 'orphanPods', uid: 'set' });

@@ -9,8 +9,8 @@ import { conditionsOf } from '../../../../../operator/cluster/status/conditions.
 import type { Observed } from '../../../../../operator/observation/observed.ts';
 import { observed } from '../../../../support/operator/observed.ts';
 
-const WELL: Plan = { requeueAfterMs: 1 };
-const LOST: Plan = { ...WELL, stalled: { reason: 'QuorumLost', message: 'c-1 and c-2 are gone' } };
+const IDLE: Plan = { requeueAfterMs: 1 };
+const LOST: Plan = { ...IDLE, stalled: { reason: 'QuorumLost', message: 'c-1 and c-2 are gone' } };
 
 const recovery = (state: RecoveryState, message = 'all is well'): Observed['recovery'] => ({
   name: 'c-recovery-1',
@@ -31,7 +31,7 @@ const required = (
 
 describe('a cluster', () => {
   it('has every defined condition, each with one of its valid reasons', () => {
-    const conditions = conditionsOf(observed(), WELL);
+    const conditions = conditionsOf(observed(), IDLE);
     expect(conditions.map(({ type }) => type).sort()).toEqual(Object.keys(CONDITIONS).sort());
     for (const { type, reason } of conditions) {
       expect(Object.keys(CONDITIONS[type].reasons)).toContain(reason);
@@ -42,7 +42,7 @@ describe('a cluster', () => {
 it('does not report Hibernated for a group that a paused operator left running', () => {
   const seen = observed();
   const spec = { ...seen.spec, paused: true, hibernate: true };
-  const ready = (now: Observed) => conditionsOf(now, WELL).find(({ type }) => type === 'Ready');
+  const ready = (now: Observed) => conditionsOf(now, IDLE).find(({ type }) => type === 'Ready');
   expect(ready({ ...seen, spec })).toMatchObject({ status: 'True', reason: 'Paused' });
   expect(ready({ ...seen, spec, group: undefined })).toMatchObject({ reason: 'Hibernated' });
 });
@@ -50,7 +50,7 @@ it('does not report Hibernated for a group that a paused operator left running',
 it('reports Recovering rather than quorum loss for a recovering group with a leader', () => {
   const operation = { type: 'Recover', message: 'c-recovery-1 is ReadOnly: all is well' } as const;
   const ready = (now: Observed) =>
-    conditionsOf(now, { ...WELL, operation }).find(({ type }) => type === 'Ready');
+    conditionsOf(now, { ...IDLE, operation }).find(({ type }) => type === 'Ready');
   expect(ready(observed())).toMatchObject({ status: 'False', reason: 'Recovering' });
   expect(ready(observed(3, { group: undefined }))).toMatchObject({ reason: 'NoLeader' });
 });
@@ -58,7 +58,7 @@ it('reports Recovering rather than quorum loss for a recovering group with a lea
 it('reports no missing members for a paused cluster with a pending scale-down', () => {
   const seen = observed(5);
   const spec = { ...seen.spec, paused: true, replicas: 3 };
-  const ready = conditionsOf({ ...seen, spec }, WELL).find(({ type }) => type === 'Ready');
+  const ready = conditionsOf({ ...seen, spec }, IDLE).find(({ type }) => type === 'Ready');
   expect(ready).toMatchObject({
     status: 'False',
     reason: 'Paused',
@@ -68,7 +68,7 @@ it('reports no missing members for a paused cluster with a pending scale-down', 
 
 describe('RecoveryRequired', () => {
   it('is False unless a majority is known to be lost', () => {
-    expect(required(undefined, { plan: WELL })).toMatchObject({
+    expect(required(undefined, { plan: IDLE })).toMatchObject({
       status: 'False',
       reason: 'NotNeeded',
     });
@@ -90,7 +90,7 @@ describe('RecoveryRequired', () => {
     ['ReadOnly', 'ReadOnly'],
     ['Rejoining', 'Running'],
   ] as const)('names a recovery that is %s', (state, reason) => {
-    for (const plan of [WELL, LOST]) {
+    for (const plan of [IDLE, LOST]) {
       expect(required(state, { plan })).toMatchObject({
         status: 'True',
         reason,
@@ -102,7 +102,7 @@ describe('RecoveryRequired', () => {
   it.each(['Completed', 'Aborted', 'RolledBack', 'Failed'] as const)(
     'is cleared by a recovery that is %s, unless the majority is still lost',
     (state) => {
-      expect(required(state, { plan: WELL })).toMatchObject({ reason: 'NotNeeded' });
+      expect(required(state, { plan: IDLE })).toMatchObject({ reason: 'NotNeeded' });
       const after = required(state);
       expect(after).toMatchObject({ status: 'True', reason: 'MajorityLost' });
       expect(after?.message).toContain(`c-recovery-1 is ${state}`);

@@ -188,7 +188,7 @@ describe('whatIf with a missing member', () => {
   });
 
   it('is blocked by a new member that cannot be scheduled', () => {
-    const newcomer = brokenPod(3, { node: undefined, trouble: 'it cannot be scheduled: no room' });
+    const newcomer = brokenPod(3, { node: undefined, problem: 'it cannot be scheduled: no room' });
     const start = scaled(3, 4, {
       pods: [pod(0), pod(1), pod(2), newcomer],
       statefulSet: statefulSet(4),
