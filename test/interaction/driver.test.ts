@@ -19,7 +19,7 @@ import {
 
 type Driven = { readonly id: PeerId; state: RaftState; readonly disk: MemoryStorage };
 
-/** The smallest driver: members are numbers, an election timeout is ten ticks. */
+/** A minimal driver. Members are numbered from 1, and the election timeout is 10 ms. */
 class Group {
   readonly #nodes: readonly Driven[];
   readonly #options: Partial<CoreOptions>;
@@ -35,7 +35,7 @@ class Group {
     });
   }
 
-  /** Its election timeout passes. */
+  /** Fires the election timeout of a member. */
   campaign(number: number): void {
     this.#now = this.#node(number).state.electionDeadline;
     this.#give(number, { type: 'tick', now: this.#now, lateByMs: 0 });
@@ -46,13 +46,13 @@ class Group {
     this.#give(number, { type: 'propose', now: this.#now, proposals: [{ requestId: 1, data }] });
   }
 
-  /** Starts it again from its disk. */
+  /** Restarts a member from its disk. */
   restart(number: number): void {
     const node = this.#node(number);
     node.state = this.#start(node.id, node.disk, []);
   }
 
-  /** Delivers everything; what was said, sender first. */
+  /** Delivers all messages and returns them as text, each prefixed with `from>to`. */
   stabilize(): readonly string[] {
     const said: string[] = [];
     for (let message = this.#messages.shift(); message !== undefined;) {
@@ -88,7 +88,7 @@ class Group {
     }
   }
 
-  /** What the effect leads to on the node itself. */
+  /** Performs an effect and returns the resulting events for the same node. */
   #carryOut(effect: Effect, disk: MemoryStorage): readonly Event[] {
     switch (effect.type) {
       case 'persist':
@@ -124,8 +124,8 @@ function idOf(number: number): PeerId {
 
 const numberOf = (id: PeerId): number => Number(/\d+(?=:)/.exec(id)?.[0]);
 
-describe('the core driven through its public entry alone', () => {
-  it('says what it does as text, with pre-vote and check quorum off as other tables expect', () => {
+describe('the core, driven only through its public entry point', () => {
+  it('formats its messages as text, with pre-vote and check quorum disabled', () => {
     const group = new Group(2, { preVote: false, checkQuorum: false });
     group.campaign(1);
     expect(group.stabilize().slice(0, 3)).toEqual([
@@ -140,7 +140,7 @@ describe('the core driven through its public entry alone', () => {
     ]);
   });
 
-  it('memoryStorage: a member that starts again has its term, vote, log and configuration', () => {
+  it('memoryStorage: a restarted member recovers its term, vote, log and configuration', () => {
     const group = new Group(3);
     group.campaign(2);
     group.stabilize();
@@ -151,7 +151,7 @@ describe('the core driven through its public entry alone', () => {
     const lasting = /term.*vote=\S+|log=\S+|config.*/g;
     expect(before).toContain('log=1..');
     expect(group.status(3).match(lasting)).toEqual(before.match(lasting));
-    // It reads from its disk what a later leader must send.
+    // The new leader reads the entries that it must send from its disk.
     group.restart(2);
     group.campaign(3);
     group.stabilize();

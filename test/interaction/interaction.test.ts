@@ -6,7 +6,7 @@ import { rewritten } from '../support/golden-file.ts';
 const FOLDER = new URL('golden/', import.meta.url);
 const FILES = readdirSync(FOLDER).filter((name) => name.endsWith('.txt'));
 
-/** `UPDATE_GOLDEN=1` writes what happens instead of comparing it: read the diff then. */
+/** `UPDATE_GOLDEN=1` rewrites the files instead of comparing them. Review the diff afterwards. */
 const updates = env['UPDATE_GOLDEN'] === '1';
 
 describe('golden transcripts of the Raft core', () => {

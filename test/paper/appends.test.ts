@@ -2,22 +2,22 @@ import { describe, expect, it } from '@jest/globals';
 import { LogIndex, Term, type LogEntry } from '../../server/raft/core/index.ts';
 import { CoreCluster, diskWith, ends, entryAt, peer } from '../support/core-cluster.ts';
 
-/** The terms of a log, from index 1 on. */
+/** Returns the terms of a node's log entries, starting at index 1. */
 const termsOf = (cluster: CoreCluster, letter: string): readonly number[] =>
   cluster.node(letter).disk.entries.map(({ id }) => id.term);
 
-/** Entries after `previous`, one for each of `terms`. */
+/** Creates entries that follow index `previous`, one for each of `terms`. */
 const after = (previous: number, terms: readonly number[]): readonly LogEntry[] =>
   terms.map((one, at) => entryAt(previous + 1 + at, one));
 
 type Row = {
   readonly name: string;
   readonly previous: readonly [index: number, term: number];
-  /** Of the entries that come. */
+  /** The terms of the entries in the request. */
   readonly terms: readonly number[];
   readonly commit: number;
   readonly answer: string;
-  /** Of all that the follower has then. */
+  /** The terms of the follower's log afterwards. */
   readonly log: readonly number[];
   readonly committed: number;
 };
@@ -26,7 +26,7 @@ const LOG = [1, 2, 2];
 
 const ROWS: readonly Row[] = [
   {
-    name: 'follows its end',
+    name: 'follows the last entry',
     previous: [3, 2],
     terms: [3],
     commit: 4,
@@ -35,7 +35,7 @@ const ROWS: readonly Row[] = [
     committed: 4,
   },
   {
-    name: 'holds nothing new',
+    name: 'has no entries',
     previous: [3, 2],
     terms: [],
     commit: 3,
@@ -44,7 +44,7 @@ const ROWS: readonly Row[] = [
     committed: 3,
   },
   {
-    name: 'repeats what is there',
+    name: 'duplicates existing entries',
     previous: [1, 1],
     terms: [2, 2],
     commit: 2,
@@ -53,7 +53,7 @@ const ROWS: readonly Row[] = [
     committed: 2,
   },
   {
-    name: 'repeats a part, which cuts nothing',
+    name: 'duplicates some entries and truncates nothing',
     previous: [1, 1],
     terms: [2],
     commit: 3,
@@ -62,7 +62,7 @@ const ROWS: readonly Row[] = [
     committed: 2,
   },
   {
-    name: 'disagrees, so that the rest is cut',
+    name: 'conflicts and truncates the rest',
     previous: [1, 1],
     terms: [3],
     commit: 1,
@@ -71,7 +71,7 @@ const ROWS: readonly Row[] = [
     committed: 1,
   },
   {
-    name: 'replaces everything',
+    name: 'replaces the whole log',
     previous: [0, 0],
     terms: [3, 3, 3, 3],
     commit: 4,
@@ -89,7 +89,7 @@ const ROWS: readonly Row[] = [
     committed: 0,
   },
   {
-    name: 'follows another entry',
+    name: 'has a mismatched previous entry',
     previous: [3, 3],
     terms: [3],
     commit: 4,
@@ -98,7 +98,7 @@ const ROWS: readonly Row[] = [
     committed: 0,
   },
   {
-    name: 'commits beyond what it holds',
+    name: 'has a commit index beyond its entries',
     previous: [2, 2],
     terms: [2],
     commit: 9,
@@ -132,7 +132,7 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
   it.each([
     ['raises', 2, 2],
     ['never lowers', 0, 1],
-    ['does not carry beyond the log', 9, 3],
+    ['never moves beyond the log', 9, 3],
   ])('a heartbeat %s the commit index', (_, commit, committed) => {
     const cluster = new CoreCluster('abc');
     cluster.start('b', { disk: diskWith([1, 2, 2]) });
@@ -145,10 +145,10 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
 });
 
 it.each([
-  ['repeats less than that', [2], 3, [1, 2, 2]],
-  ['brings more than that', [2, 2, 3, 3], 5, [1, 2, 2, 3, 3]],
-  ['has something else there', [2, 3, 3, 3], 3, [1, 2, 2]],
-])('an append from before the commit index that %s', (_, terms, matchIndex, log) => {
+  ['ends before the commit index', [2], 3, [1, 2, 2]],
+  ['extends beyond the commit index', [2, 2, 3, 3], 5, [1, 2, 2, 3, 3]],
+  ['conflicts at the commit index', [2, 3, 3, 3], 3, [1, 2, 2]],
+])('handles an append that starts below the commit index and %s', (_, terms, matchIndex, log) => {
   const cluster = new CoreCluster('abc');
   cluster.start('b', { disk: diskWith([1, 2, 2]) });
   const sent = { term: Term(3), ...ends('a', 'b'), commitIndex: LogIndex(3) };
@@ -162,15 +162,15 @@ it.each([
   expect(termsOf(cluster, 'b')).toEqual(log);
 });
 
-describe('figure 7: a new leader makes any log like its own', () => {
+describe('figure 7: a new leader overwrites any follower log with its own', () => {
   const LEADER = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   it.each([
     ['a: lacks one entry', LEADER.slice(0, 9)],
-    ['b: lacks many', LEADER.slice(0, 4)],
-    ['c: has one more', [...LEADER, 6]],
-    ['d: has more of a later term', [...LEADER, 7, 7]],
-    ['e: lacks some and has others', [1, 1, 1, 4, 4, 4, 4]],
-    ['f: has long runs of others', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
+    ['b: lacks many entries', LEADER.slice(0, 4)],
+    ['c: has one extra entry', [...LEADER, 6]],
+    ['d: has extra entries of a later term', [...LEADER, 7, 7]],
+    ['e: lacks some entries and has conflicting ones', [1, 1, 1, 4, 4, 4, 4]],
+    ['f: has long runs of conflicting entries', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
   ])('%s', (_, terms) => {
     const cluster = new CoreCluster('abc');
     cluster.start('a', { disk: diskWith(LEADER, 7) });
@@ -183,7 +183,7 @@ describe('figure 7: a new leader makes any log like its own', () => {
   });
 });
 
-describe('§5.3 what a majority holds is committed, with all before it', () => {
+describe('§5.3 an entry stored on a majority commits, with all entries before it', () => {
   it.each([
     ['a', '', true],
     ['abc', '', false],
@@ -192,7 +192,7 @@ describe('§5.3 what a majority holds is committed, with all before it', () => {
     ['abcd', 'bc', true],
     ['abcde', 'b', false],
     ['abcde', 'bc', true],
-  ])('in %p with answers from %p: %p', (voters, answering, committed) => {
+  ])('voters %p with responses from %p: committed is %p', (voters, answering, committed) => {
     const cluster = new CoreCluster(voters);
     cluster.elect('a');
     cluster.run(300);
@@ -207,7 +207,7 @@ describe('§5.3 what a majority holds is committed, with all before it', () => {
     }
   });
 
-  it('entries that waited for a member are committed when it is removed', () => {
+  it('commits entries that waited for a member once it is removed', () => {
     const cluster = new CoreCluster('ab');
     cluster.elect('a');
     cluster.run(300);
@@ -216,7 +216,7 @@ describe('§5.3 what a majority holds is committed, with all before it', () => {
     expect(cluster.committed('a')).toEqual(['x']);
   });
 
-  it('a read that waited for a member is answered when it is removed', () => {
+  it('serves a read that waited for a member once it is removed', () => {
     const cluster = new CoreCluster('ab');
     cluster.elect('a');
     cluster.run(300);

@@ -2,18 +2,18 @@ import { describe, expect, it } from '@jest/globals';
 import { Incarnation, LogIndex, type Message } from '../../server/raft/core/index.ts';
 import { CoreCluster, ends, peer } from '../support/core-cluster.ts';
 
-/** Another disk that claims to be the same member. */
+/** A second incarnation that claims to be the same member. */
 const OTHER = Incarnation('another disk');
 
-/** A follower says that it has the leader's log up to `matchIndex`. */
+/** Creates a follower's response that acknowledges the leader's log up to `matchIndex`. */
 function accepted(cluster: CoreCluster, from: string, matchIndex: LogIndex): Message {
   const { term } = cluster.state('a').hardState;
   const outcome = { accepted: true as const, matchIndex };
   return { type: 'appendResponse', term, ...ends(from, 'a'), outcome, readonly: false };
 }
 
-describe('§5.3: of each member one disk is counted, since another one has promised nothing', () => {
-  it('an acknowledgement of a disk that the member is not bound to commits nothing', () => {
+describe('§5.3: only one incarnation of each member counts towards a quorum', () => {
+  it('ignores an acknowledgement from an incarnation that the member is not bound to', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -26,9 +26,9 @@ describe('§5.3: of each member one disk is counted, since another one has promi
     expect(cluster.committed('a')).toEqual(['x']);
   });
 
-  it('of a member that is not bound yet the disk that was heard first counts', () => {
+  it('counts the first incarnation that responds for an unbound member', () => {
     const cluster = new CoreCluster('abcde');
-    // Elected by b and c; d and e have not been heard.
+    // b and c elect a; d and e have not responded yet.
     cluster.deliver = ({ to, type }) =>
       ![peer('d'), peer('e')].includes(to) && type !== 'appendResponse';
     cluster.elect('a');
@@ -42,7 +42,7 @@ describe('§5.3: of each member one disk is counted, since another one has promi
     expect(cluster.state('a').commitIndex).toBe(last);
   });
 
-  it('of two disks that vote as the same member the first one is bound to it', () => {
+  it('binds a member to the first of two incarnations that vote as that member', () => {
     const cluster = new CoreCluster('abcde', { core: { preVote: false } });
     cluster.now += 2_000;
     cluster.tick('a');

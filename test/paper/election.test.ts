@@ -20,7 +20,7 @@ describe('§5.2 leader election', () => {
     expect(cluster.leaders()).toEqual(['a']);
   });
 
-  it('a candidate asks for votes only once its own vote is durable', () => {
+  it('a candidate requests votes only once its own vote is durable', () => {
     const cluster = new CoreCluster('abc');
     cluster.node('a').diskIsFast = false;
     cluster.now = 2_000;
@@ -34,7 +34,7 @@ describe('§5.2 leader election', () => {
     expect(asked()).toBe(true);
   });
 
-  it('a node votes for one candidate a term, also after a crash', () => {
+  it('a node votes for one candidate per term, even across a crash', () => {
     const cluster = new CoreCluster('abc');
     cluster.isolate('ab');
     cluster.elect('a');
@@ -75,7 +75,7 @@ describe('§5.2 leader election', () => {
     expect(waits.size).toBeGreaterThan(30);
   });
 
-  it('a leader that finds a higher term steps down', () => {
+  it('a leader that sees a higher term steps down', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const term = Term(cluster.state('a').hardState.term + 5);
@@ -122,14 +122,14 @@ describe('§5.4.1 election restriction', () => {
       lastLog: { term: Term(lastLog.term), index: LogIndex(lastLog.index) },
       triggered: false,
     });
-    // The tick moves the voter's clock past its loyalty; the request itself carries the time too.
+    // The request's timestamp moves the voter's clock past the end of its follower lease.
     cluster.settle();
     expect(answers).toEqual([granted]);
   });
 });
 
 describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
-  it('a node that was cut off does not raise the term of the group when it comes back', () => {
+  it('a partitioned node does not raise the term of the group when it rejoins', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('a').hardState;
@@ -141,7 +141,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.state('c').hardState.term).toBe(term);
   });
 
-  it('a leader that hears no majority steps down', () => {
+  it('a leader steps down when no majority responds', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.isolate('a');
@@ -149,7 +149,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.state('a').role.type).not.toBe('leader');
   });
 
-  it('a voter that hears its leader refuses votes and does not adopt the higher term (§4.2.3)', () => {
+  it('a voter with an active leader rejects votes and does not adopt the higher term (§4.2.3)', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('b').hardState;
@@ -167,7 +167,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.state('b').hardState.term).toBe(term);
   });
 
-  it('a leader that hangs up and is not heard again has a successor after a few heartbeats', () => {
+  it('a leader that disconnects permanently is replaced within a few heartbeat intervals', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.crash('a');
@@ -176,7 +176,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.leaders()).toHaveLength(1);
   });
 
-  it('a leader that hangs up and is heard again stays in office', () => {
+  it('a leader that disconnects and reconnects remains leader', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('a').hardState;
@@ -188,7 +188,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.state('a').hardState.term).toBe(term);
   });
 
-  it('a voter that lost its leader alone deposes nobody', () => {
+  it('a single voter that loses its connection to the leader does not depose it', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('a').hardState;
@@ -198,7 +198,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.state('a').hardState.term).toBe(term);
   });
 
-  it('a connection that breaks for a moment leaves the leader in office, whoever waits for that', () => {
+  it('a brief disconnect does not depose the leader while another voter is a pre-candidate', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const cluster = new CoreCluster('abc', { seed });
       cluster.elect('a');
@@ -212,7 +212,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     }
   });
 
-  it('a voter whose loyalty a lease may count on waits for a leader that hung up (§6.4)', () => {
+  it('with leases, voters wait out the follower lease after the leader disconnects (§6.4)', () => {
     const cluster = new CoreCluster('abc', { core: { leaderLease: true } });
     cluster.elect('a');
     cluster.crash('a');
@@ -221,7 +221,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.leaders()).toEqual([]);
   });
 
-  it('a voter that restarts stays loyal for as long as it may have promised a lease (§6.4)', () => {
+  it('a restarted voter honours a follower lease that it may have granted before (§6.4)', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -253,12 +253,12 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(answers).toEqual([true, true, false, false]);
   });
 
-  it('a group that was off as a whole elects within an election timeout, unless it promised a lease', () => {
+  it('a fully restarted group elects a leader within an election timeout, after any lease expires', () => {
     for (const followerLeaseMs of [0, 1_000]) {
       const cluster = new CoreCluster('abc');
       cluster.elect('a');
       for (const letter of 'abc') cluster.restart(letter, { followerLeaseMs });
-      // A leader that lives would have sent two heartbeats by then.
+      // A live leader would have sent two heartbeats by then.
       cluster.run(Math.max(followerLeaseMs, 200) - 10);
       expect(cluster.leaders()).toEqual([]);
       cluster.run(510);
@@ -266,7 +266,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     }
   });
 
-  it('a majority that restarts at once leaves a leader that lives in office', () => {
+  it('a live leader remains leader when a majority restarts at once', () => {
     for (let seed = 1; seed <= 50; seed++) {
       const cluster = new CoreCluster('abc', { seed });
       cluster.elect('a');
@@ -276,13 +276,13 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     }
   });
 
-  it('a stall of three seconds on a follower and on the leader changes no term', () => {
+  it('a three-second stall of a follower or the leader does not change the term', () => {
     const cluster = new CoreCluster('abc');
     cluster.run(3_000);
     const [leader] = cluster.leaders();
     const { term } = cluster.state('a').hardState;
     for (const letter of ['a', 'b', 'c']) {
-      // What waited in the socket is handled before the late tick, which says how late it is.
+      // Queued messages are handled before the late tick, which reports how late it is.
       cluster.now += 3_000;
       for (const other of ['a', 'b', 'c'])
         if (other !== letter) cluster.tick(other, cluster.now, 3_000);
@@ -295,14 +295,14 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     expect(cluster.state('a').hardState.term).toBe(term);
   });
 
-  it('an empty disk that nobody addressed neither votes nor campaigns', () => {
+  it('a node with an empty disk neither votes nor campaigns before a leader addresses it', () => {
     const cluster = new CoreCluster('ab', { joining: ['b'] });
     cluster.run(10_000);
     expect(cluster.leaders()).toEqual([]);
     expect(cluster.state('b').hardState.term).toBe(1);
   });
 
-  it('a vote from another disk than the one the member is bound to does not count', () => {
+  it('a vote from an incarnation that the member is not bound to does not count', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(500);
@@ -317,7 +317,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
         type: 'voteResponse',
         term: Term(2),
         from: peer(letter),
-        fromIncarnation: diskOf('stranger'),
+        fromIncarnation: diskOf('other'),
         to: peer('a'),
         toIncarnation: diskOf('a'),
         preVote: true,
@@ -330,10 +330,10 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
   });
 });
 
-/** Lets c talk with everybody, and the others only with c. */
+/** Delivers only the messages from and to c. */
 const isOfC = ({ from, to }: Message): boolean => [from, to].includes(peer('c'));
 
-/** The connections by which leader a asked these voters break. */
+/** Closes the connections from leader a to these voters. */
 function hangUp(cluster: CoreCluster, voters: string): void {
   for (const letter of voters) {
     cluster.event(letter, { type: 'peerDisconnected', peer: peer('a') });

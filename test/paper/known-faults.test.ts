@@ -13,9 +13,9 @@ const remove = (letter: string, operationId?: string): MembershipChange => ({
   ...(operationId !== undefined && { operationId }),
 });
 
-/** Faults that Raft libraries are known to have had, each as it would show here. */
+/** Regression tests for bugs that other Raft libraries are known to have had. */
 describe('membership', () => {
-  it('a change is refused until an entry of the own term is committed (§4.1 of the dissertation)', () => {
+  it('a change is rejected until the leader has committed an entry of its term (dissertation §4.1)', () => {
     const cluster = new CoreCluster('abcd');
     cluster.deliver = ({ type }) => type !== 'appendResponse';
     cluster.elect('a');
@@ -31,14 +31,14 @@ describe('membership', () => {
   it.each([
     ['in memory', false],
     ['after a restart', true],
-  ])('two configurations that are overwritten at once are both undone: %s', (_, restarts) => {
+  ])('two configurations that are overwritten together are both rolled back: %s', (_, restarts) => {
     const cluster = new CoreCluster('abcde');
     cluster.elect('a');
     cluster.run(300);
     cluster.isolate('a');
     cluster.change('a', remove('e'));
     cluster.settle();
-    // Not a second change: the same one again, in a term of its own, as its first entry.
+    // The second entry is the same configuration, appended as the first entry of a new term.
     cluster.restart('a');
     expect(votersOf(cluster, 'a')).toBe('abcd');
     cluster.isolate('ab');
@@ -54,7 +54,7 @@ describe('membership', () => {
     ).toEqual(['configuration', 'configuration']);
     cluster.isolate('a');
     cluster.run(4_000);
-    const [leader = 'nobody'] = cluster.leaders();
+    const [leader = 'none'] = cluster.leaders();
     cluster.propose(leader, 'x');
     cluster.settle();
     if (restarts) cluster.restart('a');
@@ -64,12 +64,12 @@ describe('membership', () => {
     expect(cluster.committed('a')).toEqual(['x']);
   });
 
-  it('a voter that still takes itself for a learner votes when it is asked', () => {
+  it('a voter that has not learned of its promotion from learner still votes', () => {
     const cluster = new CoreCluster('ab', { joining: ['c'] });
     cluster.elect('a');
     cluster.change('a', { target: { type: 'addLearner', peer: peer('c') } });
     cluster.run(500);
-    // The promotion reaches b and not c; then only b and c are left.
+    // The promotion reaches b but not c. Then the leader crashes.
     cluster.change('a', { target: { type: 'promoteLearner', peer: peer('c') } });
     cluster.deliver = ({ to }) => to !== peer('c');
     cluster.settle();
@@ -80,7 +80,7 @@ describe('membership', () => {
     expect(cluster.leaders()).toEqual(['b']);
   });
 
-  it('a repeated operation returns its own result while another one runs', () => {
+  it('a retried operation returns its own result while another one is running', () => {
     const cluster = new CoreCluster('abcd');
     cluster.elect('a');
     cluster.run(300);
@@ -92,7 +92,7 @@ describe('membership', () => {
     expect(cluster.results.get(repeat)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
   });
 
-  it('a repeated operation that an earlier leader left unfinished waits for its end', () => {
+  it('a retried operation that an earlier leader left unfinished waits until it completes', () => {
     const cluster = new CoreCluster('abc', { joining: ['d', 'e'] });
     cluster.elect('a');
     cluster.run(300);
@@ -105,10 +105,10 @@ describe('membership', () => {
     cluster.settle();
     cluster.crash('a');
     cluster.heal();
-    // b leads with the joint configuration of a; its last entry does not get through yet.
+    // The new leader inherits the joint configuration; its stable entry is held back for now.
     cluster.deliver = (message) => !isStableEntry(message);
     cluster.run(4_000);
-    const [leader = 'nobody'] = cluster.leaders();
+    const [leader = 'none'] = cluster.leaders();
     const repeat = cluster.change(leader, change);
     expect(cluster.results.get(repeat)).toBeUndefined();
     cluster.heal();
@@ -126,15 +126,15 @@ describe('membership', () => {
     );
 });
 
-describe('partitions of single links and directions (check quorum and pre-vote together)', () => {
+describe('partial and one-way partitions, with check quorum and pre-vote', () => {
   const cutLinks: readonly (readonly [string, (from: string, to: string) => boolean])[] = [
-    ['a and b do not hear each other', (from, to) => !['ab', 'ba'].includes(from + to)],
-    ['nobody hears the leader', (from) => from !== 'a'],
-    ['the leader hears nobody', (_, to) => to !== 'a'],
-    ['b does not hear the leader', (from, to) => from + to !== 'ab'],
-    ['the leader does not hear b', (from, to) => from + to !== 'ba'],
-    ['c hears nobody', (_, to) => to !== 'c'],
-    ['nobody hears c', (from) => from !== 'c'],
+    ['the link between a and b is down', (from, to) => !['ab', 'ba'].includes(from + to)],
+    ['the leader cannot send', (from) => from !== 'a'],
+    ['the leader cannot receive', (_, to) => to !== 'a'],
+    ['the leader cannot send to b', (from, to) => from + to !== 'ab'],
+    ['b cannot send to the leader', (from, to) => from + to !== 'ba'],
+    ['c cannot receive', (_, to) => to !== 'c'],
+    ['c cannot send', (from) => from !== 'c'],
   ];
 
   it.each(cutLinks)('%s: one leader serves and terms do not rise', (_, connected) => {
@@ -150,14 +150,14 @@ describe('partitions of single links and directions (check quorum and pre-vote t
     expect(leaders).toHaveLength(1);
     expect(cluster.leaders()).toEqual(leaders);
     expect(termOf()).toBe(term);
-    const [leader = 'nobody'] = leaders;
+    const [leader = 'none'] = leaders;
     cluster.propose(leader, 'served');
     cluster.run(300);
     expect(cluster.committed(leader)).toEqual(['served']);
   });
 });
 
-it('vote() makes a follower lead though a heartbeat crosses its request', () => {
+it('vote() elects a follower even if a heartbeat crosses its request', () => {
   const cluster = new CoreCluster('abc');
   cluster.elect('a');
   cluster.run(500);
@@ -169,11 +169,11 @@ it('vote() makes a follower lead though a heartbeat crosses its request', () => 
 });
 
 describe('leases', () => {
-  it('vote() does not end the loyalty of the node that is asked to campaign', () => {
+  it('vote() does not end the follower lease of the node that campaigns', () => {
     const cluster = new CoreCluster('abc', { core: { leaderLease: true } });
     cluster.elect('a');
     cluster.run(500);
-    // c has lost the leader long ago; b, on whom the lease rests, hears it until now.
+    // c lost contact with the leader long ago, so the leader lease relies on b.
     cluster.deliver = ({ from, to }) => !['ac', 'ca'].includes(letterOf(from) + letterOf(to));
     cluster.run(2_000);
     cluster.isolate('a');
@@ -187,7 +187,7 @@ describe('leases', () => {
     expect(cluster.leaders()).not.toContain('a');
   });
 
-  it('a node that restarted obeys no TimeoutNow before it knows which of them are void', () => {
+  it('a restarted node ignores TimeoutNow until it knows the current transfer id', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -215,9 +215,9 @@ describe('leases', () => {
 
 describe('replication', () => {
   it.each([
-    ['a follower that lags behind its disk', 'slow disk'],
-    ['a follower whose match point is not known yet', 'probe'],
-  ])('read rounds do not send entries again: %s', (_, kind) => {
+    ['a follower with a slow disk', 'slow disk'],
+    ['a follower whose match index is unknown', 'probe'],
+  ])('read rounds do not resend entries: %s', (_, kind) => {
     const cluster = new CoreCluster('abc');
     cluster.deliver = ({ type }) => kind !== 'probe' || type !== 'appendResponse';
     cluster.elect('a');
@@ -237,7 +237,7 @@ describe('replication', () => {
     expect(appends).toBeLessThanOrEqual(2);
   });
 
-  it('a member that has just left gets nothing more', () => {
+  it('a removed member receives no further entries', () => {
     const cluster = new CoreCluster('abc', { joining: ['d'] });
     cluster.elect('a');
     cluster.run(300);
@@ -258,7 +258,7 @@ describe('replication', () => {
     expect(afterwards).not.toContain(stable);
   });
 
-  it('a snapshot that ends at the last entry sent is enough to go on from', () => {
+  it('replication continues after a snapshot that ends at the last entry sent', () => {
     const cluster = new CoreCluster('abc', { core: { appendBytesMax: 30 } });
     cluster.elect('a');
     cluster.run(300);

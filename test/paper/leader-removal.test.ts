@@ -17,11 +17,11 @@ function removeItself(cluster: CoreCluster, leader: string): RequestId {
   return cluster.change(leader, { target: { type: 'removeVoter', peer: peer(leader) } });
 }
 
-/** Every member can write again and the leader is one of `letters`. */
+/** Asserts that one of `letters` becomes the leader and that all of them commit a new entry. */
 function expectService(cluster: CoreCluster, letters: string): void {
   cluster.heal();
   cluster.run(8_000);
-  const [leader = 'nobody', ...others] = cluster.leaders();
+  const [leader = 'none', ...others] = cluster.leaders();
   expect(others).toEqual([]);
   expect(letters).toContain(leader);
   expect(votersOf(cluster, leader)).toBe(letters);
@@ -35,7 +35,7 @@ describe('dissertation §4.2.2 removing the current leader', () => {
     ['two', 'ab', 'b'],
     ['three', 'abc', 'bc'],
     ['four', 'abcd', 'bcd'],
-  ])('of %s: it hands over in one round trip', (_, before, after) => {
+  ])('of %s voters: transfers leadership in one round trip', (_, before, after) => {
     const cluster = new CoreCluster(before);
     cluster.elect('a');
     const requestId = removeItself(cluster, 'a');
@@ -49,7 +49,7 @@ describe('dissertation §4.2.2 removing the current leader', () => {
   it.each([
     ['two', 'ab', 'b'],
     ['three', 'abc', 'bc'],
-  ])('of %s: it leads until the new majority holds the entry', (_, before, after) => {
+  ])('of %s voters: leads until the new majority stores the entry', (_, before, after) => {
     const cluster = new CoreCluster(before);
     cluster.elect('a');
     cluster.run(300);
@@ -65,7 +65,7 @@ describe('dissertation §4.2.2 removing the current leader', () => {
     expectService(cluster, after);
   });
 
-  it('of two: the survivor that holds the entry elects itself without any further message', () => {
+  it('of two voters: the remaining voter elects itself once it stores the entry', () => {
     const cluster = new CoreCluster('ab');
     cluster.elect('a');
     removeItself(cluster, 'a');
@@ -80,49 +80,52 @@ describe('dissertation §4.2.2 removing the current leader', () => {
 
   it.each([
     ['two', 'ab', 'b', ''],
-    ['four, one of them down', 'abcd', 'bcd', 'd'],
-  ])('of %s: who alone holds the entry must campaign, for nobody else can win', (...row) => {
-    const [, before, after, down] = row;
-    const cluster = new CoreCluster(before);
-    cluster.elect('a');
-    cluster.run(300);
-    cluster.nodes.delete(down);
-    cluster.isolate('a');
-    const requestId = removeItself(cluster, 'a');
-    cluster.run(1_200);
-    const rejection = { code: 'EPERM', outcome: 'unknown' };
-    expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected', rejection });
-    cluster.heal();
-    cluster.run(5_000);
-    const [leader = 'nobody'] = cluster.leaders();
-    expect(after).toContain(leader);
-    expect(votersOf(cluster, leader)).toBe(after);
-  });
+    ['four (one down)', 'abcd', 'bcd', 'd'],
+  ])(
+    'of %s voters: campaigns if it alone stores the entry, since no other node can win',
+    (...row) => {
+      const [, before, after, down] = row;
+      const cluster = new CoreCluster(before);
+      cluster.elect('a');
+      cluster.run(300);
+      cluster.nodes.delete(down);
+      cluster.isolate('a');
+      const requestId = removeItself(cluster, 'a');
+      cluster.run(1_200);
+      const rejection = { code: 'EPERM', outcome: 'unknown' };
+      expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected', rejection });
+      cluster.heal();
+      cluster.run(5_000);
+      const [leader = 'none'] = cluster.leaders();
+      expect(after).toContain(leader);
+      expect(votersOf(cluster, leader)).toBe(after);
+    },
+  );
 
-  it('one that restarts with the entry of its removal, and nothing else, campaigns', () => {
+  it('campaigns after a restart if only its own log holds its removal', () => {
     const cluster = new CoreCluster('ab', { joining: ['d', 'e'] });
     cluster.elect('a');
     changeVoters(cluster, 'a', 'de');
     cluster.run(1_000);
-    const [leader = 'nobody'] = cluster.leaders();
+    const [leader = 'none'] = cluster.leaders();
     const survivor = leader === 'd' ? 'e' : 'd';
     expect(votersOf(cluster, leader)).toBe('de');
     cluster.isolate(leader);
     removeItself(cluster, leader);
     cluster.settle();
     expect(votersOf(cluster, leader)).toBe(survivor);
-    // The commit index is not stored: it starts from nothing, in a group that was another once.
+    // The commit index is not persisted, so the node cannot tell which configurations committed.
     cluster.restart(leader);
     expect(cluster.state(leader).commitIndex).toBe(0);
     expectService(cluster, survivor);
   });
 
-  it('in the last stage of a joint change: the entry on one disk alone does not stop the group', () => {
+  it('the group recovers if the final entry of a joint change is only on the removed leader', () => {
     const cluster = new CoreCluster('abc', { joining: ['d', 'e'] });
     cluster.elect('a');
     cluster.run(300);
     changeVoters(cluster, 'a', 'bde');
-    // The joint entry is committed, the stable one never leaves the leader.
+    // The joint entry commits, but the stable entry never leaves the leader.
     const isStable = (message: Message): boolean =>
       message.type === 'appendRequest' &&
       message.entries.some(
@@ -140,7 +143,7 @@ describe('dissertation §4.2.2 removing the current leader', () => {
     expectService(cluster, 'bde');
   });
 
-  it('one that knows its removal to be committed does not campaign', () => {
+  it('a node that knows its removal is committed does not campaign', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     removeItself(cluster, 'a');
@@ -154,7 +157,7 @@ describe('dissertation §4.2.2 removing the current leader', () => {
     expect(asked).toEqual([]);
   });
 
-  it('a leaving member that wins commits its removal, hands over and leads no more', () => {
+  it('a removed node that wins commits its removal, transfers leadership and steps down', () => {
     const cluster = new CoreCluster('ab');
     cluster.elect('a');
     cluster.run(300);

@@ -3,7 +3,7 @@ import { configurationText } from '../../server/raft/core/index.ts';
 import type { MembershipChange } from '../../server/raft/core/index.ts';
 import { CoreCluster, letterOf, peer, saveSnapshot } from '../support/core-cluster.ts';
 
-/** a leads alone or with b; l has just become a learner. */
+/** Creates a cluster of `voters`, led by a, with the learner l. */
 function withLearner(voters: string): CoreCluster {
   const cluster = new CoreCluster(voters, { joining: ['l'] });
   cluster.elect('a');
@@ -22,7 +22,7 @@ const inForce = (cluster: CoreCluster, letter: string): string =>
   configurationText(cluster.state(letter).configurations.latest().configuration);
 
 describe('dissertation §4.2.1: a learner', () => {
-  it('never campaigns; once it is promoted it does, and can lead', () => {
+  it('does not campaign until it is promoted, and can then lead', () => {
     const cluster = withLearner('ab');
     cluster.isolate('l');
     cluster.run(10_000);
@@ -37,7 +37,7 @@ describe('dissertation §4.2.1: a learner', () => {
     expect(cluster.state('l').hardState.term).toBe(3);
   });
 
-  it('confirms no read', () => {
+  it('does not count towards confirming a read', () => {
     const cluster = withLearner('ab');
     cluster.deliver = ({ from }) => from !== peer('b');
     const requestId = cluster.read('a');
@@ -45,7 +45,7 @@ describe('dissertation §4.2.1: a learner', () => {
     expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
-  it('that is removed gets nothing more', () => {
+  it('receives no entries after it is removed', () => {
     const cluster = withLearner('a');
     change(cluster, { type: 'removeLearner', peer: peer('l') });
     cluster.propose('a', 'x');
@@ -55,8 +55,8 @@ describe('dissertation §4.2.1: a learner', () => {
   });
 });
 
-describe('§7: a snapshot brings the configuration that was in force at its end', () => {
-  /** A snapshot of everything, and no entry before the last one. */
+describe('§7: a snapshot carries the configuration that was active at its last entry', () => {
+  /** Appends an entry and saves a snapshot. Calling it twice compacts the log. */
   const compact = (cluster: CoreCluster): void => {
     cluster.propose('a', 'x');
     cluster.run(100);
@@ -64,10 +64,14 @@ describe('§7: a snapshot brings the configuration that was in force at its end'
   };
 
   it.each<[string, string, MembershipChange['target'] | undefined]>([
-    ['to a voter: with a learner', 'c', undefined],
-    ['to the learner itself', 'l', undefined],
-    ['to a learner: as the voter it has become', 'l', { type: 'promoteLearner', peer: peer('l') }],
-    ['to a voter: without one that left', 'c', { type: 'removeVoter', peer: peer('d') }],
+    ['a voter learns of a learner', 'c', undefined],
+    ['a learner learns of itself', 'l', undefined],
+    ['a learner learns of its promotion', 'l', { type: 'promoteLearner', peer: peer('l') }],
+    [
+      'a voter learns that another voter was removed',
+      'c',
+      { type: 'removeVoter', peer: peer('d') },
+    ],
   ])('%s', (_, letter, missed) => {
     const cluster = withLearner('abcd');
     cluster.isolate(letter);
@@ -80,14 +84,14 @@ describe('§7: a snapshot brings the configuration that was in force at its end'
     expect(inForce(cluster, letter)).toBe(inForce(cluster, 'a'));
   });
 
-  it('a joint one, of which both halves decide', () => {
+  it('a joint configuration keeps both halves', () => {
     const cluster = new CoreCluster('abc', { joining: ['d'] });
     cluster.elect('a');
     cluster.run(300);
     const isJoint = (): boolean =>
       cluster.state('a').configurations.latest().configuration.outgoing !== undefined;
     const seen = { joint: false };
-    // c is cut off; once the joint entry is committed, so is d: the last one gets nowhere.
+    // c is partitioned. Once the joint entry commits, so is d, and the stable entry cannot commit.
     cluster.deliver = ({ from, to }) => {
       seen.joint ||= isJoint();
       const cut = seen.joint && !isJoint() ? 'cd' : 'c';

@@ -29,7 +29,7 @@ describe('§6 cluster membership changes', () => {
     expect(added.configuration.incarnations.get(peer('d'))).toBe('disk-d');
   });
 
-  it('a peer that does not answer is not added, and the log shows no trace of the attempt', () => {
+  it('a peer that does not respond is not added, and nothing is written to the log', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -42,7 +42,7 @@ describe('§6 cluster membership changes', () => {
     expect(cluster.leaders()).toEqual(['a']);
   });
 
-  it('two changes at once: the second one is refused with EBUSY', () => {
+  it('a second concurrent change is rejected with EBUSY', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.change('a', { target: { type: 'addVoter', peer: peer('z') } });
@@ -85,7 +85,7 @@ describe('§6 cluster membership changes', () => {
     const cluster = new CoreCluster('abc', { joining: ['d', 'e'] });
     cluster.elect('a');
     cluster.change('a', { target: { type: 'changeVoters', voters: peersOf('bde') } });
-    // The joint entry reaches everybody, then the leader dies before it can commit it.
+    // The joint entry reaches all members, then the leader fails before committing it.
     cluster.deliver = (message) => {
       const joint = cluster.state('a').configurations.latest().configuration.outgoing !== undefined;
       return !(joint && message.to === peer('a'));
@@ -100,7 +100,7 @@ describe('§6 cluster membership changes', () => {
     expect(configuration.outgoing).toBeUndefined();
   });
 
-  it('a change is not done when an entry before its own is committed', () => {
+  it('a change does not complete when only an earlier entry commits', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -117,7 +117,7 @@ describe('§6 cluster membership changes', () => {
     expect(cluster.results.get(requestId)).toEqual({ type: 'done', newVoters: ['a', 'b'] });
   });
 
-  it('a leader that removes itself hands over once the entry is committed', () => {
+  it('a leader that removes itself transfers leadership once the entry commits', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const requestId = cluster.change('a', { target: { type: 'removeVoter', peer: peer('a') } });
@@ -127,7 +127,7 @@ describe('§6 cluster membership changes', () => {
     expect(cluster.leaders()).not.toContain('a');
   });
 
-  it('a removed server cannot disturb the group (dissertation §4.2.3)', () => {
+  it('a removed server cannot disrupt the group (dissertation §4.2.3)', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.change('a', { target: { type: 'removeVoter', peer: peer('c') } });
@@ -138,7 +138,7 @@ describe('§6 cluster membership changes', () => {
     expect(cluster.state('a').hardState.term).toBe(term);
   });
 
-  it('truncateSuffixAlsoRevertConfiguration: a configuration entry that is truncated puts the one before it back in force', () => {
+  it('truncateSuffixAlsoRevertConfiguration: truncating a configuration entry restores the previous configuration', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -175,7 +175,7 @@ describe('§6 cluster membership changes', () => {
     expect(cluster.committed('a')).toEqual(['both']);
   });
 
-  it('a repeated operation id returns the first result, also from a later leader', () => {
+  it('a retried operation id returns the first result, even from a later leader', () => {
     const cluster = new CoreCluster('abc', { joining: ['d'] });
     cluster.elect('a');
     const change = { target: { type: 'addVoter', peer: peer('d') }, operationId: 'op-1' } as const;
@@ -191,7 +191,7 @@ describe('§6 cluster membership changes', () => {
   });
 
   it.each(['a change', 'a transfer'])(
-    'a member first heard during %s is bound to its disk after it',
+    'a member that first responds during %s is bound to its incarnation afterwards',
     (during) => {
       const cluster = new CoreCluster('abcd');
       cluster.isolate('c');
@@ -218,7 +218,7 @@ describe('§6 cluster membership changes', () => {
     },
   );
 
-  it('a repeat is refused while nobody can tell yet whether the first call had its effect', () => {
+  it('a retry is rejected while the outcome of the first attempt is unknown', () => {
     const cluster = new CoreCluster('abcd');
     cluster.elect('a');
     cluster.run(300);
@@ -226,7 +226,7 @@ describe('§6 cluster membership changes', () => {
       target: { type: 'removeVoter', peer: peer('d') } as const,
       operationId: 'remove d',
     };
-    // The entry reaches b alone, and a is gone before it is committed.
+    // The entry reaches only b, and a crashes before it commits.
     cluster.deliver = ({ to }) => to === peer('b');
     cluster.change('a', change);
     cluster.settle();
@@ -241,7 +241,7 @@ describe('§6 cluster membership changes', () => {
     expect(cluster.results.get(late)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
   });
 
-  it('a lower fence and an outdated configuration index are refused', () => {
+  it('a lower fence and an outdated configuration index are rejected', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -261,7 +261,7 @@ describe('§6 cluster membership changes', () => {
 });
 
 describe('dissertation §3.10 leadership transfer', () => {
-  it('the target leads next, in the next term', () => {
+  it('the transferee becomes leader in the next term', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('a').hardState;
@@ -271,7 +271,7 @@ describe('dissertation §3.10 leadership transfer', () => {
     expect(cluster.state('c').hardState.term).toBe(term + 1);
   });
 
-  it('a transfer that fails leaves the leader in place after one election timeout', () => {
+  it('the leader resumes one election timeout after a failed transfer', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -285,7 +285,7 @@ describe('dissertation §3.10 leadership transfer', () => {
     expect(cluster.results.get(after)).toMatchObject({ type: 'proposed' });
   });
 
-  it('a TimeoutNow of a transfer that was given up is void', () => {
+  it('the TimeoutNow of an aborted transfer is ignored', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -304,7 +304,7 @@ describe('dissertation §3.10 leadership transfer', () => {
     expect(cluster.leaders()).toEqual(['a']);
   });
 
-  it('vote() makes a follower lead in spite of a healthy leader', () => {
+  it('vote() elects a follower despite a healthy leader', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -313,7 +313,7 @@ describe('dissertation §3.10 leadership transfer', () => {
     expect(cluster.leaders()).toEqual(['b']);
   });
 
-  it('vote() frees those whom its first call did not reach from the leader that has given up', () => {
+  it('vote() releases voters that missed its first request from the leader that stepped down', () => {
     const cluster = new CoreCluster('abcde');
     cluster.elect('a');
     cluster.run(300);
@@ -328,7 +328,7 @@ describe('dissertation §3.10 leadership transfer', () => {
     expect(cluster.leaders()).toEqual(['b']);
   });
 
-  it('vote() works on a node that already asks for pre-votes, which is a follower to its user', () => {
+  it('vote() works on a pre-candidate, which counts as a follower', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.isolate('b');
@@ -342,7 +342,7 @@ describe('dissertation §3.10 leadership transfer', () => {
 });
 
 describe('braft reset_peers', () => {
-  it('a lone survivor leads a group of its own, which grows again', () => {
+  it('a lone survivor becomes leader and can add members again', () => {
     const cluster = new CoreCluster('abc', { joining: ['d'] });
     cluster.elect('a');
     cluster.propose('a', 'kept');
@@ -359,10 +359,10 @@ describe('braft reset_peers', () => {
   });
 });
 
-describe('braft reset_peers, too late', () => {
+describe('braft reset_peers after the state has changed', () => {
   const now = MonotonicMs(0);
 
-  it('is refused in a term that has been used meanwhile: somebody may have voted in it', () => {
+  it('is rejected for a term that has already started, since the node may have voted in it', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('c').hardState;
@@ -371,7 +371,7 @@ describe('braft reset_peers, too late', () => {
     expect(votersOf(cluster, 'c')).toBe('abc');
   });
 
-  it('is not taken back once a leader of the new peers has written', () => {
+  it('cannot be rolled back once a leader of the new voters has appended an entry', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.isolate('c');
@@ -385,7 +385,7 @@ describe('braft reset_peers, too late', () => {
 });
 
 describe('a planned reset_peers', () => {
-  it('waits for the survivor that has the longest log, though the others are a majority', () => {
+  it('waits for the survivor with the longest log, even if the others are a majority', () => {
     const cluster = new CoreCluster('abcdefg');
     cluster.elect('a');
     cluster.isolate('adef');
@@ -405,7 +405,7 @@ describe('a planned reset_peers', () => {
     cluster.run(5_000);
     expect(cluster.leaders()).toEqual(['a']);
     expect(cluster.committed('b')).toEqual(['acknowledged']);
-    // From here on everybody holds it.
+    // Now all survivors store the entry, so any of them can be elected.
     cluster.crash('a');
     cluster.run(5_000);
     expect(cluster.leaders()).toHaveLength(1);
@@ -413,7 +413,7 @@ describe('a planned reset_peers', () => {
 });
 
 describe('braft read-only mode', () => {
-  it('a group whose majority is read-only refuses writes and recovers when one leaves', () => {
+  it('a group with a read-only majority rejects writes until a majority is writable again', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const setReadonly = (letter: string, readonly: boolean): void => {

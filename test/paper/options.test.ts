@@ -9,7 +9,7 @@ const MODES = [
   ['neither pre-vote nor check quorum', { preVote: false, checkQuorum: false }],
 ] as const;
 
-/** Lets the election timeout of one node pass; who leads then. */
+/** Fires the election timeout of one node and returns the leaders afterwards. */
 function campaign(cluster: CoreCluster, letter: string): readonly string[] {
   cluster.now += 2_000;
   cluster.tick(letter);
@@ -25,20 +25,20 @@ describe.each(MODES)('§5.2 elections with %s', (_, core) => {
     ['abcd', 'cd', false],
     ['abcde', 'de', true],
     ['a', '', true],
-  ])('in %p with %p dead somebody is elected: %p', (voters, dead, elected) => {
+  ])('voters %p with %p down: elected is %p', (voters, dead, elected) => {
     const cluster = new CoreCluster(voters, { core });
     for (const letter of dead) cluster.crash(letter);
     expect(campaign(cluster, 'a')).toEqual(elected ? ['a'] : []);
   });
 
-  it('each member can take over from the one before', () => {
+  it('each member can take over from the previous leader', () => {
     const cluster = new CoreCluster('abc', { core });
     for (const letter of 'abcab') expect(campaign(cluster, letter)).toEqual([letter]);
   });
 
   it('an entry of a later term that no majority holds is overwritten', () => {
     const cluster = new CoreCluster('abcde', { core });
-    // c led term 2 with the votes of d and e, and wrote an entry that nobody else has.
+    // c led term 2 with the votes of d and e, and wrote an entry that no other node has.
     const disks = { a: [1], b: [1], c: [2], d: [], e: [] };
     for (const [letter, terms] of Object.entries(disks)) {
       const term = 'cde'.includes(letter) ? 2 : 1;
@@ -52,7 +52,7 @@ describe.each(MODES)('§5.2 elections with %s', (_, core) => {
     for (const letter of 'abcde') expect(cluster.committed(letter)).toEqual(['1@1']);
   });
 
-  it('two candidates at once: one leads in the end, and every log is like its own', () => {
+  it('two simultaneous candidates end with one leader and identical logs', () => {
     const cluster = new CoreCluster('abc', { core });
     cluster.deliver = ({ from, to }) => ![from, to].every((id) => id !== peer('b'));
     cluster.now += 2_000;
@@ -61,28 +61,28 @@ describe.each(MODES)('§5.2 elections with %s', (_, core) => {
     expect(cluster.leaders().length).toBeLessThanOrEqual(1);
     cluster.heal();
     cluster.run(5_000);
-    const [leader = 'nobody'] = cluster.leaders();
+    const [leader = 'none'] = cluster.leaders();
     cluster.propose(leader, 'x');
     cluster.run(200);
     for (const letter of 'abc') expect(cluster.committed(letter)).toEqual(['x']);
   });
 });
 
-it.each(MODES)('with %s members that are in different terms elect one of them', (_, core) => {
+it.each(MODES)('with %s, members in different terms elect a leader', (_, core) => {
   const cluster = new CoreCluster('abc', { core });
   for (const [letter, term] of Object.entries({ a: 9, b: 2, c: 5 })) {
     cluster.start(letter, { disk: diskWith([1], term) });
   }
   cluster.run(8_000);
-  const [leader = 'nobody'] = cluster.leaders();
+  const [leader = 'none'] = cluster.leaders();
   expect(cluster.state(leader).hardState.term).toBeGreaterThan(9);
 });
 
-describe('what each option is for', () => {
+describe('the effect of each option', () => {
   it.each([
-    ['with pre-vote it leads on', true],
-    ['without it, it is deposed', false],
-  ])('a leader meets a member that campaigned alone: %s', (_, preVote) => {
+    ['with pre-vote the leader stays', true],
+    ['without pre-vote the leader is deposed', false],
+  ])('a member rejoins after campaigning in isolation: %s', (_, preVote) => {
     const cluster = new CoreCluster('abc', { core: { preVote } });
     cluster.elect('a');
     cluster.run(300);
@@ -98,8 +98,8 @@ describe('what each option is for', () => {
 
   it.each([
     ['with check quorum it steps down', true],
-    ['without it, it leads on and commits nothing', false],
-  ])('a leader hears nobody: %s', (_, checkQuorum) => {
+    ['without check quorum it remains leader but commits nothing', false],
+  ])('a leader is isolated: %s', (_, checkQuorum) => {
     const cluster = new CoreCluster('abc', { core: { checkQuorum } });
     cluster.elect('a');
     cluster.run(300);
@@ -110,7 +110,7 @@ describe('what each option is for', () => {
     expect(cluster.committed('a')).toEqual([]);
   });
 
-  it('without check quorum reads wait for as long as nobody answers, at a bounded cost', () => {
+  it('without check quorum, reads wait for a quorum indefinitely in a bounded number of rounds', () => {
     const cluster = new CoreCluster('abc', { core: { checkQuorum: false } });
     cluster.elect('a');
     cluster.run(300);
@@ -127,7 +127,7 @@ describe('what each option is for', () => {
     }
   });
 
-  it('vote() takes over from a healthy leader without pre-votes too', () => {
+  it('vote() takes over from a healthy leader when pre-vote is disabled', () => {
     const cluster = new CoreCluster('abc', { core: { preVote: false } });
     cluster.elect('a');
     cluster.run(300);
@@ -136,7 +136,7 @@ describe('what each option is for', () => {
     expect(cluster.leaders()).toEqual(['b']);
   });
 
-  it('a lease without check quorum is refused: nobody would be loyal to its holder', () => {
+  it('a leader lease without check quorum is rejected, since there would be no follower leases', () => {
     const self = { id: peer('a'), incarnation: diskOf('a'), seed: 1 };
     const options = { ...CORE_DEFAULTS, ...self, checkQuorum: false, leaderLease: true };
     const start = {
@@ -146,7 +146,7 @@ describe('what each option is for', () => {
       joined: true,
     };
     expect(() => createState(options, { ...diskWith([]).recovered(), ...start })).toThrow(
-      'a leader lease without check quorum',
+      'leaderLease requires checkQuorum',
     );
   });
 });

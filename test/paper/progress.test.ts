@@ -4,7 +4,7 @@ import { createPrng } from '../../server/raft/core/prng.ts';
 import type { Progress } from '../../server/raft/core/progress.ts';
 import { CoreCluster, ends, peer, saveSnapshot } from '../support/core-cluster.ts';
 
-/** A leader a whose words to b are counted, and lost while `isDeaf`. */
+/** Records the messages from leader a to follower b, and drops them while `isUnreachable`. */
 class Follower {
   readonly cluster = new CoreCluster('abc');
   isDeaf = false;
@@ -27,7 +27,7 @@ class Follower {
     return progress;
   }
 
-  /** How many entries each append to b has carried since the last call. */
+  /** Returns the number of entries in each append sent to b since the last call. */
   appends(): readonly number[] {
     const sent = this.#sent;
     this.#sent = [];
@@ -38,14 +38,14 @@ class Follower {
     for (let i = 0; i < count; i++) this.cluster.propose('a', 'x');
   }
 
-  /** The connection breaks: what was on its way is lost, and the match point is asked for anew. */
+  /** Breaks the connection: messages in flight are lost and the leader returns to probing. */
   disconnect(): void {
     this.isDeaf = true;
     this.cluster.settle();
     this.cluster.event('a', { type: 'peerUnreachable', peer: peer('b') });
   }
 
-  /** b needs entries that the leader does not have any more. */
+  /** Makes b need entries that the leader has compacted. */
   fallBehind(): void {
     this.isDeaf = true;
     for (let round = 0; round < 2; round++) {
@@ -57,15 +57,15 @@ class Follower {
   }
 }
 
-describe('what a leader sends to a follower (dissertation §10.2.1)', () => {
-  it('that answers: each entry at once, without waiting for the one before', () => {
+describe('flow control towards a follower (dissertation §10.2.1)', () => {
+  it('pipelines entries to a responsive follower without waiting for responses', () => {
     const follower = new Follower();
     follower.propose(3);
     expect(follower.appends()).toEqual([1, 1, 1]);
     expect(follower.progress()).toMatchObject({ mode: 'replicate' });
   });
 
-  it('that was unreachable: one append for each answered heartbeat, until one is answered', () => {
+  it('probes an unreachable follower once per heartbeat response until it accepts an append', () => {
     const follower = new Follower();
     follower.disconnect();
     follower.propose(3);
@@ -87,7 +87,7 @@ describe('what a leader sends to a follower (dissertation §10.2.1)', () => {
     expect(follower.appends()).toEqual([1]);
   });
 
-  it('that needs a snapshot: the offer and nothing else until it is installed', () => {
+  it('pauses appends until the follower has installed the offered snapshot', () => {
     const follower = new Follower();
     follower.fallBehind();
     follower.cluster.deliver = ({ type }) => type !== 'installSnapshotRequest';
@@ -103,7 +103,7 @@ describe('what a leader sends to a follower (dissertation §10.2.1)', () => {
     expect(follower.cluster.state('b').commitIndex).toBe(follower.cluster.state('a').commitIndex);
   });
 
-  it('whose snapshot could not be offered: it is looked at again with the next heartbeat', () => {
+  it('retries a failed snapshot offer after the next heartbeat', () => {
     const follower = new Follower();
     follower.fallBehind();
     follower.cluster.deliver = ({ type }) => type !== 'installSnapshotRequest';
@@ -115,7 +115,7 @@ describe('what a leader sends to a follower (dissertation §10.2.1)', () => {
     expect(follower.progress().mode).toBe('replicate');
   });
 
-  it('that turns out to have the entries while a snapshot is on offer: they go on from there', () => {
+  it('resumes appends if the follower acknowledges the entries during a snapshot offer', () => {
     const follower = new Follower();
     follower.fallBehind();
     follower.cluster.deliver = ({ type }) => type !== 'installSnapshotRequest';
@@ -134,7 +134,7 @@ describe('what a leader sends to a follower (dissertation §10.2.1)', () => {
 });
 
 it.each([10, 60, 200])(
-  'a request that is lost under load is made good within a second where a message takes %i ms',
+  'recovers from a lost append under load within a second at a latency of %i ms',
   (latencyMs) => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
@@ -164,7 +164,7 @@ it.each([10, 60, 200])(
   },
 );
 
-it('a network that disorders everything does not make a leader send everything again and again', () => {
+it('does not resend entries excessively when the network reorders all messages', () => {
   const cluster = new CoreCluster('abc', { core: { appendBytesMax: 1 } });
   cluster.elect('a');
   cluster.run(300);

@@ -18,7 +18,7 @@ describe('§5.3 log replication', () => {
     expect(cluster.committed('a')).toEqual(['x']);
   });
 
-  it("getShouldBeOkWhenDiskThreadStucks: the leader's own disk is one vote like any other, two followers commit without it", () => {
+  it("getShouldBeOkWhenDiskThreadStucks: two followers commit an entry while the leader's disk is stalled", () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.node('a').diskIsFast = false;
@@ -49,7 +49,7 @@ describe('§5.3 log replication', () => {
     expect(refusals).toBeLessThanOrEqual(3);
   });
 
-  it('lost, repeated and reordered messages change nothing in the end', () => {
+  it('logs converge despite lost, duplicated and reordered messages', () => {
     const cluster = new CoreCluster('abc', { seed: 7 });
     cluster.elect('a');
     let count = 0;
@@ -72,7 +72,7 @@ describe('§5.3 log replication', () => {
     expect(cluster.committed('a').length).toBeGreaterThan(20);
   });
 
-  it('an append below the commit index is accepted up to it and compared with nothing', () => {
+  it('an append below the commit index is acknowledged up to that index without comparison', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.propose('a', 'x');
@@ -107,7 +107,7 @@ describe('§5.3 log replication', () => {
     expect(cluster.state('b').log.lastId()).toEqual(lastId);
   });
 
-  it('a second leader of the same term is refused', () => {
+  it('a second leader of the same term is rejected', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('b').hardState;
@@ -137,7 +137,7 @@ describe('§5.4.2 committing entries from earlier terms', () => {
     cluster.propose('a', 'old');
     cluster.settle();
     const oldIndex = cluster.state('a').log.lastIndex();
-    // a comes back and leads again; b gets the old entry, but nothing of the new term yet.
+    // a restarts and is elected again. b receives the old entry, but none of the new term yet.
     cluster.restart('a');
     let held = true;
     cluster.deliver = (message) => {
@@ -158,7 +158,7 @@ describe('§5.4.2 committing entries from earlier terms', () => {
 });
 
 describe('§7 log compaction', () => {
-  it('a follower that needs entries that are gone gets a snapshot, then the rest', () => {
+  it('a follower that needs compacted entries receives a snapshot, then the remaining entries', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.isolate('c');
@@ -167,7 +167,7 @@ describe('§7 log compaction', () => {
     saveSnapshot(cluster, 'a');
     for (let i = 10; i < 20; i++) cluster.propose('a', String(i));
     cluster.settle();
-    // One interval of log is kept behind a snapshot, so only the second one drops entries.
+    // The log is compacted only up to the previous snapshot, so the second one drops entries.
     saveSnapshot(cluster, 'a');
     expect(cluster.state('a').log.firstIndex()).toBe(13);
     cluster.propose('a', 'after');
@@ -180,7 +180,7 @@ describe('§7 log compaction', () => {
 });
 
 describe('§7: appends in flight and compaction', () => {
-  it('a snapshot of what a follower already holds takes nothing away that comes after it', () => {
+  it('a snapshot that matches the log of a follower preserves the entries after it', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -230,8 +230,8 @@ describe('§7: appends in flight and compaction', () => {
   });
 });
 
-describe('§7: offers of a snapshot', () => {
-  it('retryRequest, retryInstallSnapshot: a repeat is ignored, a newer one wins, a failure starts anew', () => {
+describe('§7: snapshot offers', () => {
+  it('retryRequest, retryInstallSnapshot: ignores a duplicate offer, prefers a newer one and retries after a failure', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { hardState, configurations } = cluster.state('a');
@@ -242,7 +242,7 @@ describe('§7: offers of a snapshot', () => {
       configurationIndex,
     });
     const follower = cluster.state('c');
-    /** What the follower downloads or installs because of an event. */
+    /** Returns the downloads and installs that an event starts on the follower. */
     const begun = (event: Event): readonly string[] =>
       step(follower, event).flatMap((effect) =>
         effect.type === 'downloadSnapshot' || effect.type === 'install'
@@ -272,8 +272,8 @@ describe('§7: offers of a snapshot', () => {
   });
 });
 
-describe('§7 and dissertation §4.2.1: a newcomer and a compacted log', () => {
-  it('an empty newcomer gets a snapshot when the log no longer starts at 1', () => {
+describe('§7 and dissertation §4.2.1: a new member and a compacted log', () => {
+  it('a new member receives a snapshot when the log no longer starts at 1', () => {
     const cluster = new CoreCluster('abc', { joining: ['d'] });
     cluster.elect('a');
     for (let round = 0; round < 2; round++) {
@@ -290,7 +290,7 @@ describe('§7 and dissertation §4.2.1: a newcomer and a compacted log', () => {
 });
 
 describe('dissertation §6.4 linearizable reads', () => {
-  it('a read waits for a round that started after it, echoed by a majority', () => {
+  it('a read waits until a majority acknowledges a round that started after it', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const requestId = cluster.read('a');
@@ -299,7 +299,7 @@ describe('dissertation §6.4 linearizable reads', () => {
     expect(cluster.results.get(requestId)).toEqual({ type: 'read', index: 2 });
   });
 
-  it('a deposed leader that was cut off answers no read', () => {
+  it('a partitioned, deposed leader serves no read', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.isolate('a');
@@ -313,7 +313,7 @@ describe('dissertation §6.4 linearizable reads', () => {
     expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected' });
   });
 
-  it('an echo of an earlier round confirms no later read', () => {
+  it('the acknowledgement of an earlier round does not confirm a later read', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const early = cluster.read('a');
@@ -332,7 +332,7 @@ describe('dissertation §6.4 linearizable reads', () => {
     expect(cluster.results.get(late)).toBeUndefined();
   });
 
-  it('a lease read is answered at once within the lease and not after it', () => {
+  it('a lease read is served immediately only while the lease is valid', () => {
     const cluster = new CoreCluster('abc', { core: { leaderLease: true } });
     cluster.elect('a');
     cluster.run(200);
@@ -346,7 +346,7 @@ describe('dissertation §6.4 linearizable reads', () => {
     expect(cluster.results.get(late)).toBeUndefined();
   });
 
-  it('the lease ends when a transfer starts, before the target may know', () => {
+  it('the lease ends as soon as a transfer starts', () => {
     const cluster = new CoreCluster('abc', { core: { leaderLease: true } });
     cluster.elect('a');
     cluster.run(200);
@@ -355,7 +355,7 @@ describe('dissertation §6.4 linearizable reads', () => {
     expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
-  describe('after transfers that failed, the lease waits until every target has heard so', () => {
+  describe('after failed transfers, the lease is blocked until every target acknowledges the abort', () => {
     const leaseAfterFailedTransfers = (targets: string): CoreCluster => {
       const cluster = new CoreCluster('abcd', { core: { leaderLease: true } });
       cluster.elect('a');
@@ -371,7 +371,7 @@ describe('dissertation §6.4 linearizable reads', () => {
 
     it.each([
       ['one target', 'c'],
-      ['two targets, and the last one has heard', 'cb'],
+      ['two targets, of which only the last has acknowledged', 'cb'],
     ])('%s', (_, targets) => {
       const cluster = leaseAfterFailedTransfers(targets);
       const early = cluster.read('a', 'lease');
@@ -382,7 +382,7 @@ describe('dissertation §6.4 linearizable reads', () => {
       expect(cluster.results.get(late)).toMatchObject({ type: 'read' });
     });
 
-    it('a target that has left the configuration since may still act on its TimeoutNow', () => {
+    it('a removed target still blocks the lease, since it may act on its TimeoutNow', () => {
       const cluster = leaseAfterFailedTransfers('c');
       cluster.change('a', { target: { type: 'removeVoter', peer: peer('c') } });
       cluster.run(200);

@@ -5,11 +5,11 @@ import { CoreCluster, ends, peer } from '../support/core-cluster.ts';
 type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader'];
 
-/** A group whose member a has come to that role, and now gets only what the test gives it. */
+/** Creates a cluster in which a has the given role and no messages are queued. */
 function inRole(role: Role, core: { readonly checkQuorum?: boolean } = {}): CoreCluster {
   const cluster = new CoreCluster('abc', { core });
   if (role === 'leader') cluster.elect('a');
-  // Of what a candidate asks, only pre-votes are answered.
+  // Deliver only pre-votes, so that a candidate does not win.
   cluster.deliver = (message) => role === 'candidate' && 'preVote' in message && message.preVote;
   if (role === 'preCandidate' || role === 'candidate') {
     cluster.now += 2_000;
@@ -23,7 +23,7 @@ function inRole(role: Role, core: { readonly checkQuorum?: boolean } = {}): Core
 
 const term = (cluster: CoreCluster): Term => cluster.state('a').hardState.term;
 
-/** Of b, as leader or follower of `term`. */
+/** Returns an append and a heartbeat from b as the leader of term `of`. */
 const messages = (cluster: CoreCluster, of: number): readonly Message[] => {
   const { log } = cluster.state('a');
   const common = { term: Term(of), ...ends('b', 'a') };
@@ -40,7 +40,7 @@ const messages = (cluster: CoreCluster, of: number): readonly Message[] => {
 };
 
 describe('§5.1 terms', () => {
-  it.each(ROLES)('a %s that hears a leader of a later term follows it there', (role) => {
+  it.each(ROLES)('a %s follows a leader of a later term', (role) => {
     for (const which of [0, 1]) {
       const cluster = inRole(role);
       const later = term(cluster) + 3;
@@ -55,7 +55,7 @@ describe('§5.1 terms', () => {
   });
 
   it.each(['preCandidate', 'candidate'] as const)(
-    'a %s that hears the leader of its own term concedes',
+    'a %s follows the leader of its own term',
     (role) => {
       const cluster = inRole(role);
       const before = term(cluster);
@@ -66,15 +66,18 @@ describe('§5.1 terms', () => {
     },
   );
 
-  it.each(ROLES)('a %s ignores a leader of an earlier term, and tells it the later one', (role) => {
-    const cluster = inRole(role);
-    const before = term(cluster);
-    for (const message of messages(cluster, before - 1)) cluster.receive(message);
-    expect(cluster.state('a').role.type).toBe(role);
-    expect(cluster.messages.map((message) => message.term)).toEqual([before, before]);
-  });
+  it.each(ROLES)(
+    'a %s rejects a leader of an earlier term and responds with the current term',
+    (role) => {
+      const cluster = inRole(role);
+      const before = term(cluster);
+      for (const message of messages(cluster, before - 1)) cluster.receive(message);
+      expect(cluster.state('a').role.type).toBe(role);
+      expect(cluster.messages.map((message) => message.term)).toEqual([before, before]);
+    },
+  );
 
-  it.each(ROLES)('a %s votes for a candidate of a later term whose log is as good', (role) => {
+  it.each(ROLES)('a %s votes for a candidate of a later term whose log is up to date', (role) => {
     const cluster = inRole(role, { checkQuorum: false });
     const before = term(cluster);
     const request = {
@@ -94,11 +97,11 @@ describe('§5.1 terms', () => {
 });
 
 describe('§5.2 timers', () => {
-  it('everybody starts as a follower; without a leader one votes for itself in the next term', () => {
+  it('a node starts as a follower and, without a leader, votes for itself in the next term', () => {
     const cluster = new CoreCluster('abc', { core: { preVote: false } });
     expect(cluster.state('a')).toMatchObject({ role: { type: 'follower' }, leader: undefined });
     for (const expected of [2, 3]) {
-      // The second time as a candidate whom nobody has answered.
+      // In the second iteration, a is a candidate that received no responses.
       cluster.deliver = () => false;
       cluster.now += 2_000;
       cluster.tick('a');
@@ -114,7 +117,7 @@ describe('§5.2 timers', () => {
     }
   });
 
-  it('a leader does not campaign, and sends a heartbeat ten times in an election timeout', () => {
+  it('a leader does not campaign, and sends ten heartbeats per election timeout', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const before = term(cluster);
@@ -131,15 +134,15 @@ describe('§5.2 timers', () => {
   });
 });
 
-describe('§8 what only a leader can do', () => {
+describe('§8 requests that require the leader', () => {
   const asks: Record<string, (cluster: CoreCluster) => number> = {
-    'a task': (cluster) => cluster.propose('b', 'x'),
+    'a proposal': (cluster) => cluster.propose('b', 'x'),
     'a read': (cluster) => cluster.read('b'),
-    'a change of members': (cluster) =>
+    'a membership change': (cluster) =>
       cluster.change('b', { target: { type: 'removeVoter', peer: peer('c') } }),
   };
 
-  it.each(Object.keys(asks))('%s is refused by a follower, which names its leader', (what) => {
+  it.each(Object.keys(asks))('a follower rejects %s and names its leader', (what) => {
     const cluster = new CoreCluster('abc');
     const refusalOf = (): unknown => cluster.results.get(asks[what]?.(cluster) ?? 0);
     const rejection = { code: 'EPERM', outcome: 'notProposed' };

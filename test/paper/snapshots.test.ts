@@ -9,7 +9,7 @@ import {
 } from '../../server/raft/core/index.ts';
 import { CoreCluster, ends, saveSnapshot } from '../support/core-cluster.ts';
 
-/** c follows a, and is given what drivers and leaders have to say about snapshots. */
+/** Passes snapshot events and messages directly to c, a follower of a. */
 class Receiver {
   readonly cluster = new CoreCluster('abc');
   readonly state;
@@ -26,7 +26,7 @@ class Receiver {
     return { lastIncluded, configuration, configurationIndex };
   }
 
-  /** The effects alone: nothing is carried out. */
+  /** Returns the effects without performing them. */
   step(event: Event): readonly Effect[] {
     return step(this.state, event);
   }
@@ -49,7 +49,7 @@ const answersIn = (effects: readonly Effect[]): readonly object[] =>
 const kindsOf = (effects: readonly Effect[]): readonly string[] => effects.map(({ type }) => type);
 
 describe('§7: a follower that is offered a snapshot', () => {
-  it('which it does not need says how far it is, and fetches nothing', () => {
+  it('reports its commit index and downloads nothing if it does not need the snapshot', () => {
     const receiver = new Receiver();
     const { commitIndex } = receiver.state;
     const effects = receiver.offer(commitIndex);
@@ -57,7 +57,7 @@ describe('§7: a follower that is offered a snapshot', () => {
     expect(answersIn(effects)).toMatchObject([{ accepted: true, matchIndex: commitIndex }]);
   });
 
-  it('by a leader of an earlier term refuses it, and names the later term', () => {
+  it('rejects an offer from an earlier term and responds with the current term', () => {
     const receiver = new Receiver();
     const { term } = receiver.state.hardState;
     const effects = receiver.offer(99, Term(term - 1));
@@ -65,7 +65,7 @@ describe('§7: a follower that is offered a snapshot', () => {
     expect(answersIn(effects)).toMatchObject([{ accepted: false, term }]);
   });
 
-  it('goes on with the newer one when the older one fails to arrive', () => {
+  it('continues with a newer offer when the download of an older one fails', () => {
     const receiver = new Receiver();
     receiver.offer(10);
     receiver.offer(12);
@@ -78,7 +78,7 @@ describe('§7: a follower that is offered a snapshot', () => {
     expect(kindsOf(effects)).toContain('install');
   });
 
-  it('installs none that its log has overtaken while it was copied', () => {
+  it('does not install a snapshot that its commit index reached during the download', () => {
     const receiver = new Receiver();
     const { cluster, state } = receiver;
     const index = state.commitIndex + 1;
@@ -92,7 +92,7 @@ describe('§7: a follower that is offered a snapshot', () => {
     expect(cluster.committed('c')).toEqual(['x']);
   });
 
-  it('installs one whose leader is gone by then, and has nobody to tell', () => {
+  it('installs the snapshot without responding if it has lost its leader', () => {
     const receiver = new Receiver();
     const { cluster, state } = receiver;
     receiver.offer(10);
@@ -110,8 +110,8 @@ describe('§7: a follower that is offered a snapshot', () => {
   });
 });
 
-describe('§7: a snapshot of its own', () => {
-  it('that is saved after a newer one was installed changes nothing', () => {
+describe('§7: a local snapshot', () => {
+  it('is ignored if the node already has a newer one', () => {
     const receiver = new Receiver();
     const { cluster, state } = receiver;
     const old = receiver.metaAt(state.commitIndex);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { CoreCluster, ends, peer } from '../support/core-cluster.ts';
 
-/** a leads b and c; l learns. */
+/** Creates a cluster with leader a, followers b and c, and learner l. */
 function group(): CoreCluster {
   const cluster = new CoreCluster('abc', { joining: ['l'] });
   cluster.elect('a');
@@ -11,13 +11,13 @@ function group(): CoreCluster {
   return cluster;
 }
 
-describe('dissertation §3.10: who can be handed the leadership, by whom', () => {
+describe('dissertation §3.10: valid and invalid leadership transfers', () => {
   it.each([
-    ['itself: nothing to do', 'a', 'a', undefined],
-    ['a follower', 'a', 'b', undefined],
-    ['a learner', 'a', 'l', 'EINVAL'],
-    ['a stranger', 'a', 'z', 'EINVAL'],
-    ['a follower, by another one', 'b', 'c', 'EPERM'],
+    ['a transfer to the leader itself does nothing', 'a', 'a', undefined],
+    ['a transfer to a follower succeeds', 'a', 'b', undefined],
+    ['a transfer to a learner is rejected', 'a', 'l', 'EINVAL'],
+    ['a transfer to a non-member is rejected', 'a', 'z', 'EINVAL'],
+    ['a transfer requested on a follower is rejected', 'b', 'c', 'EPERM'],
   ])('%s', (_, by, to, code) => {
     const cluster = group();
     const requestId = cluster.transfer(by, to);
@@ -27,7 +27,7 @@ describe('dissertation §3.10: who can be handed the leadership, by whom', () =>
     expect(cluster.leaders()).toEqual([code === undefined ? to : 'a']);
   });
 
-  it('it can come back, and go on', () => {
+  it('leadership can be transferred repeatedly, including back to an earlier leader', () => {
     const cluster = group();
     for (const [from, to] of ['ab', 'ba', 'ac', 'cb'].map((pair) => pair.split(''))) {
       cluster.transfer(from ?? '', to);
@@ -36,7 +36,7 @@ describe('dissertation §3.10: who can be handed the leadership, by whom', () =>
     }
   });
 
-  it('while it is handed over, a second transfer, a change and a task are refused with EBUSY', () => {
+  it('during a transfer, another transfer, a change and a proposal are rejected with EBUSY', () => {
     const cluster = group();
     cluster.deliver = ({ type }) => type !== 'timeoutNow';
     cluster.transfer('a', 'b');
@@ -51,7 +51,7 @@ describe('dissertation §3.10: who can be handed the leadership, by whom', () =>
     }
   });
 
-  it('a transfer ends when somebody else is elected meanwhile', () => {
+  it('a transfer ends when another node is elected', () => {
     const cluster = group();
     cluster.deliver = ({ type }) => type !== 'timeoutNow';
     cluster.transfer('a', 'b');
@@ -61,7 +61,7 @@ describe('dissertation §3.10: who can be handed the leadership, by whom', () =>
     expect(cluster.state('a').role.type).toBe('follower');
   });
 
-  it('a learner that is told to take over does not', () => {
+  it('a learner ignores TimeoutNow', () => {
     const cluster = group();
     const { hardState, transferSeen } = cluster.state('l');
     const order = { type: 'timeoutNow', term: hardState.term, ...ends('a', 'l') } as const;

@@ -27,10 +27,10 @@ import type { Leader } from '../../server/raft/core/state.ts';
 
 type Write = Extract<Effect, { type: 'persist' | 'install' }>;
 
-/** As on a new disk: braft counts terms from 1. */
+/** The hard state of a new disk. braft numbers terms from 1. */
 const FIRST_TERM = { term: Term(1), votedFor: undefined, votedIncarnation: undefined };
 
-/** What a follower with nothing to tell answers to a heartbeat that asked for no round. */
+/** The fields of a heartbeat response that acknowledges no round and reports nothing unusual. */
 export const NOTHING_TO_TELL = {
   round: 0,
   transferId: 0,
@@ -40,20 +40,20 @@ export const NOTHING_TO_TELL = {
   hasSpace: true,
 };
 
-/** The peer that tests call by one letter. */
+/** Returns the peer id for a one-letter node name. */
 export function peer(letter: string): PeerId {
   const parsed = parsePeerId(`${letter}:1`);
   if (!parsed.ok) throw new Error(parsed.reason);
   return parsed.peer;
 }
 
-/** The letter of a test peer. */
+/** Returns the one-letter name of a test peer. */
 export const letterOf = (id: PeerId): string => id.slice(0, id.indexOf(':'));
 
-/** The disk a test peer starts with. */
+/** Returns the initial incarnation of a test peer. */
 export const diskOf = (letter: string): Incarnation => Incarnation(`disk-${letter}`);
 
-/** The two ends of a message between test peers, each with the disk it started with. */
+/** Returns the sender and recipient fields of a message, with the initial incarnations. */
 export const ends = (
   from: string,
   to: string,
@@ -64,32 +64,32 @@ export const ends = (
   toIncarnation: diskOf(to),
 });
 
-/** A data entry that says where it stands. */
+/** Creates a data entry whose payload is its own id. */
 export function entryAt(index: number, term: number): LogEntry {
   const data = new TextEncoder().encode(`${String(index)}@${String(term)}`);
   return { kind: 'data', id: { index: LogIndex(index), term: Term(term) }, data };
 }
 
-/** A disk whose log has one entry for each of `terms`, of a node that is in `term`. */
+/** Creates a disk with one log entry for each of `terms` and the current term `term`. */
 export function diskWith(terms: readonly number[], term = terms.at(-1) ?? 1): MemoryStorage {
   const entries = terms.map((one, at) => entryAt(at + 1, one));
   const hardState = { ...FIRST_TERM, term: Term(term) };
   return new MemoryStorage({ entries, hardState });
 }
 
-/** What a caller was told about its requestId. */
+/** The result of a request. */
 export type Answer =
   | { readonly type: 'proposed'; readonly index: LogIndex }
   | { readonly type: 'read'; readonly index: LogIndex }
   | { readonly type: 'done'; readonly newVoters: readonly string[] }
   | { readonly type: 'rejected'; readonly rejection: Rejection };
 
-/** One node of a test group: its core, and a disk that holds what was persisted. */
+/** One node of a test cluster: its core and its in-memory disk. */
 export class CoreNode {
   readonly letter: string;
   readonly state: RaftState;
   readonly disk: MemoryStorage;
-  /** False: persist effects wait until `flushDisk`. */
+  /** If false, writes stay pending until `flushDisk` or `flushOne`. */
   diskIsFast = true;
   readonly #unsynced: Write[] = [];
 
@@ -103,13 +103,13 @@ export class CoreNode {
     this.#unsynced.push(effect);
   }
 
-  /** The oldest write that is not durable yet; undefined when there is none. */
+  /** Removes and returns the oldest pending write, if any. */
   takeWrite(): Write | undefined {
     return this.#unsynced.shift();
   }
 }
 
-/** What a transcript is told: each effect of each step, each message sent, received or lost. */
+/** Callbacks for every effect and for every message sent, received or lost. */
 export type ClusterObserver = {
   readonly effect?: (letter: string, effect: Effect) => void;
   readonly sent?: (message: Message) => void;
@@ -117,26 +117,26 @@ export type ClusterObserver = {
   readonly lost?: (message: Message) => void;
 };
 
-/** Options of a test group. */
+/** Options of a test cluster. */
 export type ClusterOptions = {
   readonly seed?: number;
   readonly core?: Partial<CoreOptions>;
-  /** Peers with an empty disk that wait to be addressed. */
+  /** Peers that start with an empty disk and wait for a leader to add them. */
   readonly joining?: readonly string[];
 };
 
 /**
- * Cores wired by a queue of messages: no clock but `tick`, no network but this queue, no disk but a
- * list. Everything happens when the test says so.
+ * A cluster of Raft cores with a manual clock, a message queue and in-memory disks. Time passes and
+ * messages are delivered only when the test requests it.
  */
 export class CoreCluster {
   readonly nodes = new Map<string, CoreNode>();
   readonly messages: Message[] = [];
   readonly results = new Map<RequestId, Answer>();
   readonly trace: string[] = [];
-  /** Return false to lose a message. */
+  /** Return false to drop a message. */
   deliver: (message: Message) => boolean = () => true;
-  /** Told of everything that happens, for transcripts. */
+  /** Used to record transcripts. */
   observer: ClusterObserver = {};
   now = 0;
   #tickets = 0;
@@ -150,7 +150,7 @@ export class CoreCluster {
     for (const letter of [...this.#voters, ...(options.joining ?? [])]) this.start(letter);
   }
 
-  /** Starts a node, on an empty disk unless it is given one. */
+  /** Starts a node, by default on an empty disk. */
   start(
     letter: string,
     {
@@ -176,13 +176,13 @@ export class CoreCluster {
     return node;
   }
 
-  /** Stops a node: what its disk has not made durable is gone. */
+  /** Stops a node and discards its pending writes. */
   crash(letter: string): void {
     this.#crashed.set(letter, this.node(letter));
     this.nodes.delete(letter);
   }
 
-  /** Starts a node again from what its disk holds; crashes it first if it is up. */
+  /** Restarts a node from its disk, crashing it first if it is running. */
   restart(letter: string, start: Partial<Recovered> = {}): CoreNode {
     const { disk, state } = this.#crashed.get(letter) ?? this.node(letter);
     this.#crashed.delete(letter);
@@ -206,7 +206,7 @@ export class CoreCluster {
     return role;
   }
 
-  /** Gives one event to one node and carries out its effects. */
+  /** Passes an event to a node, checks its invariants and performs the effects. */
   event(letter: string, event: Event): void {
     const node = this.node(letter);
     const effects = step(node.state, event);
@@ -215,12 +215,12 @@ export class CoreCluster {
     if (node.diskIsFast) this.flushDisk(letter);
   }
 
-  /** Time passes for one node. */
+  /** Ticks one node. */
   tick(letter: string, now = this.now, lateByMs = 0): void {
     this.event(letter, { type: 'tick', now: MonotonicMs(now), lateByMs });
   }
 
-  /** Time passes for everybody, in steps of 10 ms, with all messages delivered. */
+  /** Advances time for all nodes in steps of 10 ms, delivering all messages after each step. */
   run(durationMs: number): void {
     const end = this.now + durationMs;
     while (this.now < end) {
@@ -230,10 +230,10 @@ export class CoreCluster {
     }
   }
 
-  /** Delivers messages until none is left. */
+  /** Delivers messages until the queue is empty. */
   settle(): void {
     for (let hops = 0; this.messages.length > 0; hops++) {
-      if (hops > 100_000) throw new Error('messages never settle');
+      if (hops > 100_000) throw new Error('the message queue is not empty after 100000 deliveries');
       const message = this.messages.shift();
       if (message !== undefined) this.receive(message);
     }
@@ -252,12 +252,12 @@ export class CoreCluster {
     this.event(target.letter, { type: 'message', now: MonotonicMs(this.now), message });
   }
 
-  /** Everything a node wrote becomes durable. */
+  /** Makes all pending writes of a node durable. */
   flushDisk(letter: string): void {
     while (this.flushOne(letter));
   }
 
-  /** The oldest write of a node that is not durable yet becomes so; false: there is none. */
+  /** Makes the oldest pending write of a node durable. Returns false if there is none. */
   flushOne(letter: string): boolean {
     const node = this.node(letter);
     const write = node.takeWrite();
@@ -265,7 +265,7 @@ export class CoreCluster {
     return write !== undefined;
   }
 
-  /** Makes `letter` leader by letting only its election timeout pass. */
+  /** Makes `letter` the leader by firing only its election timeout. */
   elect(letter: string): void {
     this.now += 2 * this.state(letter).timing.electionTimeoutMs;
     this.tick(letter);
@@ -313,7 +313,7 @@ export class CoreCluster {
     return requestId;
   }
 
-  /** `lastLog`: nobody may lead these voters with less. */
+  /** A leader of the new voters must have a log at least as up to date as `lastLog`. */
   resetPeers(letter: string, voters: string, lastLog?: LogId): RequestId {
     const requestId = ++this.#tickets;
     const peers = new Set(voters.split('').map(peer));
@@ -324,7 +324,7 @@ export class CoreCluster {
     return requestId;
   }
 
-  /** Cuts `letters` off from the rest. */
+  /** Partitions `letters` from the other nodes. */
   isolate(letters: string): void {
     const inside = (id: PeerId): boolean => letters.includes(letterOf(id));
     this.deliver = ({ from, to }) => inside(from) === inside(to);
@@ -334,14 +334,14 @@ export class CoreCluster {
     this.deliver = () => true;
   }
 
-  /** The letters that lead, in order. */
+  /** Returns the letters of the nodes that are in the leader role. */
   leaders(): string[] {
     return [...this.nodes.values()]
       .filter(({ state }) => state.role.type === 'leader')
       .map(({ letter }) => letter);
   }
 
-  /** The texts of the DATA entries that a node may apply. */
+  /** Returns the payloads of the DATA entries that a node knows to be committed. */
   committed(letter: string): string[] {
     const { state, disk } = this.node(letter);
     return disk.entries
@@ -444,7 +444,7 @@ export function saveSnapshot(cluster: CoreCluster, letter: string): void {
   const state = cluster.state(letter);
   const index = state.appliedIndex;
   const term = state.log.termAt(index);
-  if (term === undefined) throw new Error('the applied entry is gone');
+  if (term === undefined) throw new Error('the last applied entry has been compacted');
   const { index: configurationIndex, ...configuration } = state.configurations.at(index);
   const meta = { lastIncluded: { index, term }, configuration, configurationIndex };
   cluster.event(letter, { type: 'snapshotSaved', meta });

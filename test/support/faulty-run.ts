@@ -8,10 +8,10 @@ import { CoreCluster, letterOf, peer, saveSnapshot } from './core-cluster.ts';
 const LETTERS = 'abcde'.split('');
 const STEPS = 60;
 
-/** More entries than are committed between two looks. */
+/** How many entries each check compares. Exceeds the number committed between two checks. */
 const LOOKS_BACK_ENTRIES = 40;
 
-/** Faults in force: shares of messages, and who does not hear whom. */
+/** The active faults: message fault probabilities, a partition, and one blocked direction. */
 type Faults = {
   readonly lost: number;
   readonly late: number;
@@ -23,12 +23,12 @@ type Faults = {
 const NO_FAULTS: Faults = { lost: 0, late: 0, repeated: 0, cut: [], deafTo: '' };
 
 /**
- * Cores that change their members and leaders, read and write, while messages are lost, late and
- * repeated, disks are slow and nodes crash. All of it follows from the seed.
+ * A randomized run of reads, writes, membership changes and leadership transfers, with lost,
+ * delayed and duplicated messages, slow disks and crashes. The seed determines the whole run.
  */
 export class FaultyRun {
   readonly cluster: CoreCluster;
-  /** What was seen that must never be: empty after a good run. */
+  /** The violations of safety or liveness that were observed. Empty after a successful run. */
   readonly violations: string[] = [];
   readonly #prng: Prng;
   readonly #leases: boolean;
@@ -58,7 +58,7 @@ export class FaultyRun {
     this.cluster.deliver = (message) => this.#arrives(message);
   }
 
-  /** Faults for a while, then none: the group must serve again. */
+  /** Injects faults for a while, then removes them and checks that the group commits again. */
   run(): void {
     this.#pass(3_000);
     for (let step = 0; step < STEPS; step++) {
@@ -72,7 +72,8 @@ export class FaultyRun {
       this.#setReadonly(letter, false);
     }
     this.#pass(15_000);
-    if (!this.#isServed()) this.violations.push('no leader commits anything in the end');
+    if (!this.#isServed())
+      this.violations.push('no leader commits an entry after the faults have ended');
   }
 
   #act(): void {
@@ -140,7 +141,7 @@ export class FaultyRun {
     this.cluster.event(letter, { type: 'setReadonly', now, readonly });
   }
 
-  /** Time passes; some ticks and some writes are slower than others. */
+  /** Advances time, randomly delaying some ticks and writes. */
   #pass(durationMs: number): void {
     const { cluster } = this;
     for (const end = cluster.now + durationMs; cluster.now < end;) {
@@ -171,7 +172,7 @@ export class FaultyRun {
     this.#late.push({ dueAt: this.cluster.now + delay, message });
   }
 
-  /** Late messages come in any order, and are not late again. */
+  /** Delivers the delayed messages that are due, without delaying them again. */
   #deliverLate(): void {
     const due = this.#late.filter(({ dueAt }) => dueAt <= this.cluster.now);
     if (due.length === 0) return;
@@ -191,24 +192,27 @@ export class FaultyRun {
     this.#checkReads();
   }
 
-  /** A read must see all that was committed when it was asked (dissertation §6.4). */
+  /** A read must see everything committed before it was requested (dissertation §6.4). */
   #checkReads(): void {
     const { results: answers } = this.cluster;
     for (const { requestId, floor } of this.#reads) {
       const answer = answers.get(requestId);
       if (answer?.type !== 'read' || answer.index >= floor) continue;
-      this.violations.push(`a read at ${String(answer.index)} after ${String(floor)}`);
+      this.violations.push(
+        `stale read at index ${String(answer.index)} after ${String(floor)} was committed`,
+      );
     }
     this.#reads = this.#reads.filter(({ requestId }) => !answers.has(requestId));
   }
 
-  /** One leader a term (§5.2), and what one node takes for committed all do (§5.4.3). */
+  /** Checks that each term has one leader (§5.2) and that committed entries agree (§5.4.3). */
   #observe(): void {
     for (const { letter, state } of this.cluster.nodes.values()) {
       const { term } = state.hardState;
       if (state.role.type === 'leader') {
         const known = this.#leaderByTerm.get(term) ?? letter;
-        if (known !== letter) this.violations.push(`${known} and ${letter} lead ${String(term)}`);
+        if (known !== letter)
+          this.violations.push(`${known} and ${letter} both lead term ${String(term)}`);
         this.#leaderByTerm.set(term, letter);
       }
       this.#highestCommitted = Math.max(this.#highestCommitted, state.commitIndex);
@@ -224,7 +228,7 @@ export class FaultyRun {
       if (term === undefined) return;
       const known = this.#committedTerms.get(index);
       if (known !== undefined && known !== term) {
-        this.violations.push(`${letter} has another entry ${String(index)} committed`);
+        this.violations.push(`${letter} committed a different entry at index ${String(index)}`);
       }
       this.#committedTerms.set(index, term);
     }

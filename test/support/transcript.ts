@@ -15,8 +15,8 @@ import { CoreCluster, letterOf, peer, saveSnapshot } from './core-cluster.ts';
 type Words = readonly string[];
 
 /**
- * Runs the commands of a golden file on cores and writes down everything that happens. Messages get
- * numbers as they are sent and stay in one queue until a command delivers or drops them.
+ * Runs the commands of a golden file on a cluster of cores and records what happens. Messages are
+ * numbered when sent and stay in one queue until a command delivers or drops them.
  */
 export class Transcript {
   #group: CoreCluster | undefined;
@@ -25,14 +25,14 @@ export class Transcript {
   #sent = 0;
   readonly #commands: ReadonlyMap<string, (words: Words) => void> = this.#allCommands();
 
-  /** The lines that one command makes. */
+  /** Runs one command and returns its output lines. */
   run(command: string): readonly string[] {
     this.#lines = [];
     const [name = '', ...words] = command.trim().split(/\s+/);
     if (name === 'quietly') {
       this.#command(words);
       this.#lines = [];
-      // Set-up is not shown, so what follows counts from one.
+      // The set-up is hidden, so restart the message numbers at 1.
       if (this.#cluster().messages.length === 0) this.#sent = 0;
     } else {
       this.#command([name, ...words]);
@@ -42,7 +42,7 @@ export class Transcript {
 
   #command([name = '', ...words]: Words): void {
     const command = this.#commands.get(name);
-    if (command === undefined) throw new Error(`"${name}" is not a command of golden files`);
+    if (command === undefined) throw new Error(`unknown golden file command "${name}"`);
     command(words);
   }
 
@@ -74,7 +74,7 @@ export class Transcript {
       restart: ([letter = '']) => {
         this.#cluster().restart(letter);
       },
-      // It comes back with another, empty disk.
+      // wipe <letter>: restarts the node with a new, empty disk.
       wipe: ([letter = '']) => {
         const incarnation = Incarnation(`new-disk-${letter}`);
         this.#cluster().start(letter, { incarnation, joined: false });
@@ -84,24 +84,24 @@ export class Transcript {
 
   #timeCommands(): Record<string, (words: Words) => void> {
     return {
-      // The election timeout of one node passes.
+      // timeout <letter>: fires the election timeout of one node.
       timeout: ([letter = '']) => {
         const cluster = this.#cluster();
         cluster.now += 2 * cluster.state(letter).timing.electionTimeoutMs;
         cluster.tick(letter);
       },
-      // wait <ms> [letters]: time passes at once; nothing is delivered.
+      // wait <ms> [letters]: advances time in one step, without delivering messages.
       wait: ([ms = '', letters]) => {
         const cluster = this.#cluster();
         cluster.now += Number(ms);
         for (const letter of letters ?? [...cluster.nodes.keys()]) cluster.tick(letter);
       },
-      // wake <letter> <ms>: its process slept that long and now goes on.
+      // wake <letter> <ms>: ticks a node whose process was stalled for that long.
       wake: ([letter = '', ms = '']) => {
         const cluster = this.#cluster();
         cluster.tick(letter, cluster.now, Number(ms));
       },
-      // run <ms>: time passes in small steps and everything is delivered.
+      // run <ms>: advances time in small steps and delivers all messages.
       run: ([ms = '']) => {
         this.#cluster().run(Number(ms));
       },
@@ -121,14 +121,14 @@ export class Transcript {
         const { messages } = this.#cluster();
         messages.push(...messages.filter(filterOf(words, this.#numbers)));
       },
-      // stabilize [letters]: delivers until nothing is left, among these nodes only.
+      // stabilize [letters]: delivers messages between these nodes until none is left.
       stabilize: ([letters]) => {
         this.#stabilize(letters);
       },
       cut: ([letters = '']) => {
         this.#cluster().isolate(letters);
       },
-      // lose [from>to] [name]: from now on such messages never arrive.
+      // lose [from>to] [name]: drops all matching messages from now on.
       lose: (words) => {
         const matches = filterOf(words, this.#numbers);
         this.#cluster().deliver = (message) => !matches(message);
@@ -139,8 +139,8 @@ export class Transcript {
       unreachable: ([letter = '', other = '']) => {
         this.#cluster().event(letter, { type: 'peerUnreachable', peer: peer(other) });
       },
-      // hangup <letter> <letters>: the second ones lose the connection on which the first one asked them.
-      hangup: ([other = '', letters = '']) => {
+      // disconnect <letter> <letters>: closes the first node's connections to the others.
+      disconnect: ([other = '', letters = '']) => {
         for (const letter of letters) {
           this.#cluster().event(letter, { type: 'peerDisconnected', peer: peer(other) });
         }
@@ -189,7 +189,7 @@ export class Transcript {
         this.#cluster().node(letter).diskIsFast = true;
         this.#cluster().flushDisk(letter);
       },
-      // flush <letter>: its oldest waiting write becomes durable.
+      // flush <letter>: makes the oldest pending write durable.
       flush: ([letter = '']) => {
         this.#cluster().flushOne(letter);
       },
@@ -207,7 +207,7 @@ export class Transcript {
           this.#lines.push(line(letter, 'status', statusText(cluster.state(letter))));
         }
       },
-      // The entries on disk.
+      // disk <letter>: prints the entries on disk.
       disk: ([letter = '']) => {
         const { entries } = this.#cluster().node(letter).disk;
         this.#lines.push(line(letter, 'disk', entries.map(entryText).join(', ')));
@@ -230,7 +230,7 @@ export class Transcript {
     this.#group = new CoreCluster(voters, { core, joining: joining.split('').filter(Boolean) });
     this.#group.observer = {
       effect: (letter, effect) => {
-        // What is sent is shown as a message, with its number.
+        // The `sent` callback prints messages, with their numbers.
         if (effect.type !== 'send') this.#lines.push(line(letter, ...effectText(effect)));
       },
       sent: (message) => {
@@ -291,15 +291,15 @@ export class Transcript {
   }
 }
 
-/** One aligned line: which node, what happened, and the details, with peers as letters. */
+/** Formats one aligned line: node, event and details, with peer ids shortened to letters. */
 function line(letter: string, what: string, details: string): string {
   return `${letter}  ${what.padEnd(10)} ${details.replace(PEERS, '$1')}`.trimEnd();
 }
 
-/** A test peer in full, with the comma to the next one of a list. */
+/** Matches a full test peer id, and the comma after it if another one follows. */
 const PEERS = /\b([a-z]):1:0:0\b(?:,(?=[a-z]:1:0:0))?/g;
 
-/** `#3 #4` picks messages by number; `a>b`, `a>`, `>b` by their ends; a word by its name. */
+/** Selects messages by number (`#3 #4`), by sender and recipient (`a>b`, `a>`, `>b`) or by name. */
 function filterOf(
   words: Words,
   numbers: Pick<WeakMap<Message, number>, 'get'>,

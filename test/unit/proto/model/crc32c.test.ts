@@ -4,7 +4,7 @@ import { crc32c } from '../../../../proto/model/crc32c.ts';
 
 const ascii = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** The definition: one bit at a time. */
+/** Reference implementation that processes one bit at a time. */
 function bitwise(bytes: Uint8Array): number {
   let crc = 0xffffffff;
   for (const byte of bytes) {
@@ -21,7 +21,7 @@ describe('crc32c', () => {
     ['32 zero bytes (RFC 3720)', new Uint8Array(32), 0x8a9136aa],
     ['32 bytes of ones (RFC 3720)', new Uint8Array(32).fill(0xff), 0x62a8ab43],
     ['rising bytes (RFC 3720)', Uint8Array.from({ length: 32 }, (_, i) => i), 0x46dd794e],
-  ])('knows %s', (_, bytes, expected) => {
+  ])('computes the checksum of %s', (_, bytes, expected) => {
     expect(crc32c(bytes)).toBe(expected);
   });
 
@@ -33,7 +33,7 @@ describe('crc32c', () => {
     );
   });
 
-  it('continues over parts', () => {
+  it('can be computed incrementally', () => {
     fc.assert(
       fc.property(fc.uint8Array(), fc.uint8Array(), (head, tail) => {
         expect(crc32c(tail, crc32c(head))).toBe(crc32c(Uint8Array.from([...head, ...tail])));

@@ -77,13 +77,13 @@ describe('parsePeerId', () => {
     ['[12345::]:1', 'neither a name nor an IP'],
     ['[fe80::1%eth0]:1', 'neither a name nor an IP'],
     ['[g::]:1', 'neither a name nor an IP'],
-  ])('badIpv4, badIpv6: refuses %p: %s', (text, why) => {
+  ])('badIpv4, badIpv6: rejects %p: %s', (text, why) => {
     const parsed = parsePeerId(text);
     expect(parsed).toMatchObject({ ok: false });
     expect('reason' in parsed && parsed.reason).toContain(why);
   });
 
-  it('repeats no more than 100 characters of what it refuses', () => {
+  it('quotes at most 100 characters of the rejected text', () => {
     const parsed = parsePeerId('x'.repeat(100_000));
     expect('reason' in parsed && parsed.reason.length).toBeLessThan(200);
   });
@@ -108,7 +108,7 @@ describe('parsePeerId', () => {
         : `${name}:${String(port)}:${String(index)}:${String(role)}`,
     );
 
-  it('leaves canonical text as it is, and equal fields mean equal text', () => {
+  it('leaves canonical text unchanged, and the fields reproduce it', () => {
     fc.assert(
       fc.property(texts, (text) => {
         const parsed = parsePeerId(text);
@@ -124,7 +124,7 @@ describe('parsePeerId', () => {
     );
   });
 
-  it('names the same IPv6 address as the URL standard does', () => {
+  it('formats IPv6 addresses as the URL standard does', () => {
     const addresses = fc.array(sparse, { minLength: 8, maxLength: 8 });
     fc.assert(
       fc.property(addresses, (groups) => {
@@ -135,7 +135,7 @@ describe('parsePeerId', () => {
     );
   });
 
-  it('answers any text with a peer or a reason', () => {
+  it('returns a peer or a reason for any text', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 60 }), (text) => {
         const parsed = parsePeerId(text);
@@ -164,19 +164,19 @@ describe('parsePeers', () => {
     ['a:1,A.:01:0:0', 'listed twice'],
     ['a:1;b:1', 'expected host:port'],
     ['a:1,b', '"b" is not a peer id'],
-  ])('refuses %p: %s', (text, why) => {
+  ])('rejects %p: %s', (text, why) => {
     const parsed = parsePeers(text);
     expect('reason' in parsed && parsed.reason).toContain(why);
   });
 
-  it('peersText writes a set in one way only, which reads back as that set', () => {
+  it('peersText is independent of order and parses back to the same set', () => {
     const sets = fc.uniqueArray(fc.nat(99), { maxLength: 6 });
     fc.assert(
       fc.property(sets, (ports) => {
         const text = (numbers: readonly number[]): string =>
           numbers.map((port) => `host:${String(port)}`).join(',');
         const [forward, backward] = [parsePeers(text(ports)), parsePeers(text(ports.toReversed()))];
-        if (!forward.ok || !backward.ok) throw new Error('a list that cannot be read');
+        if (!forward.ok || !backward.ok) throw new Error('cannot parse the peer list');
         expect(peersText(forward.peers)).toBe(peersText(backward.peers));
         expect(parsePeers(peersText(forward.peers))).toEqual(forward);
       }),

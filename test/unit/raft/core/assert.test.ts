@@ -13,7 +13,7 @@ import {
 } from '../../../../server/raft/core/index.ts';
 import { CoreCluster } from '../../../support/core-cluster.ts';
 
-/** What only a program without types, or of another version, hands in. */
+/** A value that only an untyped caller or another version of the program could pass. */
 const UNKNOWN: unknown = { type: 'unheard', kind: 'unheard', term: 1, now: 0 };
 
 const led = (): CoreCluster => {
@@ -33,15 +33,23 @@ it.each<[string, () => unknown]>([
     },
   ],
   [
-    'a change of members',
+    'a membership change',
     () => led().change('a', { target: UNKNOWN as MembershipChange['target'] }),
   ],
   ['an effect, as text', () => effectText(UNKNOWN as Effect)],
   ['an entry, as text', () => entryText(UNKNOWN as LogEntry)],
   ['a message, as text', () => messageText(UNKNOWN as Message)],
-])(
-  '%s of an unknown kind is a fault of the program that is named, and nothing is done',
-  (_, act) => {
-    expect(act).toThrow(/^unexpected value: \{"type":"unheard"/);
-  },
-);
+])('throws an error that shows the value for %s of an unknown kind', (_, act) => {
+  expect(act).toThrow(/^unexpected value: \{"type":"unheard"/);
+});
+
+it('formats the message of an assertion only when it fails', () => {
+  let calls = 0;
+  const check = (condition: boolean): void => {
+    assert(condition, () => `call ${++calls}`);
+  };
+  check(true);
+  expect(() => {
+    check(false);
+  }).toThrow(new InvariantError('call 1'));
+});

@@ -16,7 +16,7 @@ import { letterOf, peer } from '../../../support/core-cluster.ts';
 
 const peersOf = (letters: string): ReadonlySet<PeerId> => new Set(letters.split('').map(peer));
 
-/** A configuration at `index`, told apart by its fence. */
+/** Creates a configuration at `index`, identified by its fence. */
 function at(index: number, fence = index, outgoing?: string): IndexedConfiguration {
   const configuration = {
     ...configurationOf(peersOf('abc')),
@@ -56,7 +56,7 @@ const operations: fc.Arbitrary<readonly Operation[]> = fc.array(
   { maxLength: 30 },
 );
 
-/** Every configuration ever appended and not truncated, and how much of the log they stand in. */
+/** Reference model: all configurations that were appended and not truncated, and the log bounds. */
 class NaiveHistory {
   entries: IndexedConfiguration[] = [at(0)];
   lastIndex = 0;
@@ -98,7 +98,7 @@ function perform(history: ConfigurationManager, naive: NaiveHistory, operation: 
       history.compactTo(LogIndex(naive.compacted));
       break;
     case 'snapshot': {
-      // As a follower gets one: it stands for more than this node knows to be committed.
+      // An installed snapshot may cover entries beyond the local commit index.
       const index = between(committed, lastIndex, operation.share);
       const base = naive.at(index);
       if (base === undefined) break;
@@ -121,13 +121,13 @@ function expectSame(history: ConfigurationManager, naive: NaiveHistory): void {
   const stable = naive.entries.findLast(
     ({ index, configuration }) => index <= naive.committed && configuration.outgoing === undefined,
   );
-  // A stable one that was compacted away behind a joint one is not known any more.
+  // A stable configuration is no longer known once it is compacted behind a joint one.
   const known = stable !== undefined && stable.index >= history.at(LogIndex(naive.compacted)).index;
   if (known) expect(history.committedStable(LogIndex(naive.committed))).toEqual(stable);
 }
 
-describe('ConfigurationHistory', () => {
-  it('configurationManager, configurationChanges: knows the configuration in force after any appends, cuts, compactions and snapshots', () => {
+describe('ConfigurationManager', () => {
+  it('configurationManager, configurationChanges: tracks the active configuration through appends, truncations, compactions and snapshots', () => {
     fc.assert(
       fc.property(operations, (plan) => {
         const history = new ConfigurationManager(at(0), []);
@@ -144,13 +144,13 @@ describe('ConfigurationHistory', () => {
   it.each([
     ['kept in memory', new ConfigurationManager(at(0), [at(2), at(5), at(6)])],
     ['opened above a snapshot', new ConfigurationManager(at(2), [at(2), at(5), at(6)])],
-  ])('a cut that takes two configurations goes back to the one before both: %s', (_, history) => {
+  ])('truncating two configurations restores the one before both: %s', (_, history) => {
     expect(history.truncateFrom(LogIndex(5))).toBe(true);
     expect(history.latest()).toEqual(at(2));
     expect(history.truncateFrom(LogIndex(3))).toBe(false);
   });
 
-  it('what a snapshot covers is not taken from the log again', () => {
+  it('ignores log entries that the snapshot covers', () => {
     const history = new ConfigurationManager(at(5, 99), [at(2), at(5), at(6)]);
     expect(history.at(LogIndex(5)).fence).toBe(99);
     history.truncateFrom(LogIndex(6));
@@ -166,7 +166,7 @@ describe('ConfigurationHistory', () => {
     const lettersOf = (history: ConfigurationManager): string[] =>
       [...history.latest().configuration.voters].map(letterOf);
 
-    it('the new peers are in force at the index of the newest entry', () => {
+    it('activates the new voters at the index of the latest entry', () => {
       const history = reset();
       expect(lettersOf(history)).toEqual(['z']);
       expect(history.latest().index).toBe(4);
@@ -186,13 +186,13 @@ describe('ConfigurationHistory', () => {
           history.restart(at(7), Term(5), LogIndex(7));
         },
       ],
-    ])('%s of a leader replaces them', (_, replace) => {
+    ])('replaces the new voters with %s from a new leader', (_, replace) => {
       const history = reset();
       replace(history);
       expect(history.latest()).toEqual(at(7));
     });
 
-    it('what the log brings of the history before the reset leaves them in force', () => {
+    it('keeps the new voters when entries of the previous lineage arrive', () => {
       const history = reset();
       history.append(at(7), Term(4));
       history.restart(at(8), Term(4), LogIndex(8));
@@ -200,7 +200,7 @@ describe('ConfigurationHistory', () => {
       expect(history.latest().index).toBe(8);
     });
 
-    it('they are in force again when the entry that replaced them is cut off', () => {
+    it('restores the new voters when the entry that replaced them is truncated', () => {
       const history = reset();
       history.append(at(7), Term(6));
       history.append(at(9), Term(6));
@@ -213,14 +213,17 @@ describe('ConfigurationHistory', () => {
     it.each([
       ['before', 4, 'z'],
       ['after', 5, 'abc'],
-    ])('a snapshot of the history %s the reset replaces the entry: %p, %p', (_, term, voters) => {
-      const history = reset();
-      history.append(at(7), Term(5));
-      history.restart(at(4), Term(term), LogIndex(9));
-      expect(lettersOf(history).join('')).toBe(voters);
-    });
+    ])(
+      'installs a snapshot from %s the reset over the entry: term %p, voters %p',
+      (_, term, voters) => {
+        const history = reset();
+        history.append(at(7), Term(5));
+        history.restart(at(4), Term(term), LogIndex(9));
+        expect(lettersOf(history).join('')).toBe(voters);
+      },
+    );
 
-    it('they are gone when the reset is taken back', () => {
+    it('drops the new voters when the reset is rolled back', () => {
       const history = reset();
       expect(history.isOverridden()).toBe(true);
       history.endOverride();
@@ -228,7 +231,7 @@ describe('ConfigurationHistory', () => {
       expect(history.latest()).toEqual(at(4));
     });
 
-    it('neither a cut nor a compaction brings the old ones back', () => {
+    it('keeps the new voters through truncation and compaction', () => {
       const history = reset();
       history.truncateFrom(LogIndex(3));
       history.compactTo(LogIndex(2));
@@ -267,7 +270,7 @@ describe('configurations', () => {
     expect(votersChanged(peersOf(after), peersOf(before))).toBe(count);
   });
 
-  it('bindMembers never binds a member to another disk, and forgets who is no member', () => {
+  it('bindMembers never rebinds a member, and drops non-members', () => {
     const [first, second] = [Incarnation('first'), Incarnation('second')];
     const bound = {
       ...joint,
@@ -285,7 +288,7 @@ describe('configurations', () => {
     ]);
   });
 
-  it('an unbound member counts with any disk, a bound one with its own', () => {
+  it('an unbound member counts with any incarnation, a bound one only with its own', () => {
     const bound = { ...joint, incarnations: new Map([[peer('a'), Incarnation('own')]]) };
     expect(isBoundTo(bound, peer('a'), Incarnation('own'))).toBe(true);
     expect(isBoundTo(bound, peer('a'), Incarnation('other'))).toBe(false);

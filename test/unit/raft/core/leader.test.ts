@@ -10,13 +10,13 @@ import {
   peer,
 } from '../../../support/core-cluster.ts';
 
-/** Entries that c lacks, and that a has on disk alone. */
+/** Number of entries that c lacks and that a holds only on disk. */
 const BEHIND = 8;
 
 describe('a leader that reads entries from disk for a follower', () => {
   let cluster: CoreCluster;
   let leader: RaftState;
-  /** The last entry that c has. */
+  /** The last index of c's log. */
   let last: number;
 
   beforeEach(() => {
@@ -33,7 +33,7 @@ describe('a leader that reads entries from disk for a follower', () => {
 
   const progress = (): Progress | undefined => cluster.leaderOf('a').progress.get(peer('c'));
 
-  /** What the leader sends to c, or reads for it; nothing is carried out. */
+  /** Returns the appends and fetches that an event starts, without performing them. */
   const begun = (event: Event): readonly string[] =>
     step(leader, event).flatMap((effect: Effect) => {
       if (effect.type === 'fetch') return [`fetch from ${String(effect.from)}`];
@@ -71,13 +71,13 @@ describe('a leader that reads entries from disk for a follower', () => {
     return { type: 'fetched', peer: peer('c'), entries };
   };
 
-  it('sends them, and nothing else meanwhile', () => {
+  it('sends nothing until the entries have been read, then sends them', () => {
     expect(begun(heartbeatAnswered())).toEqual([`fetch from ${String(last + 1)}`]);
     expect(begun(heartbeatAnswered())).toEqual([]);
     expect(begun(fetched(last + 1))).toEqual([`append after ${String(last)}`]);
   });
 
-  it('that cannot be read looks again when the next heartbeat is answered', () => {
+  it('retries a failed read after the next heartbeat response', () => {
     begun(heartbeatAnswered());
     expect(begun({ type: 'fetched', peer: peer('c'), entries: undefined })).toEqual([]);
     expect(progress()).toMatchObject({ mode: 'probe', probing: true });
@@ -85,9 +85,9 @@ describe('a leader that reads entries from disk for a follower', () => {
     expect(begun(heartbeatAnswered())).toEqual([`fetch from ${String(last + 1)}`]);
   });
 
-  it('that turns out to have some of them sends those no more', () => {
+  it('discards the entries if the follower has acknowledged some of them meanwhile', () => {
     begun(heartbeatAnswered());
-    // Late answers to what was sent before the connection broke.
+    // Late responses to appends that were sent before the connection broke.
     expect(begun(appendAnswered(last))).toEqual([]);
     expect(begun(appendAnswered(last + 3))).toEqual([]);
     expect(begun(fetched(last + 1))).toEqual([]);
@@ -95,17 +95,17 @@ describe('a leader that reads entries from disk for a follower', () => {
     expect(begun(heartbeatAnswered())).toEqual([`fetch from ${String(last + 4)}`]);
   });
 
-  it('and is deposed meanwhile sends nothing', () => {
+  it('sends nothing if it has stepped down meanwhile', () => {
     begun(heartbeatAnswered());
     begun({ type: 'resign', now: leader.now, wakeSuccessor: false });
     expect(step(leader, fetched(last + 1))).toEqual([]);
   });
 });
 
-describe('a report that comes too late', () => {
+describe('a late failure report', () => {
   const failed: Event = { type: 'snapshotSendFailed', peer: peer('b') };
 
-  it('of a snapshot that could not be offered does not slow down who has caught up since', () => {
+  it('of a snapshot offer does not affect a follower that has caught up', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
@@ -114,7 +114,7 @@ describe('a report that comes too late', () => {
   });
 
   it.each([failed, { type: 'peerUnreachable', peer: peer('b') } as const])(
-    '$type: means nothing to a node that leads no more',
+    '$type: is ignored by a node that is not the leader',
     (event) => {
       const cluster = new CoreCluster('abc');
       expect(step(cluster.state('a'), event)).toEqual([]);

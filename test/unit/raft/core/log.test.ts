@@ -14,19 +14,19 @@ function entryOf(index: number, term: number, bytes = 0): LogEntry {
   return { kind: 'data', id: idOf(index, term), data: new Uint8Array(bytes) };
 }
 
-/** A log as a plain list: every entry ever kept, and how many of the first ones are gone. */
+/** Reference model: the terms of all entries as a plain list, and the first uncompacted index. */
 class NaiveLog {
-  /** `terms[i]` is the term of entry `i`; entry 0 is the start of everything. */
+  /** `terms[i]` is the term of entry `i`; index 0 is a placeholder. */
   readonly terms: number[] = [0];
   first = 1;
-  /** Entries below it may be missing from memory. */
+  /** Entries below this index may have been evicted from memory. */
   evicted = 1;
 
   last(): number {
     return this.terms.length - 1;
   }
 
-  /** The entry before the first is known too. */
+  /** The term of the entry before the first one is also known. */
   termAt(index: number): number | undefined {
     return index === 0 || index >= this.first - 1 ? this.terms[index] : undefined;
   }
@@ -67,7 +67,7 @@ const operations: fc.Arbitrary<readonly Operation[]> = fc.array(
   { maxLength: 25 },
 );
 
-/** Does the same to both. Terms only rise over a whole run, as under Raft. */
+/** Applies an operation to both logs. Terms never decrease during a run, as in Raft. */
 function perform(log: RaftLog, naive: NaiveLog, operation: Operation, term: number): void {
   const { first } = naive;
   const last = naive.last();
@@ -149,7 +149,7 @@ function expectSameMemory(log: RaftLog, naive: NaiveLog): void {
 }
 
 describe('RaftLog', () => {
-  it('behaves like a plain list under any appends, cuts, compactions, evictions and resets', () => {
+  it('behaves like a plain list under appends, truncations, compactions, evictions and resets', () => {
     fc.assert(
       fc.property(operations, (plan) => {
         const log = new RaftLog(EMPTY, undefined);
@@ -165,7 +165,7 @@ describe('RaftLog', () => {
     );
   });
 
-  it('goes on in its term after a compaction that took all of it', () => {
+  it('keeps the last term after all entries are compacted', () => {
     const log = new RaftLog(EMPTY, undefined);
     log.append([entryOf(1, 1), entryOf(2, 3)]);
     log.compactTo(LogIndex(3));
@@ -175,7 +175,7 @@ describe('RaftLog', () => {
     expect(log.termAt(LogIndex(1))).toBeUndefined();
   });
 
-  it('opens with the terms it was closed with, and nothing in memory', () => {
+  it('recovers the terms of all entries, with no entries in memory', () => {
     const runs = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 });
     fc.assert(
       fc.property(runs, fc.integer({ min: 1, max: 9 }), (lengths, firstIndex) => {
@@ -206,7 +206,7 @@ describe('RaftLog', () => {
     expect(new RaftLog(recovered, idOf(4, 2)).termAt(LogIndex(4))).toBe(2);
   });
 
-  it('batchFrom gives as many entries as fit, at least one, and none beyond its end', () => {
+  it('batchFrom returns as many entries as fit, at least one, and none beyond the limit', () => {
     const sizes = fc.array(fc.nat(100), { minLength: 1, maxLength: 12 });
     fc.assert(
       fc.property(sizes, fc.nat(400), fc.nat(12), (bytes, bytesMax, end) => {
@@ -227,7 +227,7 @@ describe('RaftLog', () => {
     );
   });
 
-  it('evict keeps what its caller still needs, and nothing while there is little', () => {
+  it('evict keeps the entries after the given index, and evicts nothing below the threshold', () => {
     const log = new RaftLog(EMPTY, undefined);
     log.append(Array.from({ length: 10 }, (_, i) => entryOf(i + 1, 1, 76)));
     const inMemory = (index: number): boolean =>
@@ -240,43 +240,43 @@ describe('RaftLog', () => {
     expect([inMemory(8), inMemory(9), inMemory(10)]).toEqual([false, true, true]);
   });
 
-  it.each([
+  it.each<[string, (log: RaftLog) => void]>([
     [
-      'an entry that leaves a hole',
-      (log: RaftLog) => {
+      'cannot append entry 5: the log ends at 3',
+      (log) => {
         log.append([entryOf(5, 2)]);
       },
     ],
     [
-      'an entry of a falling term',
-      (log: RaftLog) => {
+      'cannot append entry 4 of term 1 after an entry of term 2',
+      (log) => {
         log.append([entryOf(4, 1)]);
       },
     ],
     [
-      'a cut behind the end',
-      (log: RaftLog) => {
+      'cannot truncate at 4: the log holds 2..3',
+      (log) => {
         log.truncateFrom(LogIndex(4));
       },
     ],
     [
-      'a cut before the start',
-      (log: RaftLog) => {
+      'cannot truncate at 1: the log holds 2..3',
+      (log) => {
         log.truncateFrom(LogIndex(1));
       },
     ],
     [
-      'a compaction beyond the end',
-      (log: RaftLog) => {
+      'cannot compact to 6: the log holds 2..3',
+      (log) => {
         log.compactTo(LogIndex(6));
       },
     ],
-  ])('takes %s for a program fault', (_, fault) => {
+  ])('reports a violated invariant with its values: %s', (message, fault) => {
     const log = new RaftLog(EMPTY, undefined);
     log.append([entryOf(1, 2), entryOf(2, 2), entryOf(3, 2)]);
     log.compactTo(LogIndex(2));
     expect(() => {
       fault(log);
-    }).toThrow(/does not follow|terms fall|outside the log|beyond the log/);
+    }).toThrow(message);
   });
 });

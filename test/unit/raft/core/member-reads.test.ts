@@ -9,8 +9,8 @@ function led(): CoreCluster {
   return cluster;
 }
 
-describe('a read at a member that does not lead', () => {
-  it('must see what was committed when it came, and costs the leader a round', () => {
+describe('a read on a member that is not the leader', () => {
+  it('sees everything committed before it, at the cost of one leader round', () => {
     const cluster = led();
     cluster.propose('a', 'x');
     cluster.settle();
@@ -22,7 +22,7 @@ describe('a read at a member that does not lead', () => {
     expect(cluster.leaderOf('a').round).toBe(round + 1);
   });
 
-  it('is not answered by a leader whom no quorum confirms', () => {
+  it('is not served unless a quorum confirms the leader', () => {
     const cluster = led();
     cluster.deliver = ({ type }) => type !== 'heartbeatResponse';
     const requestId = cluster.read('b', 'member');
@@ -31,7 +31,7 @@ describe('a read at a member that does not lead', () => {
   });
 
   it.each(['readIndexRequest', 'readIndexResponse'] as const)(
-    'is asked for again when its %s is lost',
+    'is retried when its %s is lost',
     (lost) => {
       const cluster = led();
       cluster.deliver = ({ type }) => type !== lost;
@@ -44,11 +44,11 @@ describe('a read at a member that does not lead', () => {
     },
   );
 
-  it('takes no answer that was meant for the process before it', () => {
+  it('ignores a response addressed to an earlier process', () => {
     const cluster = led();
     const requestId = cluster.read('b', 'member');
     const [question] = cluster.messages;
-    if (question?.type !== 'readIndexRequest') throw new Error('the leader was not asked');
+    if (question?.type !== 'readIndexRequest') throw new Error('no read index request was sent');
     const { from, fromIncarnation, to, toIncarnation } = question;
     cluster.messages.length = 0;
     const ends = { from: to, to: from, toIncarnation: fromIncarnation };
@@ -63,7 +63,7 @@ describe('a read at a member that does not lead', () => {
     expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
-  it('waits until the member knows its index to be committed', () => {
+  it('waits until the member has committed the read index', () => {
     const cluster = led();
     cluster.deliver = ({ type, to }) => letterOf(to) !== 'b' || !/^(append|heart)/.test(type);
     cluster.propose('a', 'x');
@@ -78,7 +78,7 @@ describe('a read at a member that does not lead', () => {
     expect(cluster.results.get(requestId)).toEqual({ type: 'read', index });
   });
 
-  it('is given up after an election timeout, and its leader asked no more', () => {
+  it('is rejected after an election timeout and no longer retried', () => {
     const cluster = led();
     let questions = 0;
     cluster.deliver = ({ type }) => {
@@ -94,7 +94,7 @@ describe('a read at a member that does not lead', () => {
     expect(questions).toBe(asked);
   });
 
-  it('is refused in a new term, though the same leader leads again', () => {
+  it('is rejected in a new term, even with the same leader', () => {
     const cluster = led();
     cluster.deliver = ({ type }) => type !== 'readIndexRequest';
     const requestId = cluster.read('b', 'member');
@@ -117,7 +117,7 @@ describe('a read at a member that does not lead', () => {
     expect(cluster.results.get(requestId)).toMatchObject({ rejection: { code: 'EPERM' } });
   });
 
-  it('is refused when there is no leader, or another one', () => {
+  it('is rejected when the leader changes or is unknown', () => {
     const cluster = led();
     cluster.deliver = ({ type }) => type !== 'readIndexRequest';
     const requestId = cluster.read('b', 'member');

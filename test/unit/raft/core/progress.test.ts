@@ -20,7 +20,7 @@ describe('InFlight', () => {
     { maxLength: 30 },
   );
 
-  it('counts exactly the requests above the highest answer, in whatever order answers come', () => {
+  it('counts exactly the requests above the highest acknowledgement, in any order of responses', () => {
     fc.assert(
       fc.property(requests, (plan) => {
         const inFlight = new InFlight();
@@ -31,7 +31,7 @@ describe('InFlight', () => {
           last += entries;
           sent.push({ last, entries, bytes });
           inFlight.add(LogIndex(last), { entries, bytes });
-          // Answers may be stale, repeated, or cover only half a request.
+          // Responses may be stale or duplicated, or cover only part of a request.
           highest = Math.max(highest, Math.min(acked, last));
           inFlight.freeTo(LogIndex(Math.min(acked, last)));
           const open = sent.filter((request) => request.last > highest);
@@ -46,21 +46,21 @@ describe('InFlight', () => {
 });
 
 describe('Progress', () => {
-  it('starts as a probe at the end of the log, with nothing known', () => {
-    const { mode, matchIndex, nextIndex, probing, responded: answered } = aProgress();
-    expect({ mode, matchIndex, nextIndex, probing, answered }).toEqual({
+  it('starts by probing at the end of the log', () => {
+    const { mode, matchIndex, nextIndex, probing, responded } = aProgress();
+    expect({ mode, matchIndex, nextIndex, probing, responded }).toEqual({
       mode: 'probe',
       matchIndex: 0,
       nextIndex: 10,
       probing: false,
-      answered: false,
+      responded: false,
     });
   });
 
   it.each([
     ['probe', becomeProbe],
     ['replicate', becomeReplicate],
-  ] as const)('goes on as %s right after the match point, with nothing in flight', (mode, go) => {
+  ] as const)('switches to %s right after the match index, with nothing in flight', (mode, go) => {
     const progress = aProgress();
     Object.assign(progress, { mode: 'snapshot', matchIndex: 4, nextIndex: 8, probing: true });
     progress.inFlight.add(LogIndex(7), { entries: 3, bytes: 30 });
@@ -70,7 +70,7 @@ describe('Progress', () => {
   });
 });
 
-describe('the window of a follower that does not answer', () => {
+describe('the in-flight window of an unresponsive follower', () => {
   const silentFollower = (core: { readonly [name: string]: number }): CoreCluster => {
     const cluster = new CoreCluster('abc', { core });
     cluster.elect('a');
@@ -84,7 +84,7 @@ describe('the window of a follower that does not answer', () => {
     return progress.inFlight;
   };
 
-  it('stops at the limit of entries while the others go on', () => {
+  it('stops at the entry limit while other followers continue', () => {
     const cluster = silentFollower({ inFlightEntriesMax: 8 });
     for (let i = 0; i < 50; i++) {
       cluster.propose('a', 'x');
@@ -96,7 +96,7 @@ describe('the window of a follower that does not answer', () => {
     expect(cluster.committed('a')).toHaveLength(50);
   });
 
-  it('stops at the limit of bytes, overdrawn by one request at most', () => {
+  it('stops at the byte limit, exceeding it by at most one request', () => {
     const cluster = silentFollower({ inFlightBytesMax: 1_000, appendBytesMax: 300 });
     for (let i = 0; i < 50; i++) {
       cluster.propose('a', 'x'.repeat(100));
@@ -106,7 +106,7 @@ describe('the window of a follower that does not answer', () => {
     expect(inFlightTo(cluster, 'c').bytes()).toBeGreaterThanOrEqual(1_000);
   });
 
-  it('opens again when the follower comes back, and everything arrives', () => {
+  it('reopens when the follower responds again, and all entries arrive', () => {
     const cluster = silentFollower({ inFlightEntriesMax: 4, appendBytesMax: 100 });
     for (let i = 0; i < 50; i++) cluster.propose('a', String(i));
     cluster.run(500);

@@ -32,7 +32,7 @@ const groups: fc.Arbitrary<Group> = fc
     return { configuration, valueOf: (id) => valueByPeer.get(id) ?? 0 };
   });
 
-/** Every set of peers that holds more than half of each list of voters (§6). */
+/** Returns every set of peers that contains a majority of each half (§6). */
 function quorumsOf({ voters, outgoing }: Configuration): PeerId[][] {
   const everybody = LETTERS.map(peer);
   const subsets = Array.from({ length: 1 << everybody.length }, (_, bits) =>
@@ -45,7 +45,7 @@ function quorumsOf({ voters, outgoing }: Configuration): PeerId[][] {
 }
 
 describe('quorumValue', () => {
-  it('ballotSanity, jointConsensusSameConf, jointConsensusDifferentConf: is the best value that all members of some quorum have reached', () => {
+  it('ballotSanity, jointConsensusSameConf, jointConsensusDifferentConf: is the highest value that all members of some quorum have reached', () => {
     fc.assert(
       fc.property(groups, ({ configuration, valueOf }) => {
         const reached = quorumsOf(configuration).map((quorum) => Math.min(...quorum.map(valueOf)));
@@ -54,7 +54,7 @@ describe('quorumValue', () => {
     );
   });
 
-  it('does not depend on learners or strangers', () => {
+  it('ignores learners and non-members', () => {
     fc.assert(
       fc.property(groups, ({ configuration, valueOf }) => {
         const { voters, outgoing } = configuration;
@@ -87,8 +87,8 @@ describe('quorumValue', () => {
     );
   });
 
-  it('refuses a configuration without voters, which a program fault alone can bring', () => {
-    expect(() => quorumValue({ voters: new Set() }, () => 0)).toThrow('a quorum of no voters');
+  it('throws for a configuration without voters', () => {
+    expect(() => quorumValue({ voters: new Set() }, () => 0)).toThrow('there are no voters');
   });
 });
 

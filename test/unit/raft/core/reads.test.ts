@@ -15,16 +15,16 @@ const steps = fc.array(
 
 type WaitingRead = {
   readonly requestId: RequestId;
-  /** Rounds up to here started before the read came. */
+  /** The last round that started before the read arrived. */
   readonly roundsBefore: number;
   readonly committedBefore: number;
 };
 
-/** A leader whose messages travel one at a time, as the plan says, and what it answers. */
+/** Delivers a leader's messages one at a time, following a plan, and checks its read results. */
 class ReadRun {
   readonly cluster = new CoreCluster('abc');
   readonly #reads: WaitingRead[] = [];
-  /** The highest round that each follower has echoed to the leader. */
+  /** The highest round that each follower has acknowledged to the leader. */
   readonly #echoed = new Map<string, number>();
   readonly #sentAt = new Map<number, number>();
 
@@ -67,7 +67,7 @@ class ReadRun {
     this.#checkAnswers();
   }
 
-  /** Nothing is lost any more: every read gets its answer. */
+  /** Stops dropping messages and checks that every read is served. */
   finish(): void {
     this.cluster.run(500);
     for (const { requestId } of this.#reads) {
@@ -84,7 +84,7 @@ class ReadRun {
     this.cluster.receive(message);
   }
 
-  /** A round belongs to one moment for good. */
+  /** Checks that a round id always keeps the same send time. */
   #noteRounds(): void {
     for (const { round, sentAt } of this.cluster.leaderOf('a').rounds) {
       expect(this.#sentAt.get(round) ?? sentAt).toBe(sentAt);
@@ -105,7 +105,7 @@ class ReadRun {
 }
 
 describe('reads', () => {
-  it('are answered by a round that began after them, whatever is lost, repeated or late', () => {
+  it('are confirmed by a round that started after them, despite lost, duplicated or late messages', () => {
     fc.assert(
       fc.property(steps, (plan) => {
         const run = new ReadRun();
@@ -115,7 +115,7 @@ describe('reads', () => {
     );
   });
 
-  it('that are asked again get a round of their own: an id is never used twice', () => {
+  it('get a new round id each, even when retried', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(200);
@@ -133,7 +133,7 @@ describe('reads', () => {
     expect(new Set(rounds).size).toBe(3);
   });
 
-  it('beyond four rounds under way share the next one', () => {
+  it('share the next round when four rounds are outstanding', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(200);
@@ -147,7 +147,7 @@ describe('reads', () => {
     }
   });
 
-  it('wait in few rounds while the followers are silent, and none is forgotten', () => {
+  it('wait in a bounded number of rounds while followers do not respond, and none is lost', () => {
     const cluster = new CoreCluster('abc', { core: { electionTimeoutMs: 100_000 } });
     cluster.elect('a');
     cluster.settle();
@@ -187,7 +187,7 @@ describe('reads', () => {
     expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
   });
 
-  it('of a leader that steps down are refused, and certainly had no effect', () => {
+  it('are rejected as not proposed when the leader steps down', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.isolate('a');

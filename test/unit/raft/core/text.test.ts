@@ -14,12 +14,12 @@ import { CoreCluster, ends, entryAt, peer } from '../../../support/core-cluster.
 const id = { index: LogIndex(3), term: Term(2) };
 const common = { term: Term(2), ...ends('b', 'a') };
 
-describe('the text form, for logs and tables of tests', () => {
+describe('text formatting', () => {
   it.each<[LogEntry, string]>([
     [{ kind: 'noOp', id }, '3@2 no-op'],
     [entryAt(3, 2), '3@2 "3@2"'],
     [{ kind: 'data', id, data: Uint8Array.of(0, 0x41, 0xff) }, String.raw`3@2 "\x00A\xff"`],
-  ])('of an entry: %#', (entry, text) => {
+  ])('formats an entry: %#', (entry, text) => {
     expect(entryText(entry)).toBe(text);
   });
 
@@ -35,14 +35,14 @@ describe('the text form, for logs and tables of tests', () => {
         followerLeaseMs: 900,
         hasSpace: false,
       },
-      'heartbeatReply  term=2 round=4 loyal=900 full read-only installing',
+      'heartbeatReply  term=2 round=4 lease=900 full read-only installing',
     ],
     [
       { ...common, type: 'installSnapshotResponse', accepted: false, matchIndex: LogIndex(0) },
-      'snapshotReply   term=2 refused',
+      'snapshotReply   term=2 rejected',
     ],
     [{ ...common, type: 'timeoutNow', transferId: 7 }, 'timeoutNow      term=2 transfer=7'],
-  ])('of a message: %#', (message, text) => {
+  ])('formats a message: %#', (message, text) => {
     expect(messageText(message)).toBe(text);
   });
 
@@ -61,7 +61,7 @@ describe('the text form, for logs and tables of tests', () => {
       'install snapshot 3@2 keeping the log after it',
     ],
     [{ type: 'note', level: 'warn', message: 'look', fields: {} }, 'note warn: look'],
-  ])('of an effect: %#', (effect, text) => {
+  ])('formats an effect: %#', (effect, text) => {
     expect(effectText(effect).join(' ')).toBe(text);
   });
 });

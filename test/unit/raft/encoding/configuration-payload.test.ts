@@ -23,13 +23,13 @@ const meta = {
   configuration: record,
   configurationIndex: LogIndex(0),
 };
-/** The inner message of a `__raft_snapshot_meta` that the real braft wrote. */
+/** The inner message of a `__raft_snapshot_meta` file written by braft. */
 const BRAFT_META = `08071002${[...parsed.peers]
   .map((peer) => `1a12${Buffer.from(peer).toString('hex')}`)
   .join('')}`;
 
 describe('snapshotMetaToMessage', () => {
-  it("gives braft's bytes", () => {
+  it('produces the same bytes as braft', () => {
     const bytes = braft.SnapshotMeta.encode(snapshotMetaToMessage(meta)).finish();
     expect(Buffer.from(bytes).toString('hex')).toBe(BRAFT_META);
   });
@@ -50,15 +50,15 @@ describe('snapshotMetaFromMessage', () => {
     ['no index', { lastIncludedTerm: 1 }],
     ['no term', { lastIncludedIndex: 1 }],
     ['a negative index', { lastIncludedIndex: -1, lastIncludedTerm: 1 }],
-    ['a member twice', { lastIncludedIndex: 1, lastIncludedTerm: 1, peers: ['a:1', 'A:1:0'] }],
-  ])('refuses %s', (_, fields) => {
+    ['a duplicate member', { lastIncludedIndex: 1, lastIncludedTerm: 1, peers: ['a:1', 'A:1:0'] }],
+  ])('rejects %s', (_, fields) => {
     const message = braft.SnapshotMeta.fromPartial(fields);
     expect(() => snapshotMetaFromMessage(message)).toThrow(/cannot read/);
   });
 });
 
 describe('decodeConfiguration', () => {
-  it('skips fields it does not know', () => {
+  it('skips unknown fields', () => {
     const bytes = Buffer.concat([encodeConfiguration(record), Buffer.from('9a060161', 'hex')]);
     expect(decodeConfiguration(bytes)).toEqual(record);
   });

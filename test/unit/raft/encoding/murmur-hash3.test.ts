@@ -9,7 +9,7 @@ describe('murmurHash3', () => {
     ['test', 0xba6bd213],
     ['Hello, world!', 0xc0363e43],
     ['The quick brown fox jumps over the lazy dog', 0x2e4ff723],
-  ])('murmurhash: knows %j', (text, expected) => {
+  ])('murmurhash: hashes %j', (text, expected) => {
     expect(murmurHash3(new TextEncoder().encode(text))).toBe(expected);
   });
 });

@@ -40,7 +40,7 @@ const configuration: ConfigurationRecord = {
   formatVersion: 0,
 };
 
-/** Records as the real braft wrote them. */
+/** Records written by braft. */
 const BRAFT: readonly [string, LogEntry, string][] = [
   [
     'a configuration of three peers',
@@ -70,7 +70,7 @@ const BRAFT: readonly [string, LogEntry, string][] = [
   ],
 ];
 
-/** A record with header fields of one's choice and right checksums. */
+/** Builds a record with the given header fields and valid checksums. */
 function crafted(fields: {
   readonly kind?: number;
   readonly checksumType?: number;
@@ -104,13 +104,13 @@ describe('recordOf', () => {
     expect(toHex(recordOf({ ...entry }))).toBe(toHex(hex(record)));
   });
 
-  it('makes the bytes once', () => {
+  it('encodes an entry only once', () => {
     const entry: LogEntry = { kind: 'noOp', id: id(1, 1) };
     expect(recordOf(entry)).toBe(recordOf(entry));
     expect(recordBytes(entry)).toBe(RECORD_HEADER_BYTES);
   });
 
-  it('knows the size before the bytes are made', () => {
+  it('reports the size before the entry is encoded', () => {
     for (const [, entry] of BRAFT) {
       const fresh = { ...entry };
       expect(recordBytes(fresh)).toBe(recordOf(fresh).length);
@@ -137,7 +137,7 @@ describe('decodeRecords', () => {
     ]);
   });
 
-  it('gives views, not copies', () => {
+  it('returns views, not copies', () => {
     const bytes = hex(BRAFT[1]?.[2] ?? '');
     const [entry] = decodeRecords(bytes, LogIndex(1));
     expect(entry?.record?.buffer).toBe(bytes.buffer);
@@ -156,10 +156,14 @@ describe('decodeRecords', () => {
     ['kind zero', crafted({ kind: 0 }), /entry kind 0 is unknown/],
     ['reserved bits', crafted({ reserved: 1 }), /reserved header bits/],
     ['a no-op with a payload', crafted({ kind: 1 }), /no-op carries a payload/],
-    ['a term no number can hold', crafted({ termHigh: 0x200000 }), /term is out of range/],
-    ['a configuration of rubbish', crafted({ kind: 3, payload: hex('ff') }), /configuration/],
-    ['a member that is none', crafted({ kind: 3, payload: hex('0a0161') }), /not a peer id/],
-  ])('refuses %s', (_, bytes, message) => {
+    [
+      'a term above the safe integer range',
+      crafted({ termHigh: 0x200000 }),
+      /term is out of range/,
+    ],
+    ['a malformed configuration', crafted({ kind: 3, payload: hex('ff') }), /configuration/],
+    ['an invalid peer id', crafted({ kind: 3, payload: hex('0a0161') }), /not a peer id/],
+  ])('rejects %s', (_, bytes, message) => {
     expect(() => decodeRecords(bytes, LogIndex(1))).toThrow(message);
   });
 
@@ -174,7 +178,7 @@ describe('decodeRecords', () => {
     );
   });
 
-  it('refuses every flipped bit and every cut', () => {
+  it('rejects every flipped bit and every truncation', () => {
     fc.assert(
       fc.property(anEntry, fc.nat(), (entry, chance) => {
         const record = recordOf(entry);
@@ -191,7 +195,7 @@ describe('decodeRecords', () => {
   });
 });
 
-describe('a configuration with all that braft lacks', () => {
+describe('a configuration with all extension fields', () => {
   const full: ConfigurationRecord = {
     configuration: {
       voters: peers('a:1,b:1'),
@@ -204,12 +208,12 @@ describe('a configuration with all that braft lacks', () => {
     formatVersion: 3,
   };
 
-  it('comes back whole', () => {
+  it('survives a round trip', () => {
     const entry: LogEntry = { kind: 'configuration', id: id(1, 9), configuration: full };
     expect(decodeRecords(recordOf(entry), LogIndex(9))).toEqual([entry]);
   });
 
-  it('has equal bytes whatever the order of its members', () => {
+  it('encodes to the same bytes regardless of member order', () => {
     const { configuration: inner } = full;
     const turned: ConfigurationRecord = {
       ...full,
