@@ -38,12 +38,16 @@ class Group {
   /** Fires the election timeout of a member. */
   campaign(number: number): void {
     this.#now = this.#node(number).state.electionDeadline;
-    this.#give(number, { type: 'tick', now: this.#now, lateByMs: 0 });
+    this.#dispatch(number, { type: 'tick', now: this.#now, lateByMs: 0 });
   }
 
   propose(number: number, text: string): void {
     const data = new TextEncoder().encode(text);
-    this.#give(number, { type: 'propose', now: this.#now, proposals: [{ requestId: 1, data }] });
+    this.#dispatch(number, {
+      type: 'propose',
+      now: this.#now,
+      proposals: [{ requestId: 1, data }],
+    });
   }
 
   /** Restarts a member from its disk. */
@@ -54,14 +58,14 @@ class Group {
 
   /** Delivers all messages and returns them as text, each prefixed with `from>to`. */
   stabilize(): readonly string[] {
-    const said: string[] = [];
+    const delivered: string[] = [];
     for (let message = this.#messages.shift(); message !== undefined;) {
       const to = numberOf(message.to);
-      said.push(`${String(numberOf(message.from))}>${String(to)} ${messageText(message)}`);
-      this.#give(to, { type: 'message', now: this.#now, message });
+      delivered.push(`${String(numberOf(message.from))}>${String(to)} ${messageText(message)}`);
+      this.#dispatch(to, { type: 'message', now: this.#now, message });
       message = this.#messages.shift();
     }
-    return said;
+    return delivered;
   }
 
   status(number: number): string {
@@ -80,16 +84,16 @@ class Group {
     });
   }
 
-  #give(number: number, first: Event): void {
+  #dispatch(number: number, first: Event): void {
     const { state, disk } = this.#node(number);
     const events = [first];
     for (let event = events.shift(); event !== undefined; event = events.shift()) {
-      for (const effect of step(state, event)) events.push(...this.#carryOut(effect, disk));
+      for (const effect of step(state, event)) events.push(...this.#perform(effect, disk));
     }
   }
 
   /** Performs an effect and returns the resulting events for the same node. */
-  #carryOut(effect: Effect, disk: MemoryStorage): readonly Event[] {
+  #perform(effect: Effect, disk: MemoryStorage): readonly Event[] {
     switch (effect.type) {
       case 'persist':
       case 'install': {

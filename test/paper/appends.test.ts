@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, Term, type LogEntry } from '../../server/raft/core/index.ts';
-import { CoreCluster, diskWith, ends, entryAt, peer } from '../support/core-cluster.ts';
+import { CoreCluster, diskWith, endpoints, entryAt, peer } from '../support/core-cluster.ts';
 
 /** Returns the terms of a node's log entries, starting at index 1. */
 const termsOf = (cluster: CoreCluster, letter: string): readonly number[] =>
@@ -16,7 +16,7 @@ type Row = {
   /** The terms of the entries in the request. */
   readonly terms: readonly number[];
   readonly commit: number;
-  readonly answer: string;
+  readonly response: string;
   /** The terms of the follower's log afterwards. */
   readonly log: readonly number[];
   readonly committed: number;
@@ -30,7 +30,7 @@ const ROWS: readonly Row[] = [
     previous: [3, 2],
     terms: [3],
     commit: 4,
-    answer: 'match 4',
+    response: 'match 4',
     log: [1, 2, 2, 3],
     committed: 4,
   },
@@ -39,7 +39,7 @@ const ROWS: readonly Row[] = [
     previous: [3, 2],
     terms: [],
     commit: 3,
-    answer: 'match 3',
+    response: 'match 3',
     log: LOG,
     committed: 3,
   },
@@ -48,7 +48,7 @@ const ROWS: readonly Row[] = [
     previous: [1, 1],
     terms: [2, 2],
     commit: 2,
-    answer: 'match 3',
+    response: 'match 3',
     log: LOG,
     committed: 2,
   },
@@ -57,7 +57,7 @@ const ROWS: readonly Row[] = [
     previous: [1, 1],
     terms: [2],
     commit: 3,
-    answer: 'match 2',
+    response: 'match 2',
     log: LOG,
     committed: 2,
   },
@@ -66,7 +66,7 @@ const ROWS: readonly Row[] = [
     previous: [1, 1],
     terms: [3],
     commit: 1,
-    answer: 'match 2',
+    response: 'match 2',
     log: [1, 3],
     committed: 1,
   },
@@ -75,7 +75,7 @@ const ROWS: readonly Row[] = [
     previous: [0, 0],
     terms: [3, 3, 3, 3],
     commit: 4,
-    answer: 'match 4',
+    response: 'match 4',
     log: [3, 3, 3, 3],
     committed: 4,
   },
@@ -84,7 +84,7 @@ const ROWS: readonly Row[] = [
     previous: [4, 3],
     terms: [3],
     commit: 5,
-    answer: 'rejected',
+    response: 'rejected',
     log: LOG,
     committed: 0,
   },
@@ -93,7 +93,7 @@ const ROWS: readonly Row[] = [
     previous: [3, 3],
     terms: [3],
     commit: 4,
-    answer: 'rejected',
+    response: 'rejected',
     log: LOG,
     committed: 0,
   },
@@ -102,7 +102,7 @@ const ROWS: readonly Row[] = [
     previous: [2, 2],
     terms: [2],
     commit: 9,
-    answer: 'match 3',
+    response: 'match 3',
     log: LOG,
     committed: 3,
   },
@@ -116,15 +116,16 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
     cluster.receive({
       type: 'appendRequest',
       term: Term(3),
-      ...ends('a', 'b'),
+      ...endpoints('a', 'b'),
       previous: { index: LogIndex(index), term: Term(term) },
       entries: after(index, row.terms),
       commitIndex: LogIndex(row.commit),
     });
     const [reply] = cluster.messages;
     const outcome = reply?.type === 'appendResponse' ? reply.outcome : undefined;
-    const answer = outcome?.accepted === true ? `match ${String(outcome.matchIndex)}` : 'rejected';
-    expect(answer).toBe(row.answer);
+    const response =
+      outcome?.accepted === true ? `match ${String(outcome.matchIndex)}` : 'rejected';
+    expect(response).toBe(row.response);
     expect(termsOf(cluster, 'b')).toEqual(row.log);
     expect(cluster.state('b').commitIndex).toBe(row.committed);
   });
@@ -137,7 +138,7 @@ describe('figure 2, AppendEntries at a follower whose log has the terms 1 2 2', 
     const cluster = new CoreCluster('abc');
     cluster.start('b', { disk: diskWith([1, 2, 2]) });
     for (const commitIndex of [1, commit].map(LogIndex)) {
-      const beat = { type: 'heartbeatRequest', term: Term(3), ...ends('a', 'b') } as const;
+      const beat = { type: 'heartbeatRequest', term: Term(3), ...endpoints('a', 'b') } as const;
       cluster.receive({ ...beat, commitIndex, round: 1, transferId: 0 });
     }
     expect(cluster.state('b').commitIndex).toBe(committed);
@@ -151,7 +152,7 @@ it.each([
 ])('handles an append that starts below the commit index and %s', (_, terms, matchIndex, log) => {
   const cluster = new CoreCluster('abc');
   cluster.start('b', { disk: diskWith([1, 2, 2]) });
-  const sent = { term: Term(3), ...ends('a', 'b'), commitIndex: LogIndex(3) };
+  const sent = { term: Term(3), ...endpoints('a', 'b'), commitIndex: LogIndex(3) };
   cluster.receive({ type: 'heartbeatRequest', ...sent, round: 1, transferId: 0 });
   cluster.messages.length = 0;
   const previous = { index: LogIndex(1), term: Term(1) };
@@ -176,10 +177,10 @@ describe('figure 7: a new leader overwrites any follower log with its own', () =
     cluster.start('a', { disk: diskWith(LEADER, 7) });
     cluster.start('b', { disk: diskWith(terms, 7) });
     cluster.elect('a');
-    const made = termsOf(cluster, 'a');
-    expect(made.slice(0, 11)).toEqual([...LEADER, 8]);
-    for (const letter of 'bc') expect(termsOf(cluster, letter)).toEqual(made);
-    expect(cluster.state('a').commitIndex).toBe(made.length);
+    const leaderTerms = termsOf(cluster, 'a');
+    expect(leaderTerms.slice(0, 11)).toEqual([...LEADER, 8]);
+    for (const letter of 'bc') expect(termsOf(cluster, letter)).toEqual(leaderTerms);
+    expect(cluster.state('a').commitIndex).toBe(leaderTerms.length);
   });
 });
 
@@ -192,17 +193,17 @@ describe('§5.3 an entry stored on a majority commits, with all entries before i
     ['abcd', 'bc', true],
     ['abcde', 'b', false],
     ['abcde', 'bc', true],
-  ])('voters %p with responses from %p: committed is %p', (voters, answering, committed) => {
+  ])('voters %p with responses from %p: committed is %p', (voters, responding, committed) => {
     const cluster = new CoreCluster(voters);
     cluster.elect('a');
     cluster.run(300);
     cluster.deliver = ({ type, from }) =>
-      type !== 'appendResponse' || answering.split('').map(peer).includes(from);
+      type !== 'appendResponse' || responding.split('').map(peer).includes(from);
     for (const text of ['x', 'y']) cluster.propose('a', text);
     cluster.settle();
     expect(cluster.committed('a')).toEqual(committed ? ['x', 'y'] : []);
     cluster.run(100);
-    for (const letter of answering) {
+    for (const letter of responding) {
       expect(cluster.committed(letter)).toEqual(committed ? ['x', 'y'] : []);
     }
   });

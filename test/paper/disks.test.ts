@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Incarnation, LogIndex, type Message } from '../../server/raft/core/index.ts';
-import { CoreCluster, ends, peer } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
 
 /** A second incarnation that claims to be the same member. */
 const OTHER = Incarnation('another disk');
@@ -9,7 +9,7 @@ const OTHER = Incarnation('another disk');
 function accepted(cluster: CoreCluster, from: string, matchIndex: LogIndex): Message {
   const { term } = cluster.state('a').hardState;
   const outcome = { accepted: true as const, matchIndex };
-  return { type: 'appendResponse', term, ...ends(from, 'a'), outcome, readonly: false };
+  return { type: 'appendResponse', term, ...endpoints(from, 'a'), outcome, readonly: false };
 }
 
 describe('§5.3: only one incarnation of each member counts towards a quorum', () => {
@@ -19,10 +19,10 @@ describe('§5.3: only one incarnation of each member counts towards a quorum', (
     cluster.run(300);
     cluster.propose('a', 'x');
     cluster.messages.length = 0;
-    const answer = accepted(cluster, 'c', cluster.state('a').log.lastIndex());
-    cluster.receive({ ...answer, fromIncarnation: OTHER });
+    const response = accepted(cluster, 'c', cluster.state('a').log.lastIndex());
+    cluster.receive({ ...response, fromIncarnation: OTHER });
     expect(cluster.committed('a')).toEqual([]);
-    cluster.receive(answer);
+    cluster.receive(response);
     expect(cluster.committed('a')).toEqual(['x']);
   });
 
@@ -51,7 +51,7 @@ describe('§5.3: only one incarnation of each member counts towards a quorum', (
     const vote = (letter: string): Message => ({
       type: 'voteResponse',
       term,
-      ...ends(letter, 'a'),
+      ...endpoints(letter, 'a'),
       requestTerm: term,
       preVote: false,
       granted: true,

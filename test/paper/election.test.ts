@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, MonotonicMs, Term } from '../../proto/model/ids.ts';
 import type { Message } from '../../server/raft/core/message.ts';
-import { CoreCluster, diskOf, NOTHING_TO_TELL, peer } from '../support/core-cluster.ts';
+import { CoreCluster, diskOf, IDLE_HEARTBEAT_FIELDS, peer } from '../support/core-cluster.ts';
 
 describe('§5.2 leader election', () => {
   it('a group of three elects exactly one leader', () => {
@@ -86,7 +86,7 @@ describe('§5.2 leader election', () => {
       fromIncarnation: diskOf('b'),
       to: peer('a'),
       toIncarnation: diskOf('a'),
-      ...NOTHING_TO_TELL,
+      ...IDLE_HEARTBEAT_FIELDS,
     });
     expect(cluster.state('a').role.type).toBe('follower');
     expect(cluster.state('a').hardState).toMatchObject({ term, votedFor: undefined });
@@ -106,9 +106,9 @@ describe('§5.4.1 election restriction', () => {
     cluster.settle();
     expect(cluster.state('b').log.lastId()).toEqual({ term: 2, index: 3 });
     cluster.now += 5_000;
-    const answers: boolean[] = [];
+    const responses: boolean[] = [];
     cluster.deliver = (message) => {
-      if (message.type === 'voteResponse') answers.push(message.granted);
+      if (message.type === 'voteResponse') responses.push(message.granted);
       return true;
     };
     cluster.receive({
@@ -124,7 +124,7 @@ describe('§5.4.1 election restriction', () => {
     });
     // The request's timestamp moves the voter's clock past the end of its follower lease.
     cluster.settle();
-    expect(answers).toEqual([granted]);
+    expect(responses).toEqual([granted]);
   });
 });
 
@@ -171,7 +171,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.crash('a');
-    hangUp(cluster, 'bc');
+    disconnectLeader(cluster, 'bc');
     cluster.run(400);
     expect(cluster.leaders()).toHaveLength(1);
   });
@@ -181,7 +181,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     cluster.elect('a');
     const { term } = cluster.state('a').hardState;
     for (let time = 0; time < 20; time++) {
-      hangUp(cluster, 'bc');
+      disconnectLeader(cluster, 'bc');
       cluster.run(150);
     }
     expect(cluster.leaders()).toEqual(['a']);
@@ -192,8 +192,8 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     const { term } = cluster.state('a').hardState;
-    cluster.deliver = isOfC;
-    hangUp(cluster, 'b');
+    cluster.deliver = involvesC;
+    disconnectLeader(cluster, 'b');
     cluster.run(3_000);
     expect(cluster.state('a').hardState.term).toBe(term);
   });
@@ -203,10 +203,10 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
       const cluster = new CoreCluster('abc', { seed });
       cluster.elect('a');
       const { term } = cluster.state('a').hardState;
-      cluster.deliver = isOfC;
+      cluster.deliver = involvesC;
       cluster.run(2_000 + seed * 7);
       expect(cluster.state('b').role.type).toBe('preCandidate');
-      hangUp(cluster, 'c');
+      disconnectLeader(cluster, 'c');
       cluster.run(500);
       expect(cluster.state('a').hardState.term).toBe(term);
     }
@@ -216,7 +216,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     const cluster = new CoreCluster('abc', { core: { leaderLease: true } });
     cluster.elect('a');
     cluster.crash('a');
-    hangUp(cluster, 'bc');
+    disconnectLeader(cluster, 'bc');
     cluster.run(900);
     expect(cluster.leaders()).toEqual([]);
   });
@@ -225,9 +225,9 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     cluster.deliver = (message) => {
-      if (message.type === 'voteResponse') answers.push(message.rejectedByLease);
+      if (message.type === 'voteResponse') responses.push(message.rejectedByLease);
       return true;
     };
     const ask = (preVote: boolean): void => {
@@ -250,7 +250,7 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
     ask(true);
     cluster.restart('b');
     ask(true);
-    expect(answers).toEqual([true, true, false, false]);
+    expect(responses).toEqual([true, true, false, false]);
   });
 
   it('a fully restarted group elects a leader within an election timeout, after any lease expires', () => {
@@ -331,10 +331,10 @@ describe('dissertation §9.6 pre-vote and §6.2 check quorum', () => {
 });
 
 /** Delivers only the messages from and to c. */
-const isOfC = ({ from, to }: Message): boolean => [from, to].includes(peer('c'));
+const involvesC = ({ from, to }: Message): boolean => [from, to].includes(peer('c'));
 
 /** Closes the connections from leader a to these voters. */
-function hangUp(cluster: CoreCluster, voters: string): void {
+function disconnectLeader(cluster: CoreCluster, voters: string): void {
   for (const letter of voters) {
     cluster.event(letter, { type: 'peerDisconnected', peer: peer('a') });
   }

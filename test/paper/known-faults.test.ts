@@ -88,8 +88,8 @@ describe('membership', () => {
     cluster.settle();
     const target = { type: 'addVoter', peer: peer('z') } as const;
     cluster.change('a', { target, operationId: 'second' });
-    const repeat = cluster.change('a', remove('d', 'first'));
-    expect(cluster.results.get(repeat)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
+    const retry = cluster.change('a', remove('d', 'first'));
+    expect(cluster.results.get(retry)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c'] });
   });
 
   it('a retried operation that an earlier leader left unfinished waits until it completes', () => {
@@ -109,11 +109,11 @@ describe('membership', () => {
     cluster.deliver = (message) => !isStableEntry(message);
     cluster.run(4_000);
     const [leader = 'none'] = cluster.leaders();
-    const repeat = cluster.change(leader, change);
-    expect(cluster.results.get(repeat)).toBeUndefined();
+    const retry = cluster.change(leader, change);
+    expect(cluster.results.get(retry)).toBeUndefined();
     cluster.heal();
     cluster.run(500);
-    expect(cluster.results.get(repeat)).toEqual({ type: 'done', newVoters: ['b', 'd', 'e'] });
+    expect(cluster.results.get(retry)).toEqual({ type: 'done', newVoters: ['b', 'd', 'e'] });
   });
 
   const isStableEntry = (message: Message): boolean =>

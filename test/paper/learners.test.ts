@@ -18,7 +18,7 @@ function change(cluster: CoreCluster, target: MembershipChange['target']): void 
   expect(cluster.results.get(requestId)).toMatchObject({ type: 'done' });
 }
 
-const inForce = (cluster: CoreCluster, letter: string): string =>
+const activeConfiguration = (cluster: CoreCluster, letter: string): string =>
   configurationText(cluster.state(letter).configurations.latest().configuration);
 
 describe('dissertation §4.2.1: a learner', () => {
@@ -81,7 +81,7 @@ describe('§7: a snapshot carries the configuration that was active at its last 
     cluster.heal();
     cluster.run(3_000);
     expect(cluster.state(letter).snapshot).toEqual(cluster.state('a').snapshot);
-    expect(inForce(cluster, letter)).toBe(inForce(cluster, 'a'));
+    expect(activeConfiguration(cluster, letter)).toBe(activeConfiguration(cluster, 'a'));
   });
 
   it('a joint configuration keeps both halves', () => {
@@ -106,6 +106,6 @@ describe('§7: a snapshot carries the configuration that was active at its last 
     cluster.run(1_500);
     const { configuration } = cluster.state('c').snapshot?.configuration ?? {};
     expect(configuration?.outgoing).toEqual(new Set(['a', 'b', 'c'].map(peer)));
-    expect(inForce(cluster, 'c')).toBe(inForce(cluster, 'a'));
+    expect(activeConfiguration(cluster, 'c')).toBe(activeConfiguration(cluster, 'a'));
   });
 });

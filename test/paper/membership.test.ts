@@ -185,8 +185,8 @@ describe('§6 cluster membership changes', () => {
     cluster.settle();
     cluster.run(500);
     const before = cluster.state('b').log.lastIndex();
-    const repeat = cluster.change('b', change);
-    expect(cluster.results.get(repeat)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c', 'd'] });
+    const retry = cluster.change('b', change);
+    expect(cluster.results.get(retry)).toEqual({ type: 'done', newVoters: ['a', 'b', 'c', 'd'] });
     expect(cluster.state('b').log.lastIndex()).toBe(before);
   });
 
@@ -422,8 +422,8 @@ describe('braft read-only mode', () => {
     setReadonly('b', true);
     setReadonly('c', true);
     cluster.run(300);
-    const refused = cluster.propose('a', 'x');
-    expect(cluster.results.get(refused)).toMatchObject({ rejection: { code: 'EREADONLY' } });
+    const rejected = cluster.propose('a', 'x');
+    expect(cluster.results.get(rejected)).toMatchObject({ rejection: { code: 'EREADONLY' } });
     setReadonly('c', false);
     cluster.run(300);
     const accepted = cluster.propose('a', 'y');
@@ -445,8 +445,8 @@ describe('braft read-only mode', () => {
       });
     }
     cluster.run(300);
-    const refused = cluster.propose('a', 'x');
-    expect(cluster.results.get(refused)).toMatchObject({ rejection: { code: 'EREADONLY' } });
+    const rejected = cluster.propose('a', 'x');
+    expect(cluster.results.get(rejected)).toMatchObject({ rejection: { code: 'EREADONLY' } });
     cluster.change('a', { target: { type: 'removeVoter', peer: peer('d') } });
     cluster.settle();
     const accepted = cluster.propose('a', 'y');

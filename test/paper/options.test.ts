@@ -115,14 +115,14 @@ describe('the effect of each option', () => {
     cluster.elect('a');
     cluster.run(300);
     cluster.deliver = ({ type }) => type !== 'heartbeatResponse';
-    const tickets = [cluster.read('a'), cluster.read('a')];
+    const requestIds = [cluster.read('a'), cluster.read('a')];
     cluster.run(20_000);
     expect(cluster.leaderOf('a').round).toBeGreaterThan(200);
     expect(cluster.leaderOf('a').rounds.length).toBeLessThanOrEqual(64);
-    for (const requestId of tickets) expect(cluster.results.get(requestId)).toBeUndefined();
+    for (const requestId of requestIds) expect(cluster.results.get(requestId)).toBeUndefined();
     cluster.heal();
     cluster.run(200);
-    for (const requestId of tickets) {
+    for (const requestId of requestIds) {
       expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     }
   });

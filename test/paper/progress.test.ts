@@ -2,18 +2,18 @@ import { describe, expect, it } from '@jest/globals';
 import type { Message } from '../../server/raft/core/index.ts';
 import { createPrng } from '../../server/raft/core/prng.ts';
 import type { Progress } from '../../server/raft/core/progress.ts';
-import { CoreCluster, ends, peer, saveSnapshot } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer, saveSnapshot } from '../support/core-cluster.ts';
 
 /** Records the messages from leader a to follower b, and drops them while `isUnreachable`. */
 class Follower {
   readonly cluster = new CoreCluster('abc');
-  isDeaf = false;
+  isUnreachable = false;
   #sent: Message[] = [];
 
   constructor() {
     this.cluster.elect('a');
     this.cluster.run(300);
-    this.cluster.deliver = ({ to }) => !(this.isDeaf && to === peer('b'));
+    this.cluster.deliver = ({ to }) => !(this.isUnreachable && to === peer('b'));
     this.cluster.observer = {
       sent: (message) => {
         if (message.to === peer('b')) this.#sent.push(message);
@@ -40,20 +40,20 @@ class Follower {
 
   /** Breaks the connection: messages in flight are lost and the leader returns to probing. */
   disconnect(): void {
-    this.isDeaf = true;
+    this.isUnreachable = true;
     this.cluster.settle();
     this.cluster.event('a', { type: 'peerUnreachable', peer: peer('b') });
   }
 
   /** Makes b need entries that the leader has compacted. */
   fallBehind(): void {
-    this.isDeaf = true;
+    this.isUnreachable = true;
     for (let round = 0; round < 2; round++) {
       this.propose(5);
       this.cluster.run(100);
       saveSnapshot(this.cluster, 'a');
     }
-    this.isDeaf = false;
+    this.isUnreachable = false;
   }
 }
 
@@ -73,7 +73,7 @@ describe('flow control towards a follower (dissertation §10.2.1)', () => {
     expect(follower.progress()).toMatchObject({ mode: 'probe', probing: true });
     expect(follower.appends()).toEqual([]);
     // Heartbeats get through, appends are lost.
-    follower.isDeaf = false;
+    follower.isUnreachable = false;
     follower.cluster.deliver = ({ type }) => type !== 'appendRequest';
     follower.cluster.run(300);
     expect(follower.appends()).toEqual([3, 3, 3]);
@@ -125,7 +125,7 @@ describe('flow control towards a follower (dissertation §10.2.1)', () => {
     follower.cluster.receive({
       type: 'appendResponse',
       term: hardState.term,
-      ...ends('b', 'a'),
+      ...endpoints('b', 'a'),
       outcome: { accepted: true, matchIndex },
       readonly: false,
     });
@@ -139,19 +139,19 @@ it.each([10, 60, 200])(
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.run(300);
-    const underWay: { readonly at: number; readonly message: Message }[] = [];
+    const inTransit: { readonly at: number; readonly message: Message }[] = [];
     let lost = 0;
     cluster.deliver = (message) => {
       if (![message.from, message.to].includes(peer('c'))) return true;
       if (message.type === 'appendRequest' && lost++ === 0) return false;
-      underWay.push({ at: cluster.now + latencyMs, message });
+      inTransit.push({ at: cluster.now + latencyMs, message });
       return false;
     };
     const arrive = (): void => {
       const { deliver } = cluster;
       cluster.deliver = () => true;
-      while ((underWay[0]?.at ?? Infinity) <= cluster.now) {
-        for (const { message } of underWay.splice(0, 1)) cluster.receive(message);
+      while ((inTransit[0]?.at ?? Infinity) <= cluster.now) {
+        for (const { message } of inTransit.splice(0, 1)) cluster.receive(message);
       }
       cluster.deliver = deliver;
     };

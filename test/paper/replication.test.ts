@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, step, Term } from '../../server/raft/core/index.ts';
 import type { Event, SnapshotMeta } from '../../server/raft/core/index.ts';
-import { CoreCluster, diskOf, ends, peer, saveSnapshot } from '../support/core-cluster.ts';
+import { CoreCluster, diskOf, endpoints, peer, saveSnapshot } from '../support/core-cluster.ts';
 
 describe('§5.3 log replication', () => {
   it('an entry is committed once a majority holds it durably', () => {
@@ -38,15 +38,15 @@ describe('§5.3 log replication', () => {
     cluster.elect('b');
     for (let i = 0; i < 20; i++) cluster.propose('b', `kept ${String(i)}`);
     cluster.settle();
-    let refusals = 0;
+    let rejections = 0;
     cluster.deliver = (message) => {
-      if (message.type === 'appendResponse' && !message.outcome.accepted) refusals++;
+      if (message.type === 'appendResponse' && !message.outcome.accepted) rejections++;
       return true;
     };
     cluster.run(1_000);
     expect(cluster.committed('a')).toEqual(cluster.committed('b'));
     expect(cluster.committed('a')).toHaveLength(20);
-    expect(refusals).toBeLessThanOrEqual(3);
+    expect(rejections).toBeLessThanOrEqual(3);
   });
 
   it('logs converge despite lost, duplicated and reordered messages', () => {
@@ -80,9 +80,9 @@ describe('§5.3 log replication', () => {
     cluster.run(200);
     const { commitIndex, log } = cluster.state('b');
     const lastId = log.lastId();
-    const answers: unknown[] = [];
+    const outcomes: unknown[] = [];
     cluster.deliver = (message) => {
-      if (message.type === 'appendResponse') answers.push(message.outcome);
+      if (message.type === 'appendResponse') outcomes.push(message.outcome);
       return false;
     };
     cluster.event('b', {
@@ -103,7 +103,7 @@ describe('§5.3 log replication', () => {
       },
     });
     cluster.settle();
-    expect(answers).toEqual([{ accepted: true, matchIndex: commitIndex }]);
+    expect(outcomes).toEqual([{ accepted: true, matchIndex: commitIndex }]);
     expect(cluster.state('b').log.lastId()).toEqual(lastId);
   });
 
@@ -123,8 +123,8 @@ describe('§5.3 log replication', () => {
       commitIndex: LogIndex(0),
     });
     expect(cluster.state('b').leader).toBe(peer('a'));
-    const answer = cluster.messages.at(-1);
-    expect(answer).toMatchObject({ to: peer('c'), outcome: { accepted: false } });
+    const response = cluster.messages.at(-1);
+    expect(response).toMatchObject({ to: peer('c'), outcome: { accepted: false } });
   });
 });
 
@@ -192,13 +192,13 @@ describe('§7: appends in flight and compaction', () => {
     cluster.deliver = ({ type }) => type !== 'heartbeatRequest';
     const { term, index } = cluster.state('c').log.lastId();
     const commitBefore = cluster.state('c').commitIndex;
-    const ends = { from: peer('a'), to: peer('c'), toIncarnation: diskOf('c') };
+    const route = { from: peer('a'), to: peer('c'), toIncarnation: diskOf('c') };
     const lastIncluded = { term, index: LogIndex(index - 1) };
     cluster.receive({
       type: 'installSnapshotRequest',
       term: hardState.term,
       fromIncarnation: diskOf('a'),
-      ...ends,
+      ...route,
       meta: { ...meta, lastIncluded },
       copyId: 'copy',
     });
@@ -243,7 +243,7 @@ describe('§7: snapshot offers', () => {
     });
     const follower = cluster.state('c');
     /** Returns the downloads and installs that an event starts on the follower. */
-    const begun = (event: Event): readonly string[] =>
+    const started = (event: Event): readonly string[] =>
       step(follower, event).flatMap((effect) =>
         effect.type === 'downloadSnapshot' || effect.type === 'install'
           ? [`${effect.type} ${String(effect.meta.lastIncluded.index)}`]
@@ -255,18 +255,20 @@ describe('§7: snapshot offers', () => {
       message: {
         type: 'installSnapshotRequest',
         term: hardState.term,
-        ...ends('a', 'c'),
+        ...endpoints('a', 'c'),
         meta: metaAt(index),
         copyId: 'copy',
       },
     });
-    expect(begun(offer(10))).toEqual(['downloadSnapshot 10']);
-    expect(begun(offer(10))).toEqual([]);
-    expect(begun(offer(12))).toEqual(['downloadSnapshot 12']);
-    expect(begun({ type: 'snapshotDownloaded', meta: metaAt(10), copyId: 'copy' })).toEqual([]);
-    expect(begun({ type: 'snapshotDownloadFailed', meta: metaAt(12), copyId: 'copy' })).toEqual([]);
-    expect(begun(offer(12))).toEqual(['downloadSnapshot 12']);
-    expect(begun({ type: 'snapshotDownloaded', meta: metaAt(12), copyId: 'copy' })).toEqual([
+    expect(started(offer(10))).toEqual(['downloadSnapshot 10']);
+    expect(started(offer(10))).toEqual([]);
+    expect(started(offer(12))).toEqual(['downloadSnapshot 12']);
+    expect(started({ type: 'snapshotDownloaded', meta: metaAt(10), copyId: 'copy' })).toEqual([]);
+    expect(started({ type: 'snapshotDownloadFailed', meta: metaAt(12), copyId: 'copy' })).toEqual(
+      [],
+    );
+    expect(started(offer(12))).toEqual(['downloadSnapshot 12']);
+    expect(started({ type: 'snapshotDownloaded', meta: metaAt(12), copyId: 'copy' })).toEqual([
       'install 12',
     ]);
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { LogIndex, Term, type Message } from '../../server/raft/core/index.ts';
-import { CoreCluster, ends, peer } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
 
 type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader'];
@@ -26,7 +26,7 @@ const term = (cluster: CoreCluster): Term => cluster.state('a').hardState.term;
 /** Returns an append and a heartbeat from b as the leader of term `of`. */
 const messages = (cluster: CoreCluster, of: number): readonly Message[] => {
   const { log } = cluster.state('a');
-  const common = { term: Term(of), ...ends('b', 'a') };
+  const common = { term: Term(of), ...endpoints('b', 'a') };
   return [
     {
       ...common,
@@ -83,7 +83,7 @@ describe('§5.1 terms', () => {
     const request = {
       type: 'voteRequest' as const,
       term: Term(before + 1),
-      ...ends('b', 'a'),
+      ...endpoints('b', 'a'),
       lastLog: cluster.state('a').log.lastId(),
       triggered: false,
     };
@@ -135,20 +135,20 @@ describe('§5.2 timers', () => {
 });
 
 describe('§8 requests that require the leader', () => {
-  const asks: Record<string, (cluster: CoreCluster) => number> = {
+  const requests: Record<string, (cluster: CoreCluster) => number> = {
     'a proposal': (cluster) => cluster.propose('b', 'x'),
     'a read': (cluster) => cluster.read('b'),
     'a membership change': (cluster) =>
       cluster.change('b', { target: { type: 'removeVoter', peer: peer('c') } }),
   };
 
-  it.each(Object.keys(asks))('a follower rejects %s and names its leader', (what) => {
+  it.each(Object.keys(requests))('a follower rejects %s and names its leader', (what) => {
     const cluster = new CoreCluster('abc');
-    const refusalOf = (): unknown => cluster.results.get(asks[what]?.(cluster) ?? 0);
+    const rejectionOf = (): unknown => cluster.results.get(requests[what]?.(cluster) ?? 0);
     const rejection = { code: 'EPERM', outcome: 'notProposed' };
-    expect(refusalOf()).toMatchObject({ rejection });
-    expect(refusalOf()).not.toHaveProperty('rejection.leader');
+    expect(rejectionOf()).toMatchObject({ rejection });
+    expect(rejectionOf()).not.toHaveProperty('rejection.leader');
     cluster.elect('a');
-    expect(refusalOf()).toMatchObject({ rejection: { ...rejection, leader: peer('a') } });
+    expect(rejectionOf()).toMatchObject({ rejection: { ...rejection, leader: peer('a') } });
   });
 });

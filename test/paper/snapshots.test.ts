@@ -7,7 +7,7 @@ import {
   type Event,
   type SnapshotMeta,
 } from '../../server/raft/core/index.ts';
-import { CoreCluster, ends, saveSnapshot } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, saveSnapshot } from '../support/core-cluster.ts';
 
 /** Passes snapshot events and messages directly to c, a follower of a. */
 class Receiver {
@@ -35,7 +35,7 @@ class Receiver {
     const message = {
       type: 'installSnapshotRequest' as const,
       term,
-      ...ends('a', 'c'),
+      ...endpoints('a', 'c'),
       meta: this.metaAt(index),
       copyId: 'copy',
     };
@@ -43,7 +43,7 @@ class Receiver {
   }
 }
 
-const answersIn = (effects: readonly Effect[]): readonly object[] =>
+const responsesIn = (effects: readonly Effect[]): readonly object[] =>
   effects.flatMap((effect) => ('thenSend' in effect ? effect.thenSend : []));
 
 const kindsOf = (effects: readonly Effect[]): readonly string[] => effects.map(({ type }) => type);
@@ -54,7 +54,7 @@ describe('§7: a follower that is offered a snapshot', () => {
     const { commitIndex } = receiver.state;
     const effects = receiver.offer(commitIndex);
     expect(kindsOf(effects)).toEqual(['persist']);
-    expect(answersIn(effects)).toMatchObject([{ accepted: true, matchIndex: commitIndex }]);
+    expect(responsesIn(effects)).toMatchObject([{ accepted: true, matchIndex: commitIndex }]);
   });
 
   it('rejects an offer from an earlier term and responds with the current term', () => {
@@ -62,7 +62,7 @@ describe('§7: a follower that is offered a snapshot', () => {
     const { term } = receiver.state.hardState;
     const effects = receiver.offer(99, Term(term - 1));
     expect(kindsOf(effects)).toEqual(['persist']);
-    expect(answersIn(effects)).toMatchObject([{ accepted: false, term }]);
+    expect(responsesIn(effects)).toMatchObject([{ accepted: false, term }]);
   });
 
   it('continues with a newer offer when the download of an older one fails', () => {
@@ -105,7 +105,7 @@ describe('§7: a follower that is offered a snapshot', () => {
       copyId: 'copy',
     });
     expect(kindsOf(effects)).toContain('install');
-    expect(answersIn(effects)).toEqual([]);
+    expect(responsesIn(effects)).toEqual([]);
     expect(state.commitIndex).toBe(10);
   });
 });

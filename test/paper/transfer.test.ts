@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { CoreCluster, ends, peer } from '../support/core-cluster.ts';
+import { CoreCluster, endpoints, peer } from '../support/core-cluster.ts';
 
 /** Creates a cluster with leader a, followers b and c, and learner l. */
 function group(): CoreCluster {
@@ -40,13 +40,13 @@ describe('dissertation §3.10: valid and invalid leadership transfers', () => {
     const cluster = group();
     cluster.deliver = ({ type }) => type !== 'timeoutNow';
     cluster.transfer('a', 'b');
-    const refused = [
+    const rejected = [
       cluster.transfer('a', 'b'),
       cluster.transfer('a', 'c'),
       cluster.change('a', { target: { type: 'removeVoter', peer: peer('b') } }),
       cluster.propose('a', 'x'),
     ];
-    for (const requestId of refused) {
+    for (const requestId of rejected) {
       expect(cluster.results.get(requestId)).toMatchObject({ rejection: { code: 'EBUSY' } });
     }
   });
@@ -64,10 +64,10 @@ describe('dissertation §3.10: valid and invalid leadership transfers', () => {
   it('a learner ignores TimeoutNow', () => {
     const cluster = group();
     const { hardState, transferSeen } = cluster.state('l');
-    const order = { type: 'timeoutNow', term: hardState.term, ...ends('a', 'l') } as const;
+    const order = { type: 'timeoutNow', term: hardState.term, ...endpoints('a', 'l') } as const;
     cluster.receive({ ...order, transferId: transferSeen.id });
     expect(cluster.state('l').role.type).toBe('follower');
-    cluster.receive({ ...order, ...ends('a', 'b'), transferId: transferSeen.id });
+    cluster.receive({ ...order, ...endpoints('a', 'b'), transferId: transferSeen.id });
     expect(cluster.state('b').role.type).toBe('candidate');
   });
 });

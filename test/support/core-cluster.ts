@@ -31,7 +31,7 @@ type Write = Extract<Effect, { type: 'persist' | 'install' }>;
 const FIRST_TERM = { term: Term(1), votedFor: undefined, votedIncarnation: undefined };
 
 /** The fields of a heartbeat response that acknowledges no round and reports nothing unusual. */
-export const NOTHING_TO_TELL = {
+export const IDLE_HEARTBEAT_FIELDS = {
   round: 0,
   transferId: 0,
   readonly: false,
@@ -54,7 +54,7 @@ export const letterOf = (id: PeerId): string => id.slice(0, id.indexOf(':'));
 export const diskOf = (letter: string): Incarnation => Incarnation(`disk-${letter}`);
 
 /** Returns the sender and recipient fields of a message, with the initial incarnations. */
-export const ends = (
+export const endpoints = (
   from: string,
   to: string,
 ): Pick<Message, 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'> => ({
@@ -78,7 +78,7 @@ export function diskWith(terms: readonly number[], term = terms.at(-1) ?? 1): Me
 }
 
 /** The result of a request. */
-export type Answer =
+export type RequestResult =
   | { readonly type: 'proposed'; readonly index: LogIndex }
   | { readonly type: 'read'; readonly index: LogIndex }
   | { readonly type: 'done'; readonly newVoters: readonly string[] }
@@ -132,14 +132,14 @@ export type ClusterOptions = {
 export class CoreCluster {
   readonly nodes = new Map<string, CoreNode>();
   readonly messages: Message[] = [];
-  readonly results = new Map<RequestId, Answer>();
+  readonly results = new Map<RequestId, RequestResult>();
   readonly trace: string[] = [];
   /** Return false to drop a message. */
   deliver: (message: Message) => boolean = () => true;
   /** Used to record transcripts. */
   observer: ClusterObserver = {};
   now = 0;
-  #tickets = 0;
+  #lastRequestId = 0;
   readonly #crashed = new Map<string, CoreNode>();
   readonly #options: ClusterOptions;
   readonly #voters: readonly string[];
@@ -211,7 +211,7 @@ export class CoreCluster {
     const node = this.node(letter);
     const effects = step(node.state, event);
     checkState(node.state);
-    for (const effect of effects) this.#carryOut(node, effect);
+    for (const effect of effects) this.#perform(node, effect);
     if (node.diskIsFast) this.flushDisk(letter);
   }
 
@@ -242,9 +242,9 @@ export class CoreCluster {
   receive(message: Message): void {
     const target = this.nodes.get(letterOf(message.to));
     const { toIncarnation } = message;
-    const meant =
+    const isAddressed =
       toIncarnation === undefined || toIncarnation === target?.state.options.incarnation;
-    if (target === undefined || !this.deliver(message) || !meant) {
+    if (target === undefined || !this.deliver(message) || !isAddressed) {
       this.observer.lost?.(message);
       return;
     }
@@ -274,7 +274,7 @@ export class CoreCluster {
   }
 
   propose(letter: string, text: string, expectedTerm?: Term): RequestId {
-    const requestId = ++this.#tickets;
+    const requestId = ++this.#lastRequestId;
     const data = new TextEncoder().encode(text);
     const expected = expectedTerm === undefined ? {} : { expectedTerm };
     const proposals = [{ requestId, data, ...expected }];
@@ -283,19 +283,19 @@ export class CoreCluster {
   }
 
   read(letter: string, consistency: ReadConsistency = 'linearizable'): RequestId {
-    const requestId = ++this.#tickets;
+    const requestId = ++this.#lastRequestId;
     this.event(letter, { type: 'read', now: MonotonicMs(this.now), requestId, consistency });
     return requestId;
   }
 
   change(letter: string, change: MembershipChange): RequestId {
-    const requestId = ++this.#tickets;
+    const requestId = ++this.#lastRequestId;
     this.event(letter, { type: 'changeMembership', now: MonotonicMs(this.now), requestId, change });
     return requestId;
   }
 
   transfer(letter: string, target: string | undefined): RequestId {
-    const requestId = ++this.#tickets;
+    const requestId = ++this.#lastRequestId;
     const to = target === undefined ? undefined : peer(target);
     const now = MonotonicMs(this.now);
     this.event(letter, { type: 'transferLeadership', now, requestId, target: to });
@@ -303,7 +303,7 @@ export class CoreCluster {
   }
 
   campaign(letter: string, electionTimeoutMs = 1_000): RequestId {
-    const requestId = ++this.#tickets;
+    const requestId = ++this.#lastRequestId;
     this.event(letter, {
       type: 'campaign',
       now: MonotonicMs(this.now),
@@ -315,7 +315,7 @@ export class CoreCluster {
 
   /** A leader of the new voters must have a log at least as up to date as `lastLog`. */
   resetPeers(letter: string, voters: string, lastLog?: LogId): RequestId {
-    const requestId = ++this.#tickets;
+    const requestId = ++this.#lastRequestId;
     const peers = new Set(voters.split('').map(peer));
     const term = Term(this.node(letter).state.hardState.term + 1);
     const now = MonotonicMs(this.now);
@@ -367,7 +367,7 @@ export class CoreCluster {
     this.messages.push(message);
   }
 
-  #carryOut(node: CoreNode, effect: Effect): void {
+  #perform(node: CoreNode, effect: Effect): void {
     this.observer.effect?.(node.letter, effect);
     switch (effect.type) {
       case 'persist':
@@ -394,11 +394,11 @@ export class CoreCluster {
         });
         break;
       default:
-        this.#recordAnswer(node, effect);
+        this.#recordResult(node, effect);
     }
   }
 
-  #recordAnswer(node: CoreNode, effect: Effect): void {
+  #recordResult(node: CoreNode, effect: Effect): void {
     if (effect.type === 'proposed') {
       this.results.set(effect.requestId, { type: 'proposed', index: effect.id.index });
     } else if (effect.type === 'readReady') {

@@ -9,18 +9,18 @@ const LETTERS = 'abcde'.split('');
 const STEPS = 60;
 
 /** How many entries each check compares. Exceeds the number committed between two checks. */
-const LOOKS_BACK_ENTRIES = 40;
+const CHECKED_ENTRIES = 40;
 
 /** The active faults: message fault probabilities, a partition, and one blocked direction. */
 type Faults = {
   readonly lost: number;
   readonly late: number;
-  readonly repeated: number;
+  readonly duplicated: number;
   readonly cut: readonly string[];
-  readonly deafTo: string;
+  readonly blockedLink: string;
 };
 
-const NO_FAULTS: Faults = { lost: 0, late: 0, repeated: 0, cut: [], deafTo: '' };
+const NO_FAULTS: Faults = { lost: 0, late: 0, duplicated: 0, cut: [], blockedLink: '' };
 
 /**
  * A randomized run of reads, writes, membership changes and leadership transfers, with lost,
@@ -60,10 +60,10 @@ export class FaultyRun {
 
   /** Injects faults for a while, then removes them and checks that the group commits again. */
   run(): void {
-    this.#pass(3_000);
+    this.#advance(3_000);
     for (let step = 0; step < STEPS; step++) {
       this.#act();
-      this.#pass(10 + 10 * this.#below(40));
+      this.#advance(10 + 10 * this.#below(40));
     }
     this.#faults = NO_FAULTS;
     for (const letter of LETTERS) {
@@ -71,7 +71,7 @@ export class FaultyRun {
       this.cluster.flushDisk(letter);
       this.#setReadonly(letter, false);
     }
-    this.#pass(15_000);
+    this.#advance(15_000);
     if (!this.#isServed())
       this.violations.push('no leader commits an entry after the faults have ended');
   }
@@ -79,21 +79,21 @@ export class FaultyRun {
   #act(): void {
     const { cluster } = this;
     const letter = this.#one(LETTERS) ?? 'a';
-    const kind = this.#chance();
+    const kind = this.#random();
     if (kind < 0.2) this.#faults = this.#newFaults();
     else if (kind < 0.3) this.#restart(letter);
     else if (kind < 0.4) this.#changeDisk(letter);
     else if (kind < 0.44) cluster.campaign(letter);
     else if (kind < 0.49) this.#saveSnapshot(letter);
     else if (kind < 0.52) this.#setReadonly(letter, this.#happens(0.3));
-    else this.#askLeader();
+    else this.#sendLeaderRequest();
   }
 
-  #askLeader(): void {
+  #sendLeaderRequest(): void {
     const { cluster } = this;
     const leader = this.#one(cluster.leaders());
     if (leader === undefined) return;
-    const kind = this.#chance();
+    const kind = this.#random();
     const target = this.#happens(0.5) ? undefined : this.#one(LETTERS);
     if (kind < 0.35) cluster.change(leader, { target: this.#newMembers(leader) });
     else if (kind < 0.5) cluster.transfer(leader, target);
@@ -101,19 +101,21 @@ export class FaultyRun {
   }
 
   #newFaults(): Faults {
-    const share = (highest: number): number => (this.#happens(0.5) ? 0 : this.#chance() * highest);
+    const share = (highest: number): number => (this.#happens(0.5) ? 0 : this.#random() * highest);
     return {
       lost: share(0.4),
       late: share(0.6),
-      repeated: share(0.3),
+      duplicated: share(0.3),
       cut: this.#happens(0.5) ? [] : this.#some(LETTERS, 0.4),
-      deafTo: this.#happens(0.7) ? '' : `${this.#one(LETTERS) ?? ''}${this.#one(LETTERS) ?? ''}`,
+      blockedLink: this.#happens(0.7)
+        ? ''
+        : `${this.#one(LETTERS) ?? ''}${this.#one(LETTERS) ?? ''}`,
     };
   }
 
   #newMembers(leader: string): MembershipChange['target'] {
     const letter = this.#one(LETTERS) ?? 'a';
-    const kind = this.#chance();
+    const kind = this.#random();
     if (kind < 0.25) return { type: 'removeVoter', peer: peer(leader) };
     if (kind < 0.4) return { type: 'addLearner', peer: peer(letter) };
     if (kind < 0.5) return { type: 'promoteLearner', peer: peer(letter) };
@@ -142,7 +144,7 @@ export class FaultyRun {
   }
 
   /** Advances time, randomly delaying some ticks and writes. */
-  #pass(durationMs: number): void {
+  #advance(durationMs: number): void {
     const { cluster } = this;
     for (const end = cluster.now + durationMs; cluster.now < end;) {
       cluster.now += 10;
@@ -159,16 +161,16 @@ export class FaultyRun {
 
   #arrives(message: Message): boolean {
     const [from, to] = [letterOf(message.from), letterOf(message.to)];
-    const { cut, deafTo, lost, late, repeated } = this.#faults;
-    if (cut.includes(from) !== cut.includes(to) || deafTo === from + to) return false;
-    if (this.#happens(repeated)) this.#postpone(message);
+    const { cut, blockedLink, lost, late, duplicated } = this.#faults;
+    if (cut.includes(from) !== cut.includes(to) || blockedLink === from + to) return false;
+    if (this.#happens(duplicated)) this.#postpone(message);
     const isLate = this.#happens(late);
     if (isLate) this.#postpone(message);
     return !isLate && !this.#happens(lost);
   }
 
   #postpone(message: Message): void {
-    const delay = this.#chance() * this.#chance() * 1_500;
+    const delay = this.#random() * this.#random() * 1_500;
     this.#late.push({ dueAt: this.cluster.now + delay, message });
   }
 
@@ -178,7 +180,7 @@ export class FaultyRun {
     if (due.length === 0) return;
     const faults = this.#faults;
     this.#late.splice(0, this.#late.length, ...this.#late.filter((late) => !due.includes(late)));
-    this.#faults = { ...NO_FAULTS, cut: faults.cut, deafTo: faults.deafTo };
+    this.#faults = { ...NO_FAULTS, cut: faults.cut, blockedLink: faults.blockedLink };
     for (const { message } of due) this.cluster.receive(message);
     this.#faults = faults;
   }
@@ -194,15 +196,15 @@ export class FaultyRun {
 
   /** A read must see everything committed before it was requested (dissertation §6.4). */
   #checkReads(): void {
-    const { results: answers } = this.cluster;
+    const { results: results } = this.cluster;
     for (const { requestId, floor } of this.#reads) {
-      const answer = answers.get(requestId);
-      if (answer?.type !== 'read' || answer.index >= floor) continue;
+      const result = results.get(requestId);
+      if (result?.type !== 'read' || result.index >= floor) continue;
       this.violations.push(
-        `stale read at index ${String(answer.index)} after ${String(floor)} was committed`,
+        `stale read at index ${String(result.index)} after ${String(floor)} was committed`,
       );
     }
-    this.#reads = this.#reads.filter(({ requestId }) => !answers.has(requestId));
+    this.#reads = this.#reads.filter(({ requestId }) => !results.has(requestId));
   }
 
   /** Checks that each term has one leader (§5.2) and that committed entries agree (§5.4.3). */
@@ -222,7 +224,7 @@ export class FaultyRun {
 
   #observeCommitted(letter: string, commitIndex: LogIndex): void {
     const { log } = this.cluster.state(letter);
-    const oldest = Math.max(0, commitIndex - LOOKS_BACK_ENTRIES);
+    const oldest = Math.max(0, commitIndex - CHECKED_ENTRIES);
     for (let index = commitIndex; index > oldest; index = previous(index)) {
       const term = log.termAt(index);
       if (term === undefined) return;
@@ -238,21 +240,21 @@ export class FaultyRun {
     return this.cluster.leaders().some((letter) => {
       const before = this.cluster.state(letter).commitIndex;
       this.cluster.propose(letter, 'last');
-      this.#pass(300);
+      this.#advance(300);
       return this.cluster.state(letter).commitIndex > before;
     });
   }
 
-  #chance(): number {
+  #random(): number {
     return this.#prng.next();
   }
 
   #happens(share: number): boolean {
-    return this.#chance() < share;
+    return this.#random() < share;
   }
 
   #below(limit: number): number {
-    return Math.floor(this.#chance() * limit);
+    return Math.floor(this.#random() * limit);
   }
 
   #one(letters: readonly string[]): string | undefined {

@@ -304,12 +304,14 @@ function filterOf(
   words: Words,
   numbers: Pick<WeakMap<Message, number>, 'get'>,
 ): (message: Message) => boolean {
-  const wanted = words.filter((word) => word.startsWith('#')).map((word) => Number(word.slice(1)));
-  const ends = words.find((word) => word.includes('>'))?.split('>') ?? ['', ''];
+  const selected = words
+    .filter((word) => word.startsWith('#'))
+    .map((word) => Number(word.slice(1)));
+  const route = words.find((word) => word.includes('>'))?.split('>') ?? ['', ''];
   const name = words.find((word) => !word.startsWith('#') && !word.includes('>'));
-  const [from = '', to = ''] = ends;
+  const [from = '', to = ''] = route;
   return (message) =>
-    (wanted.length === 0 || wanted.includes(numbers.get(message) ?? 0)) &&
+    (selected.length === 0 || selected.includes(numbers.get(message) ?? 0)) &&
     (from === '' || letterOf(message.from) === from) &&
     (to === '' || letterOf(message.to) === to) &&
     (name === undefined || messageName(message) === name);

@@ -20,7 +20,7 @@ import type {
   SnapshotCopySource,
 } from '../../server/raft/transport/transport.ts';
 import { dialingTls } from '../../server/config/tls.ts';
-import { NOTHING_TO_TELL } from './core-cluster.ts';
+import { IDLE_HEARTBEAT_FIELDS } from './core-cluster.ts';
 
 const HANG_GUARD_MS = 20_000;
 
@@ -189,7 +189,7 @@ export function heartbeat(from: PeerId, to: PeerId, round = 1): Message {
 }
 
 export function heartbeatAnswer(from: PeerId, to: PeerId, round = 1): Message {
-  const fields = { ...NOTHING_TO_TELL, round };
+  const fields = { ...IDLE_HEARTBEAT_FIELDS, round };
   return { type: 'heartbeatResponse', ...endsOf(from, to), ...fields };
 }
 

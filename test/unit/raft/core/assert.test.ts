@@ -16,7 +16,7 @@ import { CoreCluster } from '../../../support/core-cluster.ts';
 /** A value that only an untyped caller or another version of the program could pass. */
 const UNKNOWN: unknown = { type: 'unheard', kind: 'unheard', term: 1, now: 0 };
 
-const led = (): CoreCluster => {
+const withLeader = (): CoreCluster => {
   const cluster = new CoreCluster('abc');
   cluster.elect('a');
   cluster.run(300);
@@ -24,17 +24,17 @@ const led = (): CoreCluster => {
 };
 
 it.each<[string, () => unknown]>([
-  ['an event', () => step(led().state('a'), UNKNOWN as Event)],
+  ['an event', () => step(withLeader().state('a'), UNKNOWN as Event)],
   [
     'a message',
     () => {
       const event = { type: 'message', now: MonotonicMs(0), message: UNKNOWN as Message } as const;
-      return step(led().state('a'), event);
+      return step(withLeader().state('a'), event);
     },
   ],
   [
     'a membership change',
-    () => led().change('a', { target: UNKNOWN as MembershipChange['target'] }),
+    () => withLeader().change('a', { target: UNKNOWN as MembershipChange['target'] }),
   ],
   ['an effect, as text', () => effectText(UNKNOWN as Effect)],
   ['an entry, as text', () => entryText(UNKNOWN as LogEntry)],

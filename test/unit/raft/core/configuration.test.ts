@@ -57,7 +57,7 @@ const operations: fc.Arbitrary<readonly Operation[]> = fc.array(
 );
 
 /** Reference model: all configurations that were appended and not truncated, and the log bounds. */
-class NaiveHistory {
+class NaiveManager {
   entries: IndexedConfiguration[] = [at(0)];
   lastIndex = 0;
   committed = 0;
@@ -68,7 +68,7 @@ class NaiveHistory {
   }
 }
 
-function perform(history: ConfigurationManager, naive: NaiveHistory, operation: Operation): void {
+function perform(manager: ConfigurationManager, naive: NaiveManager, operation: Operation): void {
   const between = (low: number, high: number, part: number): number =>
     low + Math.floor(part * (high - low + 1));
   const { committed, compacted, lastIndex } = naive;
@@ -77,7 +77,7 @@ function perform(history: ConfigurationManager, naive: NaiveHistory, operation: 
       naive.lastIndex += operation.gap;
       const fence = naive.entries.length * 1_000 + naive.lastIndex;
       const entry = at(naive.lastIndex, fence, operation.joint ? 'abd' : undefined);
-      history.append(entry, Term(1));
+      manager.append(entry, Term(1));
       naive.entries.push(entry);
       break;
     }
@@ -85,7 +85,7 @@ function perform(history: ConfigurationManager, naive: NaiveHistory, operation: 
       const from = between(committed + 1, lastIndex, operation.share);
       if (from > lastIndex) break;
       const kept = naive.entries.filter(({ index }) => index < from);
-      expect(history.truncateFrom(LogIndex(from))).toBe(kept.length < naive.entries.length);
+      expect(manager.truncateFrom(LogIndex(from))).toBe(kept.length < naive.entries.length);
       naive.entries = kept;
       naive.lastIndex = from - 1;
       break;
@@ -95,14 +95,14 @@ function perform(history: ConfigurationManager, naive: NaiveHistory, operation: 
       break;
     case 'compact':
       naive.compacted = between(compacted, committed, operation.share);
-      history.compactTo(LogIndex(naive.compacted));
+      manager.compactTo(LogIndex(naive.compacted));
       break;
     case 'snapshot': {
       // An installed snapshot may cover entries beyond the local commit index.
       const index = between(committed, lastIndex, operation.share);
       const base = naive.at(index);
       if (base === undefined) break;
-      history.restart(base, Term(1), LogIndex(index));
+      manager.restart(base, Term(1), LogIndex(index));
       naive.committed = index;
       naive.compacted = index;
       break;
@@ -110,31 +110,31 @@ function perform(history: ConfigurationManager, naive: NaiveHistory, operation: 
   }
 }
 
-function expectSame(history: ConfigurationManager, naive: NaiveHistory): void {
-  expect(history.latest()).toEqual(naive.entries.at(-1));
+function expectSame(manager: ConfigurationManager, naive: NaiveManager): void {
+  expect(manager.latest()).toEqual(naive.entries.at(-1));
   for (let index = naive.compacted; index <= naive.lastIndex + 1; index++) {
-    const inForce = naive.at(index);
-    expect(history.at(LogIndex(index))).toEqual(inForce);
+    const active = naive.at(index);
+    expect(manager.at(LogIndex(index))).toEqual(active);
     const later = naive.entries.filter((entry) => entry.index > index);
-    expect(history.since(LogIndex(index))).toEqual([inForce, ...later]);
+    expect(manager.since(LogIndex(index))).toEqual([active, ...later]);
   }
   const stable = naive.entries.findLast(
     ({ index, configuration }) => index <= naive.committed && configuration.outgoing === undefined,
   );
   // A stable configuration is no longer known once it is compacted behind a joint one.
-  const known = stable !== undefined && stable.index >= history.at(LogIndex(naive.compacted)).index;
-  if (known) expect(history.committedStable(LogIndex(naive.committed))).toEqual(stable);
+  const known = stable !== undefined && stable.index >= manager.at(LogIndex(naive.compacted)).index;
+  if (known) expect(manager.committedStable(LogIndex(naive.committed))).toEqual(stable);
 }
 
 describe('ConfigurationManager', () => {
   it('configurationManager, configurationChanges: tracks the active configuration through appends, truncations, compactions and snapshots', () => {
     fc.assert(
       fc.property(operations, (plan) => {
-        const history = new ConfigurationManager(at(0), []);
-        const naive = new NaiveHistory();
+        const manager = new ConfigurationManager(at(0), []);
+        const naive = new NaiveManager();
         for (const operation of plan) {
-          perform(history, naive, operation);
-          expectSame(history, naive);
+          perform(manager, naive, operation);
+          expectSame(manager, naive);
         }
       }),
       { numRuns: 300 },
@@ -144,70 +144,70 @@ describe('ConfigurationManager', () => {
   it.each([
     ['kept in memory', new ConfigurationManager(at(0), [at(2), at(5), at(6)])],
     ['opened above a snapshot', new ConfigurationManager(at(2), [at(2), at(5), at(6)])],
-  ])('truncating two configurations restores the one before both: %s', (_, history) => {
-    expect(history.truncateFrom(LogIndex(5))).toBe(true);
-    expect(history.latest()).toEqual(at(2));
-    expect(history.truncateFrom(LogIndex(3))).toBe(false);
+  ])('truncating two configurations restores the one before both: %s', (_, manager) => {
+    expect(manager.truncateFrom(LogIndex(5))).toBe(true);
+    expect(manager.latest()).toEqual(at(2));
+    expect(manager.truncateFrom(LogIndex(3))).toBe(false);
   });
 
   it('ignores log entries that the snapshot covers', () => {
-    const history = new ConfigurationManager(at(5, 99), [at(2), at(5), at(6)]);
-    expect(history.at(LogIndex(5)).fence).toBe(99);
-    history.truncateFrom(LogIndex(6));
-    expect(history.latest().fence).toBe(99);
+    const manager = new ConfigurationManager(at(5, 99), [at(2), at(5), at(6)]);
+    expect(manager.at(LogIndex(5)).fence).toBe(99);
+    manager.truncateFrom(LogIndex(6));
+    expect(manager.latest().fence).toBe(99);
   });
 
   describe('after reset_peers', () => {
     const reset = (): ConfigurationManager => {
-      const history = new ConfigurationManager(at(0), [at(2), at(4)]);
-      history.override({ record: initialRecord(peersOf('z')), sinceTerm: Term(5) });
-      return history;
+      const manager = new ConfigurationManager(at(0), [at(2), at(4)]);
+      manager.override({ record: initialRecord(peersOf('z')), sinceTerm: Term(5) });
+      return manager;
     };
-    const lettersOf = (history: ConfigurationManager): string[] =>
-      [...history.latest().configuration.voters].map(letterOf);
+    const lettersOf = (manager: ConfigurationManager): string[] =>
+      [...manager.latest().configuration.voters].map(letterOf);
 
     it('activates the new voters at the index of the latest entry', () => {
-      const history = reset();
-      expect(lettersOf(history)).toEqual(['z']);
-      expect(history.latest().index).toBe(4);
-      expect(history.since(LogIndex(0))).toEqual([history.latest()]);
+      const manager = reset();
+      expect(lettersOf(manager)).toEqual(['z']);
+      expect(manager.latest().index).toBe(4);
+      expect(manager.since(LogIndex(0))).toEqual([manager.latest()]);
     });
 
     it.each([
       [
         'an entry',
-        (history: ConfigurationManager) => {
-          history.append(at(7), Term(5));
+        (manager: ConfigurationManager) => {
+          manager.append(at(7), Term(5));
         },
       ],
       [
         'a snapshot',
-        (history: ConfigurationManager) => {
-          history.restart(at(7), Term(5), LogIndex(7));
+        (manager: ConfigurationManager) => {
+          manager.restart(at(7), Term(5), LogIndex(7));
         },
       ],
     ])('replaces the new voters with %s from a new leader', (_, replace) => {
-      const history = reset();
-      replace(history);
-      expect(history.latest()).toEqual(at(7));
+      const manager = reset();
+      replace(manager);
+      expect(manager.latest()).toEqual(at(7));
     });
 
     it('keeps the new voters when entries of the previous lineage arrive', () => {
-      const history = reset();
-      history.append(at(7), Term(4));
-      history.restart(at(8), Term(4), LogIndex(8));
-      expect(lettersOf(history)).toEqual(['z']);
-      expect(history.latest().index).toBe(8);
+      const manager = reset();
+      manager.append(at(7), Term(4));
+      manager.restart(at(8), Term(4), LogIndex(8));
+      expect(lettersOf(manager)).toEqual(['z']);
+      expect(manager.latest().index).toBe(8);
     });
 
     it('restores the new voters when the entry that replaced them is truncated', () => {
-      const history = reset();
-      history.append(at(7), Term(6));
-      history.append(at(9), Term(6));
-      history.truncateFrom(LogIndex(9));
-      expect(history.latest()).toEqual(at(7));
-      history.truncateFrom(LogIndex(7));
-      expect(lettersOf(history)).toEqual(['z']);
+      const manager = reset();
+      manager.append(at(7), Term(6));
+      manager.append(at(9), Term(6));
+      manager.truncateFrom(LogIndex(9));
+      expect(manager.latest()).toEqual(at(7));
+      manager.truncateFrom(LogIndex(7));
+      expect(lettersOf(manager)).toEqual(['z']);
     });
 
     it.each([
@@ -216,27 +216,27 @@ describe('ConfigurationManager', () => {
     ])(
       'installs a snapshot from %s the reset over the entry: term %p, voters %p',
       (_, term, voters) => {
-        const history = reset();
-        history.append(at(7), Term(5));
-        history.restart(at(4), Term(term), LogIndex(9));
-        expect(lettersOf(history).join('')).toBe(voters);
+        const manager = reset();
+        manager.append(at(7), Term(5));
+        manager.restart(at(4), Term(term), LogIndex(9));
+        expect(lettersOf(manager).join('')).toBe(voters);
       },
     );
 
     it('drops the new voters when the reset is rolled back', () => {
-      const history = reset();
-      expect(history.isOverridden()).toBe(true);
-      history.endOverride();
-      expect(history.isOverridden()).toBe(false);
-      expect(history.latest()).toEqual(at(4));
+      const manager = reset();
+      expect(manager.isOverridden()).toBe(true);
+      manager.endOverride();
+      expect(manager.isOverridden()).toBe(false);
+      expect(manager.latest()).toEqual(at(4));
     });
 
     it('keeps the new voters through truncation and compaction', () => {
-      const history = reset();
-      history.truncateFrom(LogIndex(3));
-      history.compactTo(LogIndex(2));
-      expect(lettersOf(history)).toEqual(['z']);
-      expect(history.latest().index).toBe(2);
+      const manager = reset();
+      manager.truncateFrom(LogIndex(3));
+      manager.compactTo(LogIndex(2));
+      expect(lettersOf(manager)).toEqual(['z']);
+      expect(manager.latest().index).toBe(2);
     });
   });
 });

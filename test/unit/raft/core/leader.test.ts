@@ -4,9 +4,9 @@ import type { Progress } from '../../../../server/raft/core/progress.ts';
 import type { RaftState } from '../../../../server/raft/core/state.ts';
 import {
   CoreCluster,
-  ends,
+  endpoints,
   entryAt,
-  NOTHING_TO_TELL,
+  IDLE_HEARTBEAT_FIELDS,
   peer,
 } from '../../../support/core-cluster.ts';
 
@@ -34,31 +34,31 @@ describe('a leader that reads entries from disk for a follower', () => {
   const progress = (): Progress | undefined => cluster.leaderOf('a').progress.get(peer('c'));
 
   /** Returns the appends and fetches that an event starts, without performing them. */
-  const begun = (event: Event): readonly string[] =>
+  const started = (event: Event): readonly string[] =>
     step(leader, event).flatMap((effect: Effect) => {
       if (effect.type === 'fetch') return [`fetch from ${String(effect.from)}`];
       if (effect.type !== 'send' || effect.message.type !== 'appendRequest') return [];
       return [`append after ${String(effect.message.previous.index)}`];
     });
 
-  const heartbeatAnswered = (): Event => ({
+  const heartbeatResponse = (): Event => ({
     type: 'message',
     now: leader.now,
     message: {
       type: 'heartbeatResponse',
       term: leader.hardState.term,
-      ...ends('c', 'a'),
-      ...NOTHING_TO_TELL,
+      ...endpoints('c', 'a'),
+      ...IDLE_HEARTBEAT_FIELDS,
     },
   });
 
-  const appendAnswered = (matchIndex: number): Event => ({
+  const appendResponse = (matchIndex: number): Event => ({
     type: 'message',
     now: leader.now,
     message: {
       type: 'appendResponse',
       term: leader.hardState.term,
-      ...ends('c', 'a'),
+      ...endpoints('c', 'a'),
       outcome: { accepted: true, matchIndex: LogIndex(matchIndex) },
       readonly: false,
     },
@@ -72,32 +72,32 @@ describe('a leader that reads entries from disk for a follower', () => {
   };
 
   it('sends nothing until the entries have been read, then sends them', () => {
-    expect(begun(heartbeatAnswered())).toEqual([`fetch from ${String(last + 1)}`]);
-    expect(begun(heartbeatAnswered())).toEqual([]);
-    expect(begun(fetched(last + 1))).toEqual([`append after ${String(last)}`]);
+    expect(started(heartbeatResponse())).toEqual([`fetch from ${String(last + 1)}`]);
+    expect(started(heartbeatResponse())).toEqual([]);
+    expect(started(fetched(last + 1))).toEqual([`append after ${String(last)}`]);
   });
 
   it('retries a failed read after the next heartbeat response', () => {
-    begun(heartbeatAnswered());
-    expect(begun({ type: 'fetched', peer: peer('c'), entries: undefined })).toEqual([]);
+    started(heartbeatResponse());
+    expect(started({ type: 'fetched', peer: peer('c'), entries: undefined })).toEqual([]);
     expect(progress()).toMatchObject({ mode: 'probe', probing: true });
     cluster.run(100);
-    expect(begun(heartbeatAnswered())).toEqual([`fetch from ${String(last + 1)}`]);
+    expect(started(heartbeatResponse())).toEqual([`fetch from ${String(last + 1)}`]);
   });
 
   it('discards the entries if the follower has acknowledged some of them meanwhile', () => {
-    begun(heartbeatAnswered());
+    started(heartbeatResponse());
     // Late responses to appends that were sent before the connection broke.
-    expect(begun(appendAnswered(last))).toEqual([]);
-    expect(begun(appendAnswered(last + 3))).toEqual([]);
-    expect(begun(fetched(last + 1))).toEqual([]);
+    expect(started(appendResponse(last))).toEqual([]);
+    expect(started(appendResponse(last + 3))).toEqual([]);
+    expect(started(fetched(last + 1))).toEqual([]);
     cluster.run(100);
-    expect(begun(heartbeatAnswered())).toEqual([`fetch from ${String(last + 4)}`]);
+    expect(started(heartbeatResponse())).toEqual([`fetch from ${String(last + 4)}`]);
   });
 
   it('sends nothing if it has stepped down meanwhile', () => {
-    begun(heartbeatAnswered());
-    begun({ type: 'resign', now: leader.now, wakeSuccessor: false });
+    started(heartbeatResponse());
+    started({ type: 'resign', now: leader.now, wakeSuccessor: false });
     expect(step(leader, fetched(last + 1))).toEqual([]);
   });
 });

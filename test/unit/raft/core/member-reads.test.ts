@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Term } from '../../../../proto/model/ids.ts';
 import { CoreCluster, diskOf, letterOf, peer } from '../../../support/core-cluster.ts';
 
-function led(): CoreCluster {
+function withLeader(): CoreCluster {
   const cluster = new CoreCluster('abc');
   cluster.elect('a');
   cluster.run(200);
@@ -11,7 +11,7 @@ function led(): CoreCluster {
 
 describe('a read on a member that is not the leader', () => {
   it('sees everything committed before it, at the cost of one leader round', () => {
-    const cluster = led();
+    const cluster = withLeader();
     cluster.propose('a', 'x');
     cluster.settle();
     const { commitIndex } = cluster.state('a');
@@ -23,7 +23,7 @@ describe('a read on a member that is not the leader', () => {
   });
 
   it('is not served unless a quorum confirms the leader', () => {
-    const cluster = led();
+    const cluster = withLeader();
     cluster.deliver = ({ type }) => type !== 'heartbeatResponse';
     const requestId = cluster.read('b', 'member');
     cluster.run(100);
@@ -33,7 +33,7 @@ describe('a read on a member that is not the leader', () => {
   it.each(['readIndexRequest', 'readIndexResponse'] as const)(
     'is retried when its %s is lost',
     (lost) => {
-      const cluster = led();
+      const cluster = withLeader();
       cluster.deliver = ({ type }) => type !== lost;
       const requestId = cluster.read('b', 'member');
       cluster.run(100);
@@ -45,26 +45,26 @@ describe('a read on a member that is not the leader', () => {
   );
 
   it('ignores a response addressed to an earlier process', () => {
-    const cluster = led();
+    const cluster = withLeader();
     const requestId = cluster.read('b', 'member');
-    const [question] = cluster.messages;
-    if (question?.type !== 'readIndexRequest') throw new Error('no read index request was sent');
-    const { from, fromIncarnation, to, toIncarnation } = question;
+    const [request] = cluster.messages;
+    if (request?.type !== 'readIndexRequest') throw new Error('no read index request was sent');
+    const { from, fromIncarnation, to, toIncarnation } = request;
     cluster.messages.length = 0;
-    const ends = { from: to, to: from, toIncarnation: fromIncarnation };
+    const route = { from: to, to: from, toIncarnation: fromIncarnation };
     cluster.receive({
-      ...question,
-      ...ends,
+      ...request,
+      ...route,
       type: 'readIndexResponse',
       fromIncarnation: toIncarnation ?? fromIncarnation,
-      epoch: question.epoch + 1,
+      epoch: request.epoch + 1,
       index: cluster.state('a').commitIndex,
     });
     expect(cluster.results.get(requestId)).toBeUndefined();
   });
 
   it('waits until the member has committed the read index', () => {
-    const cluster = led();
+    const cluster = withLeader();
     cluster.deliver = ({ type, to }) => letterOf(to) !== 'b' || !/^(append|heart)/.test(type);
     cluster.propose('a', 'x');
     cluster.settle();
@@ -79,23 +79,23 @@ describe('a read on a member that is not the leader', () => {
   });
 
   it('is rejected after an election timeout and no longer retried', () => {
-    const cluster = led();
-    let questions = 0;
+    const cluster = withLeader();
+    let requests = 0;
     cluster.deliver = ({ type }) => {
-      if (type === 'readIndexRequest') questions++;
+      if (type === 'readIndexRequest') requests++;
       return type !== 'readIndexRequest';
     };
     const requestId = cluster.read('b', 'member');
     cluster.run(1_100);
     expect(cluster.results.get(requestId)).toMatchObject({ rejection: { code: 'ERAFTTIMEDOUT' } });
-    const asked = questions;
+    const asked = requests;
     expect(asked).toBeLessThan(6);
     cluster.run(1_000);
-    expect(questions).toBe(asked);
+    expect(requests).toBe(asked);
   });
 
   it('is rejected in a new term, even with the same leader', () => {
-    const cluster = led();
+    const cluster = withLeader();
     cluster.deliver = ({ type }) => type !== 'readIndexRequest';
     const requestId = cluster.read('b', 'member');
     cluster.settle();
@@ -118,7 +118,7 @@ describe('a read on a member that is not the leader', () => {
   });
 
   it('is rejected when the leader changes or is unknown', () => {
-    const cluster = led();
+    const cluster = withLeader();
     cluster.deliver = ({ type }) => type !== 'readIndexRequest';
     const requestId = cluster.read('b', 'member');
     cluster.settle();

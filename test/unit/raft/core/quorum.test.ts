@@ -34,9 +34,9 @@ const groups: fc.Arbitrary<Group> = fc
 
 /** Returns every set of peers that contains a majority of each half (§6). */
 function quorumsOf({ voters, outgoing }: Configuration): PeerId[][] {
-  const everybody = LETTERS.map(peer);
-  const subsets = Array.from({ length: 1 << everybody.length }, (_, bits) =>
-    everybody.filter((_peer, position) => (bits >> position) & 1),
+  const peers = LETTERS.map(peer);
+  const subsets = Array.from({ length: 1 << peers.length }, (_, bits) =>
+    peers.filter((_peer, position) => (bits >> position) & 1),
   );
   const halves = outgoing === undefined ? [voters] : [voters, outgoing];
   return subsets.filter((subset) =>

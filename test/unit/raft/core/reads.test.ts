@@ -63,8 +63,8 @@ class ReadRun {
         messages.push(...messages.slice(0, 1));
         break;
     }
-    this.#noteRounds();
-    this.#checkAnswers();
+    this.#checkRounds();
+    this.#checkResults();
   }
 
   /** Stops dropping messages and checks that every read is served. */
@@ -85,21 +85,21 @@ class ReadRun {
   }
 
   /** Checks that a round id always keeps the same send time. */
-  #noteRounds(): void {
+  #checkRounds(): void {
     for (const { round, sentAt } of this.cluster.leaderOf('a').rounds) {
       expect(this.#sentAt.get(round) ?? sentAt).toBe(sentAt);
       this.#sentAt.set(round, sentAt);
     }
   }
 
-  #checkAnswers(): void {
+  #checkResults(): void {
     const confirmed = Math.max(...this.#echoed.values(), 0);
     for (const { requestId, roundsBefore, committedBefore } of this.#reads) {
-      const answer = this.cluster.results.get(requestId);
-      if (answer === undefined) continue;
-      expect(answer).toMatchObject({ type: 'read' });
+      const result = this.cluster.results.get(requestId);
+      if (result === undefined) continue;
+      expect(result).toMatchObject({ type: 'read' });
       expect(confirmed).toBeGreaterThan(roundsBefore);
-      expect('index' in answer && answer.index).toBeGreaterThanOrEqual(committedBefore);
+      expect('index' in result && result.index).toBeGreaterThanOrEqual(committedBefore);
     }
   }
 }
@@ -138,11 +138,11 @@ describe('reads', () => {
     cluster.elect('a');
     cluster.run(200);
     const before = cluster.leaderOf('a').round;
-    const tickets = Array.from({ length: 100 }, () => cluster.read('a'));
+    const requestIds = Array.from({ length: 100 }, () => cluster.read('a'));
     expect(cluster.leaderOf('a').round).toBe(before + 4);
     cluster.settle();
     expect(cluster.leaderOf('a').round).toBe(before + 5);
-    for (const requestId of tickets) {
+    for (const requestId of requestIds) {
       expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     }
   });
@@ -152,7 +152,7 @@ describe('reads', () => {
     cluster.elect('a');
     cluster.settle();
     cluster.isolate('a');
-    const tickets = [cluster.read('a'), cluster.read('a')];
+    const requestIds = [cluster.read('a'), cluster.read('a')];
     for (let beat = 0; beat < 200; beat++) {
       cluster.now += 400;
       cluster.tick('a');
@@ -162,7 +162,7 @@ describe('reads', () => {
     cluster.now += 10_000;
     cluster.tick('a');
     cluster.settle();
-    for (const requestId of tickets) {
+    for (const requestId of requestIds) {
       expect(cluster.results.get(requestId)).toMatchObject({ type: 'read' });
     }
   });
@@ -191,10 +191,10 @@ describe('reads', () => {
     const cluster = new CoreCluster('abc');
     cluster.elect('a');
     cluster.isolate('a');
-    const tickets = Array.from({ length: 10 }, () => cluster.read('a'));
+    const requestIds = Array.from({ length: 10 }, () => cluster.read('a'));
     cluster.run(1_500);
     const rejection = { code: 'EPERM', outcome: 'notProposed' };
-    for (const requestId of tickets) {
+    for (const requestId of requestIds) {
       expect(cluster.results.get(requestId)).toMatchObject({ type: 'rejected', rejection });
     }
   });

@@ -9,10 +9,10 @@ import {
   type LogEntry,
   type Message,
 } from '../../../../server/raft/core/index.ts';
-import { CoreCluster, ends, entryAt, peer } from '../../../support/core-cluster.ts';
+import { CoreCluster, endpoints, entryAt, peer } from '../../../support/core-cluster.ts';
 
 const id = { index: LogIndex(3), term: Term(2) };
-const common = { term: Term(2), ...ends('b', 'a') };
+const common = { term: Term(2), ...endpoints('b', 'a') };
 
 describe('text formatting', () => {
   it.each<[LogEntry, string]>([

@@ -180,13 +180,13 @@ describe('decodeRecords', () => {
 
   it('rejects every flipped bit and every truncation', () => {
     fc.assert(
-      fc.property(anEntry, fc.nat(), (entry, chance) => {
+      fc.property(anEntry, fc.nat(), (entry, random) => {
         const record = recordOf(entry);
         const flipped = record.slice();
-        const bit = chance % (record.length * 8);
+        const bit = random % (record.length * 8);
         flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
         expect(() => decodeRecords(flipped, LogIndex(1))).toThrow(/cannot read the record/);
-        const cut = record.subarray(0, 1 + (chance % (record.length - 1)));
+        const cut = record.subarray(0, 1 + (random % (record.length - 1)));
         if (cut.some((byte) => byte !== 0)) {
           expect(() => decodeRecords(cut, LogIndex(1))).toThrow(/truncated/);
         }
@@ -215,7 +215,7 @@ describe('a configuration with all extension fields', () => {
 
   it('encodes to the same bytes regardless of member order', () => {
     const { configuration: inner } = full;
-    const turned: ConfigurationRecord = {
+    const reversed: ConfigurationRecord = {
       ...full,
       configuration: {
         ...inner,
@@ -223,7 +223,7 @@ describe('a configuration with all extension fields', () => {
         incarnations: new Map([...inner.incarnations].reverse()),
       },
     };
-    const bytes = [full, turned].map((each) =>
+    const bytes = [full, reversed].map((each) =>
       toHex(recordOf({ kind: 'configuration', id: id(1, 1), configuration: each })),
     );
     expect(bytes[0]).toBe(bytes[1]);
