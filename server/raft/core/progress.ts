@@ -19,7 +19,7 @@ export type Progress = {
   mode: 'probe' | 'replicate' | 'snapshot';
   /** The first acceptable incarnation that responded. Never changes once set. */
   incarnation: Incarnation | undefined;
-  /** The last entry known to be durable on the follower. Never decreases or exceeds the leader's log. */
+  /** Last entry known to be durable on the follower. Never decreases or exceeds the last index. */
   matchIndex: LogIndex;
   /** Next entry to send. Always above `matchIndex`; runs ahead of responses in replicate mode. */
   nextIndex: LogIndex;
