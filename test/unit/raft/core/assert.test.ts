@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { assert, InvariantError } from '../../../../server/raft/core/assert.ts';
 import {
   effectText,
   entryText,
