@@ -3,9 +3,9 @@ import { REPLICAS_MAX } from '../api/atomic-cluster.ts';
 import { durationMs } from '../api/duration.ts';
 import type { ConnectionFlags } from './kube/connection.ts';
 import { explain, type ExplainFlags } from './commands/explain.ts';
-import { endOf, UsageError } from './io/failure.ts';
+import { describeFailure, UsageError } from './io/failure.ts';
 import { showPlan, type PlanFlags } from './commands/plan.ts';
-import type { PluginPorts } from './dependencies.ts';
+import type { PluginDependencies } from './dependencies.ts';
 import { recoverCommand } from './recover/recover-commands.ts';
 import { showStatus, type StatusFlags } from './commands/status.ts';
 import { setSwitch, SWITCHES, type SwitchName } from './commands/switches.ts';
@@ -13,10 +13,10 @@ import type { Terminal } from './io/terminal.ts';
 import { transferLeader } from './commands/transfer.ts';
 
 /** Dependencies of the whole program, supplied by `run` or by a test. */
-export type Surroundings = {
+export type ProgramDependencies = {
   readonly terminal: Terminal;
   /** Connects to Kubernetes. Called once, by the command that runs. */
-  readonly connect: (flags: ConnectionFlags) => PluginPorts;
+  readonly connect: (flags: ConnectionFlags) => PluginDependencies;
   readonly version: string;
 };
 
@@ -25,11 +25,11 @@ const EXIT_CODES = `\nExit codes: 0 success, 1 failure, 2 invalid arguments.`;
 /** Runs `kubectl atomic` with these arguments and sets the exit code. */
 export async function runPlugin(
   argv: readonly string[],
-  surroundings: Surroundings,
+  programDeps: ProgramDependencies,
 ): Promise<void> {
-  const { terminal } = surroundings;
+  const { terminal } = programDeps;
   try {
-    await programOf(surroundings).parseAsync([...argv], { from: 'user' });
+    await createProgram(programDeps).parseAsync([...argv], { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode === 0) return;
@@ -37,7 +37,7 @@ export async function runPlugin(
       terminal.setExitCode(2);
       return;
     }
-    const end = endOf(error);
+    const end = describeFailure(error);
     if (end === undefined) throw error;
     terminal.warn(`kubectl atomic: ${end.message}`);
     terminal.setExitCode(end.exitCode);
@@ -49,8 +49,8 @@ function usageText({ code, message }: CommanderError): string {
   return `kubectl atomic: ${message.replace(/^error: /, '').replace(/\.$/, '')}; see --help`;
 }
 
-function programOf(surroundings: Surroundings): Command {
-  const { terminal, version } = surroundings;
+function createProgram(programDeps: ProgramDependencies): Command {
+  const { terminal, version } = programDeps;
   const program = new Command('kubectl atomic')
     .usage('[flags] COMMAND')
     .description('Inspect and operate AtomicClusters, and preview what the operator would do.')
@@ -59,16 +59,16 @@ function programOf(surroundings: Surroundings): Command {
     .option('-n, --namespace <name>', "namespace (default: the context's namespace)")
     .configureHelp({ showGlobalOptions: true })
     .addHelpText('after', EXIT_CODES);
-  program.addCommand(statusCommand(surroundings));
-  program.addCommand(explainCommand(surroundings));
-  program.addCommand(planCommand(surroundings));
-  program.addCommand(transferCommand(surroundings));
+  program.addCommand(statusCommand(programDeps));
+  program.addCommand(explainCommand(programDeps));
+  program.addCommand(planCommand(programDeps));
+  program.addCommand(transferCommand(programDeps));
   for (const name of Object.keys(SWITCHES) as SwitchName[]) {
-    program.addCommand(switchCommand(name, surroundings));
+    program.addCommand(switchCommand(name, programDeps));
   }
   program.addCommand(
     recoverCommand({
-      tools: (command) => toolsOf(command, surroundings),
+      contextOf: (command) => commandContext(command, programDeps),
       outputOption,
       timeoutOption,
     }),
@@ -92,8 +92,8 @@ function programOf(surroundings: Surroundings): Command {
 }
 
 /** Builds a command's dependencies from its parsed flags. */
-function toolsOf(command: Command, { terminal, connect }: Surroundings) {
-  return { terminal, ports: connect(command.optsWithGlobals<ConnectionFlags>()) };
+function commandContext(command: Command, { terminal, connect }: ProgramDependencies) {
+  return { terminal, deps: connect(command.optsWithGlobals<ConnectionFlags>()) };
 }
 
 function outputOption(): Option {
@@ -104,11 +104,11 @@ function outputOption(): Option {
 
 function timeoutOption(description: string, value: string): Option {
   return new Option('--timeout <duration>', description)
-    .argParser(timeoutOf)
+    .argParser(parseTimeout)
     .default(durationMs(value), value);
 }
 
-function statusCommand(surroundings: Surroundings): Command {
+function statusCommand(programDeps: ProgramDependencies): Command {
   const command = new Command('status')
     .argument('[NAME]', 'cluster to show (default: all clusters in the namespace)')
     .option('-A, --all-namespaces', 'list the clusters in all namespaces')
@@ -120,33 +120,33 @@ function statusCommand(surroundings: Surroundings): Command {
     if (name !== undefined && flags.allNamespaces === true) {
       throw new UsageError('cannot use NAME together with -A');
     }
-    return showStatus(name, flags, toolsOf(command, surroundings));
+    return showStatus(name, flags, commandContext(command, programDeps));
   });
 }
 
-function explainCommand(surroundings: Surroundings): Command {
+function explainCommand(programDeps: ProgramDependencies): Command {
   const command = new Command('explain')
     .argument('<NAME>')
     .addOption(outputOption())
     .description('Explain what a cluster is waiting for, since when, and what you can do.');
   return command.action((name: string) =>
-    explain(name, command.opts<ExplainFlags>(), toolsOf(command, surroundings)),
+    explain(name, command.opts<ExplainFlags>(), commandContext(command, programDeps)),
   );
 }
 
-function planCommand(surroundings: Surroundings): Command {
+function planCommand(programDeps: ProgramDependencies): Command {
   const command = new Command('plan')
     .argument('<NAME>')
-    .option('--replicas <n>', 'simulate this value of spec.replicas', replicasOf)
-    .option('--version <tag>', 'simulate this value of spec.version', versionOf)
+    .option('--replicas <n>', 'simulate this value of spec.replicas', parseReplicas)
+    .option('--version <tag>', 'simulate this value of spec.version', parseVersion)
     .addOption(outputOption())
     .description('Print every step the operator would take, without changing anything.');
   return command.action((name: string) =>
-    showPlan(name, command.opts<PlanFlags>(), toolsOf(command, surroundings)),
+    showPlan(name, command.opts<PlanFlags>(), commandContext(command, programDeps)),
   );
 }
 
-function transferCommand(surroundings: Surroundings): Command {
+function transferCommand(programDeps: ProgramDependencies): Command {
   const command = new Command('transfer-leader')
     .argument('<NAME>')
     .requiredOption('--to <pod>', 'pod of the member that should become leader')
@@ -154,27 +154,29 @@ function transferCommand(surroundings: Surroundings): Command {
     .description('Transfer leadership to another member.');
   return command.action((name: string) => {
     const { to, timeout } = command.opts<{ readonly to: string; readonly timeout: number }>();
-    return transferLeader(name, { to, timeoutMs: timeout }, toolsOf(command, surroundings));
+    return transferLeader(name, { to, timeoutMs: timeout }, commandContext(command, programDeps));
   });
 }
 
-function switchCommand(which: SwitchName, surroundings: Surroundings): Command {
+function switchCommand(which: SwitchName, programDeps: ProgramDependencies): Command {
   const command = new Command(which).argument('<NAME>').description(SWITCHES[which].description);
-  return command.action((name: string) => setSwitch(which, name, toolsOf(command, surroundings)));
+  return command.action((name: string) =>
+    setSwitch(which, name, commandContext(command, programDeps)),
+  );
 }
 
-function replicasOf(text: string): number {
+function parseReplicas(text: string): number {
   const value = /^\d$/.test(text) ? Number(text) : 0;
   if (value >= 1 && value <= REPLICAS_MAX) return value;
   throw new InvalidArgumentError(`expected 1 to ${String(REPLICAS_MAX)}.`);
 }
 
-function versionOf(text: string): string {
+function parseVersion(text: string): string {
   if (/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(text)) return text;
   throw new InvalidArgumentError('expected an image tag.');
 }
 
-function timeoutOf(text: string): number {
+function parseTimeout(text: string): number {
   try {
     return durationMs(text);
   } catch {

@@ -9,7 +9,7 @@ export type PodKey = { readonly namespace: string; readonly name: string };
 export type OpenReplica = Pick<Replica, 'status' | 'transferLeader'> & AsyncDisposable;
 
 /** The commands' access to Kubernetes, the servers and the clock. Tests supply fakes. */
-export type PluginPorts = {
+export type PluginDependencies = {
   readonly api: Pick<KubernetesApi, 'get' | 'list' | 'create' | 'patch'>;
   /** Fetches the JSON of a server's status page. @throws ApiError */
   readonly readPage: (pod: PodKey) => Promise<unknown>;
@@ -19,5 +19,5 @@ export type PluginPorts = {
   /** Namespace from the command line, or else from the kubeconfig context. */
   readonly namespace: string;
   /** Flags that make a suggested command use the same cluster and namespace, such as `-n demo`. */
-  readonly where: string;
+  readonly targetFlags: string;
 };

@@ -190,7 +190,7 @@ export class ClusterReconciler {
     if (observation.deleting || observation.spec.paused) {
       return { view: viewOf(currentOf(recoveries)), requeueAfterMs: undefined };
     }
-    return memory.recoveries.pass({
+    return memory.recoveries.reconcile({
       observation,
       objects,
       facts,
@@ -198,7 +198,7 @@ export class ClusterReconciler {
       recoveries,
       api,
       unguarded: (recovery) => guard.unguarded(recovery),
-      tell: (recovery, { state, message }) => {
+      reportState: (recovery, { state, message }) => {
         this.#reportRecovery(recovery, { state, message }, context);
       },
       images: {

@@ -7,11 +7,11 @@ import { keyText, type KubernetesObject } from '../controller/kubernetes-object.
 import { ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS } from '../resources/resource-types.ts';
 
 /** How long a result is cached, which saves requests while a recovery waits for the policy. */
-const REMEMBERED_MS = 10_000;
+const CACHE_TTL_MS = 10_000;
 
 const REMEDY = 'ask an administrator to apply deploy/guard-policies.yaml from this version';
 
-type Guarding =
+type GuardState =
   | { readonly type: 'unguarded'; readonly why: string }
   /** `since` is the API server's ISO 8601 timestamp of the guard's last change. */
   | { readonly type: 'guarded'; readonly since: string };
@@ -21,7 +21,7 @@ export class GuardCheck {
   readonly #api: KubernetesApi;
   readonly #clock: Clock;
   readonly #guardedElsewhere: boolean;
-  #known: { readonly guarding: Guarding; readonly atMs: number } | undefined;
+  #cached: { readonly guard: GuardState; readonly atMs: number } | undefined;
 
   constructor({
     api,
@@ -47,14 +47,14 @@ export class GuardCheck {
    */
   async unguarded({ metadata }: Pick<KubernetesObject, 'metadata'>): Promise<string | undefined> {
     if (this.#guardedElsewhere) return undefined;
-    const guarding = await this.#look(REMEMBERED_MS);
-    if (guarding.type === 'unguarded') return guarding.why;
+    const guard = await this.#check(CACHE_TTL_MS);
+    if (guard.type === 'unguarded') return guard.why;
     const { name, creationTimestamp = '' } = metadata;
     // Both timestamps come from the API server and have a resolution of one second.
-    if (Date.parse(creationTimestamp) > Date.parse(guarding.since)) return undefined;
+    if (Date.parse(creationTimestamp) > Date.parse(guard.since)) return undefined;
     return (
       `${name} is not newer than the approval guard policy (${creationTimestamp}, ` +
-      `${guarding.since}), so the approver's permission may not have been checked; create a ` +
+      `${guard.since}), so the approver's permission may not have been checked; create a ` +
       'new recovery'
     );
   }
@@ -67,23 +67,23 @@ export class GuardCheck {
    */
   async problem(maxAgeMs: number): Promise<string | undefined> {
     if (this.#guardedElsewhere) return undefined;
-    const guarding = await this.#look(maxAgeMs);
-    return guarding.type === 'unguarded' ? guarding.why : undefined;
+    const guard = await this.#check(maxAgeMs);
+    return guard.type === 'unguarded' ? guard.why : undefined;
   }
 
-  async #look(maxAgeMs: number): Promise<Guarding> {
+  async #check(maxAgeMs: number): Promise<GuardState> {
     // The age of a result counts from the request, not from the response.
     const atMs = this.#clock.now();
-    if (this.#known !== undefined && atMs - this.#known.atMs < maxAgeMs) {
-      return this.#known.guarding;
+    if (this.#cached !== undefined && atMs - this.#cached.atMs < maxAgeMs) {
+      return this.#cached.guard;
     }
-    const guarding = await lookForGuard(this.#api);
-    this.#known = { guarding, atMs };
-    return guarding;
+    const guard = await checkGuard(this.#api);
+    this.#cached = { guard, atMs };
+    return guard;
   }
 }
 
-async function lookForGuard(api: KubernetesApi): Promise<Guarding> {
+async function checkGuard(api: KubernetesApi): Promise<GuardState> {
   const { policy, binding } = approvalsGuard();
   const key = { name: APPROVALS_GUARD };
   try {
@@ -91,7 +91,7 @@ async function lookForGuard(api: KubernetesApi): Promise<Guarding> {
       api.get<Found>(ADMISSION_POLICIES, key),
       api.get<Found>(ADMISSION_POLICY_BINDINGS, key),
     ]);
-    const why = flawOf(policy, foundPolicy) ?? flawOf(binding, foundBinding);
+    const why = mismatchOf(policy, foundPolicy) ?? mismatchOf(binding, foundBinding);
     if (why !== undefined) return { type: 'unguarded', why };
     return { type: 'guarded', since: lastChange([foundPolicy, foundBinding]) };
   } catch (error) {
@@ -126,22 +126,24 @@ type Found = KubernetesObject & {
 /**
  * Returns how an installed guard object differs from the expected one, or undefined if it matches.
  */
-function flawOf(wanted: GuardObject, found: Found | undefined): string | undefined {
-  const what = `${wanted.kind} ${keyText(wanted.metadata)}`;
+function mismatchOf(expected: GuardObject, found: Found | undefined): string | undefined {
+  const what = `${expected.kind} ${keyText(expected.metadata)}`;
   if (found === undefined) return `${what} does not exist; ${REMEDY}`;
   if (found.metadata.deletionTimestamp !== undefined) return `${what} is being deleted; ${REMEDY}`;
   const spec = found.spec ?? {};
-  const fields = [...new Set([...Object.keys(wanted.spec), ...Object.keys(spec)])];
-  const other = fields.filter((field) => !isAsWanted(field, wanted.spec[field], spec[field]));
-  if (other.length === 0) return undefined;
-  return `${what} differs from this version in ${other.join(', ')}; ${REMEDY}`;
+  const fields = [...new Set([...Object.keys(expected.spec), ...Object.keys(spec)])];
+  const differing = fields.filter(
+    (field) => !matchesExpected(field, expected.spec[field], spec[field]),
+  );
+  if (differing.length === 0) return undefined;
+  return `${what} differs from this version in ${differing.join(', ')}; ${REMEDY}`;
 }
 
 /** Compares the spec itself, because a version label can stay the same when a policy is edited. */
-function isAsWanted(field: string, wanted: unknown, found: unknown): boolean {
+function matchesExpected(field: string, expected: unknown, found: unknown): boolean {
   // Additional actions such as Audit do not matter as long as the request is denied.
   if (field === 'validationActions') return Array.isArray(found) && found.includes('Deny');
-  return isDeepStrictEqual(withoutEmpty(found), withoutEmpty(wanted));
+  return isDeepStrictEqual(withoutEmpty(found), withoutEmpty(expected));
 }
 
 /** Removes empty values, which the API server may omit or fill in. */

@@ -15,17 +15,17 @@ import type { Observation } from '../observation/observe.ts';
 import type { Fact, RecoveryView } from '../observation/observed.ts';
 import type { Replicas } from '../observation/replicas.ts';
 import { OPERATOR } from '../resources/names.ts';
-import { approvalRefusal } from './plan/approval.ts';
+import { approvalRejection } from './plan/approval.ts';
 import { assess } from './plan/assess.ts';
 import { collectInventory } from './inventory/collect-inventory.ts';
 import { DiskReader } from './inventory/disk-reader.ts';
 import type { DiskReport, Inventory } from './inventory/inventory.ts';
-import { carryOut } from './recovery-actions.ts';
+import { executeCall } from './recovery-actions.ts';
 import { recoveryConditions } from './recovery-conditions.ts';
 import type {
   CallFailure,
   LastCall,
-  RecoveryLook,
+  RecoveryObservation,
   RecoveryStep,
   ResetCall,
 } from './recovery-observation.ts';
@@ -39,14 +39,18 @@ import {
   type RecoveryObject,
 } from './recovery-object.ts';
 import { recoveryStep } from './phases/recovery-step.ts';
-import { isBegun } from './phases/step-of.ts';
-import { turnedAwayCall } from './phases/superseded-members.ts';
-import { VolumeReaders, type ReaderImages, type ReadersPass } from './inventory/volume-readers.ts';
+import { hasStarted } from './phases/step-of.ts';
+import { readmitCall } from './phases/superseded-members.ts';
+import {
+  VolumeReaders,
+  type ReaderImages,
+  type ReadersContext,
+} from './inventory/volume-readers.ts';
 
-const LOOK_SOON_MS = 500;
+const REQUEUE_SOON_MS = 500;
 
 /** The inputs for one reconciliation of a cluster's recoveries. */
-export type RecoveryPass = {
+export type RecoveryContext = {
   readonly observation: Observation;
   readonly objects: ClusterObjects;
   readonly facts: ReadonlyMap<string, Fact>;
@@ -58,7 +62,10 @@ export type RecoveryPass = {
    */
   readonly unguarded: (recovery: RecoveryObject) => Promise<string | undefined>;
   /** Reports a state change. */
-  readonly tell: (recovery: RecoveryObject, step: Pick<RecoveryStep, 'state' | 'message'>) => void;
+  readonly reportState: (
+    recovery: RecoveryObject,
+    step: Pick<RecoveryStep, 'state' | 'message'>,
+  ) => void;
   /** Images for the Jobs that read volumes whose pods cannot run. */
   readonly images: ReaderImages;
   /** Monotonic time in milliseconds. */
@@ -89,35 +96,41 @@ export class Recoveries {
     this.#volumes = new VolumeReaders(instance);
   }
 
-  async pass(pass: RecoveryPass): Promise<RecoveryOutcome> {
-    const all = [...pass.recoveries].sort(byAge);
+  async reconcile(context: RecoveryContext): Promise<RecoveryOutcome> {
+    const all = [...context.recoveries].sort(byAge);
     const [current, ...others] = all.filter((one) => !isFinished(one));
-    if (current === undefined) return this.#passWithoutAny(pass, all);
-    const found = await this.#look(pass, (...member) => this.#reader.read(...member));
-    if (!isBegun(current.status?.state) && (await readmit(pass, all, found))) {
-      return { view: viewOf(current), requeueAfterMs: LOOK_SOON_MS };
+    if (current === undefined) return this.#reconcileIdle(context, all);
+    const found = await this.#readInventory(context, (...member) => this.#reader.read(...member));
+    if (!hasStarted(current.status?.state) && (await readmit(context, all, found))) {
+      return { view: viewOf(current), requeueAfterMs: REQUEUE_SOON_MS };
     }
-    const inventory = await this.#volumes.read(found, readersPass(pass, isPlanning(current)));
-    for (const other of others) await this.#advance(other, inventory, pass, current.metadata.name);
-    return this.#advance(current, inventory, pass);
+    const inventory = await this.#volumes.read(found, readersContext(context, isPlanning(current)));
+    for (const other of others)
+      await this.#advance(other, inventory, context, current.metadata.name);
+    return this.#advance(current, inventory, context);
   }
 
-  async #passWithoutAny(
-    pass: RecoveryPass,
+  async #reconcileIdle(
+    context: RecoveryContext,
     all: readonly RecoveryObject[],
   ): Promise<RecoveryOutcome> {
-    await this.#volumes.endAll(readersPass(pass, false));
-    await createIfNeeded(pass, all);
+    await this.#volumes.deleteAll(readersContext(context, false));
+    await createIfNeeded(context, all);
     const view = viewOf(all.at(-1));
-    const { group } = pass.observation;
-    const isWhole = group?.voters.every(({ participating }) => participating) ?? false;
-    if (isWhole || all.length === 0) return { view, requeueAfterMs: undefined };
-    const seen = await this.#look(pass, (_, replica) => this.#reader.glance(replica));
-    return { view, requeueAfterMs: (await readmit(pass, all, seen)) ? LOOK_SOON_MS : undefined };
+    const { group } = context.observation;
+    const allParticipate = group?.voters.every(({ participating }) => participating) ?? false;
+    if (allParticipate || all.length === 0) return { view, requeueAfterMs: undefined };
+    const seen = await this.#readInventory(context, (_, replica) =>
+      this.#reader.readQuick(replica),
+    );
+    return {
+      view,
+      requeueAfterMs: (await readmit(context, all, seen)) ? REQUEUE_SOON_MS : undefined,
+    };
   }
 
-  async #look(
-    { observation, objects, replicas }: RecoveryPass,
+  async #readInventory(
+    { observation, objects, replicas }: RecoveryContext,
     read: DiskReader['read'],
   ): Promise<Inventory> {
     const reports = new Map<number, DiskReport>();
@@ -133,63 +146,67 @@ export class Recoveries {
   async #advance(
     recovery: RecoveryObject,
     inventory: Inventory,
-    pass: RecoveryPass,
+    context: RecoveryContext,
     olderUnfinished?: string,
   ): Promise<RecoveryOutcome> {
-    const { observation, replicas, tell, signal } = pass;
+    const { observation, replicas, reportState, signal } = context;
     const { name } = recovery.metadata;
     const lastCall = this.#last?.of === name ? this.#last.call : undefined;
-    const look = await lookAt(recovery, inventory, { ...pass, olderUnfinished, lastCall });
-    const step = recoveryStep(look);
+    const recoveryObservation = await observeRecovery(recovery, inventory, {
+      ...context,
+      olderUnfinished,
+      lastCall,
+    });
+    const step = recoveryStep(recoveryObservation);
     signal.throwIfAborted();
-    const written = await noteStep(recovery, step, pass);
-    if (written.status?.state !== recovery.status?.state) tell(written, step);
+    const written = await recordStep(recovery, step, context);
+    if (written.status?.state !== recovery.status?.state) reportState(written, step);
     if (olderUnfinished === undefined) this.#last = undefined;
     const outcome = { view: viewOf(written), requeueAfterMs: step.requeueAfterMs };
     if (step.call === undefined) return outcome;
-    await requireUnchanged(written, pass);
+    await requireUnchanged(written, context);
     signal.throwIfAborted();
-    const failure = await carryOut(step.call, { observation, replicas });
+    const failure = await executeCall(step.call, { observation, replicas });
     this.#last = { of: name, call: lastCallOf(step.call, failure) };
-    if (failure?.refused === true) this.#reader.forget();
-    return { ...outcome, requeueAfterMs: LOOK_SOON_MS };
+    if (failure?.rejected === true) this.#reader.clearCache();
+    return { ...outcome, requeueAfterMs: REQUEUE_SOON_MS };
   }
 }
 
 /** Readmits members that a rolled-back plan superseded. Returns false if none was readmitted. */
 async function readmit(
-  { observation, replicas }: RecoveryPass,
+  { observation, replicas }: RecoveryContext,
   all: readonly RecoveryObject[],
   inventory: Inventory,
 ): Promise<boolean> {
   const { paused, hibernate } = observation.spec;
-  const call = paused || hibernate ? undefined : turnedAwayCall(all, inventory);
-  return call !== undefined && (await carryOut(call, { observation, replicas })) === undefined;
+  const call = paused || hibernate ? undefined : readmitCall(all, inventory);
+  return call !== undefined && (await executeCall(call, { observation, replicas })) === undefined;
 }
 
-function readersPass(
-  { observation, objects, api, images, nowMs }: RecoveryPass,
-  mayBegin: boolean,
-): ReadersPass {
+function readersContext(
+  { observation, objects, api, images, nowMs }: RecoveryContext,
+  mayStart: boolean,
+): ReadersContext {
   const { cluster, pods } = objects;
-  return { observation, pods, api, images, nowMs, mayBegin, owner: ownerOf(cluster) };
+  return { observation, pods, api, images, nowMs, mayStart, owner: ownerOf(cluster) };
 }
 
 /** Whether the recovery is past its grace period and has no approved plan yet. */
 function isPlanning({ spec, status }: RecoveryObject): boolean {
   const { state = 'Detected' } = status ?? {};
-  return state !== 'Detected' && !isBegun(state) && (spec?.approvedPlanHash ?? '') === '';
+  return state !== 'Detected' && !hasStarted(state) && (spec?.approvedPlanHash ?? '') === '';
 }
 
-async function lookAt(
+async function observeRecovery(
   recovery: RecoveryObject,
   inventory: Inventory,
-  pass: RecoveryPass & {
+  context: RecoveryContext & {
     readonly olderUnfinished: string | undefined;
     readonly lastCall: LastCall | undefined;
   },
-): Promise<RecoveryLook> {
-  const { observation, facts, olderUnfinished, lastCall } = pass;
+): Promise<RecoveryObservation> {
+  const { observation, facts, olderUnfinished, lastCall } = context;
   const spec = recoverySpecSchema.parse(recovery.spec ?? {});
   const { group, now, deleting } = observation;
   return {
@@ -202,7 +219,7 @@ async function lookAt(
     assessment: assess(inventory, spec),
     name: recovery.metadata.name,
     generation: recovery.metadata.generation ?? 0,
-    approvalRefusal: await refusalOf(recovery, spec, pass),
+    approvalRejection: await rejectionOf(recovery, spec, context),
     cluster: {
       deleting,
       paused: observation.spec.paused,
@@ -229,21 +246,21 @@ function lastCallOf(
   return { type, planHash, members, failure };
 }
 
-async function refusalOf(
+async function rejectionOf(
   recovery: RecoveryObject,
   spec: RecoverySpec,
-  { unguarded, observation: { now } }: RecoveryPass,
-): Promise<RecoveryLook['approvalRefusal']> {
+  { unguarded, observation: { now } }: RecoveryContext,
+): Promise<RecoveryObservation['approvalRejection']> {
   const plan = recovery.status?.plan;
   if (spec.approvedPlanHash === '' || plan === undefined) return undefined;
-  return approvalRefusal({ spec, plan, now, unguarded: await unguarded(recovery) });
+  return approvalRejection({ spec, plan, now, unguarded: await unguarded(recovery) });
 }
 
 /** Writes the step to the status. Must complete before the step's call is made. */
-async function noteStep(
+async function recordStep(
   recovery: RecoveryObject,
   step: RecoveryStep,
-  { api, observation }: RecoveryPass,
+  { api, observation }: RecoveryContext,
 ): Promise<RecoveryObject> {
   const before = recovery.status ?? {};
   const now = timestamp(new Date(observation.now));
@@ -267,7 +284,7 @@ async function noteStep(
 /** @throws StaleObservation if the recovery's spec changed since this reconciliation began. */
 async function requireUnchanged(
   { metadata }: RecoveryObject,
-  { api }: RecoveryPass,
+  { api }: RecoveryContext,
 ): Promise<void> {
   const { namespace = '', name, generation, uid } = metadata;
   const live = await api.get(ATOMIC_CLUSTER_RECOVERY, { namespace, name });
@@ -276,9 +293,12 @@ async function requireUnchanged(
 }
 
 /** Creates a recovery after the majority is lost. It only plans until an administrator approves. */
-async function createIfNeeded(pass: RecoveryPass, all: readonly RecoveryObject[]): Promise<void> {
-  if (!isLost(pass) || wasGivenUp(pass, all.at(-1))) return;
-  const { observation, api, objects } = pass;
+async function createIfNeeded(
+  context: RecoveryContext,
+  all: readonly RecoveryObject[],
+): Promise<void> {
+  if (!isLost(context) || wasAborted(context, all.at(-1))) return;
+  const { observation, api, objects } = context;
   const { name } = observation;
   const object = newRecovery(objects.cluster, {
     name: nextName(name, all),
@@ -292,7 +312,7 @@ async function createIfNeeded(pass: RecoveryPass, all: readonly RecoveryObject[]
   }
 }
 
-function isLost({ observation, facts }: RecoveryPass): boolean {
+function isLost({ observation, facts }: RecoveryContext): boolean {
   const { spec, status, deleting, group } = observation;
   const { mode, quorumLossGracePeriod } = spec.disasterRecovery;
   const isOff = deleting || spec.paused || spec.hibernate || mode !== 'PlanOnly';
@@ -304,7 +324,7 @@ function isLost({ observation, facts }: RecoveryPass): boolean {
 /**
  * Whether an administrator aborted the last recovery and the cluster has not been healthy since.
  */
-function wasGivenUp({ observation }: RecoveryPass, newest: RecoveryObject | undefined): boolean {
+function wasAborted({ observation }: RecoveryContext, newest: RecoveryObject | undefined): boolean {
   if (newest?.spec?.resolution !== 'Abort') return false;
   const { since = '' } = newest.status ?? {};
   const { observedAt = '' } = observation.status.watermark ?? {};

@@ -11,21 +11,21 @@ const CALL_TIMEOUT_MS = 20_000;
  * Sends a call to all its members concurrently. Every call is idempotent. Returns the most
  * informative failure, if any: a rejection takes precedence over a missing response.
  */
-export async function carryOut(
+export async function executeCall(
   call: ResetCall,
-  tools: {
+  deps: {
     readonly observation: Pick<Observation, 'namespace' | 'name' | 'addresses'>;
     readonly replicas: { at(ip: string): Called };
   },
 ): Promise<CallFailure | undefined> {
-  const { observation, replicas } = tools;
+  const { observation, replicas } = deps;
   const failures = await Promise.all(
-    partsOf(call).map(async ({ ordinal, make }) => {
+    partsOf(call).map(async ({ ordinal, send }) => {
       const member = podName(observation.name, ordinal);
       const ip = observation.addresses.get(ordinal);
-      if (ip === undefined) return silence(member, 'its pod has no address');
+      if (ip === undefined) return unavailable(member, 'its pod has no address');
       try {
-        await make(replicas.at(ip), peerId(observation, ordinal));
+        await send(replicas.at(ip), peerId(observation, ordinal));
         return undefined;
       } catch (error) {
         return failureOf(member, error);
@@ -33,38 +33,38 @@ export async function carryOut(
     }),
   );
   const found = failures.filter((one) => one !== undefined);
-  return found.find(({ refused }) => refused) ?? found[0];
+  return found.find(({ rejected }) => rejected) ?? found[0];
 }
 
 type Called = Pick<Replica, 'prepareReset' | 'resetStep'>;
 
 type Part = {
   readonly ordinal: number;
-  readonly make: (replica: Called, peer: string) => Promise<void>;
+  readonly send: (replica: Called, peer: string) => Promise<void>;
 };
 
 function partsOf(call: ResetCall): readonly Part[] {
   if (call.type === 'prepare') {
     return call.requests.map(({ ordinal, ...request }) => ({
       ordinal,
-      make: (replica) => replica.prepareReset(request, CALL_TIMEOUT_MS),
+      send: (replica) => replica.prepareReset(request, CALL_TIMEOUT_MS),
     }));
   }
   const { type, planHash, members } = call;
   return members.map((ordinal) => ({
     ordinal,
-    make: (replica, peer) => replica.resetStep(type, { peerId: peer, planHash }, CALL_TIMEOUT_MS),
+    send: (replica, peer) => replica.resetStep(type, { peerId: peer, planHash }, CALL_TIMEOUT_MS),
   }));
 }
 
 function failureOf(member: string, error: unknown): CallFailure {
   if (error instanceof MembershipError) {
     const { code, message, outcome } = error;
-    return { member, code, message, refused: outcome === 'notProposed' };
+    return { member, code, message, rejected: outcome === 'notProposed' };
   }
-  return silence(member, error instanceof Error ? error.message : String(error));
+  return unavailable(member, error instanceof Error ? error.message : String(error));
 }
 
-function silence(member: string, message: string): CallFailure {
-  return { member, code: 'UNAVAILABLE', message, refused: false };
+function unavailable(member: string, message: string): CallFailure {
+  return { member, code: 'UNAVAILABLE', message, rejected: false };
 }

@@ -34,7 +34,7 @@ const COMPLETED: Readonly<Record<RecoveryState, ReasonOf<'Completed'>>> = {
   Failed: 'Failed',
 };
 
-const CARRIED_OUT: ReadonlySet<ReasonOf<'Completed'>> = new Set([
+const EXECUTION_REASONS: ReadonlySet<ReasonOf<'Completed'>> = new Set([
   'Running',
   'ReadOnly',
   'Rejoining',
@@ -59,17 +59,17 @@ export function recoveryConditions(
   return mergeConditions(status?.conditions ?? [], conditions, now);
 }
 
-function planned({ state, plan, refused }: RecoveryStep) {
+function planned({ state, plan, rejected }: RecoveryStep) {
   const other: ReasonOf<'Planned'> =
-    refused === 'Rejected' ? refused : (PLANNED[state] ?? 'Inspecting');
+    rejected === 'Rejected' ? rejected : (PLANNED[state] ?? 'Inspecting');
   const holds = plan !== undefined && PLANNED[state] === undefined;
   const reason: ReasonOf<'Planned'> = holds ? 'PlanCreated' : other;
   return { type: 'Planned', holds, reason };
 }
 
-function approved({ state, refused }: RecoveryStep) {
-  const holds = CARRIED_OUT.has(COMPLETED[state]);
-  const why = refused === undefined || refused === 'Rejected' ? 'Waiting' : refused;
+function approved({ state, rejected }: RecoveryStep) {
+  const holds = EXECUTION_REASONS.has(COMPLETED[state]);
+  const why = rejected === undefined || rejected === 'Rejected' ? 'Waiting' : rejected;
   const reason: ReasonOf<'Approved'> = holds ? 'Approved' : why;
   return { type: 'Approved', holds, reason };
 }

@@ -22,9 +22,9 @@ export function isFinished({ status }: RecoveryObject): boolean {
 
 /** Orders recoveries oldest first. Only the oldest unfinished one proceeds. */
 export function byAge(a: RecoveryObject, b: RecoveryObject): number {
-  const born = ({ metadata }: RecoveryObject): string => metadata.creationTimestamp ?? '';
+  const createdAt = ({ metadata }: RecoveryObject): string => metadata.creationTimestamp ?? '';
   return (
-    born(a).localeCompare(born(b)) ||
+    createdAt(a).localeCompare(createdAt(b)) ||
     a.metadata.name.localeCompare(b.metadata.name, 'en', { numeric: true })
   );
 }

@@ -11,7 +11,7 @@ import type { Inventory, LogPosition } from './inventory/inventory.ts';
  * What one reconciliation observes of a recovery and its cluster. Plain data; `spec` and `status`
  * come from the same resource version.
  */
-export type RecoveryLook = {
+export type RecoveryObservation = {
   readonly name: string;
   readonly generation: number;
   readonly spec: RecoverySpec;
@@ -24,18 +24,18 @@ export type RecoveryLook = {
    */
   readonly lastCall: LastCall | undefined;
   /** Undefined if the AtomicCluster does not exist. */
-  readonly cluster: ClusterSeen | undefined;
+  readonly cluster: ObservedCluster | undefined;
   readonly inventory: Inventory;
   readonly assessment: Assessment;
   /** Why the approval in `spec` is not valid for the plan in `status`. */
-  readonly approvalRefusal: ApprovalRefusal | undefined;
+  readonly approvalRejection: ApprovalRejection | undefined;
   /** The leader's view, confirmed by a quorum; undefined if no member responds as leader. */
-  readonly group: GroupSeen | undefined;
+  readonly group: ObservedRecoveryGroup | undefined;
   /** Wall clock, ISO 8601. */
   readonly now: string;
 };
 
-export type ClusterSeen = {
+export type ObservedCluster = {
   readonly paused: boolean;
   readonly hibernate: boolean;
   readonly deleting: boolean;
@@ -46,7 +46,7 @@ export type ClusterSeen = {
   readonly replicas: number;
 };
 
-export type GroupSeen = {
+export type ObservedRecoveryGroup = {
   readonly lineage: string;
   /** The leader's ordinal. */
   readonly leader: number | undefined;
@@ -79,7 +79,7 @@ export type Assessment = {
 /** A plan without its expiry time, which is set when the plan is recorded. */
 export type ProposedPlan = Omit<RecoveryPlan, 'expiresAt'>;
 
-export type ApprovalRefusal = {
+export type ApprovalRejection = {
   readonly reason: 'WrongHash' | 'Expired' | 'NotAccepted' | 'ApprovalUnguarded';
   readonly message: string;
 };
@@ -102,7 +102,7 @@ export type CallFailure = {
    * True if the server responded and certainly did nothing; false if the call may have taken
    * effect.
    */
-  readonly refused: boolean;
+  readonly rejected: boolean;
 };
 
 /** An idempotent call to several servers. */
@@ -131,7 +131,7 @@ export type PrepareRequest = {
 };
 
 /** Why an approval or the requested survivors were rejected. */
-export type RefusalReason = ApprovalRefusal['reason'] | 'FactsChanged' | 'Rejected';
+export type RejectionReason = ApprovalRejection['reason'] | 'FactsChanged' | 'Rejected';
 
 /**
  * The state of a recovery and the next call to make. The state and plan must be written to the
@@ -144,7 +144,7 @@ export type RecoveryStep = {
   readonly replicas: readonly RecoveryReplica[];
   readonly plan: RecoveryPlan | undefined;
   readonly call: ResetCall | undefined;
-  readonly refused: RefusalReason | undefined;
+  readonly rejected: RejectionReason | undefined;
   /** The recovery is in a final state and needs no further action. */
   readonly finished: boolean;
   /** Reconcile again after this many milliseconds, even without an event. */

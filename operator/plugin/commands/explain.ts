@@ -2,13 +2,13 @@ import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
 import { eventMessageOf } from '../../cluster/execute/action-event.ts';
 import { adviceFor, OPERATOR_PODS } from '../render/advice.ts';
-import { conditionsAmiss, recoveryAdvice } from '../observe/unhealthy-conditions.ts';
+import { unhealthyConditions, recoveryAdvice } from '../observe/unhealthy-conditions.ts';
 import { findCluster } from '../kube/clusters.ts';
-import { eventsOf, type Told } from '../kube/events.ts';
-import { lookAt, type Look } from '../observe/observe-cluster.ts';
+import { eventsOf, type ClusterEvent } from '../kube/events.ts';
+import { observeCluster, type ClusterObservation } from '../observe/observe-cluster.ts';
 import { missingEvidence } from '../observe/missing-evidence.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { Rights, unseenText } from '../kube/permissions.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { PermissionTracker, missingPermissionText } from '../kube/permissions.ts';
 import { durationText, tableText, type Column } from '../render/text.ts';
 import type { Terminal } from '../io/terminal.ts';
 
@@ -20,90 +20,102 @@ type Explanation = {
   readonly name: string;
   readonly status: string;
   /** The operation and conditions that block progress, as the operator reports them. */
-  readonly gates: readonly Gate[];
+  readonly blockers: readonly Blocker[];
   /** The planner's next step for the state observed here; undefined if it repeats a blocker. */
   readonly next: string | undefined;
   /** What the operator must observe before it continues. */
   readonly missing: readonly string[];
   /** Suggested actions for the administrator. */
   readonly advice: readonly string[];
-  readonly events: readonly Told[];
-  readonly unseen: readonly string[];
+  readonly events: readonly ClusterEvent[];
+  readonly missingPermissions: readonly string[];
 };
 
-type Gate = { readonly what: string; readonly message: string; readonly since: string | undefined };
+type Blocker = {
+  readonly subject: string;
+  readonly message: string;
+  readonly since: string | undefined;
+};
 
 /** `kubectl atomic explain`: prints what blocks a cluster, since when, and what to do about it. */
 export async function explain(
   name: string,
   { output }: ExplainFlags,
-  { ports, terminal }: { readonly ports: PluginPorts; readonly terminal: Terminal },
+  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
-  const cluster = await findCluster(name, ports);
-  const look = await lookAt(cluster, ports, { volumes: true });
-  const rights = new Rights();
-  const events = await eventsOf(cluster, ports, rights);
+  const cluster = await findCluster(name, deps);
+  const observation = await observeCluster(cluster, deps, { volumes: true });
+  const permissions = new PermissionTracker();
+  const events = await eventsOf(cluster, deps, permissions);
   const found = explanationOf(
-    look,
+    observation,
     events,
-    [...look.missingRights, ...rights.missing].map(unseenText),
+    [...observation.missingPermissions, ...permissions.missing].map(missingPermissionText),
   );
   if (output === 'json') terminal.print(JSON.stringify(found, undefined, 2));
-  else terminal.print(explanationText(found, ports.clock.wallTime().getTime()));
+  else terminal.print(explanationText(found, deps.clock.wallTime().getTime()));
 }
 
 function explanationOf(
-  look: Look,
-  events: readonly Told[],
-  unseen: readonly string[],
+  observation: ClusterObservation,
+  events: readonly ClusterEvent[],
+  missingPermissions: readonly string[],
 ): Explanation {
-  const { cluster, observed, plan, isWhole } = look;
+  const { cluster, observed, plan, isComplete } = observation;
   const { namespace, name } = observed;
   const ready = conditionOf(cluster.status, 'Ready');
-  const told = { namespace, name, status: ready?.reason ?? 'Unknown', gates: gatesOf(look) };
-  const advice = [...operatorAdvice(look), ...recoveryAdvice(cluster)];
+  const reported = {
+    namespace,
+    name,
+    status: ready?.reason ?? 'Unknown',
+    blockers: blockersOf(observation),
+  };
+  const advice = [...operatorAdvice(observation), ...recoveryAdvice(cluster)];
   // A plan computed from incomplete objects would be misleading.
-  if (!isWhole) return { ...told, next: undefined, missing: [], advice, events, unseen };
+  if (!isComplete)
+    return { ...reported, next: undefined, missing: [], advice, events, missingPermissions };
   const missing = missingEvidence(observed);
   const next = nextOf(name, plan);
-  const isKnown = told.gates.some(({ message }) => message === next);
-  const more = adviceFor(observed, stalledReason(look));
+  const isKnown = reported.blockers.some(({ message }) => message === next);
+  const more = adviceFor(observed, stalledReason(observation));
   return {
-    ...told,
+    ...reported,
     next: isKnown ? undefined : next,
     missing,
     advice: [...advice, ...more],
     events,
-    unseen,
+    missingPermissions,
   };
 }
 
-function stalledReason({ cluster, plan }: Look): string | undefined {
+function stalledReason({ cluster, plan }: ClusterObservation): string | undefined {
   const stalled = conditionOf(cluster.status, 'Stalled');
   return stalled?.status === 'True' ? stalled.reason : plan.stalled?.reason;
 }
 
 /** Returns the current operation, followed by the suspending and the unhealthy conditions. */
-function gatesOf({ cluster }: Look): readonly Gate[] {
+function blockersOf({ cluster }: ClusterObservation): readonly Blocker[] {
   const { operation, conditions = [] } = cluster.status ?? {};
   const waits = conditions.some(
     ({ type, reason }) => type === 'Reconciling' && reason === 'Waiting',
   );
-  const first: readonly Gate[] =
+  const first: readonly Blocker[] =
     operation === undefined
       ? []
       : [
           {
-            what: `${operation.type}${waits ? ' waiting' : ''}`,
+            subject: `${operation.type}${waits ? ' waiting' : ''}`,
             message: operation.message,
             since: operation.startedAt,
           },
         ];
   const others = [
-    ...conditions.filter(({ type, status: is }) => HOLDING.has(type) && is === 'True'),
-    ...conditionsAmiss(cluster),
+    ...conditions.filter(
+      ({ type, status: is }) => SUSPENDING_CONDITIONS.has(type) && is === 'True',
+    ),
+    ...unhealthyConditions(cluster),
   ].map(({ type, reason, message, lastTransitionTime }) => ({
-    what: `${type} (${reason})`,
+    subject: `${type} (${reason})`,
     message,
     since: lastTransitionTime,
   }));
@@ -111,14 +123,14 @@ function gatesOf({ cluster }: Look): readonly Gate[] {
 }
 
 /** Conditions which show that an administrator has suspended the operator or the cluster. */
-const HOLDING: ReadonlySet<string> = new Set(['Paused', 'Hibernated']);
+const SUSPENDING_CONDITIONS: ReadonlySet<string> = new Set(['Paused', 'Hibernated']);
 
 function nextOf(name: string, { action, operation, stalled }: Plan): string | undefined {
   if (action !== undefined) return eventMessageOf(name, action, operation);
   return stalled?.message ?? operation?.message;
 }
 
-function operatorAdvice({ cluster: { metadata, status } }: Look): readonly string[] {
+function operatorAdvice({ cluster: { metadata, status } }: ClusterObservation): readonly string[] {
   if (status === undefined) return [`check that the operator is running: ${OPERATOR_PODS}`];
   const { observedGeneration = 0 } = status;
   if (observedGeneration === metadata.generation) return [];
@@ -127,7 +139,7 @@ function operatorAdvice({ cluster: { metadata, status } }: Look): readonly strin
   ];
 }
 
-const EVENTS: readonly Column<Told & { readonly age: string }>[] = [
+const EVENTS: readonly Column<ClusterEvent & { readonly age: string }>[] = [
   { name: 'AGE', cell: ({ age }) => age },
   { name: 'TYPE', cell: ({ type }) => type },
   { name: 'REASON', cell: ({ reason }) => reason },
@@ -136,27 +148,28 @@ const EVENTS: readonly Column<Told & { readonly age: string }>[] = [
 ];
 
 function explanationText(found: Explanation, nowMs: number): string {
-  const { namespace, name, status, gates, next, missing, advice, events, unseen } = found;
-  const isCalm = gates.length === 0 && next === undefined;
-  const calm = 'the cluster matches its spec';
+  const { namespace, name, status, blockers, next, missing, advice, events, missingPermissions } =
+    found;
+  const isSettled = blockers.length === 0 && next === undefined;
+  const settled = 'the cluster matches its spec';
   const aged = events.map((one) => ({ ...one, age: durationText(nowMs - one.atMs) }));
   const sections: readonly (readonly [string, readonly string[]])[] = [
-    ['Blocked by:', gates.map((gate) => gateText(gate, nowMs))],
+    ['Blocked by:', blockers.map((blocker) => blockerText(blocker, nowMs))],
     ['Expected next step of the operator:', next === undefined ? [] : [next]],
-    ['Waiting for:', isCalm ? [] : missing],
+    ['Waiting for:', isSettled ? [] : missing],
     ['Suggested actions:', advice],
     ['Events:', events.length === 0 ? [] : tableText(EVENTS, aged)],
-    ['Missing permissions:', unseen],
+    ['Missing permissions:', missingPermissions],
   ];
   return [
-    `${namespace}/${name}: ${status}${isCalm ? `, ${calm}` : ''}`,
+    `${namespace}/${name}: ${status}${isSettled ? `, ${settled}` : ''}`,
     ...sections
       .filter(([, lines]) => lines.length > 0)
       .flatMap(([title, lines]) => ['', title, ...lines.map((line) => `  ${line}`)]),
   ].join('\n');
 }
 
-function gateText({ what, message, since }: Gate, nowMs: number): string {
+function blockerText({ subject, message, since }: Blocker, nowMs: number): string {
   const age = since === undefined ? '' : `, for ${durationText(nowMs - Date.parse(since))}`;
-  return `${what}${age}: ${message}`;
+  return `${subject}${age}: ${message}`;
 }

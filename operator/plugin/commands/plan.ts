@@ -1,9 +1,9 @@
 import type { Observed } from '../../observation/observed.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
-import { lookAt, type Goal, type Look } from '../observe/observe-cluster.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { canI, unseenText } from '../kube/permissions.ts';
+import { observeCluster, type Goal, type ClusterObservation } from '../observe/observe-cluster.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { canI, missingPermissionText } from '../kube/permissions.ts';
 import { tableText, type Column } from '../render/text.ts';
 import type { Terminal } from '../io/terminal.ts';
 import { whatIf, type Step, type WhatIf } from '../what-if/what-if.ts';
@@ -14,14 +14,17 @@ export type PlanFlags = Goal & { readonly output: 'text' | 'json' };
 export async function showPlan(
   name: string,
   flags: PlanFlags,
-  { ports, terminal }: { readonly ports: PluginPorts; readonly terminal: Terminal },
+  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
   const { output, replicas, version } = flags;
-  const cluster = await findCluster(name, ports);
-  const look = await lookAt(cluster, ports, { volumes: true, goal: { replicas, version } });
-  mustBeWhole(look);
-  const { observed } = look;
-  const notes = notesOf(look);
+  const cluster = await findCluster(name, deps);
+  const observation = await observeCluster(cluster, deps, {
+    volumes: true,
+    goal: { replicas, version },
+  });
+  requireComplete(observation);
+  const { observed } = observation;
+  const notes = notesOf(observation);
   if (observed.spec.hibernate) {
     const wake = `kubectl atomic wake ${name}`;
     throw new PluginError(
@@ -35,9 +38,9 @@ export async function showPlan(
   } else terminal.print(planText(observed, found, notes));
 }
 
-function mustBeWhole({ isWhole, missingRights, observed }: Look): void {
-  if (isWhole) return;
-  const commands = missingRights.map(canI).join('; ');
+function requireComplete({ isComplete, missingPermissions, observed }: ClusterObservation): void {
+  if (isComplete) return;
+  const commands = missingPermissions.map(canI).join('; ');
   throw new PluginError(
     `cannot plan for ${observed.name}: permission to read its StatefulSet, pods and volumes ` +
       `is required; ask for the permissions that these commands report as missing: ${commands}`,
@@ -45,7 +48,12 @@ function mustBeWhole({ isWhole, missingRights, observed }: Look): void {
 }
 
 /** Returns the caveats that are printed below the plan. */
-function notesOf({ observed, pages, missingRights, cluster }: Look): readonly string[] {
+function notesOf({
+  observed,
+  pages,
+  missingPermissions,
+  cluster,
+}: ClusterObservation): readonly string[] {
   const { spec } = observed;
   return [
     ...(spec.paused ? ['spec.paused is set: no step runs until the cluster is resumed'] : []),
@@ -55,7 +63,7 @@ function notesOf({ observed, pages, missingRights, cluster }: Look): readonly st
     ...(pages.read.size === 0
       ? ['no status page could be read: member states come from the AtomicCluster status']
       : []),
-    ...missingRights.map(unseenText),
+    ...missingPermissions.map(missingPermissionText),
     ...(cluster.status === undefined ? ['the operator has not reconciled this cluster yet'] : []),
   ];
 }
@@ -73,11 +81,11 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 /** Formats the fault tolerance during the step and, if it differs, after the step. */
-function toleranceText({ tolerance, toleranceMeanwhile }: Step): string | undefined {
+function toleranceText({ tolerance, toleranceDuringStep }: Step): string | undefined {
   if (tolerance === undefined) return undefined;
-  if (toleranceMeanwhile === undefined || toleranceMeanwhile === tolerance)
+  if (toleranceDuringStep === undefined || toleranceDuringStep === tolerance)
     return String(tolerance);
-  const during = toleranceMeanwhile < 0 ? 'outage' : String(toleranceMeanwhile);
+  const during = toleranceDuringStep < 0 ? 'outage' : String(toleranceDuringStep);
   return `${during}, then ${String(tolerance)}`;
 }
 
@@ -90,22 +98,29 @@ function planText(
   const of = version === undefined ? '' : ` of version ${version}`;
   const members = spec.replicas === 1 ? '1 member' : `${String(spec.replicas)} members`;
   const head = `${namespace}/${name}: to ${members}${of}`;
-  let acts = 0;
+  let actionCount = 0;
   const rows = steps.map((step) => ({
     ...step,
-    number: step.type === 'act' ? ++acts : undefined,
+    number: step.type === 'act' ? ++actionCount : undefined,
   }));
-  const end = endText(acts, steps.at(-1)?.message, blockedBy);
+  const end = endText(actionCount, steps.at(-1)?.message, blockedBy);
   const table = rows.length === 0 ? [] : ['', ...tableText(COLUMNS, rows)];
   return [head, ...table, '', end, ...notes.map((note) => `note: ${note}`)].join('\n');
 }
 
-function endText(acts: number, last: string | undefined, blockedBy: string | undefined): string {
+function endText(
+  actionCount: number,
+  last: string | undefined,
+  blockedBy: string | undefined,
+): string {
   if (blockedBy !== undefined) {
-    const stop = `after ${stepsText(acts)} the operator would be blocked until this is resolved`;
+    const stop = `after ${stepsText(actionCount)} the operator would be blocked until this is resolved`;
     return blockedBy === last ? stop : `${stop}: ${blockedBy}`;
   }
-  const all = acts === 0 ? 'no steps needed' : `${stepsText(acts)}, assuming nothing else changes`;
+  const all =
+    actionCount === 0
+      ? 'no steps needed'
+      : `${stepsText(actionCount)}, assuming nothing else changes`;
   return `${all}; nothing was changed`;
 }
 

@@ -2,11 +2,11 @@ import { conditionOf } from '../../api/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { findCluster, listClusters } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
-import { known } from '../known.ts';
-import { lookAt } from '../observe/observe-cluster.ts';
-import { pictureOf, type Picture } from '../observe/status-summary.ts';
-import { eventLines, listText, pictureText, type SummaryRow } from '../render/summary-text.ts';
-import type { PluginPorts } from '../dependencies.ts';
+import { omitUndefined } from '../known.ts';
+import { observeCluster } from '../observe/observe-cluster.ts';
+import { statusSummary, type StatusSummary } from '../observe/status-summary.ts';
+import { eventLines, listText, summaryText, type SummaryRow } from '../render/summary-text.ts';
+import type { PluginDependencies } from '../dependencies.ts';
 import type { Terminal } from '../io/terminal.ts';
 import { showView, type View } from '../render/view.ts';
 
@@ -20,39 +20,39 @@ export type StatusFlags = {
 export async function showStatus(
   name: string | undefined,
   flags: StatusFlags,
-  { ports, terminal }: { readonly ports: PluginPorts; readonly terminal: Terminal },
+  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
-  await showView(() => viewOf(name, flags, ports), flags, { ports, terminal });
+  await showView(() => viewOf(name, flags, deps), flags, { deps, terminal });
 }
 
 async function viewOf(
   name: string | undefined,
   { allNamespaces = false }: StatusFlags,
-  ports: PluginPorts,
+  deps: PluginDependencies,
 ): Promise<View> {
-  if (name !== undefined) return pictureView(await findCluster(name, ports), ports);
-  const clusters = await listClusters(ports, allNamespaces ? undefined : ports.namespace);
+  if (name !== undefined) return summaryView(await findCluster(name, deps), deps);
+  const clusters = await listClusters(deps, allNamespaces ? undefined : deps.namespace);
   const [only, ...others] = clusters;
-  if (only !== undefined && others.length === 0) return pictureView(only, ports);
-  if (only === undefined) throw new PluginError(nothingText(allNamespaces, ports.namespace));
-  const rows = clusters.map(summaryOf);
+  if (only !== undefined && others.length === 0) return summaryView(only, deps);
+  if (only === undefined) throw new PluginError(notFoundText(allNamespaces, deps.namespace));
+  const rows = clusters.map(summaryRow);
   const text = listText(rows);
   return { json: { items: rows }, text, lines: text.split('\n').slice(1) };
 }
 
-function nothingText(everywhere: boolean, namespace: string): string {
-  return everywhere
+function notFoundText(allNamespaces: boolean, namespace: string): string {
+  return allNamespaces
     ? 'no AtomicCluster found in any namespace'
     : `no AtomicCluster found in namespace ${namespace}; use -n for another namespace, or -A for all`;
 }
 
-async function pictureView(cluster: AtomicClusterObject, ports: PluginPorts): Promise<View> {
-  const picture: Picture = pictureOf(await lookAt(cluster, ports));
-  const text = pictureText(picture, ports.clock.wallTime());
-  return { json: picture, text, lines: eventLines(picture) };
+async function summaryView(cluster: AtomicClusterObject, deps: PluginDependencies): Promise<View> {
+  const summary: StatusSummary = statusSummary(await observeCluster(cluster, deps));
+  const text = summaryText(summary, deps.clock.wallTime());
+  return { json: summary, text, lines: eventLines(summary) };
 }
 
-function summaryOf({ metadata, status = {} }: AtomicClusterObject): SummaryRow {
+function summaryRow({ metadata, status = {} }: AtomicClusterObject): SummaryRow {
   const { leader, term, voters, quorum, faultTolerance, version, operation } = status;
   const ready = conditionOf(status, 'Ready');
   return {
@@ -60,6 +60,6 @@ function summaryOf({ metadata, status = {} }: AtomicClusterObject): SummaryRow {
     name: metadata.name,
     status: ready?.reason ?? 'Unknown',
     participating: status.readyReplicas ?? 0,
-    ...known({ leader, term, voters, quorum, faultTolerance, version, operation }),
+    ...omitUndefined({ leader, term, voters, quorum, faultTolerance, version, operation }),
   };
 }

@@ -1,8 +1,8 @@
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import { conditionOf } from '../../api/condition.ts';
-import { clusterRight, findCluster } from '../kube/clusters.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { withRight } from '../kube/permissions.ts';
+import { clusterPermission, findCluster } from '../kube/clusters.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { withPermission } from '../kube/permissions.ts';
 import type { Terminal } from '../io/terminal.ts';
 
 const FIELD_MANAGER = 'kubectl-atomic';
@@ -45,24 +45,24 @@ export type SwitchName = keyof typeof SWITCHES;
 export async function setSwitch(
   which: SwitchName,
   name: string,
-  { ports, terminal }: { readonly ports: PluginPorts; readonly terminal: Terminal },
+  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
-  const { field, value, done, then } = SWITCHES[which];
-  const { spec = {}, status } = await findCluster(name, ports);
+  const { field, value, done, then: effect } = SWITCHES[which];
+  const { spec = {}, status } = await findCluster(name, deps);
   const object = `${ATOMIC_CLUSTER.kind.toLowerCase()}.${ATOMIC_CLUSTER.group}/${name}`;
   if ((spec[field] ?? false) === value) {
     terminal.print(`${object} unchanged (already ${done})`);
     return;
   }
-  const { namespace } = ports;
+  const { namespace } = deps;
   const body = { spec: { [field]: value } };
-  await withRight(clusterRight('patch', namespace), () =>
-    ports.api.patch(ATOMIC_CLUSTER, { namespace, name }, { body, fieldManager: FIELD_MANAGER }),
+  await withPermission(clusterPermission('patch', namespace), () =>
+    deps.api.patch(ATOMIC_CLUSTER, { namespace, name }, { body, fieldManager: FIELD_MANAGER }),
   );
   const isStopped = field === 'hibernate' && spec.paused === true;
   const isRecovering = value && conditionOf(status, 'RecoveryRequired')?.status === 'True';
   const hint = isStopped
     ? 'the cluster is paused, so this takes effect only after kubectl atomic resume'
-    : `${then}${isRecovering ? '; the recovery is suspended too' : ''}`;
+    : `${effect}${isRecovering ? '; the recovery is suspended too' : ''}`;
   terminal.print(`${object} ${done}: ${hint}`);
 }

@@ -6,47 +6,47 @@ import { SECRETS } from '../../resources/resource-types.ts';
 import { memberCertificateName } from '../../resources/tls.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
-import { lookAt, type Look } from '../observe/observe-cluster.ts';
-import type { OpenReplica, PluginPorts } from '../dependencies.ts';
-import { withRight } from '../kube/permissions.ts';
+import { observeCluster, type ClusterObservation } from '../observe/observe-cluster.ts';
+import type { OpenReplica, PluginDependencies } from '../dependencies.ts';
+import { withPermission } from '../kube/permissions.ts';
 import type { Terminal } from '../io/terminal.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
-const LOOK_AGAIN_MS = 200;
+const POLL_INTERVAL_MS = 200;
 
 /** `kubectl atomic transfer-leader`: transfers leadership and waits until the target is leader. */
 export async function transferLeader(
   name: string,
   { to, timeoutMs }: { readonly to: string; readonly timeoutMs: number },
-  { ports, terminal }: { readonly ports: PluginPorts; readonly terminal: Terminal },
+  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
-  const { namespace } = ports;
-  const look = await lookAt(await findCluster(name, ports), ports);
-  const heir = heirOf(look, to);
-  const leader = leaderOf(look);
-  if (leader === heir) {
+  const { namespace } = deps;
+  const observation = await observeCluster(await findCluster(name, deps), deps);
+  const transferee = transfereeOf(observation, to);
+  const leader = leaderOf(observation);
+  if (leader === transferee) {
     terminal.print(`${to} is already the leader`);
     return;
   }
-  const secret = secretToSend(await readSecret(authSecretName(name), ports));
+  const secret = secretToSend(await readSecret(authSecretName(name), deps));
   if (secret === '') {
     const advice = 'wait for the operator to recreate it';
     throw new PluginError(`the Secret ${authSecretName(name)} is missing or empty; ${advice}`);
   }
-  const tls = await readTls(look, ports);
+  const tls = await readTls(observation, deps);
   const pod = { namespace, name: podName(name, leader) };
-  const right = { verb: 'get', resource: 'pods', subresource: 'portforward', namespace };
-  await using server = await withRight(right, () => ports.openReplica(pod, secret, tls));
-  const peer = peerId({ namespace, name }, heir);
+  const permission = { verb: 'get', resource: 'pods', subresource: 'portforward', namespace };
+  await using server = await withPermission(permission, () => deps.openReplica(pod, secret, tls));
+  const peer = peerId({ namespace, name }, transferee);
   await server.transferLeader(peer, CALL_TIMEOUT_MS);
-  const { term } = await arrived(server, peer, { ports, timeoutMs });
+  const { term } = await waitForLeader(server, peer, { deps, timeoutMs });
   terminal.print(
     `${to} is the leader in term ${String(term)}; the previous leader was ${pod.name}`,
   );
 }
 
 /** Returns the ordinal of pod `to`. @throws PluginError unless it is a participating voter. */
-function heirOf({ observed, status }: Look, to: string): number {
+function transfereeOf({ observed, status }: ClusterObservation, to: string): number {
   const ordinal = ordinalOf(observed.name, to);
   const members = status.members ?? [];
   const member = members.find(({ name }) => name === to);
@@ -63,7 +63,10 @@ function heirOf({ observed, status }: Look, to: string): number {
   );
 }
 
-function leaderOf({ observed: { name, namespace }, status: { leader } }: Look): number {
+function leaderOf({
+  observed: { name, namespace },
+  status: { leader },
+}: ClusterObservation): number {
   const ordinal = leader === undefined ? undefined : ordinalOf(name, leader);
   if (ordinal !== undefined) return ordinal;
   throw new PluginError(
@@ -74,21 +77,21 @@ function leaderOf({ observed: { name, namespace }, status: { leader } }: Look): 
 
 function readSecret(
   name: string,
-  { api, namespace }: PluginPorts,
+  { api, namespace }: PluginDependencies,
 ): Promise<SecretObject | undefined> {
-  const right = { verb: 'get', resource: 'secrets', namespace };
-  return withRight(right, () => api.get<SecretObject>(SECRETS, { namespace, name }));
+  const permission = { verb: 'get', resource: 'secrets', namespace };
+  return withPermission(permission, () => api.get<SecretObject>(SECRETS, { namespace, name }));
 }
 
 /** Returns the TLS settings for calling members, or undefined if the spec does not enable TLS. */
 async function readTls(
-  { observed: { namespace, name, spec } }: Look,
-  ports: PluginPorts,
+  { observed: { namespace, name, spec } }: ClusterObservation,
+  deps: PluginDependencies,
 ): Promise<ReplicaTls | undefined> {
   if (spec.tls === undefined) return undefined;
   const { secretName } = spec.tls;
   const serverNames = memberCertificateName({ namespace, name });
-  const secret = await readSecret(secretName, ports);
+  const secret = await readSecret(secretName, deps);
   try {
     const identity = identityIn(secret, serverNames);
     // A member may not have switched to TLS yet.
@@ -99,20 +102,20 @@ async function readTls(
   }
 }
 
-async function arrived(
+async function waitForLeader(
   server: OpenReplica,
   peer: string,
-  { ports, timeoutMs }: { readonly ports: PluginPorts; readonly timeoutMs: number },
+  { deps, timeoutMs }: { readonly deps: PluginDependencies; readonly timeoutMs: number },
 ): Promise<{ readonly term: number }> {
-  const endMs = ports.clock.now() + timeoutMs;
+  const endMs = deps.clock.now() + timeoutMs;
   const never = new AbortController().signal;
-  while (ports.clock.now() < endMs) {
+  while (deps.clock.now() < endMs) {
     const { leaderId, term } = await server.status({
       linearizable: false,
       timeoutMs: CALL_TIMEOUT_MS,
     });
     if (leaderId === peer) return { term };
-    await delay(ports.clock, LOOK_AGAIN_MS, never);
+    await delay(deps.clock, POLL_INTERVAL_MS, never);
   }
   throw new PluginError(
     `the transfer started, but ${peer} is not the leader after ${String(timeoutMs)} ms; see ` +

@@ -12,19 +12,19 @@ export class UsageError extends Error {
 }
 
 /** Returns the message and exit code for an expected error, or undefined for a bug. */
-export function endOf(
+export function describeFailure(
   error: unknown,
 ): { readonly message: string; readonly exitCode: 1 | 2 } | undefined {
   if (error instanceof UsageError) return { message: `${error.message}; see --help`, exitCode: 2 };
   if (error instanceof PluginError) return { message: error.message, exitCode: 1 };
-  if (error instanceof ApiError) return { message: sentenceOf(error), exitCode: 1 };
+  if (error instanceof ApiError) return { message: apiErrorText(error), exitCode: 1 };
   if (error instanceof MembershipError) {
     return { message: `${error.code}: ${error.message}`, exitCode: 1 };
   }
   return undefined;
 }
 
-function sentenceOf({ code, message }: ApiError): string {
+function apiErrorText({ code, message }: ApiError): string {
   if (code === 0) {
     const advice =
       'try kubectl cluster-info, or choose another cluster with --context or --kubeconfig';

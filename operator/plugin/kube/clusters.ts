@@ -2,8 +2,8 @@ import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { PluginError } from '../io/failure.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { withRight, type Right } from './permissions.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { withPermission, type Permission } from './permissions.ts';
 
 const RESOURCE = `${ATOMIC_CLUSTER.plural}.${ATOMIC_CLUSTER.group}`;
 
@@ -11,23 +11,23 @@ const RESOURCE = `${ATOMIC_CLUSTER.plural}.${ATOMIC_CLUSTER.group}`;
 class UnknownKind extends PluginError {}
 
 /** Returns the RBAC permission for `verb` on AtomicClusters. */
-export function clusterRight(verb: string, namespace: string | undefined): Right {
+export function clusterPermission(verb: string, namespace: string | undefined): Permission {
   return { verb, resource: RESOURCE, namespace };
 }
 
 /** Gets an AtomicCluster. @throws PluginError if it does not exist or the CRD is not installed. */
 export async function findCluster(
   name: string,
-  ports: Pick<PluginPorts, 'api' | 'namespace'>,
+  deps: Pick<PluginDependencies, 'api' | 'namespace'>,
 ): Promise<AtomicClusterObject> {
-  const { api, namespace } = ports;
+  const { api, namespace } = deps;
   const key = { namespace, name };
-  const found = await withRight(clusterRight('get', namespace), () =>
+  const found = await withPermission(clusterPermission('get', namespace), () =>
     api.get<AtomicClusterObject>(ATOMIC_CLUSTER, key),
   );
   if (found !== undefined) return found;
   throw new PluginError(
-    `AtomicCluster ${name} not found in namespace ${namespace}; ${await othersText(ports)}`,
+    `AtomicCluster ${name} not found in namespace ${namespace}; ${await othersText(deps)}`,
   );
 }
 
@@ -36,11 +36,11 @@ export async function findCluster(
  * @throws PluginError if the CRD is not installed.
  */
 export async function listClusters(
-  { api }: Pick<PluginPorts, 'api'>,
+  { api }: Pick<PluginDependencies, 'api'>,
   namespace: string | undefined,
 ): Promise<readonly AtomicClusterObject[]> {
   try {
-    const { items } = await withRight(clusterRight('list', namespace), () =>
+    const { items } = await withPermission(clusterPermission('list', namespace), () =>
       api.list<AtomicClusterObject>(ATOMIC_CLUSTER, { namespace }),
     );
     return items;
@@ -53,9 +53,9 @@ export async function listClusters(
   }
 }
 
-async function othersText(ports: Pick<PluginPorts, 'api' | 'namespace'>): Promise<string> {
+async function othersText(deps: Pick<PluginDependencies, 'api' | 'namespace'>): Promise<string> {
   try {
-    const names = (await listClusters(ports, ports.namespace)).map(({ metadata }) => metadata.name);
+    const names = (await listClusters(deps, deps.namespace)).map(({ metadata }) => metadata.name);
     return names.length === 0
       ? 'the namespace has none; use -n for another namespace, or list all with status -A'
       : `the namespace has ${names.join(', ')}`;

@@ -7,7 +7,7 @@ import { GROUP, PORTS } from '../../resources/names.ts';
 import { PODS } from '../../resources/resource-types.ts';
 import { PluginError } from '../io/failure.ts';
 import { forwardPort } from './port-forward.ts';
-import type { PluginPorts } from '../dependencies.ts';
+import type { PluginDependencies } from '../dependencies.ts';
 
 const PAGE_TIMEOUT_MS = 3_000;
 /** The server address that client-node falls back to when it finds no kubeconfig. */
@@ -20,7 +20,7 @@ export type ConnectionFlags = {
 };
 
 /** Connects to the cluster that kubectl would use with the same flags and environment. */
-export function connectTo(flags: ConnectionFlags): PluginPorts {
+export function connectTo(flags: ConnectionFlags): PluginDependencies {
   const config = configOf(flags);
   const api = new ApiClient(config);
   const context = config.getContextObject(config.getCurrentContext());
@@ -29,7 +29,7 @@ export function connectTo(flags: ConnectionFlags): PluginPorts {
     api,
     clock: systemClock,
     namespace,
-    where: whereText({ ...flags, namespace }),
+    targetFlags: targetFlagsText({ ...flags, namespace }),
     readPage: ({ namespace: where, name }) => {
       const server = `${name}:${String(PORTS.http)}`;
       const path = `${pathOf(PODS, where)}/${server}/proxy/status.json`;
@@ -53,7 +53,7 @@ export function connectTo(flags: ConnectionFlags): PluginPorts {
 }
 
 /** Formats the connection flags so that they can be pasted into a shell. */
-export function whereText({ namespace, context, kubeconfig }: ConnectionFlags): string {
+export function targetFlagsText({ namespace, context, kubeconfig }: ConnectionFlags): string {
   const flags = { '-n': namespace, '--context': context, '--kubeconfig': kubeconfig };
   return Object.entries(flags)
     .flatMap(([flag, value]) => (value === undefined ? [] : [flag, quoted(value)]))

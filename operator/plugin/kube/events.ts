@@ -1,13 +1,13 @@
 import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
 import { EVENTS, type EventObject } from '../../controller/event-recorder.ts';
 import { ordinalOf } from '../../resources/names.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import type { Rights } from './permissions.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import type { PermissionTracker } from './permissions.ts';
 
 const SHOWN_MAX = 10;
 
 /** A Kubernetes event about the cluster or one of its objects. */
-export type Told = {
+export type ClusterEvent = {
   readonly atMs: number;
   readonly type: string;
   readonly reason: string;
@@ -30,15 +30,17 @@ type AnyEvent = KubernetesObject &
  */
 export async function eventsOf(
   { metadata }: KubernetesObject,
-  { api }: Pick<PluginPorts, 'api'>,
-  rights: Rights,
-): Promise<readonly Told[]> {
+  { api }: Pick<PluginDependencies, 'api'>,
+  permissions: PermissionTracker,
+): Promise<readonly ClusterEvent[]> {
   const { name, namespace } = metadata;
-  const right = { verb: 'list', resource: 'events.events.k8s.io', namespace };
-  const found = await rights.attempt(right, () => api.list<AnyEvent>(EVENTS, { namespace }));
+  const permission = { verb: 'list', resource: 'events.events.k8s.io', namespace };
+  const found = await permissions.attempt(permission, () =>
+    api.list<AnyEvent>(EVENTS, { namespace }),
+  );
   return (found?.items ?? [])
     .filter((event) => isAbout(event, name))
-    .map(toldOf)
+    .map(toClusterEvent)
     .sort((a, b) => a.atMs - b.atMs)
     .slice(-SHOWN_MAX);
 }
@@ -54,7 +56,7 @@ function isAbout({ regarding, type }: AnyEvent, cluster: string): boolean {
   return isOurs && type === 'Warning';
 }
 
-function toldOf(event: AnyEvent): Told {
+function toClusterEvent(event: AnyEvent): ClusterEvent {
   const { type = '', reason = '', note = '', regarding, series, deprecatedCount = 1 } = event;
   const count = series?.count ?? deprecatedCount;
   return { atMs: timeOf(event), type, reason, note, count, object: regarding?.name ?? '' };

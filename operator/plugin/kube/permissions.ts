@@ -2,7 +2,7 @@ import { ApiError } from '../../controller/api-error.ts';
 import { PluginError } from '../io/failure.ts';
 
 /** An RBAC permission. */
-export type Right = {
+export type Permission = {
   readonly verb: string;
   /** Includes the API group, such as `statefulsets.apps`. */
   readonly resource: string;
@@ -12,14 +12,14 @@ export type Right = {
 };
 
 /** Returns the `kubectl auth can-i` command that checks a permission. */
-export function canI({ verb, resource, subresource, namespace }: Right): string {
+export function canI({ verb, resource, subresource, namespace }: Permission): string {
   const of = subresource === undefined ? '' : ` --subresource=${subresource}`;
   const where = namespace === undefined ? '' : ` -n ${namespace}`;
   return `kubectl auth can-i ${verb} ${resource}${of}${where}`;
 }
 
 /** The information that is unavailable without permission to read each resource. */
-const FOR_WANT_OF: Readonly<Record<string, string>> = {
+const INFORMATION_BY_RESOURCE: Readonly<Record<string, string>> = {
   pods: 'the pods',
   'pods/proxy': 'log indexes and lag',
   'statefulsets.apps': 'the StatefulSet',
@@ -31,46 +31,49 @@ const FOR_WANT_OF: Readonly<Record<string, string>> = {
 };
 
 /** Describes what a missing permission hides, with the command that checks the permission. */
-export function unseenText(right: Right): string {
-  const { resource, subresource } = right;
+export function missingPermissionText(permission: Permission): string {
+  const { resource, subresource } = permission;
   const what = subresource === undefined ? resource : `${resource}/${subresource}`;
-  return `cannot show ${FOR_WANT_OF[what] ?? what}: permission denied; check with ${canI(right)}`;
+  return `cannot show ${INFORMATION_BY_RESOURCE[what] ?? what}: permission denied; check with ${canI(permission)}`;
 }
 
 /** Records the permissions that optional requests were denied, so that each is reported once. */
-export class Rights {
-  readonly #missing = new Map<string, Right>();
+export class PermissionTracker {
+  readonly #missing = new Map<string, Permission>();
 
-  get missing(): readonly Right[] {
+  get missing(): readonly Permission[] {
     return [...this.#missing.values()];
   }
 
   /**
    * Runs `call`. On HTTP 403, records the permission and returns undefined; rethrows other errors.
    */
-  async attempt<T>(right: Right, call: () => Promise<T>): Promise<T | undefined> {
+  async attempt<T>(permission: Permission, call: () => Promise<T>): Promise<T | undefined> {
     try {
       return await call();
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== 403) throw error;
-      this.#missing.set(canI(right), right);
+      this.#missing.set(canI(permission), permission);
       return undefined;
     }
   }
 }
 
 /** Runs a request that the command requires. @throws PluginError if permission is denied. */
-export async function withRight<T>(right: Right, call: () => Promise<T>): Promise<T> {
+export async function withPermission<T>(
+  permission: Permission,
+  call: () => Promise<T>,
+): Promise<T> {
   try {
     return await call();
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 403) throw error;
-    const { verb, resource, subresource, namespace } = right;
+    const { verb, resource, subresource, namespace } = permission;
     const what = subresource === undefined ? resource : `${resource}/${subresource}`;
     const where = namespace === undefined ? '' : ` in namespace ${namespace}`;
     throw new PluginError(
       `cannot ${verb} ${what}${where}: permission denied; ask an administrator for it, and ` +
-        `check with ${canI(right)} (${error.message})`,
+        `check with ${canI(permission)} (${error.message})`,
     );
   }
 }

@@ -79,7 +79,7 @@ async function openTunnel(
   try {
     opened = await forward.portForward(namespace, name, [port], output, problems, input);
   } catch (cause) {
-    throw refusalOf(cause, `port ${String(port)} of pod ${name}`);
+    throw toApiError(cause, `port ${String(port)} of pod ${name}`);
   }
   if (!isTunnel(opened)) throw new TypeError('the port-forward returned no WebSocket');
   return opened;
@@ -90,7 +90,7 @@ function isTunnel(value: unknown): value is Tunnel {
 }
 
 /** Converts a failed WebSocket upgrade, which reports only the HTTP status, to an ApiError. */
-function refusalOf(cause: unknown, target: string): ApiError {
+function toApiError(cause: unknown, target: string): ApiError {
   const { message = String(cause) } = cause as { readonly message?: string };
   const code = Number(/Unexpected server response: (\d{3})/.exec(message)?.[1] ?? 0);
   const hint = code === 403 ? '; Kubernetes 1.35 and later also require the verb create' : '';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { ApiError } from '../../controller/api-error.ts';
-import type { PluginPorts, PodKey } from '../dependencies.ts';
-import type { Rights } from './permissions.ts';
+import type { PluginDependencies, PodKey } from '../dependencies.ts';
+import type { PermissionTracker } from './permissions.ts';
 
 const statusSchema = z.object({
   state: z.string(),
@@ -38,33 +38,33 @@ export type PageMember = Page['members'][number];
 /** The status pages that were read and the errors for the other pods, both by ordinal. */
 export type Pages = {
   readonly read: ReadonlyMap<number, Page>;
-  readonly silent: ReadonlyMap<number, string>;
+  readonly errors: ReadonlyMap<number, string>;
 };
 
 /** Reads the status pages of all pods concurrently. */
 export async function readPages(
   pods: ReadonlyMap<number, PodKey>,
-  { readPage }: Pick<PluginPorts, 'readPage'>,
-  rights: Rights,
+  { readPage }: Pick<PluginDependencies, 'readPage'>,
+  permissions: PermissionTracker,
 ): Promise<Pages> {
   const read = new Map<number, Page>();
-  const silent = new Map<number, string>();
-  const ask = async ([ordinal, pod]: readonly [number, PodKey]): Promise<void> => {
+  const errors = new Map<number, string>();
+  const readOne = async ([ordinal, pod]: readonly [number, PodKey]): Promise<void> => {
     const { namespace } = pod;
-    const right = { verb: 'get', resource: 'pods', subresource: 'proxy', namespace };
+    const permission = { verb: 'get', resource: 'pods', subresource: 'proxy', namespace };
     try {
-      const answer = await rights.attempt(right, () => readPage(pod));
-      if (answer !== undefined) read.set(ordinal, pageSchema.parse(answer));
+      const response = await permissions.attempt(permission, () => readPage(pod));
+      if (response !== undefined) read.set(ordinal, pageSchema.parse(response));
     } catch (error) {
       // An unreachable pod is part of the result, not a failure of the command.
-      if (error instanceof ApiError) silent.set(ordinal, withoutRequest(error.message));
+      if (error instanceof ApiError) errors.set(ordinal, withoutRequest(error.message));
       else if (error instanceof z.ZodError)
-        silent.set(ordinal, 'the response has an unexpected format');
+        errors.set(ordinal, 'the response has an unexpected format');
       else throw error;
     }
   };
-  await Promise.all([...pods].map(ask));
-  return { read, silent };
+  await Promise.all([...pods].map(readOne));
+  return { read, errors };
 }
 
 /** Strips the request method and path, which are noise in the status output. */

@@ -2,7 +2,7 @@ import type { Observed, PodView } from '../../observation/observed.ts';
 import { hasLostDisk, podOf, voterOf } from '../../observation/membership.ts';
 import { CONFIRMATION_MS } from '../../cluster/plan/replacement.ts';
 import { podName } from '../../resources/names.ts';
-import { podTrouble } from './pod-error.ts';
+import { podError } from './pod-error.ts';
 import { durationText } from '../render/text.ts';
 
 /** Lists what the operator must observe before it continues. */
@@ -45,11 +45,11 @@ function facts({ facts: seen, spec, name }: Observed): readonly string[] {
 function members(observed: Observed): readonly string[] {
   const { spec, group, status, name } = observed;
   if (spec.hibernate) return [];
-  const noted = (status.members ?? []).filter(({ votes }) => votes).map((one) => one.name);
-  const voters = group?.voters.map(({ ordinal }) => podName(name, ordinal)) ?? noted;
-  const wanted = Array.from({ length: spec.replicas }, (_, ordinal) => podName(name, ordinal));
-  return [...new Set([...voters, ...wanted])].flatMap((pod) => {
-    const why = absenceOf(observed, Number(pod.slice(name.length + 1)));
+  const recorded = (status.members ?? []).filter(({ votes }) => votes).map((one) => one.name);
+  const voters = group?.voters.map(({ ordinal }) => podName(name, ordinal)) ?? recorded;
+  const desired = Array.from({ length: spec.replicas }, (_, ordinal) => podName(name, ordinal));
+  return [...new Set([...voters, ...desired])].flatMap((pod) => {
+    const why = absenceReason(observed, Number(pod.slice(name.length + 1)));
     return why === undefined ? [] : `${pod} to participate: ${why}`;
   });
 }
@@ -58,21 +58,21 @@ function members(observed: Observed): readonly string[] {
  * Returns why a member is not participating. Returns undefined if it is, or if only the lack of a
  * leader prevents it.
  */
-function absenceOf(observed: Observed, ordinal: number): string | undefined {
+function absenceReason(observed: Observed, ordinal: number): string | undefined {
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return undefined;
   const pod = podOf(observed, ordinal);
-  const silence = silenceOf(pod);
-  if (silence !== undefined) return silence;
+  const unreachable = unreachableReason(pod);
+  if (unreachable !== undefined) return unreachable;
   if (observed.group === undefined) return undefined;
   if (voter === undefined) return 'it is not a voter yet';
   if (hasLostDisk(voter, pod)) return 'its disk has been replaced';
   return 'it has not responded to the leader recently, or it is far behind';
 }
 
-function silenceOf(pod: PodView | undefined): string | undefined {
-  const isSilent = pod?.report === undefined;
-  return podTrouble(pod) ?? (isSilent ? 'its server is not responding' : undefined);
+function unreachableReason(pod: PodView | undefined): string | undefined {
+  const isUnreachable = pod?.report === undefined;
+  return podError(pod) ?? (isUnreachable ? 'its server is not responding' : undefined);
 }
 
 function revisions({ statefulSet, pods, name }: Observed): readonly string[] {

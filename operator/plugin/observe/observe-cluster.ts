@@ -22,13 +22,13 @@ import { ANNOTATIONS, hostOf, LABELS, ordinalOf } from '../../resources/names.ts
 import { CLAIMS, NODES, PODS, STATEFUL_SETS, VOLUMES } from '../../resources/resource-types.ts';
 import { podTemplate, templateHash } from '../../resources/stateful-set.ts';
 import { readPages, type Pages } from '../kube/status-page.ts';
-import type { PluginPorts, PodKey } from '../dependencies.ts';
-import { listRecoveries, recoveryRight, underWay } from '../recover/find-recovery.ts';
-import { Rights, type Right } from '../kube/permissions.ts';
-import { seenReplicas } from './observed-group.ts';
+import type { PluginDependencies, PodKey } from '../dependencies.ts';
+import { listRecoveries, recoveryPermission, inProgress } from '../recover/find-recovery.ts';
+import { PermissionTracker, type Permission } from '../kube/permissions.ts';
+import { observedReplicas } from './observed-group.ts';
 
 /** What the operator would observe and plan, as far as the user's permissions allow. */
-export type Look = {
+export type ClusterObservation = {
   readonly cluster: AtomicClusterObject;
   readonly observed: Observed;
   readonly plan: Plan;
@@ -36,8 +36,8 @@ export type Look = {
   readonly status: Omit<AtomicClusterStatus, 'conditions'>;
   readonly pages: Pages;
   /** Whether all namespaced Kubernetes objects that the planner needs could be read. */
-  readonly isWhole: boolean;
-  readonly missingRights: readonly Right[];
+  readonly isComplete: boolean;
+  readonly missingPermissions: readonly Permission[];
 };
 
 /** Hypothetical changes to the spec. */
@@ -47,39 +47,39 @@ export type Goal = {
 };
 
 /** Observes one cluster. With `volumes`, also checks whether the nodes of its volumes exist. */
-export async function lookAt(
+export async function observeCluster(
   cluster: AtomicClusterObject,
-  ports: PluginPorts,
+  deps: PluginDependencies,
   { volumes = false, goal = {} }: { readonly volumes?: boolean; readonly goal?: Goal } = {},
-): Promise<Look> {
-  const rights = new Rights();
+): Promise<ClusterObservation> {
+  const permissions = new PermissionTracker();
   const { namespace = '' } = cluster.metadata;
-  const objects = await readObjects(cluster, ports, { rights, volumes });
-  const recovery = await readRecovery(cluster, ports, rights);
-  const isWhole = rights.missing.every(({ namespace: where }) => where === undefined);
-  const pages = await readPages(runningPods(objects, namespace), ports, rights);
-  const wanted = { ...objects, cluster: withGoal(cluster, goal) };
-  using replicas = seenReplicas(cluster, objects.pods, pages.read);
-  const observation = await observe(wanted, {
+  const objects = await readObjects(cluster, deps, { permissions, volumes });
+  const recovery = await readRecovery(cluster, deps, permissions);
+  const isComplete = permissions.missing.every(({ namespace: where }) => where === undefined);
+  const pages = await readPages(runningPods(objects, namespace), deps, permissions);
+  const desired = { ...objects, cluster: withGoal(cluster, goal) };
+  using replicas = observedReplicas(cluster, objects.pods, pages.read);
+  const observation = await observe(desired, {
     replicas,
     fence: 0,
     monitored: undefined,
-    now: ports.clock.wallTime(),
-    expansionRejection: () => growthRefusal(cluster),
-    certificate: toldCertificate(cluster),
+    now: deps.clock.wallTime(),
+    expansionRejection: () => expansionRejection(cluster),
+    certificate: reportedCertificate(cluster),
     recovery,
     image: (spec, status) => serverImage(spec, status, liveImage(objects.statefulSet)),
   });
-  const template = wantedTemplate(observation, cluster, objects);
+  const template = desiredTemplate(observation, cluster, objects);
   const seen = { ...observation, templateHash: template, recovery };
-  const observed = { ...seen, facts: justSeen(seen) };
+  const observed = { ...seen, facts: newlyObservedFacts(seen) };
   const next = plan(observed);
-  const status = isWhole ? statusOf(observed, next) : (cluster.status ?? {});
-  const { missing: missingRights } = rights;
-  return { cluster, observed, plan: next, status, pages, isWhole, missingRights };
+  const status = isComplete ? statusOf(observed, next) : (cluster.status ?? {});
+  const { missing: missingPermissions } = permissions;
+  return { cluster, observed, plan: next, status, pages, isComplete, missingPermissions };
 }
 
-function justSeen(observed: Omit<Observed, 'facts'>): Observed['facts'] {
+function newlyObservedFacts(observed: Omit<Observed, 'facts'>): Observed['facts'] {
   return new Map(
     [...observedFacts(observed)].map((fact) => [fact, { heldMs: 0, observations: 1 }]),
   );
@@ -93,30 +93,34 @@ function withGoal(cluster: AtomicClusterObject, { replicas, version }: Goal): At
 /** Returns the recovery in progress. Makes no request unless RecoveryRequired is true. */
 async function readRecovery(
   { metadata: { name, namespace = '' }, status }: AtomicClusterObject,
-  { api }: PluginPorts,
-  rights: Rights,
+  { api }: PluginDependencies,
+  permissions: PermissionTracker,
 ): Promise<Observed['recovery']> {
   if (conditionOf(status, 'RecoveryRequired')?.status !== 'True') return undefined;
-  const all = await rights.attempt(recoveryRight('list', namespace), () =>
+  const all = await permissions.attempt(recoveryPermission('list', namespace), () =>
     listRecoveries({ namespace, name }, api),
   );
-  return viewOf(underWay(all ?? []));
+  return viewOf(inProgress(all ?? []));
 }
 
 async function readObjects(
   cluster: AtomicClusterObject,
-  { api }: PluginPorts,
-  { rights, volumes }: { readonly rights: Rights; readonly volumes: boolean },
+  { api }: PluginDependencies,
+  { permissions, volumes }: { readonly permissions: PermissionTracker; readonly volumes: boolean },
 ): Promise<ClusterObjects> {
   const { name, namespace = '' } = cluster.metadata;
   const where = { namespace, labelSelector: `${LABELS.cluster}=${name}` };
-  const right = (verb: string, resource: string): Right => ({ verb, resource, namespace });
+  const permission = (verb: string, resource: string): Permission => ({
+    verb,
+    resource,
+    namespace,
+  });
   const [statefulSet, pods, claims] = await Promise.all([
-    rights.attempt(right('get', 'statefulsets.apps'), () =>
+    permissions.attempt(permission('get', 'statefulsets.apps'), () =>
       api.get<StatefulSetObject>(STATEFUL_SETS, { namespace, name }),
     ),
-    rights.attempt(right('list', 'pods'), () => api.list<PodObject>(PODS, where)),
-    rights.attempt(right('list', 'persistentvolumeclaims'), () =>
+    permissions.attempt(permission('list', 'pods'), () => api.list<PodObject>(PODS, where)),
+    permissions.attempt(permission('list', 'persistentvolumeclaims'), () =>
       api.list<ClaimObject>(CLAIMS, where),
     ),
   ]);
@@ -126,18 +130,20 @@ async function readObjects(
     pods: (pods?.items ?? []).filter(({ metadata }) => metadata.name.startsWith(`${name}-`)),
     claims: claims?.items ?? [],
   };
-  const lookup = volumes ? await readVolumes(found.claims, api, rights) : undefined;
+  const lookup = volumes ? await readVolumes(found.claims, api, permissions) : undefined;
   return { ...found, volumes: lookup?.volumes, nodes: lookup?.nodes, nodesByName: undefined };
 }
 
 /** Reads the volumes and nodes. Returns undefined without permission, so node loss is unknown. */
 async function readVolumes(
   claims: readonly ClaimObject[],
-  api: PluginPorts['api'],
-  rights: Rights,
+  api: PluginDependencies['api'],
+  permissions: PermissionTracker,
 ): Promise<Pick<ClusterObjects, 'volumes' | 'nodes'> | undefined> {
-  const nodes = await rights.attempt({ verb: 'list', resource: 'nodes' }, () => api.list(NODES));
-  const volumes = await rights.attempt({ verb: 'get', resource: 'persistentvolumes' }, () =>
+  const nodes = await permissions.attempt({ verb: 'list', resource: 'nodes' }, () =>
+    api.list(NODES),
+  );
+  const volumes = await permissions.attempt({ verb: 'get', resource: 'persistentvolumes' }, () =>
     Promise.all(
       claims.flatMap(({ spec }) => {
         const name = spec?.volumeName;
@@ -163,12 +169,12 @@ function runningPods({ cluster, pods }: ClusterObjects, namespace: string) {
   );
 }
 
-function growthRefusal({ status }: AtomicClusterObject): string | undefined {
+function expansionRejection({ status }: AtomicClusterObject): string | undefined {
   return status?.conditions?.find(({ reason }) => reason === 'ExpansionRejected')?.message;
 }
 
 /** Takes the certificate state from the TLSReady condition, so the user needs no Secret access. */
-function toldCertificate({ status }: AtomicClusterObject): Observed['certificate'] {
+function reportedCertificate({ status }: AtomicClusterObject): Observed['certificate'] {
   const { reason = '', message = '' } = conditionOf(status, 'TLSReady') ?? {};
   return isCertificateReason(reason) ? { reason, message } : undefined;
 }
@@ -191,8 +197,8 @@ function liveImage(statefulSet: WithImage | undefined): ImageName {
  * build templates differently from this plugin, so a goal that does not affect the pods keeps the
  * operator's hash.
  */
-function wantedTemplate(
-  { namespace, name, templateHash: wanted, certificate }: Observation,
+function desiredTemplate(
+  { namespace, name, templateHash: desired, certificate }: Observation,
   cluster: AtomicClusterObject,
   objects: ClusterObjects,
 ): string {
@@ -201,19 +207,19 @@ function wantedTemplate(
   const spec = atomicClusterSpecSchema.parse(input);
   const image = serverImage(spec, status, liveImage(statefulSet));
   const tls = desiredTls(objects, spec, certificate);
-  if (wanted !== templateHash(podTemplate({ namespace, name, spec, image, tls }))) return wanted;
-  return toldTemplate(cluster, statefulSet) ?? wanted;
+  if (desired !== templateHash(podTemplate({ namespace, name, spec, image, tls }))) return desired;
+  return reportedTemplate(cluster, statefulSet) ?? desired;
 }
 
 /** Returns the operator's template hash, if MembersUpToDate refers to the current generation. */
-function toldTemplate(
+function reportedTemplate(
   { metadata, status = {} }: AtomicClusterObject,
   statefulSet: StatefulSetObject | undefined,
 ): string | undefined {
-  const told = conditionOf(status, 'MembersUpToDate');
-  if (told?.observedGeneration !== metadata.generation) return undefined;
-  if (told?.reason === 'RolledBack') return status.failedTemplate;
-  return told?.reason === 'UpToDate'
+  const condition = conditionOf(status, 'MembersUpToDate');
+  if (condition?.observedGeneration !== metadata.generation) return undefined;
+  if (condition?.reason === 'RolledBack') return status.failedTemplate;
+  return condition?.reason === 'UpToDate'
     ? statefulSet?.metadata.annotations?.[ANNOTATIONS.template]
     : undefined;
 }

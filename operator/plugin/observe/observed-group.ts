@@ -17,7 +17,7 @@ import type { Page, PageMember } from '../kube/status-page.ts';
 
 /** Placeholder incarnation for a voter whose disk the operator reports as lost. */
 const LOST_DISK = 'lost';
-const NEVER_HEARD = -1;
+const NO_CONTACT = -1;
 
 type Progress = Pick<
   NonNullable<PageMember['status']>,
@@ -34,56 +34,56 @@ type Disk = Pick<
   | 'knownAppliedIndex'
 >;
 
-const NOTHING_KNOWN = GetStatusResponse.decode(new Uint8Array());
+const EMPTY_STATUS = GetStatusResponse.decode(new Uint8Array());
 const EMPTY_REPORT = GetReplicaResponse.decode(new Uint8Array());
 /** Member states in which the server does not return its status. */
-const SILENT: readonly MemberState['state'][] = ['Unreachable', 'DiskCorrupt'];
+const UNRESPONSIVE_STATES: readonly MemberState['state'][] = ['Unreachable', 'DiskCorrupt'];
 
 /**
  * Returns read-only replicas backed by the servers' status pages and completed from the
  * AtomicCluster status. If no page was read, they use that status alone. Calls that would change a
  * server are rejected.
  */
-export function seenReplicas(
+export function observedReplicas(
   cluster: AtomicClusterObject,
   pods: readonly PodObject[],
   pages: ReadonlyMap<number, Page>,
 ): Replicas {
   const { name, namespace = '' } = cluster.metadata;
-  const seen = new SeenGroup({ namespace, name }, cluster, pages);
+  const group = new ObservedGroup({ namespace, name }, cluster, pages);
   const ordinals = new Map(
     pods.map(({ metadata, status }) => [
       addressOf(status?.podIP ?? ''),
       ordinalOf(name, metadata.name),
     ]),
   );
-  return new Replicas((address) => onlyAsked(seen, ordinals.get(address)));
+  return new Replicas((address) => readOnlyReplica(group, ordinals.get(address)));
 }
 
-function onlyAsked(seen: SeenGroup, ordinal: number | undefined): Replica {
-  const damaged = ordinal === undefined ? undefined : seen.damagedDisk(ordinal);
-  const refuse = (): Promise<never> =>
+function readOnlyReplica(group: ObservedGroup, ordinal: number | undefined): Replica {
+  const corrupt = ordinal === undefined ? undefined : group.corruptDisk(ordinal);
+  const reject = (): Promise<never> =>
     Promise.reject(new Error("the plugin's read-only replica has no result for this call"));
   return {
     status: ({ linearizable }) => {
-      const status = ordinal === undefined ? undefined : seen.statusOf(ordinal, linearizable);
+      const status = ordinal === undefined ? undefined : group.statusOf(ordinal, linearizable);
       if (status !== undefined) return Promise.resolve(status);
-      return damaged === undefined ? refuse() : Promise.reject(unusableDisk(damaged.corruption));
+      return corrupt === undefined ? reject() : Promise.reject(unusableDisk(corrupt.corruption));
     },
-    replica: () => (damaged === undefined ? refuse() : Promise.resolve(damaged)),
-    bootstrap: refuse,
-    joinFresh: refuse,
-    claimOperator: refuse,
-    changePeers: refuse,
-    shownCertificate: refuse,
-    transferLeader: refuse,
-    prepareReset: refuse,
-    resetStep: refuse,
+    replica: () => (corrupt === undefined ? reject() : Promise.resolve(corrupt)),
+    bootstrap: reject,
+    joinFresh: reject,
+    claimOperator: reject,
+    changePeers: reject,
+    shownCertificate: reject,
+    transferLeader: reject,
+    prepareReset: reject,
+    resetStep: reject,
     [Symbol.dispose]: () => undefined,
   };
 }
 
-class SeenGroup {
+class ObservedGroup {
   readonly #name: ClusterName;
   readonly #cluster: AtomicClusterObject;
   readonly #pages: ReadonlyMap<number, Page>;
@@ -97,7 +97,7 @@ class SeenGroup {
     this.#pages = pages;
     const named = ({ leader }: Page): number => (leader === null ? 0 : 1);
     const [newest] = [...pages.values()].sort((a, b) => b.term - a.term || named(b) - named(a));
-    this.#leader = newest === undefined ? this.#notedLeader() : this.#ordinalOf(newest.leader);
+    this.#leader = newest === undefined ? this.#recordedLeader() : this.#ordinalOf(newest.leader);
     this.#best = (this.#leader === undefined ? undefined : pages.get(this.#leader)) ?? newest;
   }
 
@@ -106,11 +106,11 @@ class SeenGroup {
    * `linearizable` is set and it is not a leader with a quorum.
    */
   statusOf(ordinal: number, linearizable: boolean): ReplicaStatus | undefined {
-    if (!this.#answers(ordinal)) return undefined;
+    if (!this.#responds(ordinal)) return undefined;
     const isLeader = ordinal === this.#leader;
     if (linearizable && !(isLeader && this.#hasQuorum())) return undefined;
     return {
-      ...NOTHING_KNOWN,
+      ...EMPTY_STATUS,
       ...this.#membership(),
       ...this.#diskOf(ordinal),
       peerId: peerId(this.#name, ordinal),
@@ -122,20 +122,20 @@ class SeenGroup {
   }
 
   /** Returns the report that a server would give if the operator lists its disk as corrupt. */
-  damagedDisk(ordinal: number): GetReplicaResponse | undefined {
-    if (this.#noted(ordinal)?.state !== 'DiskCorrupt') return undefined;
+  corruptDisk(ordinal: number): GetReplicaResponse | undefined {
+    if (this.#recorded(ordinal)?.state !== 'DiskCorrupt') return undefined;
     const own = { peerId: peerId(this.#name, ordinal), incarnation: this.#incarnationOf(ordinal) };
     return { ...EMPTY_REPORT, ...own, corruption: 'the operator reports this disk as corrupt' };
   }
 
   #versionOf(ordinal: number): string {
-    return this.#live(ordinal)?.activity?.version ?? this.#noted(ordinal)?.version ?? '';
+    return this.#live(ordinal)?.activity?.version ?? this.#recorded(ordinal)?.version ?? '';
   }
 
-  #answers(ordinal: number): boolean {
+  #responds(ordinal: number): boolean {
     if (this.#best !== undefined) return this.#live(ordinal)?.status !== undefined;
-    const noted = this.#noted(ordinal);
-    return noted !== undefined && !SILENT.includes(noted.state);
+    const recorded = this.#recorded(ordinal);
+    return recorded !== undefined && !UNRESPONSIVE_STATES.includes(recorded.state);
   }
 
   #membership(): Pick<
@@ -147,7 +147,7 @@ class SeenGroup {
     const inRole = (role: PageMember['role']): string[] =>
       (best?.members ?? []).filter((one) => one.role === role).map(({ peer }) => peer);
     return {
-      peers: best === undefined ? this.#notedVoters() : inRole('voter'),
+      peers: best === undefined ? this.#recordedVoters() : inRole('voter'),
       outgoingPeers: inRole('outgoing'),
       learners: inRole('learner'),
       configurationIndex: index,
@@ -158,7 +158,7 @@ class SeenGroup {
 
   #diskOf(ordinal: number): Disk {
     const { clusterID = '', lineage } = this.#cluster.status ?? {};
-    const { joined, ...indexes } = this.#live(ordinal)?.status ?? this.#notedProgress(ordinal);
+    const { joined, ...indexes } = this.#live(ordinal)?.status ?? this.#recordedProgress(ordinal);
     return {
       incarnation: this.#incarnationOf(ordinal),
       clusterId: joined ? clusterID : '',
@@ -170,9 +170,9 @@ class SeenGroup {
     };
   }
 
-  #notedProgress(ordinal: number): Progress {
-    const noted = this.#noted(ordinal);
-    const joined = noted?.votes === true || noted?.state === 'Removed';
+  #recordedProgress(ordinal: number): Progress {
+    const recorded = this.#recorded(ordinal);
+    const joined = recorded?.votes === true || recorded?.state === 'Removed';
     const index = joined ? (this.#cluster.status?.watermark?.commitIndex ?? 0) : 0;
     return { joined, lastIndex: index, committedIndex: index, appliedIndex: index };
   }
@@ -182,7 +182,7 @@ class SeenGroup {
     return [...peers, ...learners].flatMap((peer) => {
       const ordinal = this.#ordinalOf(peer);
       if (ordinal === undefined || ordinal === this.#leader) return [];
-      const isLost = this.#noted(ordinal)?.state === 'DiskLost';
+      const isLost = this.#recorded(ordinal)?.state === 'DiskLost';
       const matchIndex = this.#diskOf(ordinal).lastIndex;
       return [
         {
@@ -209,9 +209,9 @@ class SeenGroup {
   #contactMs(ordinal: number): number {
     const leader = this.#leader;
     if (leader !== undefined && this.#pages.has(leader)) {
-      return this.#bestEntry(ordinal)?.lastContactMs ?? NEVER_HEARD;
+      return this.#bestEntry(ordinal)?.lastContactMs ?? NO_CONTACT;
     }
-    return this.#noted(ordinal)?.state === 'Participating' ? 0 : NEVER_HEARD;
+    return this.#recorded(ordinal)?.state === 'Participating' ? 0 : NO_CONTACT;
   }
 
   #bestEntry(ordinal: number): PageMember | undefined {
@@ -227,16 +227,16 @@ class SeenGroup {
       .find(({ peer, status }) => status !== undefined && this.#ordinalOf(peer) === ordinal);
   }
 
-  #noted(ordinal: number): MemberState | undefined {
+  #recorded(ordinal: number): MemberState | undefined {
     const name = podName(this.#name.name, ordinal);
     return this.#cluster.status?.members?.find((member) => member.name === name);
   }
 
   #incarnationOf(ordinal: number): string {
-    return this.#noted(ordinal)?.incarnation ?? `disk-of-${String(ordinal)}`;
+    return this.#recorded(ordinal)?.incarnation ?? `disk-of-${String(ordinal)}`;
   }
 
-  #notedVoters(): string[] {
+  #recordedVoters(): string[] {
     const voters = (this.#cluster.status?.members ?? []).filter(({ votes }) => votes);
     return voters.flatMap(({ name }) => {
       const ordinal = ordinalOf(this.#name.name, name);
@@ -244,7 +244,7 @@ class SeenGroup {
     });
   }
 
-  #notedLeader(): number | undefined {
+  #recordedLeader(): number | undefined {
     const { status } = this.#cluster;
     const leads = conditionOf(status, 'Available')?.status === 'True';
     if (status?.leader === undefined || !leads) return undefined;

@@ -2,15 +2,15 @@ import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.
 import { conditionOf } from '../../api/condition.ts';
 import type { PodView } from '../../observation/observed.ts';
 import { claimName, ordinalOf } from '../../resources/names.ts';
-import { known } from '../known.ts';
-import type { Look } from './observe-cluster.ts';
-import { conditionsAmiss, recoveryAdvice } from './unhealthy-conditions.ts';
+import { omitUndefined } from '../known.ts';
+import type { ClusterObservation } from './observe-cluster.ts';
+import { unhealthyConditions, recoveryAdvice } from './unhealthy-conditions.ts';
 import type { PageMember } from '../kube/status-page.ts';
-import { podTrouble } from './pod-error.ts';
-import { unseenText } from '../kube/permissions.ts';
+import { podError } from './pod-error.ts';
+import { missingPermissionText } from '../kube/permissions.ts';
 
 /** One member in the status output. Unknown values are omitted. */
-export type MemberPicture = {
+export type MemberSummary = {
   readonly pod: string;
   readonly node?: string;
   readonly role: MemberState['role'];
@@ -23,11 +23,11 @@ export type MemberPicture = {
   /** Milliseconds since the member last responded to the leader. */
   readonly lastContactMs?: number;
   /** Why the member is not running or not responding. */
-  readonly trouble?: string;
+  readonly error?: string;
 };
 
 /** The state of one cluster. This is the output of `status -o json`. */
-export type Picture = {
+export type StatusSummary = {
   readonly namespace: string;
   readonly name: string;
   /** The reason of the Ready condition. */
@@ -41,18 +41,18 @@ export type Picture = {
   readonly committedIndex?: number;
   readonly version?: string;
   readonly operation?: NonNullable<AtomicClusterStatus['operation']>;
-  readonly members: readonly MemberPicture[];
+  readonly members: readonly MemberSummary[];
   /** Unhealthy conditions and other problems that need attention, one line each. */
-  readonly amiss: readonly string[];
+  readonly unhealthy: readonly string[];
   /** Information that is omitted for lack of a permission, with the command that checks it. */
-  readonly unseen: readonly string[];
+  readonly missingPermissions: readonly string[];
 };
 
-export function pictureOf(look: Look): Picture {
-  const { cluster, observed, status: group } = look;
-  const noted = cluster.status ?? {};
-  const ready = conditionOf(noted, 'Ready');
-  const committedIndex = committedOf(look, group.leader);
+export function statusSummary(observation: ClusterObservation): StatusSummary {
+  const { cluster, observed, status: group } = observation;
+  const recorded = cluster.status ?? {};
+  const ready = conditionOf(recorded, 'Ready');
+  const committedIndex = committedOf(observation, group.leader);
   const { leader, term, voters, quorum, faultTolerance } = group;
   return {
     namespace: observed.namespace,
@@ -61,24 +61,26 @@ export function pictureOf(look: Look): Picture {
     message:
       ready?.message ??
       'the operator has not reconciled this cluster yet; check that it is running',
-    ...known({ leader, term, voters, quorum, faultTolerance, committedIndex }),
-    ...known({ version: noted.version, operation: noted.operation }),
-    members: (group.members ?? []).map((member) => memberPicture(look, member, committedIndex)),
-    amiss: amissOf(look),
-    unseen: look.missingRights.map(unseenText),
+    ...omitUndefined({ leader, term, voters, quorum, faultTolerance, committedIndex }),
+    ...omitUndefined({ version: recorded.version, operation: recorded.operation }),
+    members: (group.members ?? []).map((member) =>
+      memberSummary(observation, member, committedIndex),
+    ),
+    unhealthy: unhealthyLines(observation),
+    missingPermissions: observation.missingPermissions.map(missingPermissionText),
   };
 }
 
-function memberPicture(
-  look: Look,
+function memberSummary(
+  observation: ClusterObservation,
   member: MemberState,
   committedIndex: number | undefined,
-): MemberPicture {
-  const { observed } = look;
+): MemberSummary {
+  const { observed } = observation;
   const ordinal = ordinalOf(observed.name, member.name);
   const pod = observed.pods.find((one) => one.ordinal === ordinal);
   const { name, role, state, votes, node, version } = member;
-  const live = ordinal === undefined ? undefined : liveMember(look, ordinal);
+  const live = ordinal === undefined ? undefined : liveMember(observation, ordinal);
   const appliedIndex = live?.status?.appliedIndex;
   const lag =
     committedIndex === undefined || appliedIndex === undefined
@@ -86,59 +88,68 @@ function memberPicture(
       : Math.max(0, committedIndex - appliedIndex);
   return {
     pod: name,
-    ...known({ node }),
+    ...omitUndefined({ node }),
     role,
     state,
     votes,
-    ...known({ version, appliedIndex, lag }),
-    ...known({ lastContactMs: live?.lastContactMs, trouble: troubleOf(look, ordinal, pod) }),
+    ...omitUndefined({ version, appliedIndex, lag }),
+    ...omitUndefined({
+      lastContactMs: live?.lastContactMs,
+      error: memberError(observation, ordinal, pod),
+    }),
   };
 }
 
 /** Returns a member's own status page entry, with the last contact time from the leader's page. */
-function liveMember({ pages, observed }: Look, ordinal: number): PageMember | undefined {
+function liveMember(
+  { pages, observed }: ClusterObservation,
+  ordinal: number,
+): PageMember | undefined {
   const own = pages.read.get(ordinal)?.members.find(({ self }) => self);
   const leader = observed.group?.leader;
   const host = `${observed.name}-${String(ordinal)}.`;
   const ofLeader = leader === undefined ? undefined : pages.read.get(leader);
-  const heard = ofLeader?.members.find(({ peer }) => peer.startsWith(host));
-  if (own === undefined) return heard;
-  const { lastContactMs } = heard ?? {};
-  return { ...own, ...known({ lastContactMs }) };
+  const leaderEntry = ofLeader?.members.find(({ peer }) => peer.startsWith(host));
+  if (own === undefined) return leaderEntry;
+  const { lastContactMs } = leaderEntry ?? {};
+  return { ...own, ...omitUndefined({ lastContactMs }) };
 }
 
-function committedOf({ pages, observed }: Look, leader: string | undefined): number | undefined {
+function committedOf(
+  { pages, observed }: ClusterObservation,
+  leader: string | undefined,
+): number | undefined {
   const ordinal = leader === undefined ? undefined : ordinalOf(observed.name, leader);
   const page = ordinal === undefined ? undefined : pages.read.get(ordinal);
   return page?.members.find(({ self }) => self)?.status?.committedIndex;
 }
 
-function troubleOf(
-  { pages, isWhole }: Look,
+function memberError(
+  { pages, isComplete }: ClusterObservation,
   ordinal: number | undefined,
   pod: PodView | undefined,
 ): string | undefined {
-  if (!isWhole || ordinal === undefined) return undefined;
-  const silence = pages.silent.get(ordinal);
-  const isHeard = silence === undefined;
-  return podTrouble(pod) ?? (isHeard ? undefined : `cannot read its status page: ${silence}`);
+  if (!isComplete || ordinal === undefined) return undefined;
+  const pageError = pages.errors.get(ordinal);
+  const hasResponded = pageError === undefined;
+  return podError(pod) ?? (hasResponded ? undefined : `cannot read its status page: ${pageError}`);
 }
 
-function amissOf({ cluster, observed }: Look): readonly string[] {
+function unhealthyLines({ cluster, observed }: ClusterObservation): readonly string[] {
   const { metadata, status } = cluster;
   const isBehind =
     status?.observedGeneration !== undefined && status.observedGeneration !== metadata.generation;
-  const aside = observed.claims.filter(({ quarantinedAt }) => quarantinedAt !== undefined);
+  const quarantined = observed.claims.filter(({ quarantinedAt }) => quarantinedAt !== undefined);
   const { name, spec } = observed;
   return [
     ...(isBehind
       ? ['the operator has not observed the latest spec yet; check that it is running']
       : []),
-    ...conditionsAmiss(cluster).map(
+    ...unhealthyConditions(cluster).map(
       ({ type, reason, message }) => `${type} (${reason}): ${message}`,
     ),
     ...recoveryAdvice(cluster),
-    ...aside.map(
+    ...quarantined.map(
       ({ ordinal, quarantinedAt = '' }) =>
         `volume ${claimName(name, ordinal)} has been quarantined since ` +
         `${quarantinedAt.slice(0, 19)}Z and is kept for ` +

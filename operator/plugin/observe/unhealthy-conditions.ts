@@ -6,7 +6,7 @@ import type { AtomicClusterObject } from '../../observation/kubernetes-objects.t
 type Condition = NonNullable<AtomicClusterStatus['conditions']>[number];
 
 /** For each condition type, the status that needs an administrator's attention. */
-const AMISS: Readonly<Partial<Record<ConditionType, string>>> = {
+const UNHEALTHY_STATUS: Readonly<Partial<Record<ConditionType, string>>> = {
   Stalled: 'True',
   QuorumLost: 'True',
   RecoveryRequired: 'True',
@@ -19,12 +19,13 @@ const AMISS: Readonly<Partial<Record<ConditionType, string>>> = {
 };
 
 /** Returns the unhealthy conditions, leaving out those that repeat an earlier message. */
-export function conditionsAmiss({ status }: AtomicClusterObject): readonly Condition[] {
-  const amiss = (status?.conditions ?? []).filter(
-    ({ type, status: is, reason }) => AMISS[type as ConditionType] === is && reason !== 'Disabled',
+export function unhealthyConditions({ status }: AtomicClusterObject): readonly Condition[] {
+  const unhealthy = (status?.conditions ?? []).filter(
+    ({ type, status: is, reason }) =>
+      UNHEALTHY_STATUS[type as ConditionType] === is && reason !== 'Disabled',
   );
-  return amiss
-    .filter(({ message }, at) => amiss.findIndex((one) => one.message === message) === at)
+  return unhealthy
+    .filter(({ message }, at) => unhealthy.findIndex((one) => one.message === message) === at)
     .map((one) => ({ ...one, message: decisionOf(one)?.why ?? one.message }));
 }
 

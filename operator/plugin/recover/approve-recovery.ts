@@ -1,12 +1,12 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PluginError } from '../io/failure.ts';
-import { findActive, recoveryToAct, stateOf } from './find-recovery.ts';
-import { follow, tellEnd, type Tools } from './follow.ts';
-import { judgeApproval } from './check-approval.ts';
+import { findActive, requireRecoveryInProgress, stateOf } from './find-recovery.ts';
+import { follow, printOutcome, type CommandContext } from './follow.ts';
+import { checkApproval } from './check-approval.ts';
 import { lossText, survivorsText } from './plan-text.ts';
 import { untilReachable } from './reachable.ts';
-import { requireApprover, say } from './say.ts';
+import { requireApprover, updateRecovery } from './say.ts';
 
 export type ApproveFlags = {
   readonly plan: string;
@@ -21,37 +21,37 @@ export type ApproveFlags = {
 export async function approveRecovery(
   name: string,
   flags: ApproveFlags,
-  tools: Tools,
+  context: CommandContext,
 ): Promise<void> {
-  const { ports, terminal } = tools;
+  const { deps, terminal } = context;
   const { plan: hash, acceptUnfenced = [], reopen, timeout: timeoutMs } = flags;
-  const { clusterID = '' } = (await findActive(name, ports)).status ?? {};
-  const judge = (recovery: RecoveryObject): RecoveryPlan | undefined =>
-    judgeApproval(recovery, { hash, acceptUnfenced, clusterID }, ports);
-  const recovery = await recoveryToAct(name, ports);
-  const plan = judge(recovery);
+  const { clusterID = '' } = (await findActive(name, deps)).status ?? {};
+  const validate = (recovery: RecoveryObject): RecoveryPlan | undefined =>
+    checkApproval(recovery, { hash, acceptUnfenced, clusterID }, deps);
+  const recovery = await requireRecoveryInProgress(name, deps);
+  const plan = validate(recovery);
   if (plan !== undefined) {
-    await requireApprover(ports);
-    if (flags.yes !== true) await confirm(recovery, plan, tools);
+    await requireApprover(deps);
+    if (flags.yes !== true) await confirm(recovery, plan, context);
   }
-  const words = {
+  const specPatch = {
     approvedPlanHash: hash,
     acceptUnfenced: [...acceptUnfenced],
     ...(reopen !== undefined && { reopen }),
   };
   // Validate again: the plan may have changed while the confirmation prompt was open.
-  const said = await say(name, (now) => judge(now) && words, ports);
-  terminal.print(`plan ${hash} of ${said.metadata.name} is approved`);
+  const updated = await updateRecovery(name, (now) => validate(now) && specPatch, deps);
+  terminal.print(`plan ${hash} of ${updated.metadata.name} is approved`);
   if (!flags.wait) return;
-  const early = said.spec?.reopen === 'Automatic' ? [] : (['ReadOnly'] as const);
+  const early = updated.spec?.reopen === 'Automatic' ? [] : (['ReadOnly'] as const);
   const states = [...early, 'Completed'] as const;
-  const reached = await follow(said, { states, timeoutMs }, tools);
-  if (stateOf(reached) === 'ReadOnly' && !(await untilReachable(reached, tools))) {
+  const reached = await follow(updated, { states, timeoutMs }, context);
+  if (stateOf(reached) === 'ReadOnly' && !(await untilReachable(reached, context))) {
     terminal.print(
       "the Service does not route clients to the recovered cluster yet: no survivor's pod is ready",
     );
   }
-  tellEnd(reached, tools);
+  printOutcome(reached, context);
 }
 
 /**
@@ -60,16 +60,16 @@ export async function approveRecovery(
 async function confirm(
   { spec }: RecoveryObject,
   plan: RecoveryPlan,
-  { terminal, ports }: Tools,
+  { terminal, deps }: CommandContext,
 ): Promise<void> {
   if (terminal.ask === undefined) return;
   const name = spec?.clusterName ?? '';
-  const loss = lossText(plan, ports.clock.wallTime().getTime());
+  const loss = lossText(plan, deps.clock.wallTime().getTime());
   const question =
-    `${ports.namespace}/${name} will continue with ${survivorsText(plan)}\npossible data loss: ` +
+    `${deps.namespace}/${name} will continue with ${survivorsText(plan)}\npossible data loss: ` +
     `${loss}\ntype the cluster name to approve: `;
-  const answer = (await terminal.ask(question))?.trim() ?? '';
-  if (answer === name) return;
-  const why = answer === '' ? 'not confirmed' : `${answer} does not match ${name}`;
+  const typed = (await terminal.ask(question))?.trim() ?? '';
+  if (typed === name) return;
+  const why = typed === '' ? 'not confirmed' : `${typed} does not match ${name}`;
   throw new PluginError(`${why}; the plan was not approved and nothing was changed`);
 }

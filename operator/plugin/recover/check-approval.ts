@@ -1,9 +1,9 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { commandText, isApproved, lineOf, stateOf } from './find-recovery.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { commandText, isApproved, stateLine, stateOf } from './find-recovery.ts';
 import { approveFlags } from './next-steps.ts';
-import { refusal } from './rejection.ts';
+import { rejection } from './rejection.ts';
 
 /** The values that an administrator submits with an approval. */
 export type Approval = {
@@ -19,44 +19,49 @@ export type Approval = {
  * operator makes the same checks, but an approval that it rejects uses up the recovery.
  * @throws PluginError if the approval is invalid.
  */
-export function judgeApproval(
+export function checkApproval(
   recovery: RecoveryObject,
   approval: Approval,
-  ports: Pick<PluginPorts, 'where' | 'clock'>,
+  deps: Pick<PluginDependencies, 'targetFlags' | 'clock'>,
 ): RecoveryPlan | undefined {
   const { clusterName = '', approvedPlanHash } = recovery.spec ?? {};
   const { name } = recovery.metadata;
   if (approvedPlanHash === approval.hash) return undefined;
   if (isApproved(recovery)) {
-    const how = { what: 'to see its progress', command: commandText('status', clusterName, ports) };
-    throw refusal(
+    const showStatus = {
+      description: 'to see its progress',
+      command: commandText('status', clusterName, deps),
+    };
+    throw rejection(
       `${name} is already executing plan ${approvedPlanHash ?? ''} and cannot execute another`,
-      how,
+      showStatus,
     );
   }
-  const look = {
-    what: 'to review the current plan',
-    command: commandText('plan', clusterName, ports),
+  const reviewPlan = {
+    description: 'to review the current plan',
+    command: commandText('plan', clusterName, deps),
   };
   const { plan } = recovery.status ?? {};
   if (plan === undefined || stateOf(recovery) !== 'Planned') {
-    throw refusal(`${name} has no plan to approve; it is ${lineOf(recovery)}`, look);
+    throw rejection(`${name} has no plan to approve; it is ${stateLine(recovery)}`, reviewPlan);
   }
-  const objection = objectionTo(plan, approval, { clusterName, now: ports.clock.wallTime() });
-  if (objection !== undefined) throw refusal(objection, look);
-  const unnamed = plan.needsAcceptUnfenced.filter((one) => !approval.acceptUnfenced.includes(one));
-  if (unnamed.length === 0) return plan;
-  throw refusal(
-    `${unnamed.join(', ')} may still be running and serving clients; stop them permanently, ` +
+  const mismatch = planMismatch(plan, approval, { clusterName, now: deps.clock.wallTime() });
+  if (mismatch !== undefined) throw rejection(mismatch, reviewPlan);
+  const unaccepted = plan.needsAcceptUnfenced.filter(
+    (one) => !approval.acceptUnfenced.includes(one),
+  );
+  if (unaccepted.length === 0) return plan;
+  throw rejection(
+    `${unaccepted.join(', ')} may still be running and serving clients; stop them permanently, ` +
       'or accept the risk with --accept-unfenced',
     {
-      what: 'to accept the risk',
-      command: commandText('approve', clusterName, ports, ...approveFlags(plan)),
+      description: 'to accept the risk',
+      command: commandText('approve', clusterName, deps, ...approveFlags(plan)),
     },
   );
 }
 
-function objectionTo(
+function planMismatch(
   { hash, clusterID, expiresAt }: RecoveryPlan,
   approval: Approval,
   { clusterName, now }: { readonly clusterName: string; readonly now: Date },

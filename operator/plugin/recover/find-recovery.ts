@@ -5,24 +5,24 @@ import { byAge, isFinished, type RecoveryObject } from '../../recovery/recovery-
 import type { ClusterName } from '../../resources/names.ts';
 import { findCluster } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { withRight, type Right } from '../kube/permissions.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { withPermission, type Permission } from '../kube/permissions.ts';
 
 const { plural, group } = ATOMIC_CLUSTER_RECOVERY;
 
 export type RecoveryState = NonNullable<RecoveryStatus['state']>;
 
-type Ports = Pick<PluginPorts, 'api' | 'namespace' | 'where'>;
+type LookupDependencies = Pick<PluginDependencies, 'api' | 'namespace' | 'targetFlags'>;
 
 /** Returns the RBAC permission for `verb` on AtomicClusterRecoveries. */
-export function recoveryRight(verb: string, namespace: string): Right {
+export function recoveryPermission(verb: string, namespace: string): Permission {
   return { verb, resource: `${plural}.${group}`, namespace };
 }
 
 /** Lists all recoveries of a cluster, oldest first. @throws ApiError */
 export async function listRecoveries(
   { namespace, name }: ClusterName,
-  api: PluginPorts['api'],
+  api: PluginDependencies['api'],
 ): Promise<readonly RecoveryObject[]> {
   const { items } = await api.list<RecoveryObject>(ATOMIC_CLUSTER_RECOVERY, { namespace });
   return items.filter(({ spec }) => spec?.clusterName === name).sort(byAge);
@@ -31,10 +31,10 @@ export async function listRecoveries(
 /** Like `listRecoveries`. @throws PluginError if permission or the CRD is missing. */
 export async function recoveriesOf(
   cluster: string,
-  { api, namespace }: Pick<PluginPorts, 'api' | 'namespace'>,
+  { api, namespace }: Pick<PluginDependencies, 'api' | 'namespace'>,
 ): Promise<readonly RecoveryObject[]> {
   try {
-    return await withRight(recoveryRight('list', namespace), () =>
+    return await withPermission(recoveryPermission('list', namespace), () =>
       listRecoveries({ namespace, name: cluster }, api),
     );
   } catch (error) {
@@ -46,33 +46,39 @@ export async function recoveriesOf(
 }
 
 /** Returns the oldest unfinished recovery. The operator runs only one at a time. */
-export function underWay(all: readonly RecoveryObject[]): RecoveryObject | undefined {
+export function inProgress(all: readonly RecoveryObject[]): RecoveryObject | undefined {
   return all.find((one) => !isFinished(one));
 }
 
 /** Returns the recovery that a command applies to. @throws PluginError if none is in progress. */
-export async function recoveryToAct(cluster: string, ports: Ports): Promise<RecoveryObject> {
-  const all = await recoveriesOf(cluster, ports);
-  const found = underWay(all);
+export async function requireRecoveryInProgress(
+  cluster: string,
+  deps: LookupDependencies,
+): Promise<RecoveryObject> {
+  const all = await recoveriesOf(cluster, deps);
+  const found = inProgress(all);
   if (found !== undefined) return found;
   const last = all.at(-1);
   const ended =
     last === undefined ? '' : ` (the last one, ${last.metadata.name}, is ${stateOf(last)})`;
   throw new PluginError(
     `no recovery of ${cluster} is in progress${ended}; nothing was changed; if ${cluster} ` +
-      `has lost its majority, run ${commandText('plan', cluster, ports)}`,
+      `has lost its majority, run ${commandText('plan', cluster, deps)}`,
   );
 }
 
 /** Gets an AtomicCluster. @throws PluginError if it is paused or hibernating. */
-export async function findActive(name: string, ports: Ports): Promise<AtomicClusterObject> {
-  const cluster = await findCluster(name, ports);
+export async function findActive(
+  name: string,
+  deps: LookupDependencies,
+): Promise<AtomicClusterObject> {
+  const cluster = await findCluster(name, deps);
   const { paused = false, hibernate = false } = cluster.spec ?? {};
   if (!paused && !hibernate) return cluster;
   const [why, remedy] = paused ? ['is paused', 'resume'] : ['is hibernating', 'wake'];
   throw new PluginError(
     `${name} ${why}, so the operator would not act; nothing was changed; first run kubectl ` +
-      `atomic ${remedy} ${name} ${ports.where}`,
+      `atomic ${remedy} ${name} ${deps.targetFlags}`,
   );
 }
 
@@ -81,7 +87,7 @@ export function stateOf({ status }: RecoveryObject): RecoveryState {
 }
 
 /** Formats the state and message of a recovery as one line. */
-export function lineOf(recovery: RecoveryObject): string {
+export function stateLine(recovery: RecoveryObject): string {
   return `${stateOf(recovery)}: ${messageOf(recovery)}`;
 }
 
@@ -106,8 +112,8 @@ export function isUnguarded({ status }: RecoveryObject): boolean {
 export function commandText(
   command: string,
   cluster: string,
-  { where }: Pick<PluginPorts, 'where'>,
+  { targetFlags }: Pick<PluginDependencies, 'targetFlags'>,
   ...flags: readonly string[]
 ): string {
-  return ['kubectl atomic recover', command, cluster, where, ...flags].join(' ');
+  return ['kubectl atomic recover', command, cluster, targetFlags, ...flags].join(' ');
 }

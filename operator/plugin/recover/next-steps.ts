@@ -1,7 +1,7 @@
 import type { RecoveryPlan, RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { OPERATOR_PODS } from '../render/advice.ts';
-import type { PluginPorts } from '../dependencies.ts';
+import type { PluginDependencies } from '../dependencies.ts';
 import {
   commandText,
   isApproved,
@@ -11,21 +11,24 @@ import {
 } from './find-recovery.ts';
 
 /** A suggested action and the command that performs it. */
-export type NextStep = { readonly what: string; readonly command: string };
+export type NextStep = { readonly description: string; readonly command: string };
 
 /** The connection flags for suggested commands, and the wall-clock time in milliseconds. */
-export type Place = Pick<PluginPorts, 'where'> & { readonly nowMs: number };
+export type RenderContext = Pick<PluginDependencies, 'targetFlags'> & { readonly nowMs: number };
 
-type MakeStep = (what: string, command: string, ...flags: readonly string[]) => NextStep;
+type MakeStep = (description: string, command: string, ...flags: readonly string[]) => NextStep;
 
 const UNREAD: ReadonlySet<RecoveryReplica['state']> = new Set(['Silent', 'Starting', 'Corrupt']);
 
 /** Returns the administrator's options, forward before rollback. Empty if there is only waiting. */
-export function nextSteps(recovery: RecoveryObject, place: Place): readonly NextStep[] {
+export function nextSteps(
+  recovery: RecoveryObject,
+  renderContext: RenderContext,
+): readonly NextStep[] {
   const cluster = recovery.spec?.clusterName ?? '';
-  const step: MakeStep = (what, command, ...flags) => ({
-    what,
-    command: commandText(command, cluster, place, ...flags),
+  const step: MakeStep = (description, command, ...flags) => ({
+    description,
+    command: commandText(command, cluster, renderContext, ...flags),
   });
   if (isUnguarded(recovery)) {
     return [
@@ -35,18 +38,22 @@ export function nextSteps(recovery: RecoveryObject, place: Place): readonly Next
       ),
     ];
   }
-  return STEPS[stateOf(recovery)]?.(recovery, step, place) ?? [];
+  return STEPS[stateOf(recovery)]?.(recovery, step, renderContext) ?? [];
 }
 
-type StepsOf = (recovery: RecoveryObject, step: MakeStep, place: Place) => readonly NextStep[];
+type StepsOf = (
+  recovery: RecoveryObject,
+  step: MakeStep,
+  renderContext: RenderContext,
+) => readonly NextStep[];
 
-const giveUp: StepsOf = (_, step) => [
+const abortSteps: StepsOf = (_, step) => [
   step('to abort (possible until the reset is committed)', 'abort'),
 ];
-const goBack: StepsOf = (_, step) => [
+const rollbackSteps: StepsOf = (_, step) => [
   step('to roll back to the state before the recovery', 'rollback'),
 ];
-const beginAnew: StepsOf = (_, step) => [
+const newPlanSteps: StepsOf = (_, step) => [
   step('to create a new plan if the majority is still missing', 'plan'),
 ];
 
@@ -55,27 +62,27 @@ const STEPS: Readonly<Partial<Record<RecoveryState, StepsOf>>> = {
   Planned: plannedSteps,
   Incomplete: incompleteSteps,
   ReadOnly: readOnlySteps,
-  Approved: giveUp,
-  Fencing: giveUp,
-  SafetyCopy: giveUp,
-  Resetting: goBack,
-  Verifying: goBack,
-  Failed: beginAnew,
-  Aborted: beginAnew,
-  RolledBack: beginAnew,
+  Approved: abortSteps,
+  Fencing: abortSteps,
+  SafetyCopy: abortSteps,
+  Resetting: rollbackSteps,
+  Verifying: rollbackSteps,
+  Failed: newPlanSteps,
+  Aborted: newPlanSteps,
+  RolledBack: newPlanSteps,
 };
 
 function plannedSteps(
   recovery: RecoveryObject,
   step: MakeStep,
-  { nowMs }: Place,
+  { nowMs }: RenderContext,
 ): readonly NextStep[] {
   const { plan } = recovery.status ?? {};
   if (plan === undefined || isApproved(recovery)) return [];
   if (Date.parse(plan.expiresAt) <= nowMs) {
-    const what =
+    const description =
       'the plan has expired and the operator has not renewed it; check that the operator is running';
-    return [{ what, command: OPERATOR_PODS }];
+    return [{ description, command: OPERATOR_PODS }];
   }
   return [step('to approve the plan', 'approve', ...approveFlags(plan))];
 }
@@ -98,9 +105,9 @@ function incompleteSteps({ spec, status }: RecoveryObject, step: MakeStep): read
   // A recovery needs at least one readable disk.
   if (unread.length === 0 || !replicas.some(({ state }) => state === 'Read')) return [];
   const missing = [...new Set([...(spec?.acceptMissing ?? []), ...unread])].join(',');
-  const what =
+  const description =
     'if the unreadable members are permanently lost, to continue without the data that only they hold';
-  return [step(what, 'plan', '--accept-missing', missing)];
+  return [step(description, 'plan', '--accept-missing', missing)];
 }
 
 function readOnlySteps({ spec }: RecoveryObject, step: MakeStep): readonly NextStep[] {

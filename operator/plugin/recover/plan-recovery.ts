@@ -2,25 +2,25 @@ import { ATOMIC_CLUSTER_RECOVERY } from '../../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { newRecovery, nextName, type RecoveryObject } from '../../recovery/recovery-object.ts';
-import { isBegun } from '../../recovery/phases/step-of.ts';
+import { hasStarted } from '../../recovery/phases/step-of.ts';
 import { ordinalOf } from '../../resources/names.ts';
 import { PluginError } from '../io/failure.ts';
 import { readPages } from '../kube/status-page.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { Rights, withRight } from '../kube/permissions.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { PermissionTracker, withPermission } from '../kube/permissions.ts';
 import {
   commandText,
   findActive,
   isApproved,
   recoveriesOf,
-  recoveryRight,
+  recoveryPermission,
   stateOf,
-  underWay,
+  inProgress,
 } from './find-recovery.ts';
-import { follow, type Tools } from './follow.ts';
+import { follow, type CommandContext } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
-import { refusal } from './rejection.ts';
-import { requireApprover, say } from './say.ts';
+import { rejection } from './rejection.ts';
+import { requireApprover, updateRecovery } from './say.ts';
 
 export type PlanRecoveryFlags = {
   /** An empty list lets the operator choose. */
@@ -30,7 +30,7 @@ export type PlanRecoveryFlags = {
   readonly output: 'text' | 'json';
 };
 
-type Wishes = { readonly survivors?: string[]; readonly acceptMissing?: string[] };
+type PlanOptions = { readonly survivors?: string[]; readonly acceptMissing?: string[] };
 
 /**
  * `kubectl atomic recover plan`: requests and prints a plan for recovering from a lost majority.
@@ -38,56 +38,62 @@ type Wishes = { readonly survivors?: string[]; readonly acceptMissing?: string[]
 export async function planRecovery(
   name: string,
   { survivors, acceptMissing, timeout: timeoutMs, output }: PlanRecoveryFlags,
-  tools: Tools,
+  context: CommandContext,
 ): Promise<void> {
-  const { ports, terminal } = tools;
-  const cluster = await findActive(name, ports);
-  const wishes = {
+  const { deps, terminal } = context;
+  const cluster = await findActive(name, deps);
+  const options = {
     ...(survivors !== undefined && { survivors: [...survivors] }),
     ...(acceptMissing !== undefined && { acceptMissing: [...acceptMissing] }),
   };
-  const asked = await askFor(cluster, wishes, ports);
+  const requested = await requestPlan(cluster, options, deps);
   // Progress goes to standard error, so that standard output holds only the plan.
-  const news = { ...terminal, print: terminal.warn };
+  const progress = { ...terminal, print: terminal.warn };
   const states = ['Planned', 'Incomplete'] as const;
-  const found = await follow(asked, { states, timeoutMs }, { ports, terminal: news });
-  const place = { where: ports.where, nowMs: ports.clock.wallTime().getTime(), disks: false };
+  const found = await follow(requested, { states, timeoutMs }, { deps, terminal: progress });
+  const renderContext = {
+    targetFlags: deps.targetFlags,
+    nowMs: deps.clock.wallTime().getTime(),
+    disks: false,
+  };
   terminal.print(
-    output === 'json' ? JSON.stringify(found, undefined, 2) : recoveryText(found, cluster, place),
+    output === 'json'
+      ? JSON.stringify(found, undefined, 2)
+      : recoveryText(found, cluster, renderContext),
   );
   if (stateOf(found) === 'Planned') return;
   throw new PluginError(`there is no plan for ${name} yet`);
 }
 
 /** Applies the options to the recovery in progress, or creates a recovery with them. */
-async function askFor(
+async function requestPlan(
   cluster: AtomicClusterObject,
-  wishes: Wishes,
-  ports: PluginPorts,
+  options: PlanOptions,
+  deps: PluginDependencies,
 ): Promise<RecoveryObject> {
   const { name } = cluster.metadata;
-  requireMembers(name, [...(wishes.survivors ?? []), ...(wishes.acceptMissing ?? [])]);
-  const all = await recoveriesOf(name, ports);
-  const current = underWay(all);
-  if (current === undefined) await requireLost(cluster, ports);
-  else judgeWishes(current, wishes, ports);
-  if (wishes.acceptMissing !== undefined) await requireApprover(ports);
+  requireMembers(name, [...(options.survivors ?? []), ...(options.acceptMissing ?? [])]);
+  const all = await recoveriesOf(name, deps);
+  const current = inProgress(all);
+  if (current === undefined) await requireLost(cluster, deps);
+  else checkOptions(current, options, deps);
+  if (options.acceptMissing !== undefined) await requireApprover(deps);
   if (current !== undefined) {
-    return say(name, (recovery) => judgeWishes(recovery, wishes, ports), ports);
+    return updateRecovery(name, (recovery) => checkOptions(recovery, options, deps), deps);
   }
-  const { api, namespace } = ports;
-  const made = newRecovery(cluster, {
+  const { api, namespace } = deps;
+  const object = newRecovery(cluster, {
     name: nextName(name, all),
-    spec: { clusterName: name, ...wishes },
+    spec: { clusterName: name, ...options },
   });
   try {
-    return await withRight(recoveryRight('create', namespace), () =>
-      api.create(ATOMIC_CLUSTER_RECOVERY, made),
+    return await withPermission(recoveryPermission('create', namespace), () =>
+      api.create(ATOMIC_CLUSTER_RECOVERY, object),
     );
   } catch (error) {
     if (!(error instanceof ApiError) || !error.isConflict) throw error;
     // The operator created the recovery first.
-    return askFor(cluster, wishes, ports);
+    return requestPlan(cluster, options, deps);
   }
 }
 
@@ -95,45 +101,45 @@ async function askFor(
  * Validates the options and returns the spec patch, or undefined if there is nothing to set.
  * @throws PluginError if the operator would ignore or reject the options.
  */
-function judgeWishes(
+function checkOptions(
   recovery: RecoveryObject,
-  wishes: Wishes,
-  ports: Pick<PluginPorts, 'where'>,
-): Wishes | undefined {
+  options: PlanOptions,
+  deps: Pick<PluginDependencies, 'targetFlags'>,
+): PlanOptions | undefined {
   const { metadata, spec, status } = recovery;
   const cluster = spec?.clusterName ?? '';
-  if (isApproved(recovery) || isBegun(stateOf(recovery))) {
-    throw refusal(
+  if (isApproved(recovery) || hasStarted(stateOf(recovery))) {
+    throw rejection(
       `cannot create a plan while another is being executed: ${metadata.name} is ${stateOf(recovery)}`,
-      { what: 'to see its progress', command: commandText('status', cluster, ports) },
+      { description: 'to see its progress', command: commandText('status', cluster, deps) },
     );
   }
-  for (const name of wishes.survivors ?? []) {
+  for (const name of options.survivors ?? []) {
     const found = status?.replicas?.find((one) => one.name === name);
     if (found === undefined || found.state === 'Read') continue;
-    throw refusal(`${name} cannot be a survivor: its disk is ${found.state}: ${found.reason}`, {
-      what: 'to let the operator choose the survivors',
-      command: commandText('plan', cluster, ports, '--survivors', 'all'),
+    throw rejection(`${name} cannot be a survivor: its disk is ${found.state}: ${found.reason}`, {
+      description: 'to let the operator choose the survivors',
+      command: commandText('plan', cluster, deps, '--survivors', 'all'),
     });
   }
-  requireKnown(recovery, wishes.acceptMissing);
-  return Object.keys(wishes).length === 0 ? undefined : wishes;
+  requireKnown(recovery, options.acceptMissing);
+  return Object.keys(options).length === 0 ? undefined : options;
 }
 
 /** @throws PluginError if a pod is not in the recovery's inventory. */
 function requireKnown({ spec, status }: RecoveryObject, pods: readonly string[] = []): void {
   const members = status?.replicas?.map(({ name }) => name);
-  const strange = pods.filter((pod) => members?.includes(pod) === false);
-  if (members === undefined || strange.length === 0) return;
-  const text = `${spec?.clusterName ?? ''} has no member ${strange.join(', ')}; nothing was changed`;
+  const unknownPods = pods.filter((pod) => members?.includes(pod) === false);
+  if (members === undefined || unknownPods.length === 0) return;
+  const text = `${spec?.clusterName ?? ''} has no member ${unknownPods.join(', ')}; nothing was changed`;
   throw new PluginError(`${text}; its members are ${members.join(', ')}`);
 }
 
 function requireMembers(cluster: string, pods: readonly string[]): void {
-  const strange = pods.filter((pod) => ordinalOf(cluster, pod) === undefined);
-  if (strange.length === 0) return;
+  const unknownPods = pods.filter((pod) => ordinalOf(cluster, pod) === undefined);
+  if (unknownPods.length === 0) return;
   throw new PluginError(
-    `${strange.join(', ')} is not a member of ${cluster}: members are named ${cluster}-0, ` +
+    `${unknownPods.join(', ')} is not a member of ${cluster}: members are named ${cluster}-0, ` +
       `${cluster}-1 and so on; nothing was changed`,
   );
 }
@@ -144,14 +150,15 @@ function requireMembers(cluster: string, pods: readonly string[]): void {
  */
 async function requireLost(
   { metadata: { name }, status }: AtomicClusterObject,
-  { namespace, readPage }: Pick<PluginPorts, 'namespace' | 'readPage'>,
+  { namespace, readPage }: Pick<PluginDependencies, 'namespace' | 'readPage'>,
 ): Promise<void> {
   const { leader, lineage } = status ?? {};
-  const refused = (why: string): PluginError =>
+  const notNeeded = (why: string): PluginError =>
     new PluginError(`no recovery is needed: ${why}; nothing was changed`);
-  if (lineage === undefined) throw refused('the cluster has not been bootstrapped yet');
+  if (lineage === undefined) throw notNeeded('the cluster has not been bootstrapped yet');
   if (leader === undefined) return;
   const pod = new Map([[0, { namespace, name: leader }]]);
-  const { read } = await readPages(pod, { readPage }, new Rights());
-  if (typeof read.get(0)?.leader === 'string') throw refused(`${leader} is the leader of ${name}`);
+  const { read } = await readPages(pod, { readPage }, new PermissionTracker());
+  if (typeof read.get(0)?.leader === 'string')
+    throw notNeeded(`${leader} is the leader of ${name}`);
 }

@@ -25,7 +25,7 @@ export function planRows(plan: RecoveryPlan, nowMs: number): readonly Row[] {
 }
 
 /** Returns the rows that are shown only before the plan is approved. */
-export function offerRows({ hash, expiresAt }: RecoveryPlan): readonly Row[] {
+export function approvalRows({ hash, expiresAt }: RecoveryPlan): readonly Row[] {
   return [
     [
       'rollback',

@@ -3,12 +3,12 @@ import { ApiError } from '../../controller/api-error.ts';
 import { delay } from '../../controller/clock.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { PODS } from '../../resources/resource-types.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import type { Tools } from './follow.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import type { CommandContext } from './follow.ts';
 
-const LOOK_AGAIN_MS = 250;
+const POLL_INTERVAL_MS = 250;
 /** Long enough for several readiness probes, which run every two seconds. */
-const PATIENCE_MS = 15_000;
+const READY_TIMEOUT_MS = 15_000;
 const FORBIDDEN = 403;
 
 /**
@@ -17,14 +17,14 @@ const FORBIDDEN = 403;
  */
 export async function untilReachable(
   { status }: RecoveryObject,
-  { ports, terminal }: Tools,
+  { deps, terminal }: CommandContext,
 ): Promise<boolean> {
   const stop = terminal.stopSignal();
   const survivors = status?.plan?.survivors ?? [];
-  const end = ports.clock.now() + PATIENCE_MS;
-  while (!stop.aborted && ports.clock.now() < end) {
-    if (await isAnyReady(survivors, ports)) return true;
-    await delay(ports.clock, LOOK_AGAIN_MS, stop);
+  const end = deps.clock.now() + READY_TIMEOUT_MS;
+  while (!stop.aborted && deps.clock.now() < end) {
+    if (await isAnyReady(survivors, deps)) return true;
+    await delay(deps.clock, POLL_INTERVAL_MS, stop);
   }
   return false;
 }
@@ -32,7 +32,7 @@ export async function untilReachable(
 /** Also returns true if the user lacks permission to read pods. */
 async function isAnyReady(
   pods: readonly string[],
-  { api, namespace }: PluginPorts,
+  { api, namespace }: PluginDependencies,
 ): Promise<boolean> {
   try {
     const found = await Promise.all(

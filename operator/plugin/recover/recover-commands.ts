@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { approveRecovery, type ApproveFlags } from './approve-recovery.ts';
-import type { Tools } from './follow.ts';
+import type { CommandContext } from './follow.ts';
 import { planRecovery, type PlanRecoveryFlags } from './plan-recovery.ts';
 import { showRecovery } from './recovery-status.ts';
 import { RESOLUTIONS, resolveRecovery, type ResolutionName } from './resolve-recovery.ts';
@@ -9,7 +9,7 @@ const TIMEOUT = '10m';
 
 /** Helpers that the main program shares with the `recover` subcommands. */
 export type Shared = {
-  readonly tools: (command: Command) => Tools;
+  readonly contextOf: (command: Command) => CommandContext;
   readonly outputOption: () => Option;
   readonly timeoutOption: (description: string, value: string) => Option;
 };
@@ -28,31 +28,31 @@ export function recoverCommand(shared: Shared): Command {
   return command;
 }
 
-function planCommand({ tools, outputOption, timeoutOption }: Shared): Command {
+function planCommand({ contextOf, outputOption, timeoutOption }: Shared): Command {
   const command = new Command('plan')
     .argument('<NAME>')
     .option(
       '--survivors <pods>',
       'keep only these members; "all" keeps every usable member',
-      survivorsOf,
+      parseSurvivors,
     )
-    .option('--accept-missing <pods>', 'give up the data that only these members hold', podsOf)
+    .option('--accept-missing <pods>', 'give up the data that only these members hold', parsePods)
     .addOption(timeoutOption('how long to wait for the plan', TIMEOUT))
     .addOption(outputOption())
     .description('Show the lossless alternatives, the recovery plan and its possible data loss.');
   return command.action((name: string) =>
-    planRecovery(name, command.opts<PlanRecoveryFlags>(), tools(command)),
+    planRecovery(name, command.opts<PlanRecoveryFlags>(), contextOf(command)),
   );
 }
 
-function approveCommand({ tools, timeoutOption }: Shared): Command {
+function approveCommand({ contextOf, timeoutOption }: Shared): Command {
   const command = new Command('approve')
     .argument('<NAME>')
     .requiredOption('--plan <hash>', 'hash of the plan that you reviewed')
     .option(
       '--accept-unfenced <pods>',
       'accept that these members may still serve stale data',
-      podsOf,
+      parsePods,
     )
     .addOption(
       new Option('--reopen <mode>', 'Manual: stay read-only until recover reopen').choices([
@@ -65,11 +65,11 @@ function approveCommand({ tools, timeoutOption }: Shared): Command {
     .addOption(timeoutOption('how long to wait for the recovery', TIMEOUT))
     .description('Approve a plan, so that the operator executes it.');
   return command.action((name: string) =>
-    approveRecovery(name, command.opts<ApproveFlags>(), tools(command)),
+    approveRecovery(name, command.opts<ApproveFlags>(), contextOf(command)),
   );
 }
 
-function resolveCommand(which: ResolutionName, { tools, timeoutOption }: Shared): Command {
+function resolveCommand(which: ResolutionName, { contextOf, timeoutOption }: Shared): Command {
   const command = new Command(which)
     .argument('<NAME>')
     .option('--no-wait', 'exit as soon as the request is saved')
@@ -77,11 +77,11 @@ function resolveCommand(which: ResolutionName, { tools, timeoutOption }: Shared)
     .description(RESOLUTIONS[which].description);
   return command.action((name: string) => {
     const flags = command.opts<{ readonly wait: boolean; readonly timeout: number }>();
-    return resolveRecovery(which, name, flags, tools(command));
+    return resolveRecovery(which, name, flags, contextOf(command));
   });
 }
 
-function statusCommand({ tools, outputOption }: Shared): Command {
+function statusCommand({ contextOf, outputOption }: Shared): Command {
   const command = new Command('status')
     .argument('<NAME>')
     .option('-w, --watch', 'keep watching; without a terminal, print only changes')
@@ -89,15 +89,15 @@ function statusCommand({ tools, outputOption }: Shared): Command {
     .description('Show the state of the recovery, its plan and the next steps.');
   return command.action((name: string) => {
     const flags = command.opts<{ readonly output: 'text' | 'json'; readonly watch?: boolean }>();
-    return showRecovery(name, flags, tools(command));
+    return showRecovery(name, flags, contextOf(command));
   });
 }
 
-function survivorsOf(text: string): readonly string[] {
-  return text === 'all' ? [] : podsOf(text);
+function parseSurvivors(text: string): readonly string[] {
+  return text === 'all' ? [] : parsePods(text);
 }
 
-function podsOf(text: string): readonly string[] {
+function parsePods(text: string): readonly string[] {
   const names = text.split(',').map((name) => name.trim());
   if (names.every((name) => /^[a-z0-9][a-z0-9-]*$/.test(name))) return names;
   throw new InvalidArgumentError('expected pod names, such as counters-0,counters-1.');

@@ -1,13 +1,13 @@
 import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
 import { conditionOf } from '../../api/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
-import { cheaperWays } from '../../recovery/plan/lossless-alternatives.ts';
+import { findLosslessAlternatives } from '../../recovery/plan/lossless-alternatives.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import { isBegun, isFinal } from '../../recovery/phases/step-of.ts';
+import { hasStarted, isFinal } from '../../recovery/phases/step-of.ts';
 import { durationText, pairsText, tableText, wrapped, type Column } from '../render/text.ts';
 import { isApproved, messageOf, stateOf } from './find-recovery.ts';
-import { nextSteps, type Place } from './next-steps.ts';
-import { offerRows, planRows } from './plan-text.ts';
+import { nextSteps, type RenderContext } from './next-steps.ts';
+import { approvalRows, planRows } from './plan-text.ts';
 
 const COLUMNS: readonly Column<RecoveryReplica>[] = [
   { name: 'MEMBER', cell: ({ name }) => name },
@@ -25,17 +25,23 @@ const COLUMNS: readonly Column<RecoveryReplica>[] = [
 export function recoveryText(
   recovery: RecoveryObject,
   cluster: AtomicClusterObject,
-  { disks, ...place }: Place & { readonly disks: boolean },
+  { disks, ...renderContext }: RenderContext & { readonly disks: boolean },
 ): string {
   const { replicas = [] } = recovery.status ?? {};
   const sections: readonly (readonly [string, readonly string[]])[] = [
     ['Disks:', disks && replicas.length > 0 ? tableText(COLUMNS, replicas) : []],
-    ['Try these first (no data loss):', isOpen(recovery) ? waysOf(recovery, cluster) : []],
-    planSection(recovery, place),
-    ['Next steps:', haltLines(cluster, place) ?? endLines(recovery, cluster, place)],
+    [
+      'Try these first (no data loss):',
+      isUndecided(recovery) ? alternativeLines(recovery, cluster) : [],
+    ],
+    planSection(recovery, renderContext),
+    [
+      'Next steps:',
+      suspendedLines(cluster, renderContext) ?? endLines(recovery, cluster, renderContext),
+    ],
   ];
   return [
-    ...headLines(recovery, place),
+    ...headLines(recovery, renderContext),
     ...sections
       .filter(([, lines]) => lines.length > 0)
       .flatMap(([title, lines]) => ['', title, ...lines.map((line) => `  ${line}`)]),
@@ -43,9 +49,9 @@ export function recoveryText(
 }
 
 /** Returns how to resume a paused or hibernating cluster, or undefined if it is active. */
-function haltLines(
+function suspendedLines(
   { metadata: { name }, spec }: AtomicClusterObject,
-  { where }: Place,
+  { targetFlags }: RenderContext,
 ): readonly string[] | undefined {
   const { paused = false, hibernate = false } = spec ?? {};
   if (!paused && !hibernate) return undefined;
@@ -54,7 +60,7 @@ function haltLines(
     : ['the cluster is hibernating', 'wake'];
   return [
     `${why}, so the recovery cannot continue; first run:`,
-    `  kubectl atomic ${remedy} ${name} ${where}`,
+    `  kubectl atomic ${remedy} ${name} ${targetFlags}`,
   ];
 }
 
@@ -62,33 +68,33 @@ function haltLines(
 function endLines(
   recovery: RecoveryObject,
   { metadata: { name }, status }: AtomicClusterObject,
-  place: Place,
+  renderContext: RenderContext,
 ): readonly string[] {
-  if (!isFinal(stateOf(recovery))) return stepLines(recovery, place);
+  if (!isFinal(stateOf(recovery))) return stepLines(recovery, renderContext);
   const available = conditionOf(status, 'Available')?.status;
   if (available === 'True') return [];
-  const steps = stepLines(recovery, place);
+  const steps = stepLines(recovery, renderContext);
   if (available === undefined || steps.length > 0) return steps;
   return [
     'the cluster has no leader; to find out why:',
-    `  kubectl atomic explain ${name} ${place.where}`,
+    `  kubectl atomic explain ${name} ${renderContext.targetFlags}`,
   ];
 }
 
 /** Whether the recovery is neither approved nor finished, so all options are still available. */
-function isOpen(recovery: RecoveryObject): boolean {
+function isUndecided(recovery: RecoveryObject): boolean {
   const state = stateOf(recovery);
-  return !isApproved(recovery) && !isBegun(state) && !isFinal(state);
+  return !isApproved(recovery) && !hasStarted(state) && !isFinal(state);
 }
 
-function headLines(recovery: RecoveryObject, { nowMs }: Place): readonly string[] {
+function headLines(recovery: RecoveryObject, { nowMs }: RenderContext): readonly string[] {
   const { metadata, spec, status } = recovery;
   const cluster = `${metadata.namespace ?? ''}/${spec?.clusterName ?? ''}`;
-  const lacks = isOpen(recovery) ? lackOf(recovery) : undefined;
-  if (lacks !== undefined) {
+  const decision = isUndecided(recovery) ? decisionLines(recovery) : undefined;
+  if (decision !== undefined) {
     return [
       `${cluster} has lost its majority and needs your decision; nothing has been changed yet`,
-      ...lacks,
+      ...decision,
     ];
   }
   const { since } = status ?? {};
@@ -100,7 +106,7 @@ function headLines(recovery: RecoveryObject, { nowMs }: Place): readonly string[
 }
 
 /** If the recovery needs a decision, returns extra heading lines; otherwise undefined. */
-function lackOf(recovery: RecoveryObject): readonly string[] | undefined {
+function decisionLines(recovery: RecoveryObject): readonly string[] | undefined {
   const { message, replicas = [] } = recovery.status ?? {};
   if (stateOf(recovery) === 'Planned') return [];
   const isUnread = stateOf(recovery) === 'Incomplete' && messageOf(recovery) !== message;
@@ -108,32 +114,42 @@ function lackOf(recovery: RecoveryObject): readonly string[] | undefined {
   return ['there is no plan yet: a member that may hold newer data could not be read'];
 }
 
-function waysOf({ status }: RecoveryObject, cluster: AtomicClusterObject): readonly string[] {
+function alternativeLines(
+  { status }: RecoveryObject,
+  cluster: AtomicClusterObject,
+): readonly string[] {
   const { plan, replicas = [] } = status ?? {};
   const voters = (cluster.status?.members ?? []).filter(({ votes }) => votes);
-  const ways =
-    plan?.losslessAlternatives ?? cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
-  if (ways.length === 0) return [];
+  const alternatives =
+    plan?.losslessAlternatives ??
+    findLosslessAlternatives(replicas, new Set(voters.map(({ name }) => name)));
+  if (alternatives.length === 0) return [];
   const end = 'the cluster recovers automatically as soon as a majority is back';
-  return [...ways, end].flatMap((way) =>
-    wrapped(way).map((line, at) => `${at === 0 ? '-' : ' '} ${line}`),
+  return [...alternatives, end].flatMap((alternative) =>
+    wrapped(alternative).map((line, at) => `${at === 0 ? '-' : ' '} ${line}`),
   );
 }
 
 function planSection(
   recovery: RecoveryObject,
-  { nowMs }: Place,
+  { nowMs }: RenderContext,
 ): readonly [string, readonly string[]] {
   const { plan } = recovery.status ?? {};
   if (plan === undefined) return ['', []];
   const rows = planRows(plan, nowMs);
-  if (isOpen(recovery)) {
-    return ['Otherwise, the recovery plan:', pairsText([...rows, ...offerRows(plan)])];
+  if (isUndecided(recovery)) {
+    return ['Otherwise, the recovery plan:', pairsText([...rows, ...approvalRows(plan)])];
   }
   return [`Plan ${plan.hash}:`, pairsText(rows)];
 }
 
 /** Formats the next steps, with each command on its own line so that it can be copied. */
-export function stepLines(recovery: RecoveryObject, place: Place): readonly string[] {
-  return nextSteps(recovery, place).flatMap(({ what, command }) => [`${what}:`, `  ${command}`]);
+export function stepLines(
+  recovery: RecoveryObject,
+  renderContext: RenderContext,
+): readonly string[] {
+  return nextSteps(recovery, renderContext).flatMap(({ description, command }) => [
+    `${description}:`,
+    `  ${command}`,
+  ]);
 }

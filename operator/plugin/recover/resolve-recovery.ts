@@ -1,16 +1,16 @@
 import type { RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
-import type { PluginPorts } from '../dependencies.ts';
+import type { PluginDependencies } from '../dependencies.ts';
 import {
   commandText,
   findActive,
-  recoveryToAct,
+  requireRecoveryInProgress,
   stateOf,
   type RecoveryState,
 } from './find-recovery.ts';
-import { follow, tellEnd, type Tools } from './follow.ts';
-import { refusal } from './rejection.ts';
-import { requireApprover, say } from './say.ts';
+import { follow, printOutcome, type CommandContext } from './follow.ts';
+import { rejection } from './rejection.ts';
+import { requireApprover, updateRecovery } from './say.ts';
 
 type Resolution = {
   readonly resolution: RecoverySpec['resolution'];
@@ -74,37 +74,37 @@ export async function resolveRecovery(
   which: ResolutionName,
   name: string,
   { wait, timeout: timeoutMs }: { readonly wait: boolean; readonly timeout: number },
-  tools: Tools,
+  context: CommandContext,
 ): Promise<void> {
-  const { ports, terminal } = tools;
+  const { deps, terminal } = context;
   const { resolution, until: states, tooLate }: Resolution = RESOLUTIONS[which];
-  await findActive(name, ports);
-  const judge = (recovery: RecoveryObject) => judgeResolution(which, recovery, ports);
-  const recovery = await recoveryToAct(name, ports);
+  await findActive(name, deps);
+  const validate = (recovery: RecoveryObject) => checkResolution(which, recovery, deps);
+  const recovery = await requireRecoveryInProgress(name, deps);
   // Aborting before the reset loses no data, so it needs only the patch permission.
-  const isPlain = which === 'abort' && (recovery.spec?.resolution ?? 'None') === 'None';
-  if (judge(recovery) !== undefined && !isPlain) await requireApprover(ports);
-  const said = await say(name, judge, ports);
-  terminal.print(`resolution of ${said.metadata.name} set to ${resolution}`);
-  if (wait) tellEnd(await follow(said, { states, tooLate, timeoutMs }, tools), tools);
+  const isPlainAbort = which === 'abort' && (recovery.spec?.resolution ?? 'None') === 'None';
+  if (validate(recovery) !== undefined && !isPlainAbort) await requireApprover(deps);
+  const updated = await updateRecovery(name, validate, deps);
+  terminal.print(`resolution of ${updated.metadata.name} set to ${resolution}`);
+  if (wait) printOutcome(await follow(updated, { states, tooLate, timeoutMs }, context), context);
 }
 
 /**
  * Returns the spec patch, or undefined if the resolution is already set.
  * @throws PluginError if the current state does not allow the resolution.
  */
-function judgeResolution(
+function checkResolution(
   which: ResolutionName,
   recovery: RecoveryObject,
-  ports: Pick<PluginPorts, 'where'>,
+  deps: Pick<PluginDependencies, 'targetFlags'>,
 ): Pick<RecoverySpec, 'resolution'> | undefined {
   const { resolution, from, otherwise }: Resolution = RESOLUTIONS[which];
   const { clusterName = '', resolution: before } = recovery.spec ?? {};
   if (before === resolution) return undefined;
   const state = stateOf(recovery);
   if (from.includes(state)) return { resolution };
-  throw refusal(`${recovery.metadata.name} is ${state}: ${otherwise}`, {
-    what: 'to see the current options',
-    command: commandText('status', clusterName, ports),
+  throw rejection(`${recovery.metadata.name} is ${state}: ${otherwise}`, {
+    description: 'to see the current options',
+    command: commandText('status', clusterName, deps),
   });
 }

@@ -5,12 +5,12 @@ import type { KubernetesObject } from '../../controller/kubernetes-object.ts';
 import type { RecoveryObject } from '../../recovery/recovery-object.ts';
 import { SUBJECT_ACCESS_REVIEWS } from '../../resources/resource-types.ts';
 import { PluginError } from '../io/failure.ts';
-import type { PluginPorts } from '../dependencies.ts';
-import { canI, withRight } from '../kube/permissions.ts';
-import { recoveryRight, recoveryToAct } from './find-recovery.ts';
+import type { PluginDependencies } from '../dependencies.ts';
+import { canI, withPermission } from '../kube/permissions.ts';
+import { recoveryPermission, requireRecoveryInProgress } from './find-recovery.ts';
 
 /** The operator may update the status between our read and our patch, which causes a conflict. */
-const TRIES_MAX = 5;
+const ATTEMPTS_MAX = 5;
 
 type Spec = Partial<NonNullable<RecoveryObject['spec']>>;
 
@@ -20,21 +20,21 @@ type Spec = Partial<NonNullable<RecoveryObject['spec']>>;
  * conflict repeats the validation.
  * @throws PluginError
  */
-export async function say(
+export async function updateRecovery(
   cluster: string,
-  judge: (recovery: RecoveryObject) => Spec | undefined,
-  ports: PluginPorts,
+  validate: (recovery: RecoveryObject) => Spec | undefined,
+  deps: PluginDependencies,
 ): Promise<RecoveryObject> {
-  for (let tries = 1; ; tries++) {
-    const recovery = await recoveryToAct(cluster, ports);
-    const spec = judge(recovery);
+  for (let attempt = 1; ; attempt++) {
+    const recovery = await requireRecoveryInProgress(cluster, deps);
+    const spec = validate(recovery);
     if (spec === undefined) return recovery;
     try {
-      return await patch(recovery, spec, ports);
+      return await patch(recovery, spec, deps);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.isConflict && tries < TRIES_MAX) continue;
-      throw new PluginError(explain(error, recovery));
+      if (error.isConflict && attempt < ATTEMPTS_MAX) continue;
+      throw new PluginError(patchErrorText(error, recovery));
     }
   }
 }
@@ -42,10 +42,10 @@ export async function say(
 function patch(
   { metadata: { name, resourceVersion } }: RecoveryObject,
   spec: Spec,
-  { api, namespace }: PluginPorts,
+  { api, namespace }: PluginDependencies,
 ): Promise<RecoveryObject> {
   const body = { metadata: { resourceVersion }, spec };
-  return withRight(recoveryRight('patch', namespace), () =>
+  return withPermission(recoveryPermission('patch', namespace), () =>
     api.patch<RecoveryObject>(
       ATOMIC_CLUSTER_RECOVERY,
       { namespace, name },
@@ -54,7 +54,10 @@ function patch(
   );
 }
 
-function explain({ code, message, isConflict }: ApiError, { metadata }: RecoveryObject): string {
+function patchErrorText(
+  { code, message, isConflict }: ApiError,
+  { metadata }: RecoveryObject,
+): string {
   const { name } = metadata;
   if (isConflict) return `cannot update ${name}: it keeps changing; nothing was changed; try again`;
   if (code !== 0) return `${message}; nothing was changed`;
@@ -74,8 +77,8 @@ type Review = KubernetesObject & {
  * without that policy the operator executes no plan.
  * @throws PluginError if the permission is missing.
  */
-export async function requireApprover({ api, namespace }: PluginPorts): Promise<void> {
-  const right = recoveryRight(APPROVE_VERB, namespace);
+export async function requireApprover({ api, namespace }: PluginDependencies): Promise<void> {
+  const permission = recoveryPermission(APPROVE_VERB, namespace);
   const { plural: resource, group } = ATOMIC_CLUSTER_RECOVERY;
   const review: Review = {
     metadata: { name: '' },
@@ -87,6 +90,6 @@ export async function requireApprover({ api, namespace }: PluginPorts): Promise<
     `cannot approve recoveries in namespace ${namespace}: permission denied; nothing was ` +
       'changed; an administrator can grant it with kubectl create rolebinding ' +
       `recovery-approver -n ${namespace} --clusterrole=${APPROVER_ROLE} --user=YOU; check with ` +
-      `${canI(right)}`,
+      `${canI(permission)}`,
   );
 }

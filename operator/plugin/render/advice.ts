@@ -53,7 +53,7 @@ export function adviceFor(observed: Observed, stalled: string | undefined): read
 }
 
 function podAdvice({ name, namespace }: Observed, pod: PodView): readonly string[] {
-  const { ordinal, deleting, problem: trouble, report, node } = pod;
+  const { ordinal, deleting, problem: error, report, node } = pod;
   const known = podName(name, ordinal);
   const of = `${known} -n ${namespace}`;
   if (deleting && report === undefined && node !== undefined) {
@@ -64,13 +64,13 @@ function podAdvice({ name, namespace }: Observed, pod: PodView): readonly string
     ];
   }
   if (deleting) return [];
-  if (trouble?.includes('untolerated taint') === true) {
+  if (error?.includes('untolerated taint') === true) {
     return [
       'if a node that was tainted as out of service is back, remove the taint: kubectl taint ' +
         `node ${node ?? 'NODE'} node.kubernetes.io/out-of-service-`,
     ];
   }
-  if (trouble !== undefined) return [`see why ${known} is not running: kubectl describe pod ${of}`];
+  if (error !== undefined) return [`see why ${known} is not running: kubectl describe pod ${of}`];
   if (report === undefined) return [`check the server's log: kubectl logs ${of}`];
   return [];
 }

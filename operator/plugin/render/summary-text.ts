@@ -1,7 +1,7 @@
-import type { MemberPicture, Picture } from '../observe/status-summary.ts';
+import type { MemberSummary, StatusSummary } from '../observe/status-summary.ts';
 import { durationText, tableText, type Column } from './text.ts';
 
-const COLUMNS: readonly Column<MemberPicture>[] = [
+const COLUMNS: readonly Column<MemberSummary>[] = [
   { name: 'POD', cell: ({ pod }) => pod },
   { name: 'NODE', cell: ({ node }) => node },
   { name: 'ROLE', cell: ({ role }) => role },
@@ -12,18 +12,18 @@ const COLUMNS: readonly Column<MemberPicture>[] = [
 ];
 
 /** Formats a cluster's leader, members, current operation and unhealthy conditions. */
-export function pictureText(picture: Picture, now: Date): string {
-  const { members, operation, amiss, unseen } = picture;
+export function summaryText(summary: StatusSummary, now: Date): string {
+  const { members, operation, unhealthy, missingPermissions } = summary;
   const [head = '', ...rows] = tableText(COLUMNS, members);
   const marked = (row: string, at: number): string => `${markOf(members[at])} ${row}`;
   return [
-    `${picture.namespace}/${picture.name}: ${picture.status}, ${picture.message}`,
-    groupText(picture, { fast: true }),
+    `${summary.namespace}/${summary.name}: ${summary.status}, ${summary.message}`,
+    groupText(summary, { withCommitIndex: true }),
     ...section(members.length === 0 ? [] : [`  ${head}`, ...rows.map(marked)]),
     ...(operation === undefined ? [] : ['', operationText(operation, now)]),
-    ...section(troubles(picture)),
-    ...section(amiss),
-    ...section(unseen),
+    ...section(errorLines(summary)),
+    ...section(unhealthy),
+    ...section(missingPermissions),
   ].join('\n');
 }
 
@@ -31,59 +31,68 @@ function section(lines: readonly string[]): readonly string[] {
   return lines.length === 0 ? [] : ['', ...lines];
 }
 
-function troubles({ members }: Picture): readonly string[] {
-  return members.flatMap(({ pod, trouble }) => (trouble === undefined ? [] : `${pod}: ${trouble}`));
+function errorLines({ members }: StatusSummary): readonly string[] {
+  return members.flatMap(({ pod, error }) => (error === undefined ? [] : `${pod}: ${error}`));
 }
 
 /** Returns `*` for the leader and `!` for a member that is not participating. */
-function markOf(member: MemberPicture | undefined): string {
+function markOf(member: MemberSummary | undefined): string {
   if (member?.role === 'Leader') return '*';
   return member?.state === 'Participating' ? ' ' : '!';
 }
 
-function groupText(picture: Picture, { fast }: { readonly fast: boolean }): string {
-  const { leader, term, voters, quorum, faultTolerance, committedIndex, version } = picture;
+function groupText(
+  summary: StatusSummary,
+  { withCommitIndex }: { readonly withCommitIndex: boolean },
+): string {
+  const { leader, term, voters, quorum, faultTolerance, committedIndex, version } = summary;
   const parts = [
     leader === undefined ? 'no leader' : `leader ${leader}`,
     term === undefined ? undefined : `term ${String(term)}`,
     quorum === undefined ? undefined : `quorum ${String(quorum)} of ${String(voters ?? '?')}`,
     faultTolerance === undefined ? undefined : `fault tolerance ${String(faultTolerance)}`,
-    !fast || committedIndex === undefined ? undefined : `committed ${String(committedIndex)}`,
+    !withCommitIndex || committedIndex === undefined
+      ? undefined
+      : `committed ${String(committedIndex)}`,
     version === undefined ? undefined : `version ${version}`,
   ];
   return parts.filter((part) => part !== undefined).join(', ');
 }
 
 export function operationText(
-  { type, message, startedAt }: NonNullable<Picture['operation']>,
+  { type, message, startedAt }: NonNullable<StatusSummary['operation']>,
   now: Date,
 ): string {
   return `${type} for ${durationText(now.getTime() - Date.parse(startedAt))}: ${message}`;
 }
 
 /** Formats one line for the cluster and one per member, without values that change constantly. */
-export function eventLines(picture: Picture): readonly string[] {
-  const { namespace, name, members, operation } = picture;
+export function eventLines(summary: StatusSummary): readonly string[] {
+  const { namespace, name, members, operation } = summary;
   const group = `${namespace}/${name}`;
-  const under = operation === undefined ? '' : `; ${operation.type}: ${operation.message}`;
+  const operationSuffix =
+    operation === undefined ? '' : `; ${operation.type}: ${operation.message}`;
   return [
-    `${group}: ${picture.status}, ${groupText(picture, { fast: false })}${under}`,
-    ...members.map(({ pod, node, role, state, version, trouble }) =>
-      [`${group}: ${pod}`, role, state, `on ${node ?? '-'}`, version, trouble]
+    `${group}: ${summary.status}, ${groupText(summary, { withCommitIndex: false })}${operationSuffix}`,
+    ...members.map(({ pod, node, role, state, version, error }) =>
+      [`${group}: ${pod}`, role, state, `on ${node ?? '-'}`, version, error]
         .filter((part) => part !== undefined)
         .join(', '),
     ),
-    ...[...picture.amiss, ...picture.unseen].map((line) => `${group}: ${line}`),
+    ...[...summary.unhealthy, ...summary.missingPermissions].map((line) => `${group}: ${line}`),
   ];
 }
 
 /** Formats several clusters as a table with one row each. */
-export function listText(pictures: readonly SummaryRow[]): string {
-  return tableText(LIST_COLUMNS, pictures).join('\n');
+export function listText(rows: readonly SummaryRow[]): string {
+  return tableText(LIST_COLUMNS, rows).join('\n');
 }
 
 /** One row of the cluster list, taken from the AtomicCluster status. */
-export type SummaryRow = Omit<Picture, 'members' | 'amiss' | 'unseen' | 'message'> & {
+export type SummaryRow = Omit<
+  StatusSummary,
+  'members' | 'unhealthy' | 'missingPermissions' | 'message'
+> & {
   readonly participating: number;
 };
 

@@ -1,10 +1,10 @@
 import { delay } from '../../controller/clock.ts';
-import { endOf } from '../io/failure.ts';
-import type { PluginPorts } from '../dependencies.ts';
+import { describeFailure } from '../io/failure.ts';
+import type { PluginDependencies } from '../dependencies.ts';
 import type { Terminal } from '../io/terminal.ts';
 
-const LOOK_AGAIN_MS = 1_000;
-const CANNOT_LOOK = '\n\nshowing the last known state; cannot refresh: ';
+const REFRESH_INTERVAL_MS = 1_000;
+const REFRESH_FAILED = '\n\nshowing the last known state; cannot refresh: ';
 
 type ViewFlags = { readonly watch?: boolean; readonly output: 'text' | 'json' };
 
@@ -20,29 +20,29 @@ export type View = {
 
 /** Prints the view from `fetchView` once or, with `watch`, repeatedly until interrupted. */
 export async function showView(
-  look: () => Promise<View>,
+  fetchView: () => Promise<View>,
   flags: ViewFlags,
-  tools: { readonly ports: PluginPorts; readonly terminal: Terminal },
+  context: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
   if (flags.watch === true) {
-    await watch(look, flags, tools);
+    await watch(fetchView, flags, context);
     return;
   }
-  const { json, text } = await look();
-  tools.terminal.print(flags.output === 'json' ? JSON.stringify(json, undefined, 2) : text);
+  const { json, text } = await fetchView();
+  context.terminal.print(flags.output === 'json' ? JSON.stringify(json, undefined, 2) : text);
 }
 
 async function watch(
-  look: () => Promise<View>,
+  fetchView: () => Promise<View>,
   { output }: ViewFlags,
-  { ports, terminal }: { readonly ports: PluginPorts; readonly terminal: Terminal },
+  { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
   // Fetch before opening the screen, so that a first failure is reported like any other error.
-  let seen = await look();
-  let view = seen;
+  let lastGood = await fetchView();
+  let view = lastGood;
   const stop = terminal.stopSignal();
   const screen = output === 'json' ? undefined : terminal.openScreen?.();
-  const print = output === 'json' ? jsonPrinter(terminal) : linePrinter(terminal, ports);
+  const print = output === 'json' ? jsonPrinter(terminal) : linePrinter(terminal, deps);
   const show =
     screen === undefined
       ? print
@@ -52,9 +52,9 @@ async function watch(
   try {
     while (!stop.aborted) {
       show(view);
-      await delay(ports.clock, LOOK_AGAIN_MS, stop);
-      view = await lookAgain(look, seen);
-      if (view.failure === undefined) seen = view;
+      await delay(deps.clock, REFRESH_INTERVAL_MS, stop);
+      view = await refresh(fetchView, lastGood);
+      if (view.failure === undefined) lastGood = view;
     }
   } finally {
     screen?.close();
@@ -63,17 +63,17 @@ async function watch(
 }
 
 /** Fetches the view again. After an expected error, keeps the last view so the watch continues. */
-async function lookAgain(look: () => Promise<View>, seen: View): Promise<View> {
+async function refresh(fetchView: () => Promise<View>, lastGood: View): Promise<View> {
   try {
-    return await look();
+    return await fetchView();
   } catch (error) {
-    const end = endOf(error);
+    const end = describeFailure(error);
     if (end === undefined) throw error;
     const { message: failure } = end;
     const lines = [`cannot refresh: ${failure}`];
     return {
       json: { error: failure },
-      text: `${seen.text}${CANNOT_LOOK}${failure}`,
+      text: `${lastGood.text}${REFRESH_FAILED}${failure}`,
       lines,
       failure,
     };
@@ -91,7 +91,7 @@ function jsonPrinter({ print }: Terminal): (view: View) => void {
 }
 
 /** Returns a function that prints, with a timestamp, the lines that the previous view lacked. */
-function linePrinter({ print }: Terminal, { clock }: PluginPorts): (view: View) => void {
+function linePrinter({ print }: Terminal, { clock }: PluginDependencies): (view: View) => void {
   let last: readonly string[] = [];
   return ({ lines }) => {
     const time = `${clock.wallTime().toISOString().slice(0, 19)}Z`;

@@ -49,8 +49,8 @@ function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observe
       return withTemplate(observed, PLANNED, observed.templateHash);
     case 'rollBack': {
       const { revision, failedTemplate } = action;
-      const told = { ...observed, status: { ...observed.status, failedTemplate } };
-      return withTemplate(told, revision, `rolled-back-to-${revision}`);
+      const recorded = { ...observed, status: { ...observed.status, failedTemplate } };
+      return withTemplate(recorded, revision, `rolled-back-to-${revision}`);
     }
     case 'orphanPods':
       return { ...observed, statefulSet: undefined };
@@ -80,8 +80,8 @@ function applyToObject(action: ObjectAction, observed: Observed): Observed {
 function withStatefulSet(observed: Observed): Observed {
   const { templateHash, spec, pods } = observed;
   const updateRevision = pods[0]?.revision ?? PLANNED;
-  const made = { uid: PLANNED, replicas: 0, deleting: false, claimSize: spec.storage.size };
-  return { ...observed, statefulSet: { ...made, templateHash, updateRevision } };
+  const created = { uid: PLANNED, replicas: 0, deleting: false, claimSize: spec.storage.size };
+  return { ...observed, statefulSet: { ...created, templateHash, updateRevision } };
 }
 
 function withTemplate(observed: Observed, updateRevision: string, templateHash: string): Observed {
@@ -202,8 +202,10 @@ function withFirstMember(observed: Observed, clusterId: string): Observed {
     learners: [],
   };
   const status = { ...observed.status, lineage: { id: PLANNED, sequence: 0 } };
-  const begun = { ...observed, status, group };
-  return withClaim(withPod(begun, 0, { report: joinedReport(group, voter) }), 0, { clusterId });
+  const bootstrapped = { ...observed, status, group };
+  return withClaim(withPod(bootstrapped, 0, { report: joinedReport(group, voter) }), 0, {
+    clusterId,
+  });
 }
 
 /** Makes exactly `ordinals` the voters, with new members fully caught up. */
@@ -212,10 +214,10 @@ function withVoters(observed: Observed, ordinals: readonly number[]): Observed {
   if (group === undefined) return observed;
   const voters = ordinals.map((ordinal) => {
     const incarnation = observed.pods.find((pod) => pod.ordinal === ordinal)?.report?.incarnation;
-    const newcomer = { ordinal, incarnation: incarnation ?? '', participating: true };
+    const newMember = { ordinal, incarnation: incarnation ?? '', participating: true };
     return (
       group.voters.find((voter) => voter.ordinal === ordinal) ?? {
-        ...newcomer,
+        ...newMember,
         matchIndex: group.commitIndex,
       }
     );
@@ -223,9 +225,9 @@ function withVoters(observed: Observed, ordinals: readonly number[]): Observed {
   const configurationIndex = group.configurationIndex + 1;
   const changed = { ...group, voters, configurationIndex, stable: true };
   return voters.reduce<Observed>(
-    (world, voter) => {
+    (state, voter) => {
       const { clusterId } = changed;
-      const joined = withPod(world, voter.ordinal, { report: joinedReport(changed, voter) });
+      const joined = withPod(state, voter.ordinal, { report: joinedReport(changed, voter) });
       return withClaim(joined, voter.ordinal, { clusterId });
     },
     { ...observed, group: changed },

@@ -23,7 +23,7 @@ export type Step = {
   readonly voters: number | undefined;
   /** How many more members may fail after the step, and during it. */
   readonly tolerance: number | undefined;
-  readonly toleranceMeanwhile: number | undefined;
+  readonly toleranceDuringStep: number | undefined;
 };
 
 /** The steps to the desired state, or up to the point where the operator is blocked. */
@@ -41,52 +41,52 @@ export type WhatIf = {
  */
 export function whatIf(start: Observed): WhatIf {
   const steps: Step[] = [];
-  let world = start;
-  if (world.group?.stable === false) {
+  let state = start;
+  if (state.group?.stable === false) {
     const message = 'a membership change is in progress';
-    steps.push({ ...stepOf(world, { requeueAfterMs: 0 }), type: 'wait', message });
-    world = { ...world, group: { ...world.group, stable: true } };
+    steps.push({ ...stepOf(state, { requeueAfterMs: 0 }), type: 'wait', message });
+    state = { ...state, group: { ...state.group, stable: true } };
   }
   while (steps.length < STEPS_MAX) {
-    const now = plan({ ...world, facts: factsOf(world, JUST_SEEN) });
-    const later = now.action === undefined ? planWhenProven(world) : now;
+    const now = plan({ ...state, facts: factsOf(state, JUST_SEEN) });
+    const later = now.action === undefined ? planAfterGracePeriods(state) : now;
     const isDone = [now, later].every((one) => reasonOf(one) === undefined);
-    if (later.action === undefined && isDone) return { steps, blockedBy: undefined, end: world };
-    if (now.action === undefined) steps.push(waitOf(world, now));
-    if (later.action === undefined) return { steps, blockedBy: reasonOf(later), end: world };
-    const before = world;
-    world = apply(later.action, world);
-    steps.push(stepOf(world, later, before));
+    if (later.action === undefined && isDone) return { steps, blockedBy: undefined, end: state };
+    if (now.action === undefined) steps.push(waitOf(state, now));
+    if (later.action === undefined) return { steps, blockedBy: reasonOf(later), end: state };
+    const before = state;
+    state = apply(later.action, state);
+    steps.push(stepOf(state, later, before));
   }
   return {
     steps,
     blockedBy: `the simulation did not finish within ${String(STEPS_MAX)} steps`,
-    end: world,
+    end: state,
   };
 }
 
 /** Returns the plan once all observed facts have held for longer than any grace period. */
-function planWhenProven(world: Observed): Plan {
-  return plan({ ...world, facts: factsOf(world, HELD_LONG) });
+function planAfterGracePeriods(state: Observed): Plan {
+  return plan({ ...state, facts: factsOf(state, HELD_LONG) });
 }
 
 /** Gives every fact the duration `fact`, except that participation always counts as long-held. */
-function factsOf(world: Observed, fact: Fact): Observed['facts'] {
+function factsOf(state: Observed, fact: Fact): Observed['facts'] {
   const lasting = (name: string): Fact => (name.startsWith('participates:') ? HELD_LONG : fact);
-  return new Map([...observedFacts(world)].map((name) => [name, lasting(name)]));
+  return new Map([...observedFacts(state)].map((name) => [name, lasting(name)]));
 }
 
 function reasonOf({ action, stalled, operation }: Plan): string | undefined {
   return action?.type ?? stalled?.message ?? operation?.message;
 }
 
-function waitOf(world: Observed, now: Plan): Step {
+function waitOf(state: Observed, now: Plan): Step {
   const message = now.stalled?.message ?? now.operation?.message ?? 'waiting';
-  return { ...stepOf(world, now), type: 'wait', message };
+  return { ...stepOf(state, now), type: 'wait', message };
 }
 
-function stepOf(world: Observed, { action, operation }: Plan, before = world): Step {
-  const { group, name } = world;
+function stepOf(state: Observed, { action, operation }: Plan, before = state): Step {
+  const { group, name } = state;
   const leader = group?.leader === undefined ? undefined : `${name}-${String(group.leader)}`;
   return {
     type: 'act',
@@ -96,7 +96,7 @@ function stepOf(world: Observed, { action, operation }: Plan, before = world): S
     message: action === undefined ? '' : eventMessageOf(name, action, operation),
     voters: group?.voters.length,
     tolerance: group && faultTolerance(group),
-    toleranceMeanwhile: toleranceDuring(action, before, world),
+    toleranceDuringStep: toleranceDuring(action, before, state),
   };
 }
 

@@ -1,8 +1,8 @@
 import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
-import type { DiskReport, Inventory, SeenMember, SeenPod } from './inventory.ts';
+import type { DiskReport, Inventory, ObservedMember, ObservedPod } from './inventory.ts';
 
 const REASON_LENGTH_MAX = 512;
-const GOES_WITH_POD = 'its volume claim is being deleted and will be removed with its pod';
+const CLAIM_DELETING = 'its volume claim is being deleted and will be removed with its pod';
 
 type Finding = Pick<RecoveryReplica, 'state' | 'fenced'> & { readonly reason: string };
 
@@ -10,12 +10,12 @@ type Finding = Pick<RecoveryReplica, 'state' | 'fenced'> & { readonly reason: st
  * Classifies a member for a recovery: whether its disk is intact and belongs to the lost lineage
  * (`state`), and whether it is certain not to serve clients (`fenced`).
  */
-export function classify(inventory: Inventory, member: SeenMember): RecoveryReplica {
+export function classify(inventory: Inventory, member: ObservedMember): RecoveryReplica {
   const { name, report, volume, claim } = member;
   const { state, fenced, ...found } =
     report === undefined ? ofVolume(inventory, member) : ofReport(inventory, report);
   const isLeaving = state === 'Read' && claim?.deleting === true;
-  const reason = isLeaving ? GOES_WITH_POD : found.reason;
+  const reason = isLeaving ? CLAIM_DELETING : found.reason;
   const disk = report ?? (volume?.type === 'read' ? volume.report : undefined);
   const known = disk === undefined || disk.incarnation === '' ? undefined : disk;
   return {
@@ -34,18 +34,18 @@ export function classify(inventory: Inventory, member: SeenMember): RecoveryRepl
 }
 
 function ofReport({ clusterID, lineage }: Inventory, report: DiskReport): Finding {
-  const { damage, serving } = report;
+  const { corruption, serving } = report;
   // A server that only reports its corrupt disk serves no clients.
-  if (damage !== '') return { state: 'Corrupt', fenced: !serving, reason: damage };
+  if (corruption !== '') return { state: 'Corrupt', fenced: !serving, reason: corruption };
   if (!report.joined && report.lastLog.index === 0) {
     const reason = "its disk is empty: the member's previous data is gone";
     return { state: 'Empty', fenced: true, reason };
   }
   if (report.clusterId !== '' && report.clusterId !== clusterID) {
-    return other(`its disk belongs to cluster ${report.clusterId}`);
+    return superseded(`its disk belongs to cluster ${report.clusterId}`);
   }
-  if (report.supersededBy !== '') return other(`it is superseded by ${report.supersededBy}`);
-  if (report.lineage !== lineage) return other(`its disk has lineage ${report.lineage}`);
+  if (report.supersededBy !== '') return superseded(`it is superseded by ${report.supersededBy}`);
+  if (report.lineage !== lineage) return superseded(`its disk has lineage ${report.lineage}`);
   // Not fenced: the member may serve in the old group until the recovery closes it.
   return { state: 'Read', fenced: false, reason: '' };
 }
@@ -56,14 +56,14 @@ function ofReport({ clusterID, lineage }: Inventory, report: DiskReport): Findin
  */
 export function readOffline(
   inventory: Inventory,
-  { report, volume }: SeenMember,
+  { report, volume }: ObservedMember,
 ): DiskReport | undefined {
   if (report !== undefined || volume?.type !== 'read') return undefined;
   return ofReport(inventory, volume.report).state === 'Read' ? volume.report : undefined;
 }
 
 /** Classifies a member whose server is not responding, using its volume reading if there is one. */
-function ofVolume(inventory: Inventory, member: SeenMember): Finding {
+function ofVolume(inventory: Inventory, member: ObservedMember): Finding {
   const { volume } = member;
   const own = unread(member);
   const and = (more: string): Finding => ({ ...own, reason: `${own.reason}; its volume ${more}` });
@@ -77,22 +77,22 @@ function ofVolume(inventory: Inventory, member: SeenMember): Finding {
 }
 
 /** Counts as fenced, because members of different lineages reject each other. */
-function other(reason: string): Finding {
+function superseded(reason: string): Finding {
   return { state: 'Superseded', fenced: true, reason };
 }
 
-function unread({ pod, claim }: SeenMember): Finding {
+function unread({ pod, claim }: ObservedMember): Finding {
   const isOff = pod?.node === undefined || pod.nodeGone;
   if (isOff && claim?.lost === true) return lost('its volume is gone');
   if (isOff && claim?.bound !== true) return lost('its volume does not exist');
   return pod === undefined ? starting('its pod does not currently exist') : ofPod(pod);
 }
 
-function ofPod(pod: SeenPod): Finding {
+function ofPod(pod: ObservedPod): Finding {
   if (pod.nodeGone)
     return starting(`node ${pod.node ?? ''} is gone; the pod will start on another node`);
   if (pod.node === undefined || (pod.nodeReady && !pod.running)) {
-    return starting(pod.trouble ?? 'its pod has not started yet');
+    return starting(pod.error ?? 'its pod has not started yet');
   }
   const where = `node ${pod.node}${pod.nodeReady ? '' : ', which is not ready'}`;
   return {

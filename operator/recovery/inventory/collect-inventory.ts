@@ -6,39 +6,45 @@ import {
 } from '../../observation/kubernetes-objects.ts';
 import type { ClaimView, Observed, PodView } from '../../observation/observed.ts';
 import { podName } from '../../resources/names.ts';
-import type { DiskReport, Inventory, SeenClaim, SeenMember, SeenPod } from './inventory.ts';
+import type {
+  DiskReport,
+  Inventory,
+  ObservedClaim,
+  ObservedMember,
+  ObservedPod,
+} from './inventory.ts';
 
 const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';
 
 /** The observed state before facts and the recovery are derived from it. */
-type Looked = Omit<Observed, 'facts' | 'recovery'>;
+type RawObservation = Omit<Observed, 'facts' | 'recovery'>;
 
 /** Combines the members' Kubernetes objects and disk reports into an inventory. */
 export function collectInventory(
-  observed: Looked,
+  observed: RawObservation,
   objects: Pick<ClusterObjects, 'pods' | 'nodesByName'>,
   reports: ReadonlyMap<number, DiskReport>,
 ): Inventory {
   const { namespace, name, status, now } = observed;
   const lineage = status.lineage?.id ?? '';
-  const noted = notedVoters(observed);
+  const recorded = recordedVoters(observed);
   const ordinals = new Set([
-    ...noted,
+    ...recorded,
     ...reportedVoters(observed, reports),
     ...observed.pods.map(({ ordinal }) => ordinal),
     ...observed.claims.map(({ ordinal }) => ordinal),
   ]);
-  const member = (ordinal: number): SeenMember => {
+  const member = (ordinal: number): ObservedMember => {
     const pod = observed.pods.find((one) => one.ordinal === ordinal);
     const claim = observed.claims.find((one) => one.ordinal === ordinal);
     const report = reports.get(ordinal);
     return {
       ordinal,
       name: podName(name, ordinal),
-      votes: noted.has(ordinal),
+      votes: recorded.has(ordinal),
       report,
-      pod: pod && seenPod(pod, objects, podName(name, ordinal)),
-      claim: claim && seenClaim(claim),
+      pod: pod && observedPod(pod, objects, podName(name, ordinal)),
+      claim: claim && observedClaim(claim),
       volume: undefined,
     };
   };
@@ -57,14 +63,14 @@ export function collectInventory(
 }
 
 /** Returns the ordinals of the voters recorded when the cluster was last healthy. */
-function notedVoters({ name, status }: Looked): ReadonlySet<number> {
+function recordedVoters({ name, status }: RawObservation): ReadonlySet<number> {
   const voters = (status.members ?? []).filter(({ votes }) => votes);
   return new Set(voters.map((member) => Number(member.name.slice(name.length + 1))));
 }
 
 /** Returns the ordinals of the voters listed on any disk of the lost lineage. */
 function reportedVoters(
-  { status }: Looked,
+  { status }: RawObservation,
   reports: ReadonlyMap<number, DiskReport>,
 ): readonly number[] {
   return [...reports.values()]
@@ -72,19 +78,19 @@ function reportedVoters(
     .flatMap(({ voters, outgoing }) => [...voters, ...outgoing]);
 }
 
-function seenPod(
+function observedPod(
   view: PodView,
   { pods, nodesByName }: Pick<ClusterObjects, 'pods' | 'nodesByName'>,
   name: string,
-): SeenPod {
-  const { uid, node, deleting, problem: trouble } = view;
+): ObservedPod {
+  const { uid, node, deleting, problem: error } = view;
   const live = pods.find(({ metadata }) => metadata.name === name);
   const known = node === undefined ? undefined : nodesByName?.get(node);
   return {
     uid,
     node,
     deleting,
-    trouble,
+    error,
     nodeGone: nodesByName !== undefined && node !== undefined && isGone(known),
     nodeReady: isReady(known),
     running: live !== undefined && runs(live),
@@ -107,6 +113,6 @@ function hasRun({ status }: PodObject): boolean {
   );
 }
 
-function seenClaim({ uid, bound, lost, deleting, quarantinedAt }: ClaimView): SeenClaim {
+function observedClaim({ uid, bound, lost, deleting, quarantinedAt }: ClaimView): ObservedClaim {
   return { uid, bound, lost, deleting, quarantined: quarantinedAt !== undefined };
 }

@@ -26,29 +26,29 @@ export class DiskReader {
    */
   async read(ordinal: number, replica: Pick<Replica, 'replica'>): Promise<DiskReport | undefined> {
     // Request the quick report first, so that an unresponsive server costs only the short timeout.
-    const report = await this.glance(replica);
-    if (report === undefined || report.damage !== '') return report;
+    const report = await this.readQuick(replica);
+    if (report === undefined || report.corruption !== '') return report;
     if (this.#verified.get(ordinal) === stateOf(report)) return { ...report, verified: true };
-    const verified = await this.#ask(replica, { verify: true, timeoutMs: VERIFY_TIMEOUT_MS });
+    const verified = await this.#request(replica, { verify: true, timeoutMs: VERIFY_TIMEOUT_MS });
     if (verified?.verified !== true) return report;
     // Do not cache corruption: a repaired disk can have the same quick report as before.
-    if (verified.damage === '') this.#verified.set(ordinal, stateOf(verified));
+    if (verified.corruption === '') this.#verified.set(ordinal, stateOf(verified));
     return verified;
   }
 
   /** Returns a disk report without verifying the log and snapshot. */
-  glance(replica: Pick<Replica, 'replica'>): Promise<DiskReport | undefined> {
-    return this.#ask(replica, { verify: false, timeoutMs: REPORT_TIMEOUT_MS });
+  readQuick(replica: Pick<Replica, 'replica'>): Promise<DiskReport | undefined> {
+    return this.#request(replica, { verify: false, timeoutMs: REPORT_TIMEOUT_MS });
   }
 
   /**
    * Clears the verification cache. A disk can become corrupt without a change in its quick report.
    */
-  forget(): void {
+  clearCache(): void {
     this.#verified.clear();
   }
 
-  async #ask(
+  async #request(
     replica: Pick<Replica, 'replica'>,
     options: { readonly verify: boolean; readonly timeoutMs: number },
   ): Promise<DiskReport | undefined> {

@@ -1,9 +1,9 @@
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import { ordinalOfPeer, type ClusterName } from '../../resources/names.ts';
-import type { DiskReport, SeenReset } from './inventory.ts';
+import type { DiskReport, ObservedReset } from './inventory.ts';
 
 const SERVING = new Set(['LEADER', 'FOLLOWER', 'CANDIDATE', 'TRANSFERRING']);
-const PHASES: readonly SeenReset['phase'][] = ['PREPARED', 'COMMITTED', 'CLOSED'];
+const PHASES: readonly ObservedReset['phase'][] = ['PREPARED', 'COMMITTED', 'CLOSED'];
 
 /** Converts a GetReplica response to a disk report, with peers as ordinals of this cluster. */
 export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): DiskReport {
@@ -24,8 +24,8 @@ export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): D
     outgoing: ordinals(cluster, replica.outgoingPeers),
     configurationIndex: replica.configurationIndex,
     fence: replica.fence,
-    reset: seenReset(replica),
-    damage: replica.corruption,
+    reset: observedReset(replica),
+    corruption: replica.corruption,
     verified: replica.verified,
     // A prepared member serves no clients, whatever its Raft state.
     serving: SERVING.has(state) && replica.reset?.phase !== 'PREPARED',
@@ -35,7 +35,7 @@ export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): D
   };
 }
 
-function seenReset({ reset }: GetReplicaResponse): SeenReset | undefined {
+function observedReset({ reset }: GetReplicaResponse): ObservedReset | undefined {
   const phase = PHASES.find((one) => one === reset?.phase);
   return reset === undefined || phase === undefined ? undefined : { ...reset, phase };
 }

@@ -14,19 +14,19 @@ export type Inventory = {
   /** The last commit index that the operator observed, and when it did. */
   readonly watermark: AtomicClusterStatus['watermark'];
   /** All members of the last known configuration, plus any other ordinal with a pod or volume. */
-  readonly members: readonly SeenMember[];
+  readonly members: readonly ObservedMember[];
   /** Wall clock, ISO 8601. */
   readonly now: string;
 };
 
 /** One member, as reported by Kubernetes and by its disk. */
-export type SeenMember = {
+export type ObservedMember = {
   readonly ordinal: number;
   readonly name: string;
   /** Whether the cluster status last listed the member as a voter. */
   readonly votes: boolean;
-  readonly pod: SeenPod | undefined;
-  readonly claim: SeenClaim | undefined;
+  readonly pod: ObservedPod | undefined;
+  readonly claim: ObservedClaim | undefined;
   /** The disk report from the member's server; undefined if the server is not responding. */
   readonly report: DiskReport | undefined;
   /** The result of a reader Job while the pod cannot run; undefined if there is no reader. */
@@ -39,7 +39,7 @@ export type VolumeReading =
   | { readonly type: 'read'; readonly report: DiskReport }
   | { readonly type: 'failed'; readonly message: string };
 
-export type SeenPod = {
+export type ObservedPod = {
   readonly uid: string;
   readonly node: string | undefined;
   /** The pod's node has been deleted or has the out-of-service taint. */
@@ -52,10 +52,10 @@ export type SeenPod = {
   /** The container is running or has run before. */
   readonly hasRun: boolean;
   /** Human-readable reason why the pod is not running. */
-  readonly trouble: string | undefined;
+  readonly error: string | undefined;
 };
 
-export type SeenClaim = {
+export type ObservedClaim = {
   readonly uid: string;
   readonly bound: boolean;
   /** The claim's volume is gone, or is tied to a node that is gone. */
@@ -84,9 +84,9 @@ export type DiskReport = {
   readonly outgoing: readonly number[];
   readonly configurationIndex: number;
   readonly fence: number;
-  readonly reset: SeenReset | undefined;
+  readonly reset: ObservedReset | undefined;
   /** Description of the corruption; empty if none was found. */
-  readonly damage: string;
+  readonly corruption: string;
   /** The whole log and snapshot were checked for this report. */
   readonly verified: boolean;
   /** The server is running its Raft node; false while it only serves this report. */
@@ -103,7 +103,7 @@ export type LogPosition = { readonly term: number; readonly index: number };
  * A planned reset recorded on a disk. PREPARED: not serving, data unchanged. COMMITTED: in the new
  * lineage, read-only. CLOSED: not serving, waiting to be rolled back.
  */
-export type SeenReset = {
+export type ObservedReset = {
   readonly planHash: string;
   readonly phase: 'PREPARED' | 'COMMITTED' | 'CLOSED';
 };

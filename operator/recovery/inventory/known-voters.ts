@@ -14,7 +14,7 @@ export type KnownVoters = Voters & {
  * configuration.
  */
 export function knownVoters(inventory: Inventory, read: readonly Readable[]): KnownVoters {
-  const noted = inventory.members.filter(({ votes }) => votes).map(({ ordinal }) => ordinal);
+  const recorded = inventory.members.filter(({ votes }) => votes).map(({ ordinal }) => ordinal);
   const reports = read.map(({ report }) => report);
   const newest = reports.reduce<DiskReport | undefined>(
     (best, one) => (one.configurationIndex > (best?.configurationIndex ?? -1) ? one : best),
@@ -25,17 +25,17 @@ export function knownVoters(inventory: Inventory, read: readonly Readable[]): Kn
     newest.voters.length === 0 ||
     newest.configurationIndex < inventory.configurationIndex
   ) {
-    return { voters: noted, outgoing: [], isCommitted: false };
+    return { voters: recorded, outgoing: [], isCommitted: false };
   }
   const { voters, outgoing, configurationIndex } = newest;
-  const isNoted =
+  const isRecorded =
     configurationIndex === inventory.configurationIndex &&
     outgoing.length === 0 &&
-    isSame(voters, noted);
-  if (isNoted || newest.commitIndex >= configurationIndex) {
+    isSame(voters, recorded);
+  if (isRecorded || newest.commitIndex >= configurationIndex) {
     return { voters, outgoing, isCommitted: true };
   }
-  const before = isSame(voters, noted) ? [] : noted;
+  const before = isSame(voters, recorded) ? [] : recorded;
   return { voters, outgoing: outgoing.length > 0 ? outgoing : before, isCommitted: false };
 }
 

@@ -8,7 +8,7 @@ import type { OwnerReference } from '../../controller/kubernetes-object.ts';
 import { LABELS } from '../../resources/names.ts';
 import { readerJob } from '../../resources/reader-job.ts';
 import { JOBS } from '../../resources/resource-types.ts';
-import type { Inventory, SeenMember, VolumeReading } from './inventory.ts';
+import type { Inventory, ObservedMember, VolumeReading } from './inventory.ts';
 import { readingOf } from './volume-reading.ts';
 
 /** How long a pod must be idle before its volume is read, because it may just be slow to start. */
@@ -17,17 +17,17 @@ const IDLE_MS = 15_000;
 const RETRY_MS = 300_000;
 const NAME_HASH_LENGTH = 8;
 /** Matches the waiting reasons of a pod whose image cannot be pulled. */
-const IMAGE_TROUBLE = /^\w*Image/;
+const IMAGE_ERROR = /^\w*Image/;
 
 /** The inputs for reading volumes in one reconciliation. */
-export type ReadersPass = {
+export type ReadersContext = {
   readonly observation: Pick<Observation, 'namespace' | 'name' | 'spec'>;
   readonly pods: readonly PodObject[];
   readonly api: KubernetesApi;
   readonly owner: OwnerReference;
   readonly images: ReaderImages;
   /** Whether new readers may start. Running readers continue until the member's pod can start. */
-  readonly mayBegin: boolean;
+  readonly mayStart: boolean;
   /** Monotonic time in milliseconds. */
   readonly nowMs: number;
 };
@@ -55,21 +55,21 @@ export class VolumeReaders {
   }
 
   /** Deletes all reader Jobs. */
-  async endAll(pass: ReadersPass): Promise<void> {
-    await this.#endOthers(new Map(), pass);
+  async deleteAll(context: ReadersContext): Promise<void> {
+    await this.#deleteOthers(new Map(), context);
   }
 
   /** Returns the inventory with volume readings added for members whose servers are not running. */
-  async read(inventory: Inventory, pass: ReadersPass): Promise<Inventory> {
+  async read(inventory: Inventory, context: ReadersContext): Promise<Inventory> {
     const idle = new Map(
       inventory.members.filter(isIdle).map((member) => [this.#jobOf(inventory, member), member]),
     );
-    await this.#endOthers(idle, pass);
-    const held = this.#idle.record(new Set(idle.keys()), pass.nowMs);
+    await this.#deleteOthers(idle, context);
+    const held = this.#idle.record(new Set(idle.keys()), context.nowMs);
     const readings = new Map<number, VolumeReading | undefined>();
     for (const [job, member] of idle) {
-      const mayBegin = pass.mayBegin && (held.get(job)?.heldMs ?? 0) >= IDLE_MS;
-      readings.set(member.ordinal, await this.#readingBy(job, member, { ...pass, mayBegin }));
+      const mayStart = context.mayStart && (held.get(job)?.heldMs ?? 0) >= IDLE_MS;
+      readings.set(member.ordinal, await this.#readingBy(job, member, { ...context, mayStart }));
     }
     const members = inventory.members.map((member) => ({
       ...member,
@@ -82,49 +82,49 @@ export class VolumeReaders {
    * Returns the Job name for a member. Without a pod, the name is tied to this process, because a
    * pod may have run and changed the volume while no operator was watching.
    */
-  #jobOf({ name }: Inventory, { pod, claim }: SeenMember): string {
+  #jobOf({ name }: Inventory, { pod, claim }: ObservedMember): string {
     const about = `${claim?.uid ?? ''} ${pod?.uid ?? this.#instance}`;
     const hash = createHash('sha256').update(about).digest('hex').slice(0, NAME_HASH_LENGTH);
     return `${name}-reader-${hash}`;
   }
 
-  async #endOthers(
-    idle: ReadonlyMap<string, SeenMember>,
-    { pods, api, observation }: ReadersPass,
+  async #deleteOthers(
+    idle: ReadonlyMap<string, ObservedMember>,
+    { pods, api, observation }: ReadersContext,
   ): Promise<void> {
     const seen = pods
       .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
       .flatMap((pod) => jobOfPod(pod) ?? []);
     for (const name of new Set([...seen, ...this.#known.keys()])) {
-      if (!idle.has(name)) await this.#end(name, observation, api);
+      if (!idle.has(name)) await this.#deleteJob(name, observation, api);
     }
   }
 
   async #readingBy(
     job: string,
-    { ordinal, pod }: SeenMember,
-    pass: ReadersPass,
+    { ordinal, pod }: ObservedMember,
+    context: ReadersContext,
   ): Promise<VolumeReading | undefined> {
-    const { observation, pods, api, nowMs, mayBegin } = pass;
+    const { observation, pods, api, nowMs, mayStart } = context;
     const reader = pods.find((one) => jobOfPod(one) === job);
     const known = this.#known.get(job);
     const reading = reader === undefined ? known?.reading : readingOf(observation, ordinal, reader);
     const { atMs = nowMs } = known ?? {};
     // Keep the result, so that it survives when Kubernetes removes the finished Job.
     if (reading !== undefined) this.#known.set(job, { atMs, reading });
-    if (reading?.type === 'read' || !mayBegin) return reading;
+    if (reading?.type === 'read' || !mayStart) return reading;
     if (reading === undefined) {
-      const begun = await begin(job, { ordinal, pod }, pass);
-      this.#known.set(job, { atMs, reading: begun });
-      return begun;
+      const started = await startReader(job, { ordinal, pod }, context);
+      this.#known.set(job, { atMs, reading: started });
+      return started;
     }
-    if (nowMs - atMs >= RETRY_MS) await this.#end(job, observation, api);
+    if (nowMs - atMs >= RETRY_MS) await this.#deleteJob(job, observation, api);
     return reading;
   }
 
-  async #end(
+  async #deleteJob(
     name: string,
-    { namespace }: ReadersPass['observation'],
+    { namespace }: ReadersContext['observation'],
     api: KubernetesApi,
   ): Promise<void> {
     await api.delete(JOBS, { namespace, name }, { propagationPolicy: 'Background' });
@@ -133,24 +133,24 @@ export class VolumeReaders {
 }
 
 /** Whether the member has a usable volume, and its server is neither running nor about to start. */
-function isIdle({ report, pod, claim }: SeenMember): boolean {
+function isIdle({ report, pod, claim }: ObservedMember): boolean {
   const isThere = claim?.bound === true && !claim.lost && !claim.deleting && !claim.quarantined;
   if (report !== undefined || !isThere) return false;
   if (pod === undefined) return true;
   if (pod.deleting) return false;
-  return pod.node === undefined || (pod.nodeReady && !pod.hasRun && pod.trouble !== undefined);
+  return pod.node === undefined || (pod.nodeReady && !pod.hasRun && pod.error !== undefined);
 }
 
 function jobOfPod({ metadata }: PodObject): string | undefined {
   return metadata.labels?.[LABELS.reader];
 }
 
-async function begin(
+async function startReader(
   job: string,
-  { ordinal, pod }: Pick<SeenMember, 'ordinal' | 'pod'>,
-  { observation, api, owner, images }: ReadersPass,
+  { ordinal, pod }: Pick<ObservedMember, 'ordinal' | 'pod'>,
+  { observation, api, owner, images }: ReadersContext,
 ): Promise<VolumeReading> {
-  const isImage = IMAGE_TROUBLE.test(pod?.trouble ?? '');
+  const isImage = IMAGE_ERROR.test(pod?.error ?? '');
   const image = isImage ? images.operator : images.server;
   try {
     await api.create(JOBS, readerJob(observation, { job, ordinal, image, owner }));

@@ -1,136 +1,145 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { howToBringBack } from '../plan/restore-advice.ts';
-import { refusalOf } from '../plan/abort-reason.ts';
-import { laterThan, notNeededStep } from './planning-step.ts';
-import type { ApprovalRefusal, RecoveryLook, RecoveryStep } from '../recovery-observation.ts';
+import { prepareRejection } from '../plan/abort-reason.ts';
+import { expiryFrom, notNeededStep } from './planning-step.ts';
+import type {
+  ApprovalRejection,
+  RecoveryObservation,
+  RecoveryStep,
+} from '../recovery-observation.ts';
 import { prepareCall } from './reset-call.ts';
 import { rolledBackStep } from './roll-back-step.ts';
-import { isBegun, stepOf, wasReopened } from './step-of.ts';
+import { hasStarted, stepOf, wasReopened } from './step-of.ts';
 import { inPhase, namesOf, type Survivor } from '../plan/survivors.ts';
 
 const CHANGED = 'the observed state has changed';
 
 /** Returns the next step for an approved plan that is not, or no longer, on any observed disk. */
 export function approvedStep(
-  look: RecoveryLook,
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
-  const { status, spec, cluster } = look;
-  const silent = inPhase(survivors, 'unresponsive');
-  if (silent.length > 0 && cluster?.deleting !== true) return silentStep(look, plan, silent);
-  const end = backStep(look, plan, survivors) ?? notNeededStep(look, plan);
+  const { status, spec, cluster } = observation;
+  const unresponsive = inPhase(survivors, 'unresponsive');
+  if (unresponsive.length > 0 && cluster?.deleting !== true)
+    return unresponsiveStep(observation, plan, unresponsive);
+  const end = revertedStep(observation, plan, survivors) ?? notNeededStep(observation, plan);
   if (end !== undefined) return end;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
     const message = 'aborted by an administrator; nothing was changed';
-    return stepOf(look, { state: 'Aborted', message, plan });
+    return stepOf(observation, { state: 'Aborted', message, plan });
   }
-  if (status.state === 'Stale') return failedStep(look, plan, status.message ?? CHANGED);
-  return heldStep(look, plan, survivors);
+  if (status.state === 'Stale') return failedStep(observation, plan, status.message ?? CHANGED);
+  return revalidateStep(observation, plan, survivors);
 }
 
 /**
  * Waits for unresponsive survivors. The recovery cannot finish while one of them may be closed, and
  * must not close any survivor until all have responded.
  */
-function silentStep(
-  { status, ...look }: RecoveryLook,
+function unresponsiveStep(
+  { status, ...observation }: RecoveryObservation,
   plan: RecoveryPlan,
-  silent: readonly Survivor[],
+  unresponsive: readonly Survivor[],
 ): RecoveryStep {
   const { state = 'Planned' } = status;
-  const wait = `waiting for ${namesOf(silent)}, which may be closed by plan ${plan.hash}: ${howToBringBack(look.inventory, silent)}`;
+  const wait = `waiting for ${namesOf(unresponsive)}, which may be closed by plan ${plan.hash}: ${howToBringBack(observation.inventory, unresponsive)}`;
   // Keep the reason why the plan became stale unchanged.
   const message = state === 'Stale' ? (status.message ?? CHANGED) : wait;
-  return stepOf({ status, ...look }, { state, message, plan });
+  return stepOf({ status, ...observation }, { state, message, plan });
 }
 
 /** Finishes a recovery whose survivors had begun the reset and are all back in their old state. */
-function backStep(
-  look: RecoveryLook,
+function revertedStep(
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep | undefined {
-  const { status, spec } = look;
+  const { status, spec } = observation;
   const { state } = status;
-  const wasOver = state === 'Verifying' || state === 'ReadOnly' || wasReopened(state);
-  if (wasOver || (state === 'Resetting' && spec.resolution === 'RollBack')) {
-    return rolledBackStep(look, plan, survivors);
+  const wasCommitted = state === 'Verifying' || state === 'ReadOnly' || wasReopened(state);
+  if (wasCommitted || (state === 'Resetting' && spec.resolution === 'RollBack')) {
+    return rolledBackStep(observation, plan, survivors);
   }
   if (state !== 'Resetting' || spec.resolution === 'Abort') return undefined;
   return failedStep(
-    look,
+    observation,
     plan,
     'the survivors were reverted before any of them committed the reset',
   );
 }
 
 /** Continues only if the current observation still yields the approved plan. */
-function heldStep(
-  look: RecoveryLook,
+function revalidateStep(
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
-  const { assessment, status, approvalRefusal } = look;
-  const refusal = refusalOf(look, plan);
-  if (refusal !== undefined) return failedStep(look, plan, refusal);
+  const { assessment, status, approvalRejection } = observation;
+  const rejection = prepareRejection(observation, plan);
+  if (rejection !== undefined) return failedStep(observation, plan, rejection);
   const { outcome } = assessment;
   if (outcome.type === 'notNeeded') {
     const message = `no longer needed: ${outcome.message}; nothing was changed`;
-    return stepOf(look, { state: 'Aborted', message, plan });
+    return stepOf(observation, { state: 'Aborted', message, plan });
   }
   if (outcome.type !== 'planned' || outcome.plan.hash !== plan.hash) {
     const now =
       outcome.type === 'planned' ? `it now yields plan ${outcome.plan.hash}` : outcome.message;
     const why = `the observed state no longer matches plan ${plan.hash}: ${now}; nothing was changed`;
-    return failedStep(look, plan, why);
+    return failedStep(observation, plan, why);
   }
-  if (!isBegun(status.state) && approvalRefusal !== undefined) {
-    return refusedStep(look, plan, approvalRefusal);
+  if (!hasStarted(status.state) && approvalRejection !== undefined) {
+    return rejectedStep(observation, plan, approvalRejection);
   }
-  return onStep(look, plan, survivors);
+  return proceedStep(observation, plan, survivors);
 }
 
 /**
  * A missing guard can be installed, so a timely approval waits for it. Other rejections are final.
  */
-function refusedStep(
-  look: RecoveryLook,
+function rejectedStep(
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
-  { reason, message }: ApprovalRefusal,
+  { reason, message }: ApprovalRejection,
 ): RecoveryStep {
   if (reason !== 'ApprovalUnguarded') {
-    return stepOf(look, { state: 'Failed', message, plan, refused: reason });
+    return stepOf(observation, { state: 'Failed', message, plan, rejected: reason });
   }
-  const kept = { ...plan, expiresAt: laterThan(look.now) };
-  return stepOf(look, { state: 'Planned', message, plan: kept, refused: reason });
+  const kept = { ...plan, expiresAt: expiryFrom(observation.now) };
+  return stepOf(observation, { state: 'Planned', message, plan: kept, rejected: reason });
 }
 
-function onStep(
-  look: RecoveryLook,
+function proceedStep(
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
-  const { state } = look.status;
-  if (!isBegun(state)) {
+  const { state } = observation.status;
+  if (!hasStarted(state)) {
     const message = `plan ${plan.hash} is approved`;
-    return stepOf(look, { state: 'Approved', message, plan, soon: true });
+    return stepOf(observation, { state: 'Approved', message, plan, soon: true });
   }
   if (state === 'Approved') {
     const message = 'fencing clients off from the members that are left behind';
-    return stepOf(look, { state: 'Fencing', message, plan, soon: true });
+    return stepOf(observation, { state: 'Fencing', message, plan, soon: true });
   }
   const message = `closing and copying ${plan.survivors.join(', ')}`;
-  return stepOf(look, {
+  return stepOf(observation, {
     state: 'SafetyCopy',
     message,
     plan,
-    call: prepareCall(look, plan, survivors),
+    call: prepareCall(observation, plan, survivors),
   });
 }
 
 /** Fails the recovery. An approval is valid for one attempt at one plan. */
-export function failedStep(look: RecoveryLook, plan: RecoveryPlan, why: string): RecoveryStep {
+export function failedStep(
+  observation: RecoveryObservation,
+  plan: RecoveryPlan,
+  why: string,
+): RecoveryStep {
   const message = `${why}; an approval can be used only once, so create a new recovery`;
-  return stepOf(look, { state: 'Failed', message, plan, refused: 'FactsChanged' });
+  return stepOf(observation, { state: 'Failed', message, plan, rejected: 'FactsChanged' });
 }

@@ -1,6 +1,6 @@
 import { howToBringBack } from '../plan/restore-advice.ts';
-import type { SeenMember } from '../inventory/inventory.ts';
-import type { RecoveryLook, RecoveryStep } from '../recovery-observation.ts';
+import type { ObservedMember } from '../inventory/inventory.ts';
+import type { RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
 import { callTo } from './reset-call.ts';
 import { stepOf } from './step-of.ts';
 import { isLost, namesOf } from '../plan/survivors.ts';
@@ -10,36 +10,36 @@ import { isLost, namesOf } from '../plan/survivors.ts';
  * approved plan. Prepared disks are reverted, because their data is unchanged. If a disk has
  * committed the reset, an administrator must decide whether to continue or roll back.
  */
-export function leftoverStep(look: RecoveryLook): RecoveryStep | undefined {
-  const marked = look.inventory.members.filter(isMarked);
-  const [first] = marked;
+export function leftoverStep(observation: RecoveryObservation): RecoveryStep | undefined {
+  const withReset = observation.inventory.members.filter(hasReset);
+  const [first] = withReset;
   if (first === undefined) return undefined;
   const wait = (message: string): RecoveryStep =>
-    stepOf(look, { state: 'Incomplete', message, plan: undefined });
-  const over = marked.find(({ report }) => report?.reset?.phase !== 'PREPARED');
-  if (over !== undefined) {
-    const hash = hashOn(over);
+    stepOf(observation, { state: 'Incomplete', message, plan: undefined });
+  const committed = withReset.find(({ report }) => report?.reset?.phase !== 'PREPARED');
+  if (committed !== undefined) {
+    const hash = hashOn(committed);
     return wait(
-      `${over.name} has committed the reset of plan ${hash} from another recovery; continue ` +
+      `${committed.name} has committed the reset of plan ${hash} from another recovery; continue ` +
         `that recovery, or create one with approvedPlanHash ${hash} (and resolution RollBack ` +
         'to roll back)',
     );
   }
   const hash = hashOn(first);
-  const hidden = hiddenMembers(look);
-  if (hidden.length > 0) {
+  const unread = unreadMembers(observation);
+  if (unread.length > 0) {
     return wait(
-      `${namesOf(marked)} is prepared for plan ${hash} of another recovery; ` +
-        `${hiddenMessage(look, hash, hidden)}, or list it in acceptMissing`,
+      `${namesOf(withReset)} is prepared for plan ${hash} of another recovery; ` +
+        `${unreadMessage(observation, hash, unread)}, or list it in acceptMissing`,
     );
   }
-  const message = `reverting ${namesOf(marked)}: plan ${hash} of another recovery was abandoned`;
+  const message = `reverting ${namesOf(withReset)}: plan ${hash} of another recovery was abandoned`;
   const call = callTo(
     'undo',
     { hash },
-    marked.filter((member) => hashOn(member) === hash),
+    withReset.filter((member) => hashOn(member) === hash),
   );
-  return stepOf(look, { state: 'Inventory', message, plan: undefined, call });
+  return stepOf(observation, { state: 'Inventory', message, plan: undefined, call });
 }
 
 /**
@@ -47,44 +47,51 @@ export function leftoverStep(look: RecoveryLook): RecoveryStep | undefined {
  * Either the status was lost, or the plan never belonged to this recovery. Disks prepared for the
  * plan are reverted. The approval cannot be used, because the plan's expiry time is unknown.
  */
-export function lostPlanStep(look: RecoveryLook): RecoveryStep {
-  const { spec, inventory, status } = look;
+export function lostPlanStep(observation: RecoveryObservation): RecoveryStep {
+  const { spec, inventory, status } = observation;
   const hash = spec.approvedPlanHash;
-  const mine = inventory.members.filter((member) => isMarked(member) && hashOn(member) === hash);
-  const turnedAway = inventory.members.filter(({ report }) =>
+  const prepared = inventory.members.filter(
+    (member) => hasReset(member) && hashOn(member) === hash,
+  );
+  const superseded = inventory.members.filter(({ report }) =>
     report?.supersededBy.endsWith(`.${hash}`),
   );
-  const hidden = hiddenMembers(look);
+  const unread = unreadMembers(observation);
   const state = status.state ?? 'Inventory';
-  if (hidden.length > 0) {
-    const message = hiddenMessage(look, hash, hidden);
-    return stepOf(look, { state, message, plan: undefined });
+  if (unread.length > 0) {
+    const message = unreadMessage(observation, hash, unread);
+    return stepOf(observation, { state, message, plan: undefined });
   }
-  const call = callTo('undo', { hash }, [...mine, ...turnedAway]);
-  if (call === undefined) return lostPlanEnd(look);
-  const message = `plan ${hash} is no longer in the status; reverting ${namesOf([...mine, ...turnedAway])}`;
-  return stepOf(look, { state, message, plan: undefined, call });
+  const call = callTo('undo', { hash }, [...prepared, ...superseded]);
+  if (call === undefined) return lostPlanEnd(observation);
+  const message = `plan ${hash} is no longer in the status; reverting ${namesOf([...prepared, ...superseded])}`;
+  return stepOf(observation, { state, message, plan: undefined, call });
 }
 
-function lostPlanEnd(look: RecoveryLook): RecoveryStep {
-  const { spec, status, approvalRefusal, group } = look;
+function lostPlanEnd(observation: RecoveryObservation): RecoveryStep {
+  const { spec, status, approvalRejection, group } = observation;
   const hash = spec.approvedPlanHash;
   if (spec.resolution === 'RollBack' || spec.resolution === 'Abort') {
     const message = `aborted by an administrator; no disk holds any part of plan ${hash}`;
-    return stepOf(look, { state: 'Aborted', message, plan: undefined });
+    return stepOf(observation, { state: 'Aborted', message, plan: undefined });
   }
   if (group !== undefined) {
     const message = `no longer needed: the cluster has a leader with a quorum; no disk holds any part of plan ${hash}`;
-    return stepOf(look, { state: 'Aborted', message, plan: undefined });
+    return stepOf(observation, { state: 'Aborted', message, plan: undefined });
   }
   const why =
     status.plan === undefined
       ? `plan ${hash} was approved, but this recovery has no such plan: the observed state ` +
         'changed, or the status was lost; no disk holds any part of it; create a new recovery'
-      : (approvalRefusal?.message ??
+      : (approvalRejection?.message ??
         `plan ${hash} was approved, but the current plan is ${status.plan.hash}; no action ` +
           'is taken; create a new recovery');
-  return stepOf(look, { state: 'Failed', message: why, plan: status.plan, refused: 'WrongHash' });
+  return stepOf(observation, {
+    state: 'Failed',
+    message: why,
+    plan: status.plan,
+    rejected: 'WrongHash',
+  });
 }
 
 /**
@@ -92,34 +99,38 @@ function lostPlanEnd(look: RecoveryLook): RecoveryStep {
  * known to be lost, and not in acceptMissing. A member that was unreadable at planning time had to
  * be listed in acceptMissing, so it cannot be a survivor.
  */
-function hiddenMembers({ inventory, spec, ...look }: RecoveryLook): readonly SeenMember[] {
+function unreadMembers({
+  inventory,
+  spec,
+  ...observation
+}: RecoveryObservation): readonly ObservedMember[] {
   const voters = new Set(inventory.members.flatMap(({ report }) => report?.voters ?? []));
   return inventory.members.filter(
     ({ name, ordinal, votes, report }) =>
       (votes || voters.has(ordinal)) &&
       report === undefined &&
-      !isLost({ inventory, spec, ...look }, name) &&
+      !isLost({ inventory, spec, ...observation }, name) &&
       !spec.acceptMissing.includes(name) &&
       (spec.survivors.length === 0 || spec.survivors.includes(name)),
   );
 }
 
-function hiddenMessage(
-  { inventory }: RecoveryLook,
+function unreadMessage(
+  { inventory }: RecoveryObservation,
   hash: string,
-  hidden: readonly SeenMember[],
+  unread: readonly ObservedMember[],
 ): string {
   return (
-    `waiting for ${namesOf(hidden)}, which may have committed the reset of plan ${hash}: ` +
-    `${howToBringBack(inventory, hidden)}`
+    `waiting for ${namesOf(unread)}, which may have committed the reset of plan ${hash}: ` +
+    `${howToBringBack(inventory, unread)}`
   );
 }
 
 /** Whether the disk records a planned reset. Corrupt disks are ignored, as they cannot be used. */
-function isMarked({ report }: SeenMember): boolean {
-  return report?.reset !== undefined && report.damage === '';
+function hasReset({ report }: ObservedMember): boolean {
+  return report?.reset !== undefined && report.corruption === '';
 }
 
-function hashOn({ report }: SeenMember): string {
+function hashOn({ report }: ObservedMember): string {
   return report?.reset?.planHash ?? '';
 }

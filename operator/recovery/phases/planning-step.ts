@@ -1,95 +1,96 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { podName } from '../../resources/names.ts';
 import { leftoverStep } from './lost-plan-step.ts';
-import type { ProposedPlan, RecoveryLook, RecoveryStep } from '../recovery-observation.ts';
+import type { ProposedPlan, RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
 import { stepOf } from './step-of.ts';
 
 const EXPIRES_AFTER_MS = 1_800_000;
 
 /** Returns the next step before approval: assesses the disks and publishes a plan for review. */
-export function planningStep(look: RecoveryLook): RecoveryStep {
-  const { spec, status } = look;
+export function planningStep(observation: RecoveryObservation): RecoveryStep {
+  const { spec, status } = observation;
   if (spec.resolution === 'Abort' || spec.resolution === 'RollBack') {
     const message = 'aborted by an administrator; nothing was changed';
-    return stepOf(look, { state: 'Aborted', message, plan: status.plan });
+    return stepOf(observation, { state: 'Aborted', message, plan: status.plan });
   }
   // A reset that another recovery left unfinished needs attention even if there is a leader.
-  const leftover = look.cluster?.deleting === true ? undefined : leftoverStep(look);
-  return leftover ?? notNeededStep(look, status.plan) ?? assessedStep(look);
+  const leftover = observation.cluster?.deleting === true ? undefined : leftoverStep(observation);
+  return leftover ?? notNeededStep(observation, status.plan) ?? assessedStep(observation);
 }
 
 /** Aborts the recovery if the cluster has a leader again or is being deleted. */
 export function notNeededStep(
-  look: RecoveryLook,
+  observation: RecoveryObservation,
   plan: RecoveryPlan | undefined,
 ): RecoveryStep | undefined {
-  const why = notNeeded(look);
+  const why = notNeeded(observation);
   if (why === undefined) return undefined;
-  return stepOf(look, { state: 'Aborted', message: `${why}; nothing was changed`, plan });
+  return stepOf(observation, { state: 'Aborted', message: `${why}; nothing was changed`, plan });
 }
 
 /** Returns why no recovery is needed, or undefined if one may be. */
-export function notNeeded({ cluster, group, inventory }: RecoveryLook): string | undefined {
+export function notNeeded({ cluster, group, inventory }: RecoveryObservation): string | undefined {
   if (cluster?.deleting === true) return 'the cluster is being deleted';
   if (group === undefined) return undefined;
   const leader = group.leader === undefined ? 'a member' : podName(inventory.name, group.leader);
   return `no longer needed: ${leader} is the leader and has a quorum`;
 }
 
-function assessedStep(look: RecoveryLook): RecoveryStep {
-  const { status, cluster, assessment } = look;
+function assessedStep(observation: RecoveryObservation): RecoveryStep {
+  const { status, cluster, assessment } = observation;
   const { state = 'Detected' } = status;
   const { graceMs = 0, noLeaderForMs = 0 } = cluster ?? {};
   // A restarted operator counts from zero, so the grace period applies only in state Detected.
   if (state === 'Detected' && noLeaderForMs < graceMs) {
     const message = `no leader for ${seconds(noLeaderForMs)}; the disks will be read after ${seconds(graceMs)}`;
-    return stepOf(look, { state, message, plan: undefined });
+    return stepOf(observation, { state, message, plan: undefined });
   }
   const { outcome } = assessment;
-  if (outcome.type === 'planned') return plannedStep(look, outcome.plan);
+  if (outcome.type === 'planned') return plannedStep(observation, outcome.plan);
   const { message } = outcome;
   const plan = undefined;
-  if (outcome.type === 'notNeeded') return stepOf(look, { state: 'Inventory', message, plan });
+  if (outcome.type === 'notNeeded')
+    return stepOf(observation, { state: 'Inventory', message, plan });
   if (outcome.type === 'rejected') {
-    return stepOf(look, { state: 'Incomplete', message, plan, refused: 'Rejected' });
+    return stepOf(observation, { state: 'Incomplete', message, plan, rejected: 'Rejected' });
   }
-  const ways =
+  const alternatives =
     outcome.losslessAlternatives.length === 0
       ? ''
       : `; lossless alternatives: ${outcome.losslessAlternatives.join('; ')}`;
-  return stepOf(look, { state: 'Incomplete', message: `${message}${ways}`, plan });
+  return stepOf(observation, { state: 'Incomplete', message: `${message}${alternatives}`, plan });
 }
 
-function plannedStep(look: RecoveryLook, proposed: ProposedPlan): RecoveryStep {
-  const { status, now, inventory } = look;
-  const noted = status.plan;
-  if (noted !== undefined && noted.hash !== proposed.hash) {
-    const message = `the observed state no longer matches plan ${noted.hash}; creating a new plan`;
-    return stepOf(look, { state: 'Stale', message, plan: undefined, soon: true });
+function plannedStep(observation: RecoveryObservation, proposed: ProposedPlan): RecoveryStep {
+  const { status, now, inventory } = observation;
+  const recorded = status.plan;
+  if (recorded !== undefined && recorded.hash !== proposed.hash) {
+    const message = `the observed state no longer matches plan ${recorded.hash}; creating a new plan`;
+    return stepOf(observation, { state: 'Stale', message, plan: undefined, soon: true });
   }
-  const plan = { ...proposed, expiresAt: expiryOf(noted, now) };
+  const plan = { ...proposed, expiresAt: expiryOf(recorded, now) };
   const { hash, expiresAt } = plan;
   const command = `kubectl atomic recover plan ${inventory.name} -n ${inventory.namespace}`;
   const message =
     `plan ${hash} is waiting for approval until ${expiresAt}; run ${command} to review it and ` +
-    `see how to approve it${needs(look, plan)}`;
-  return stepOf(look, { state: 'Planned', message, plan });
+    `see how to approve it${needs(observation, plan)}`;
+  return stepOf(observation, { state: 'Planned', message, plan });
 }
 
 /**
  * Keeps the expiry time of a valid plan and renews that of an expired one. The hash is unaffected.
  */
-function expiryOf(noted: RecoveryPlan | undefined, now: string): string {
-  const holds = noted !== undefined && Date.parse(noted.expiresAt) > Date.parse(now);
-  return holds ? noted.expiresAt : laterThan(now);
+function expiryOf(recorded: RecoveryPlan | undefined, now: string): string {
+  const isValid = recorded !== undefined && Date.parse(recorded.expiresAt) > Date.parse(now);
+  return isValid ? recorded.expiresAt : expiryFrom(now);
 }
 
 /** Returns the expiry time (ISO 8601) of a plan that is created or renewed at `now`. */
-export function laterThan(now: string): string {
+export function expiryFrom(now: string): string {
   return `${new Date(Date.parse(now) + EXPIRES_AFTER_MS).toISOString().slice(0, 19)}Z`;
 }
 
-function needs({ spec }: RecoveryLook, plan: ProposedPlan): string {
+function needs({ spec }: RecoveryObservation, plan: ProposedPlan): string {
   const missing = plan.needsAcceptMissing.filter((name) => !spec.acceptMissing.includes(name));
   const unfenced = plan.needsAcceptUnfenced.filter((name) => !spec.acceptUnfenced.includes(name));
   return [

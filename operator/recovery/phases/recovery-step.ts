@@ -3,29 +3,29 @@ import { approvedStep } from './approved-step.ts';
 import { lostPlanStep } from './lost-plan-step.ts';
 import { planOnDisks } from '../plan/plan-on-disks.ts';
 import { planningStep } from './planning-step.ts';
-import type { RecoveryLook, RecoveryStep } from '../recovery-observation.ts';
+import type { RecoveryObservation, RecoveryStep } from '../recovery-observation.ts';
 import { committedStep, preparedStep } from './reset-step.ts';
-import { isBegun, isFinal, stepOf, wasReopened } from './step-of.ts';
-import { hasGoneOver, inPhase, survivorsOf } from '../plan/survivors.ts';
+import { hasStarted, isFinal, stepOf, wasReopened } from './step-of.ts';
+import { hasCommittedReset, inPhase, survivorsOf } from '../plan/survivors.ts';
 
 /**
  * Returns the state of a recovery and the next call to make. Pure. The disks take precedence over
  * the status, so after a crash, or with a stale or missing status, the next observation leads to
  * the same step or to another safe one. Only idempotent calls are repeated.
  */
-export function recoveryStep(look: RecoveryLook): RecoveryStep {
-  const { state, message = '', plan } = look.status;
-  if (state !== undefined && isFinal(state)) return stepOf(look, { state, message, plan });
-  const step = endedByOthers(look) ?? nextStep(look);
-  return look.cluster?.paused === true || look.cluster?.hibernate === true
-    ? pausedStep(look, step)
+export function recoveryStep(observation: RecoveryObservation): RecoveryStep {
+  const { state, message = '', plan } = observation.status;
+  if (state !== undefined && isFinal(state)) return stepOf(observation, { state, message, plan });
+  const step = preconditionFailure(observation) ?? nextStep(observation);
+  return observation.cluster?.paused === true || observation.cluster?.hibernate === true
+    ? pausedStep(observation, step)
     : step;
 }
 
-function endedByOthers(look: RecoveryLook): RecoveryStep | undefined {
-  const { cluster, inventory, spec, status, olderUnfinished } = look;
+function preconditionFailure(observation: RecoveryObservation): RecoveryStep | undefined {
+  const { cluster, inventory, spec, status, olderUnfinished } = observation;
   const failed = (message: string): RecoveryStep =>
-    stepOf(look, { state: 'Failed', message, plan: status.plan });
+    stepOf(observation, { state: 'Failed', message, plan: status.plan });
   if (cluster === undefined) return failed(`AtomicCluster ${spec.clusterName} does not exist`);
   const { plan, state } = status;
   const { clusterID } = inventory;
@@ -36,51 +36,53 @@ function endedByOthers(look: RecoveryLook): RecoveryStep | undefined {
     );
   }
   // A recovery that has started runs to completion, even if an older one is unfinished.
-  if (olderUnfinished === undefined || isBegun(state) || isOnDisks(look)) return undefined;
+  if (olderUnfinished === undefined || hasStarted(state) || isOnDisks(observation))
+    return undefined;
   return failed(
     `${olderUnfinished} is still in progress for the same cluster; wait for it or abort it, ` +
       'then create a new recovery',
   );
 }
 
-function isOnDisks({ inventory, spec }: RecoveryLook): boolean {
+function isOnDisks({ inventory, spec }: RecoveryObservation): boolean {
   const hash = spec.approvedPlanHash;
   return hash !== '' && inventory.members.some(({ report }) => report?.reset?.planHash === hash);
 }
 
-function nextStep(look: RecoveryLook): RecoveryStep {
-  const { spec, cluster } = look;
-  const plan = approvedPlan(look);
-  if (plan !== undefined) return stepWithPlan(look, plan);
+function nextStep(observation: RecoveryObservation): RecoveryStep {
+  const { spec, cluster } = observation;
+  const plan = approvedPlan(observation);
+  if (plan !== undefined) return stepWithPlan(observation, plan);
   const isPlanning = spec.approvedPlanHash === '' || cluster?.deleting === true;
-  return isPlanning ? planningStep(look) : lostPlanStep(look);
+  return isPlanning ? planningStep(observation) : lostPlanStep(observation);
 }
 
 /** Returns the plan with the approved hash. No other plan is ever executed. */
-function approvedPlan(look: RecoveryLook): RecoveryPlan | undefined {
-  const { spec, status } = look;
-  const noted = status.plan;
-  return noted?.hash === spec.approvedPlanHash ? noted : planOnDisks(look);
+function approvedPlan(observation: RecoveryObservation): RecoveryPlan | undefined {
+  const { spec, status } = observation;
+  const recorded = status.plan;
+  return recorded?.hash === spec.approvedPlanHash ? recorded : planOnDisks(observation);
 }
 
-function stepWithPlan(look: RecoveryLook, plan: RecoveryPlan): RecoveryStep {
-  const survivors = survivorsOf(look, plan);
-  if (hasGoneOver(look, plan, survivors)) return committedStep(look, plan, survivors);
-  if (inPhase(survivors, 'prepared').length > 0) return preparedStep(look, plan, survivors);
+function stepWithPlan(observation: RecoveryObservation, plan: RecoveryPlan): RecoveryStep {
+  const survivors = survivorsOf(observation, plan);
+  if (hasCommittedReset(observation, plan, survivors))
+    return committedStep(observation, plan, survivors);
+  if (inPhase(survivors, 'prepared').length > 0) return preparedStep(observation, plan, survivors);
   const isOld = inPhase(survivors, 'untouched').length > 0;
-  return wasReopened(look.status.state) && !isOld
-    ? committedStep(look, plan, survivors)
-    : approvedStep(look, plan, survivors);
+  return wasReopened(observation.status.state) && !isOld
+    ? committedStep(observation, plan, survivors)
+    : approvedStep(observation, plan, survivors);
 }
 
 /** While the cluster is paused or hibernating, reports the next step without taking it. */
-function pausedStep(look: RecoveryLook, step: RecoveryStep): RecoveryStep {
-  const { cluster, status } = look;
-  if (step.finished || (step.call === undefined && !isBegun(step.state))) return step;
+function pausedStep(observation: RecoveryObservation, step: RecoveryStep): RecoveryStep {
+  const { cluster, status } = observation;
+  if (step.finished || (step.call === undefined && !hasStarted(step.state))) return step;
   const why = cluster?.paused === true ? 'spec.paused is set' : 'the cluster is hibernating';
   const { state = 'Detected', message = '' } = status;
   // Keep the reason why the plan became stale unchanged.
-  const said =
+  const reported =
     state === 'Stale' ? message : `${why}, so no action is taken; next state: ${step.state}`;
-  return stepOf(look, { state, message: said, plan: step.plan });
+  return stepOf(observation, { state, message: reported, plan: step.plan });
 }

@@ -1,6 +1,6 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { peerId } from '../../resources/names.ts';
-import type { PrepareRequest, RecoveryLook, ResetCall } from '../recovery-observation.ts';
+import type { PrepareRequest, RecoveryObservation, ResetCall } from '../recovery-observation.ts';
 import { inPhase, survivorsOf, type Survivor } from '../plan/survivors.ts';
 
 /**
@@ -9,14 +9,14 @@ import { inPhase, survivorsOf, type Survivor } from '../plan/survivors.ts';
  * values recorded with the plan take precedence over the current observation.
  */
 export function prepareCall(
-  look: RecoveryLook,
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): ResetCall {
-  const { inventory } = look;
-  const newPeers = survivorsOf(look, plan).map(({ ordinal }) => peerId(inventory, ordinal));
+  const { inventory } = observation;
+  const newPeers = survivorsOf(observation, plan).map(({ ordinal }) => peerId(inventory, ordinal));
   const requests = inPhase(survivors, 'untouched', 'prepared').flatMap((survivor) => {
-    const expected = expectedOf(look, survivor);
+    const expected = expectedOf(observation, survivor);
     if (expected === undefined) return [];
     const { ordinal } = survivor;
     return {
@@ -37,13 +37,16 @@ export function prepareCall(
 
 type Expected = Pick<PrepareRequest, 'expectedIncarnation' | 'expectedLastLog'>;
 
-function expectedOf({ status }: RecoveryLook, { name, report }: Survivor): Expected | undefined {
+function expectedOf(
+  { status }: RecoveryObservation,
+  { name, report }: Survivor,
+): Expected | undefined {
   if (report === undefined) return undefined;
   const { incarnation, lastLog } = report;
-  const noted = status.replicas?.find((one) => one.name === name);
+  const recorded = status.replicas?.find((one) => one.name === name);
   return {
-    expectedIncarnation: noted?.incarnation ?? incarnation,
-    expectedLastLog: noted?.lastLog ?? lastLog,
+    expectedIncarnation: recorded?.incarnation ?? incarnation,
+    expectedLastLog: recorded?.lastLog ?? lastLog,
   };
 }
 

@@ -1,6 +1,6 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { howToBringBack } from '../plan/restore-advice.ts';
-import type { RecoveryLook, RecoveryStep, ResetCall } from '../recovery-observation.ts';
+import type { RecoveryObservation, RecoveryStep, ResetCall } from '../recovery-observation.ts';
 import { callTo } from './reset-call.ts';
 import { stepOf, wasReopened } from './step-of.ts';
 import { inPhase, namesOf, type Survivor } from '../plan/survivors.ts';
@@ -11,33 +11,33 @@ import { inPhase, namesOf, type Survivor } from '../plan/survivors.ts';
  * an unresponsive one may have been reopened.
  */
 export function rollBackStep(
-  look: RecoveryLook,
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
   const state = 'ReadOnly';
-  const silent = inPhase(survivors, 'unresponsive');
-  if (silent.length > 0) {
-    const message = `rolling back: waiting for ${namesOf(silent)}, which must be closed too: ${howToBringBack(look.inventory, silent)}`;
+  const unresponsive = inPhase(survivors, 'unresponsive');
+  if (unresponsive.length > 0) {
+    const message = `rolling back: waiting for ${namesOf(unresponsive)}, which must be closed too: ${howToBringBack(observation.inventory, unresponsive)}`;
     // Keep a recorded Reopened or Rejoining state until the disks contradict it.
-    const noted = look.status.state;
-    const stays = noted !== undefined && wasReopened(noted);
-    return stepOf(look, { state: stays ? noted : state, message, plan });
+    const recorded = observation.status.state;
+    const stays = recorded !== undefined && wasReopened(recorded);
+    return stepOf(observation, { state: stays ? recorded : state, message, plan });
   }
   const open = inPhase(survivors, 'committed');
   if (open.length > 0) {
     const message = `rolling back: closing ${namesOf(open)}`;
-    return stepOf(look, { state, message, plan, call: callTo('close', plan, open) });
+    return stepOf(observation, { state, message, plan, call: callTo('close', plan, open) });
   }
-  const { what, call } = undoCall(look, plan, survivors);
-  if (call === undefined) return rolledBackStep(look, plan, survivors);
+  const { what, call } = undoCall(observation, plan, survivors);
+  if (call === undefined) return rolledBackStep(observation, plan, survivors);
   const message = `rolling back: restoring the previous data on ${what}`;
-  return stepOf(look, { state, message, plan, call });
+  return stepOf(observation, { state, message, plan, call });
 }
 
 /** Finishes a rollback once no disk holds any part of the plan. */
 export function rolledBackStep(
-  look: RecoveryLook,
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
@@ -48,7 +48,7 @@ export function rolledBackStep(
   const message =
     `lineage ${plan.lineage} is active again${where}, as it was before plan ` +
     `${plan.hash}${but}; if the majority is still missing, create a new recovery`;
-  return stepOf(look, { state: 'RolledBack', message, plan });
+  return stepOf(observation, { state: 'RolledBack', message, plan });
 }
 
 /**
@@ -56,15 +56,15 @@ export function rolledBackStep(
  * plan is being rolled back and must not be committed.
  */
 function undoCall(
-  { inventory }: RecoveryLook,
+  { inventory }: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): { readonly what: string; readonly call: ResetCall | undefined } {
-  const turnedAway = inventory.members.filter(
+  const superseded = inventory.members.filter(
     ({ report }) => report?.reset === undefined && report?.supersededBy === plan.newLineage,
   );
   const prepared = inPhase(survivors, 'prepared');
-  const rest = [...inPhase(survivors, 'closed'), ...turnedAway];
+  const rest = [...inPhase(survivors, 'closed'), ...superseded];
   const back = prepared.length > 0 ? prepared : rest;
   return { what: namesOf(back), call: callTo('undo', plan, back) };
 }

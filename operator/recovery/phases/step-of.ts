@@ -1,8 +1,8 @@
 import type { RecoveryPlan, RecoveryState } from '../../api/atomic-cluster-recovery.ts';
 import type {
-  RecoveryLook,
+  RecoveryObservation,
   RecoveryStep,
-  RefusalReason,
+  RejectionReason,
   ResetCall,
 } from '../recovery-observation.ts';
 
@@ -37,7 +37,7 @@ export function isFinal(state: RecoveryState | undefined): boolean {
   return state !== undefined && FINAL_STATES.has(state);
 }
 
-export function isBegun(state: RecoveryState | undefined): boolean {
+export function hasStarted(state: RecoveryState | undefined): boolean {
   return state !== undefined && APPROVED_STATES.has(state);
 }
 
@@ -51,23 +51,23 @@ export type StepParts = {
   readonly message: string;
   readonly plan: RecoveryPlan | undefined;
   readonly call?: ResetCall | undefined;
-  readonly refused?: RefusalReason | undefined;
+  readonly rejected?: RejectionReason | undefined;
   /** Requeue soon, because the step waits for nothing external. */
   readonly soon?: boolean;
 };
 
-export function stepOf(look: RecoveryLook, parts: StepParts): RecoveryStep {
-  const { state, plan, call, refused, soon = call !== undefined } = parts;
+export function stepOf(observation: RecoveryObservation, parts: StepParts): RecoveryStep {
+  const { state, plan, call, rejected, soon = call !== undefined } = parts;
   const finished = isFinal(state);
   const waitMs = soon ? SOON_MS : WAIT_MS;
   return {
     state,
-    message: withFailure(look, parts),
+    message: withFailure(observation, parts),
     plan,
     call,
-    refused,
+    rejected,
     finished,
-    replicas: replicasOf(look, plan),
+    replicas: replicasOf(observation, plan),
     requeueAfterMs: finished ? IDLE_MS : waitMs,
   };
 }
@@ -75,16 +75,19 @@ export function stepOf(look: RecoveryLook, parts: StepParts): RecoveryStep {
 /**
  * Keeps the replica list as it was approved, because later disk changes come from the plan itself.
  */
-function replicasOf({ status, assessment }: RecoveryLook, plan: RecoveryPlan | undefined) {
-  const noted = status.replicas;
+function replicasOf({ status, assessment }: RecoveryObservation, plan: RecoveryPlan | undefined) {
+  const recorded = status.replicas;
   const isSamePlan = plan !== undefined && status.plan?.hash === plan.hash;
-  const stand = isSamePlan && (isBegun(status.state) || isFinal(status.state));
-  return stand && noted !== undefined ? noted : assessment.replicas;
+  const isFrozen = isSamePlan && (hasStarted(status.state) || isFinal(status.state));
+  return isFrozen && recorded !== undefined ? recorded : assessment.replicas;
 }
 
 /** Appends the last failure to the message of a retried call. A Stale message is kept unchanged. */
-function withFailure(look: RecoveryLook, { state, message, call }: StepParts): string {
-  const { type, failure } = look.lastCall ?? {};
+function withFailure(
+  observation: RecoveryObservation,
+  { state, message, call }: StepParts,
+): string {
+  const { type, failure } = observation.lastCall ?? {};
   if (failure === undefined || call?.type !== type || state === 'Stale') return message;
   return `${message}; ${failure.member}: ${failure.message}`;
 }

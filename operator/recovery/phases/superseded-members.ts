@@ -16,15 +16,18 @@ const LOST: readonly RecoveryReplica['state'][] = ['Lost', 'Empty'];
  * Returns the call that readmits members superseded by a plan that was rolled back while they were
  * unreachable. They belong to the active lineage, but only the operator can know that.
  */
-export function turnedAwayCall(
+export function readmitCall(
   recoveries: readonly { readonly status?: RecoveryStatus }[],
   inventory: Inventory,
 ): ResetCall | undefined {
   for (const { status: { plan, state } = {} } of recoveries) {
     // If the cluster has moved to a later lineage, the members stay superseded.
     if (plan === undefined || plan.lineage !== inventory.lineage) continue;
-    const away = inventory.members.filter(({ report }) => report?.supersededBy === plan.newLineage);
-    if (away.length > 0 && isTakenBack(plan, state, inventory)) return callTo('undo', plan, away);
+    const superseded = inventory.members.filter(
+      ({ report }) => report?.supersededBy === plan.newLineage,
+    );
+    if (superseded.length > 0 && isRolledBack(plan, state, inventory))
+      return callTo('undo', plan, superseded);
   }
   return undefined;
 }
@@ -34,7 +37,7 @@ export function turnedAwayCall(
  * are needed, because an old copy of one survivor's volume may have been restored while the others
  * continued. In state RolledBack, survivors that have lost their disks are not waited for.
  */
-function isTakenBack(
+function isRolledBack(
   { survivors, lineage, newLineage }: RecoveryPlan,
   state: RecoveryStatus['state'],
   inventory: Inventory,

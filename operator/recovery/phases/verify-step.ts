@@ -1,6 +1,10 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import type { DiskReport } from '../inventory/inventory.ts';
-import type { GroupSeen, RecoveryLook, RecoveryStep } from '../recovery-observation.ts';
+import type {
+  ObservedRecoveryGroup,
+  RecoveryObservation,
+  RecoveryStep,
+} from '../recovery-observation.ts';
 import { callTo } from './reset-call.ts';
 import { stepOf } from './step-of.ts';
 import { inPhase, isWithin, namesOf, type Survivor } from '../plan/survivors.ts';
@@ -9,15 +13,15 @@ import { inPhase, isWithin, namesOf, type Survivor } from '../plan/survivors.ts'
  * Verifies the new group after all survivors have committed, and keeps it read-only until reopened.
  */
 export function verifyStep(
-  look: RecoveryLook,
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
-  const { spec, status } = look;
-  const doubt = doubtOf(look, plan, survivors);
-  if (doubt !== undefined) {
+  const { spec, status } = observation;
+  const pending = pendingVerification(observation, plan, survivors);
+  if (pending !== undefined) {
     const state = status.state === 'ReadOnly' ? 'ReadOnly' : 'Verifying';
-    return stepOf(look, { state, message: `${doubt}${tooLate(look)}`, plan });
+    return stepOf(observation, { state, message: `${pending}${tooLate(observation)}`, plan });
   }
   const state = 'ReadOnly';
   const isAutomatic = spec.reopen === 'Automatic' && spec.resolution === 'None';
@@ -26,36 +30,36 @@ export function verifyStep(
     const message =
       `${namesOf(survivors)} can serve reads in lineage ${plan.newLineage}; set resolution ` +
       'Reopen to enable writes, or RollBack to undo the ' +
-      `reset${returnedText(look, plan)}${tooLate(look)}`;
-    return stepOf(look, { state, message, plan, soon: mayReopen });
+      `reset${returnedText(observation, plan)}${tooLate(observation)}`;
+    return stepOf(observation, { state, message, plan, soon: mayReopen });
   }
   // Reopened is recorded before the call, because no rollback is possible from here on.
   const call = callTo('reopen', plan, survivors);
-  return stepOf(look, { state: 'Reopened', message: 'enabling writes', plan, call });
+  return stepOf(observation, { state: 'Reopened', message: 'enabling writes', plan, call });
 }
 
 /** Tells the administrator about members that the plan gave up and that have since returned. */
-function returnedText({ inventory }: RecoveryLook, plan: RecoveryPlan): string {
+function returnedText({ inventory }: RecoveryObservation, plan: RecoveryPlan): string {
   const returned = inventory.members.filter(
     ({ name, report }) =>
       !plan.survivors.includes(name) &&
       report?.lineage === plan.lineage &&
       report.lastLog.index > 0 &&
-      report.damage === '',
+      report.corruption === '',
   );
   if (returned.length === 0) return '';
   return `; ${namesOf(returned)} came back with all their data, which RollBack keeps and Reopen discards`;
 }
 
-export function tooLate({ spec }: RecoveryLook): string {
+export function tooLate({ spec }: RecoveryObservation): string {
   return spec.resolution === 'Abort'
     ? '; too late for Abort because survivors have committed the reset; use RollBack'
     : '';
 }
 
 /** Returns why the new group is not verified yet, or undefined if it is healthy. */
-function doubtOf(
-  { group, inventory }: RecoveryLook,
+function pendingVerification(
+  { group, inventory }: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): string | undefined {
@@ -63,24 +67,24 @@ function doubtOf(
   if (group?.lineage !== plan.newLineage || !leads) {
     return `waiting for a leader in lineage ${plan.newLineage}`;
   }
-  const silent = survivors.filter(({ ordinal }) => !takesPart(group, ordinal));
-  if (silent.length > 0) return `waiting for ${namesOf(silent)} to participate`;
+  const unresponsive = survivors.filter(({ ordinal }) => !participates(group, ordinal));
+  if (unresponsive.length > 0) return `waiting for ${namesOf(unresponsive)} to participate`;
   const { commitIndex } = group;
   const { index } = plan.lastLog;
   if (commitIndex < index) {
     return `waiting for index ${String(index)} to be committed; the commit index is ${String(commitIndex)}`;
   }
-  return difference(group, inventory.members, survivors);
+  return stateHashMismatch(group, inventory.members, survivors);
 }
 
-function takesPart({ voters }: GroupSeen, ordinal: number): boolean {
+function participates({ voters }: ObservedRecoveryGroup, ordinal: number): boolean {
   return voters.some((voter) => voter.ordinal === ordinal && voter.participating);
 }
 
 /** Compares the survivors' state hashes and describes any mismatch. Missing hashes are skipped. */
-function difference(
-  group: GroupSeen,
-  members: RecoveryLook['inventory']['members'],
+function stateHashMismatch(
+  group: ObservedRecoveryGroup,
+  members: RecoveryObservation['inventory']['members'],
   survivors: readonly Survivor[],
 ): string | undefined {
   const known = survivors.flatMap(({ name, ordinal }) => {
@@ -112,38 +116,38 @@ function difference(
  * Returns the next step once writes may have been accepted, when rollback is no longer possible.
  */
 export function reopenedStep(
-  look: RecoveryLook,
+  observation: RecoveryObservation,
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
 ): RecoveryStep {
-  const { group, status } = look;
+  const { group, status } = observation;
   const closed = inPhase(survivors, 'closed');
   if (closed.length > 0) {
     const message =
       `${namesOf(closed)} was closed while other survivors may have accepted writes, and ` +
       `cannot continue; a new recovery with approvedPlanHash ${plan.hash} and resolution ` +
       `RollBack restores lineage ${plan.lineage} on it, without those writes`;
-    return stepOf(look, { state: 'Failed', message, plan });
+    return stepOf(observation, { state: 'Failed', message, plan });
   }
   const isNew = group !== undefined && isWithin(group.lineage, plan.newLineage);
   // Ignore survivors that the new group has since removed.
-  const silent = inPhase(survivors, 'unresponsive').filter(
+  const unresponsive = inPhase(survivors, 'unresponsive').filter(
     ({ ordinal }) => !isNew || group.voters.some((voter) => voter.ordinal === ordinal),
   );
-  const isKnown = silent.length === 0 || inPhase(survivors, 'reopened').length > 0;
-  const unopened = look.inventory.members.filter(({ report }) => isUnopened(plan, report));
+  const isKnown = unresponsive.length === 0 || inPhase(survivors, 'reopened').length > 0;
+  const unopened = observation.inventory.members.filter(({ report }) => isUnopened(plan, report));
   // If no disk confirms the recorded reopen, an unresponsive survivor may be closed for a rollback.
   if (unopened.length > 0 && isKnown) {
-    const message = `${namesOf(unopened)} must still be reopened for writes${noWayBack(look)}`;
+    const message = `${namesOf(unopened)} must still be reopened for writes${irreversibleText(observation)}`;
     const call = callTo('reopen', plan, unopened);
-    return stepOf(look, { state: 'Reopened', message, plan, call });
+    return stepOf(observation, { state: 'Reopened', message, plan, call });
   }
-  if (silent.length > 0) {
+  if (unresponsive.length > 0) {
     const state = status.state === 'Rejoining' ? 'Rejoining' : 'Reopened';
-    const message = `waiting for ${namesOf(silent)}, which may still have to be reopened${noWayBack(look)}`;
-    return stepOf(look, { state, message, plan });
+    const message = `waiting for ${namesOf(unresponsive)}, which may still have to be reopened${irreversibleText(observation)}`;
+    return stepOf(observation, { state, message, plan });
   }
-  return rejoiningStep(look, plan);
+  return rejoiningStep(observation, plan);
 }
 
 /**
@@ -154,38 +158,41 @@ function isUnopened({ hash }: RecoveryPlan, report: DiskReport | undefined): boo
   return report?.reset?.planHash === hash && report.reset.phase === 'COMMITTED';
 }
 
-function rejoiningStep(look: RecoveryLook, plan: RecoveryPlan): RecoveryStep {
-  const { group } = look;
-  const { replicas = 0 } = look.cluster ?? {};
+function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): RecoveryStep {
+  const { group } = observation;
+  const { replicas = 0 } = observation.cluster ?? {};
   const voters = group?.voters ?? [];
   const present = voters.filter(({ participating }) => participating);
-  const isWhole = voters.length === replicas && present.length === replicas;
-  if (group !== undefined && isWhole && areReopened(look, plan)) {
-    const message = `${String(replicas)} members are participating in lineage ${plan.newLineage}${noWayBack(look)}`;
-    return stepOf(look, { state: 'Completed', message, plan });
+  const isComplete = voters.length === replicas && present.length === replicas;
+  if (group !== undefined && isComplete && areReopened(observation, plan)) {
+    const message = `${String(replicas)} members are participating in lineage ${plan.newLineage}${irreversibleText(observation)}`;
+    return stepOf(observation, { state: 'Completed', message, plan });
   }
-  if (isLostAgain(look)) {
+  if (isLostAgain(observation)) {
     const message =
       `writes were enabled in lineage ${plan.newLineage}, but the majority was lost again ` +
       'before the other members rejoined; create a new recovery';
-    return stepOf(look, { state: 'Failed', message, plan });
+    return stepOf(observation, { state: 'Failed', message, plan });
   }
   const message =
     `${String(present.length)} of ${String(replicas)} members are participating; the others ` +
-    `rejoin one at a time${noWayBack(look)}`;
-  return stepOf(look, { state: 'Rejoining', message, plan });
+    `rejoin one at a time${irreversibleText(observation)}`;
+  return stepOf(observation, { state: 'Rejoining', message, plan });
 }
 
 /**
  * Whether the majority was lost again. The recovery must then fail, or it would block a new one.
  */
-function isLostAgain({ status, group, cluster }: RecoveryLook): boolean {
+function isLostAgain({ status, group, cluster }: RecoveryObservation): boolean {
   if (status.state !== 'Rejoining' || group !== undefined || cluster === undefined) return false;
   return cluster.noLeaderForMs >= cluster.graceMs;
 }
 
 /** Whether every voter reports the new lineage and has no reset left on its disk. */
-function areReopened({ group, inventory }: RecoveryLook, { newLineage }: RecoveryPlan): boolean {
+function areReopened(
+  { group, inventory }: RecoveryObservation,
+  { newLineage }: RecoveryPlan,
+): boolean {
   return (group?.voters ?? []).every(({ ordinal }) => {
     const report = inventory.members.find((one) => one.ordinal === ordinal)?.report;
     return (
@@ -194,7 +201,7 @@ function areReopened({ group, inventory }: RecoveryLook, { newLineage }: Recover
   });
 }
 
-function noWayBack({ spec }: RecoveryLook): string {
+function irreversibleText({ spec }: RecoveryObservation): string {
   return spec.resolution === 'RollBack' || spec.resolution === 'Abort'
     ? `; too late for ${spec.resolution}: writes may have been accepted`
     : '';

@@ -1,7 +1,7 @@
 import type { RecoveryPlan, RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
 
 /** Returns why an approval is rejected, with the remedy, or undefined if it is valid. */
-export function approvalRefusal({
+export function approvalRejection({
   spec,
   plan,
   now,
@@ -32,12 +32,12 @@ export function approvalRefusal({
   const missing = plan.needsAcceptMissing.filter((name) => !acceptMissing.includes(name));
   const unfenced = plan.needsAcceptUnfenced.filter((name) => !acceptUnfenced.includes(name));
   if (missing.length > 0 || unfenced.length > 0) {
-    const wants = [
+    const required = [
       ...(missing.length > 0 ? [`acceptMissing: ${missing.join(', ')}`] : []),
       ...(unfenced.length > 0 ? [`acceptUnfenced: ${unfenced.join(', ')}`] : []),
     ].join('; ');
     const message =
-      `plan ${plan.hash} was approved without the required fields (${wants}); no action is ` +
+      `plan ${plan.hash} was approved without the required fields (${required}); no action is ` +
       'taken; approve it in a new recovery with these fields';
     return { reason: 'NotAccepted', message };
   }

@@ -1,14 +1,14 @@
 import { afterPlan } from '../../../client/index.ts';
 import type { RecoveryReplica, RecoverySpec } from '../../api/atomic-cluster-recovery.ts';
-import { cheaperWays } from './lossless-alternatives.ts';
+import { findLosslessAlternatives } from './lossless-alternatives.ts';
 import { classify, readOffline } from '../inventory/classify.ts';
-import type { Inventory, SeenMember } from '../inventory/inventory.ts';
+import type { Inventory, ObservedMember } from '../inventory/inventory.ts';
 import { knownVoters, type KnownVoters } from '../inventory/known-voters.ts';
 import { leftBehind } from './left-behind.ts';
 import { lossOf, type LossBound } from './loss.ts';
 import { planHash } from './plan-hash.ts';
 import { canDecide, holdCommitted, mayDecide, mayDecideShrunk, type Voters } from './quorums.ts';
-import { isBeyond, longest, type Readable } from '../inventory/readable.ts';
+import { isMoreUpToDate, mostUpToDate, type Readable } from '../inventory/readable.ts';
 import type { Assessment, ProposedPlan } from '../recovery-observation.ts';
 
 /**
@@ -36,20 +36,23 @@ function outcomeOf(
     [...configuration.voters, ...configuration.outgoing].includes(ordinal);
   const voters = inventory.members.filter(isVoter);
   const readable = read.filter(isVoter);
-  const losslessAlternatives = cheaperWays(replicas, new Set(voters.map(({ name }) => name)));
+  const losslessAlternatives = findLosslessAlternatives(
+    replicas,
+    new Set(voters.map(({ name }) => name)),
+  );
   if (canDecide(configuration, ordinalsOf(readable))) {
     return {
       type: 'notNeeded',
       message: 'a majority of the members is available and can elect a leader',
     };
   }
-  const refusal = refusalOf(spec, { voters, readable, replicas });
-  if (refusal !== undefined) return { type: 'rejected', message: refusal };
+  const rejection = invalidSurvivors(spec, { voters, readable, replicas });
+  if (rejection !== undefined) return { type: 'rejected', message: rejection };
   const survivors =
     spec.survivors.length === 0
       ? readable
       : readable.filter(({ name }) => spec.survivors.includes(name));
-  const leader = longest(survivors);
+  const leader = mostUpToDate(survivors);
   if (leader === undefined) {
     const names = voters.map(({ name }) => name);
     const message = `no member has a readable, intact disk: ${statesText(names, replicas)}`;
@@ -58,7 +61,7 @@ function outcomeOf(
   const others = replicas.filter(({ name }) => !survivors.some((one) => one.name === name));
   const leaving = inventory.members.filter(({ name }) => others.some((one) => one.name === name));
   const left = { voters: leaving.filter(isVoter), others: leaving.filter((one) => !isVoter(one)) };
-  const disks = [...known, ...inventory.members.flatMap((one) => turnedAway(inventory, one))];
+  const disks = [...known, ...inventory.members.flatMap((one) => superseded(inventory, one))];
   const seen = { leader, known: disks, replicas };
   const { needsAccept, facts: ofLogs, excess } = leftBehind(left, seen);
   const unaccepted = needsAccept.filter((name) => !spec.acceptMissing.includes(name));
@@ -88,7 +91,7 @@ function outcomeOf(
 }
 
 /** Returns the member with its offline volume reading as its report, or nothing. */
-function offline(inventory: Inventory, member: SeenMember): readonly Readable[] {
+function offline(inventory: Inventory, member: ObservedMember): readonly Readable[] {
   const report = readOffline(inventory, member);
   return report === undefined ? [] : [{ ...member, report }];
 }
@@ -97,11 +100,12 @@ function offline(inventory: Inventory, member: SeenMember): readonly Readable[] 
  * Returns the member if an inactive lineage superseded it. It cannot be a survivor, but its data
  * still counts.
  */
-function turnedAway({ lineage }: Inventory, member: SeenMember): readonly Readable[] {
+function superseded({ lineage }: Inventory, member: ObservedMember): readonly Readable[] {
   const { volume } = member;
   const report = member.report ?? (volume?.type === 'read' ? volume.report : undefined);
-  const isAway = report?.lineage === lineage && report.supersededBy !== '' && report.damage === '';
-  return isAway ? [{ ...member, report }] : [];
+  const isSuperseded =
+    report?.lineage === lineage && report.supersededBy !== '' && report.corruption === '';
+  return isSuperseded ? [{ ...member, report }] : [];
 }
 
 type Facts = Omit<Parameters<typeof planHash>[0], 'kept'>;
@@ -143,12 +147,14 @@ function holdsAll(
   readable: readonly Readable[],
   leader: Readable,
 ): boolean {
-  const covered = readable.filter(({ report }) => !isBeyond(report.lastLog, leader.report.lastLog));
+  const covered = readable.filter(
+    ({ report }) => !isMoreUpToDate(report.lastLog, leader.report.lastLog),
+  );
   return configuration.isCommitted && holdCommitted(configuration, ordinalsOf(covered));
 }
 
 /** Returns an error unless every survivor named in the spec is a voter with an intact disk. */
-function refusalOf(
+function invalidSurvivors(
   { survivors }: RecoverySpec,
   seen: {
     readonly voters: Inventory['members'];
@@ -178,13 +184,13 @@ function unfencedOf(
   replicas: number,
   left: { readonly voters: Inventory['members']; readonly others: readonly RecoveryReplica[] },
 ): readonly string[] {
-  const free = left.voters.filter(({ name }) =>
+  const unfenced = left.voters.filter(({ name }) =>
     left.others.some((one) => one.name === name && !one.fenced),
   );
-  const ordinals = ordinalsOf(free);
+  const ordinals = ordinalsOf(unfenced);
   const votes = new Set([...configuration.voters, ...configuration.outgoing]);
   const may = mayDecide(configuration, ordinals) || mayDecideShrunk(votes, replicas, ordinals);
-  return may ? free.map(({ name }) => name) : [];
+  return may ? unfenced.map(({ name }) => name) : [];
 }
 
 function ordinalsOf(members: readonly { readonly ordinal: number }[]): ReadonlySet<number> {

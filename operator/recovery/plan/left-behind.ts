@@ -1,6 +1,6 @@
 import type { RecoveryReplica } from '../../api/atomic-cluster-recovery.ts';
-import type { SeenMember } from '../inventory/inventory.ts';
-import { isBeyond, type Readable } from '../inventory/readable.ts';
+import type { ObservedMember } from '../inventory/inventory.ts';
+import { isMoreUpToDate, type Readable } from '../inventory/readable.ts';
 
 /** The data that may be lost with the members that a plan leaves behind. */
 export type LeftBehind = {
@@ -25,7 +25,7 @@ export function leftBehind(
   {
     voters,
     others,
-  }: { readonly voters: readonly SeenMember[]; readonly others: readonly SeenMember[] },
+  }: { readonly voters: readonly ObservedMember[]; readonly others: readonly ObservedMember[] },
   seen: {
     readonly leader: Readable;
     readonly known: readonly Readable[];
@@ -33,14 +33,14 @@ export function leftBehind(
   },
 ): LeftBehind {
   const { leader, known, replicas } = seen;
-  const isMissing = ({ name }: SeenMember): boolean =>
+  const isMissing = ({ name }: ObservedMember): boolean =>
     replicas.some((one) => one.name === name && MISSING.includes(one.state));
   const holders = known.filter(
     ({ name, report }) =>
       [...voters, ...others].some((one) => one.name === name) &&
-      isBeyond(report.lastLog, leader.report.lastLog),
+      isMoreUpToDate(report.lastLog, leader.report.lastLog),
   );
-  const isHolder = ({ name }: SeenMember): boolean => holders.some((one) => one.name === name);
+  const isHolder = ({ name }: ObservedMember): boolean => holders.some((one) => one.name === name);
   const textOf = (one: Readable): string => logText(one, leader);
   const missing = voters.filter((one) => isMissing(one) || isHolder(one));
   const needsAccept = [...missing, ...others.filter(isHolder)].map(({ name }) => name);
@@ -56,7 +56,7 @@ function logText({ name, report }: Readable, leader: Readable): string {
   const end = `the log of ${name} ends at ${String(term)}/${String(index)}`;
   const kept = leader.report.lastLog;
   const that = `that of ${leader.name}`;
-  if (!isBeyond(report.lastLog, kept)) return `${end}, not ahead of ${that}`;
+  if (!isMoreUpToDate(report.lastLog, kept)) return `${end}, not ahead of ${that}`;
   const more = index - kept.index;
   return more > 0
     ? `${end}, ${String(more)} entries ahead of ${that}`

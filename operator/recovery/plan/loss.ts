@@ -37,9 +37,9 @@ function boundOf(
   { holdsAll, watermark }: Pick<Inventory, 'watermark'> & { readonly holdsAll: boolean },
 ): LossBound {
   // A log of the watermark's term or later contains what was committed by then (Raft §5.4.3).
-  const hasSeen =
+  const coversWatermark =
     watermark === undefined || (last.term >= watermark.term && last.index >= watermark.commitIndex);
-  if (holdsAll && hasSeen) {
+  if (holdsAll && coversWatermark) {
     const sentence =
       'none: a majority of the disks was read, so the most up-to-date one holds every ' +
       'acknowledged write';
@@ -52,7 +52,7 @@ function boundOf(
   }
   const { term, commitIndex, observedAt } = watermark;
   const seen = `index ${String(commitIndex)} (observed at ${observedAt})`;
-  if (hasSeen) {
+  if (coversWatermark) {
     const sentence =
       `${end}; it contains every write acknowledged up to ${seen}; later writes that reached ` +
       'only the missing members are lost';

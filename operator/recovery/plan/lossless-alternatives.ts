@@ -7,7 +7,7 @@ const HINTS_MAX = 16;
  * qualifies only if it was taken after the last write: an older copy lacks entries that its member
  * acknowledged, so a majority that includes it may lack them too.
  */
-export function cheaperWays(
+export function findLosslessAlternatives(
   replicas: readonly RecoveryReplica[],
   votes: ReadonlySet<string>,
 ): string[] {

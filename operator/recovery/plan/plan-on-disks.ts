@@ -1,32 +1,36 @@
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
 import { podName } from '../../resources/names.ts';
-import type { DiskReport, LogPosition, SeenMember } from '../inventory/inventory.ts';
-import type { RecoveryLook } from '../recovery-observation.ts';
+import type { DiskReport, LogPosition, ObservedMember } from '../inventory/inventory.ts';
+import type { RecoveryObservation } from '../recovery-observation.ts';
 
 const REBUILT = 'not known: the text of the plan was lost after its approval';
 
-type Reported = SeenMember & { readonly report: DiskReport };
+type Reported = ObservedMember & { readonly report: DiskReport };
 
 /**
  * Rebuilds the approved plan from the disks that committed it, for when the status has lost the
  * plan. This is safe: a disk commits only after the hash was approved and all survivors were
  * prepared. A plan that no disk has committed is not rebuilt, because its expiry time is unknown.
  */
-export function planOnDisks({ inventory, spec, now }: RecoveryLook): RecoveryPlan | undefined {
+export function planOnDisks({
+  inventory,
+  spec,
+  now,
+}: RecoveryObservation): RecoveryPlan | undefined {
   const hash = spec.approvedPlanHash;
   if (hash === '') return undefined;
-  const gone = inventory.members.flatMap((member): readonly Found[] => {
+  const committed = inventory.members.flatMap((member): readonly Found[] => {
     const { report } = member;
     const newLineage = report && lineageBegunBy(hash, report.lineage);
     if (report === undefined || newLineage === undefined) return [];
     return [{ member: { ...member, report }, newLineage }];
   });
-  const [first] = gone;
+  const [first] = committed;
   if (first === undefined) return undefined;
   const { newLineage } = first;
-  const survivors = survivorNames(inventory.name, gone);
-  const lastLog = longest(gone.map(({ member }) => member.report.lastLog));
-  const leader = gone.find(({ member }) => member.report.lastLog === lastLog) ?? first;
+  const survivors = survivorNames(inventory.name, committed);
+  const lastLog = longest(committed.map(({ member }) => member.report.lastLog));
+  const leader = committed.find(({ member }) => member.report.lastLog === lastLog) ?? first;
   return {
     hash,
     newLineage,
@@ -35,7 +39,7 @@ export function planOnDisks({ inventory, spec, now }: RecoveryLook): RecoveryPla
     leader: leader.member.name,
     lineage: newLineage.slice(0, -(hash.length + 1)),
     clusterID: inventory.clusterID,
-    term: Math.max(...gone.map(({ member }) => member.report.term)),
+    term: Math.max(...committed.map(({ member }) => member.report.term)),
     uncommitted: 0,
     needsAcceptMissing: [],
     needsAcceptUnfenced: [],
@@ -56,11 +60,11 @@ type Found = { readonly member: Reported; readonly newLineage: string };
 /**
  * Returns the voters of the new lineage: the survivors, and any members that joined after a reopen.
  */
-function survivorNames(cluster: string, gone: readonly Found[]): string[] {
-  const unopened = gone.find(({ member }) => member.report.reset !== undefined);
-  const { voters = [] } = (unopened ?? gone[0])?.member.report ?? {};
+function survivorNames(cluster: string, committed: readonly Found[]): string[] {
+  const unopened = committed.find(({ member }) => member.report.reset !== undefined);
+  const { voters = [] } = (unopened ?? committed[0])?.member.report ?? {};
   if (voters.length > 0) return voters.map((ordinal) => podName(cluster, ordinal));
-  return gone.map(({ member }) => member.name);
+  return committed.map(({ member }) => member.name);
 }
 
 /**
@@ -71,8 +75,8 @@ function lineageBegunBy(hash: string, path: string): string | undefined {
   const at = path.indexOf(segment);
   const end = at + segment.length;
   const next = path[end];
-  const isWhole = next === undefined || next === '.' || next === '~';
-  return at > 0 && isWhole ? path.slice(0, end) : undefined;
+  const isComplete = next === undefined || next === '.' || next === '~';
+  return at > 0 && isComplete ? path.slice(0, end) : undefined;
 }
 
 function longest(ends: readonly LogPosition[]): LogPosition {

@@ -8,12 +8,12 @@ import { namesOf } from './survivors.ts';
  */
 export function howToBringBack(
   { members }: Inventory,
-  silent: readonly { readonly name: string }[],
+  unresponsive: readonly { readonly name: string }[],
 ): string {
-  const away = silent.filter(({ name }) => {
+  const onUnreadyNodes = unresponsive.filter(({ name }) => {
     const pod = members.find((one) => one.name === name)?.pod;
     return pod !== undefined && !pod.nodeReady;
   });
-  if (away.length === 0) return 'it will restart automatically';
-  return `bring ${namesOf(away)} back; delete a volume claim only if its disk is destroyed`;
+  if (onUnreadyNodes.length === 0) return 'it will restart automatically';
+  return `bring ${namesOf(onUnreadyNodes)} back; delete a volume claim only if its disk is destroyed`;
 }

@@ -1,7 +1,7 @@
 import { descendsFrom } from '../../../client/index.ts';
 import type { RecoveryPlan } from '../../api/atomic-cluster-recovery.ts';
-import type { DiskReport, SeenMember } from '../inventory/inventory.ts';
-import type { RecoveryLook } from '../recovery-observation.ts';
+import type { DiskReport, ObservedMember } from '../inventory/inventory.ts';
+import type { RecoveryObservation } from '../recovery-observation.ts';
 
 /** A survivor's progress through a plan, according to its disk. */
 export type SurvivorPhase =
@@ -31,30 +31,37 @@ export type Survivor = {
 const PHASES = { PREPARED: 'prepared', COMMITTED: 'committed', CLOSED: 'closed' } as const;
 
 /** Returns the survivors of a plan, each with the phase that its disk shows in this observation. */
-export function survivorsOf(look: RecoveryLook, plan: RecoveryPlan): readonly Survivor[] {
+export function survivorsOf(
+  observation: RecoveryObservation,
+  plan: RecoveryPlan,
+): readonly Survivor[] {
   return plan.survivors.map((name) => {
-    const member = look.inventory.members.find((one) => one.name === name);
-    const phase = member === undefined ? 'gone' : phaseOf(look, plan, member);
+    const member = observation.inventory.members.find((one) => one.name === name);
+    const phase = member === undefined ? 'gone' : phaseOf(observation, plan, member);
     return { name, ordinal: member?.ordinal ?? -1, phase, report: member?.report };
   });
 }
 
-function phaseOf(look: RecoveryLook, plan: RecoveryPlan, member: SeenMember): SurvivorPhase {
+function phaseOf(
+  observation: RecoveryObservation,
+  plan: RecoveryPlan,
+  member: ObservedMember,
+): SurvivorPhase {
   const { report } = member;
-  if (report === undefined) return isLost(look, member.name) ? 'gone' : 'unresponsive';
+  if (report === undefined) return isLost(observation, member.name) ? 'gone' : 'unresponsive';
   const { reset, lineage } = report;
   if (reset?.planHash !== plan.hash) return otherPhaseOf(plan, report);
-  const home = reset.phase === 'PREPARED' ? plan.lineage : plan.newLineage;
-  return lineage === home ? PHASES[reset.phase] : 'unusable';
+  const expectedLineage = reset.phase === 'PREPARED' ? plan.lineage : plan.newLineage;
+  return lineage === expectedLineage ? PHASES[reset.phase] : 'unusable';
 }
 
 /** Returns the phase of a disk without a reset of this plan. A later lineage implies `reopened`. */
 function otherPhaseOf(
   plan: RecoveryPlan,
-  { lineage, supersededBy, reset, damage, joined }: DiskReport,
+  { lineage, supersededBy, reset, corruption, joined }: DiskReport,
 ): SurvivorPhase {
   if (isWithin(lineage, plan.newLineage)) return 'reopened';
-  if (damage !== '' || reset !== undefined) return 'unusable';
+  if (corruption !== '' || reset !== undefined) return 'unusable';
   if (!joined || lineage === '') return 'gone';
   if (lineage !== plan.lineage) return 'unusable';
   if (supersededBy === '') return 'untouched';
@@ -62,20 +69,20 @@ function otherPhaseOf(
 }
 
 /** Whether the member's disk is certainly gone. */
-export function isLost({ assessment }: RecoveryLook, name: string): boolean {
+export function isLost({ assessment }: RecoveryObservation, name: string): boolean {
   return assessment.replicas.some((one) => one.name === name && one.state === 'Lost');
 }
 
 /** Whether `lineage` is `ancestor` or descends from it. */
-export function isWithin(lineage: string, top: string): boolean {
-  return lineage === top || descendsFrom(lineage, top);
+export function isWithin(lineage: string, ancestor: string): boolean {
+  return lineage === ancestor || descendsFrom(lineage, ancestor);
 }
 
 /**
  * Whether a survivor has certainly committed the reset, according to its disk or another member.
  */
-export function hasGoneOver(
-  { inventory, group }: RecoveryLook,
+export function hasCommittedReset(
+  { inventory, group }: RecoveryObservation,
   { newLineage }: RecoveryPlan,
   survivors: readonly Survivor[],
 ): boolean {

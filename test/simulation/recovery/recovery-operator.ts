@@ -3,25 +3,25 @@ import type { RecoveryStatus } from '../../../operator/api/atomic-cluster-recove
 import { recoverySpecSchema } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { groupView } from '../../../operator/observation/group-view.ts';
 import type { GroupView } from '../../../operator/observation/observed.ts';
-import { approvalRefusal } from '../../../operator/recovery/plan/approval.ts';
+import { approvalRejection } from '../../../operator/recovery/plan/approval.ts';
 import { assess } from '../../../operator/recovery/plan/assess.ts';
 import { DiskReader } from '../../../operator/recovery/inventory/disk-reader.ts';
 import type {
   DiskReport,
   Inventory,
-  SeenMember,
+  ObservedMember,
 } from '../../../operator/recovery/inventory/inventory.ts';
-import { carryOut } from '../../../operator/recovery/recovery-actions.ts';
+import { executeCall } from '../../../operator/recovery/recovery-actions.ts';
 import type {
   CallFailure,
   LastCall,
-  RecoveryLook,
+  RecoveryObservation,
   RecoveryStep,
   ResetCall,
 } from '../../../operator/recovery/recovery-observation.ts';
 import { recoveryStep } from '../../../operator/recovery/phases/recovery-step.ts';
-import { isBegun, wasReopened } from '../../../operator/recovery/phases/step-of.ts';
-import { turnedAwayCall } from '../../../operator/recovery/phases/superseded-members.ts';
+import { hasStarted, wasReopened } from '../../../operator/recovery/phases/step-of.ts';
+import { readmitCall } from '../../../operator/recovery/phases/superseded-members.ts';
 import { podName } from '../../../operator/resources/names.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -100,7 +100,7 @@ export class RecoveryOperator {
   /** Whether only the recovery may act on the group now (recovering.ts). */
   actsAlone(): boolean {
     const state = this.#recovery?.status.state;
-    return isBegun(state) && state !== 'Rejoining';
+    return hasStarted(state) && state !== 'Rejoining';
   }
 
   async #work(): Promise<void> {
@@ -139,8 +139,8 @@ export class RecoveryOperator {
 
   /** Opens members again that a plan has turned away which was taken back (recoveries.ts). */
   async #readmit(inventory: Inventory): Promise<boolean> {
-    if (isBegun(this.#recovery?.status.state)) return false;
-    const call = turnedAwayCall(this.#finished, inventory);
+    if (hasStarted(this.#recovery?.status.state)) return false;
+    const call = readmitCall(this.#finished, inventory);
     return call !== undefined && (await this.#ask('operator', call)) === undefined;
   }
 
@@ -174,14 +174,14 @@ export class RecoveryOperator {
     const failure = await this.#ask(recovery.name, call);
     const { type, planHash, members } = call;
     this.#lastCall = { type, planHash, members, failure };
-    if (failure?.refused === true) this.#reader.forget();
+    if (failure?.rejected === true) this.#reader.clearCache();
   }
 
   async #ask(who: string, call: ResetCall): Promise<CallFailure | undefined> {
     const { trace } = this.#parts;
     trace.event(who, () => `asks ${call.members.join(' ')} to ${call.type}`);
     const addresses = new Map(this.#parts.servers.map((_, ordinal) => [ordinal, String(ordinal)]));
-    const failure = await carryOut(call, {
+    const failure = await executeCall(call, {
       observation: { ...CLUSTER, addresses },
       replicas: { at: (address) => this.#replica(Number(address)) },
     });
@@ -208,7 +208,7 @@ export class RecoveryOperator {
     };
   }
 
-  #look({ name, spec, status }: Recovery, { group, inventory }: Seen): RecoveryLook {
+  #look({ name, spec, status }: Recovery, { group, inventory }: Seen): RecoveryObservation {
     const { now } = inventory;
     const { plan } = status;
     const isAsked = spec.approvedPlanHash !== '' && plan !== undefined;
@@ -222,8 +222,8 @@ export class RecoveryOperator {
       olderUnfinished: undefined,
       lastCall: this.#lastCall,
       assessment: assess(inventory, spec),
-      approvalRefusal: isAsked
-        ? approvalRefusal({ spec, plan, now, unguarded: undefined })
+      approvalRejection: isAsked
+        ? approvalRejection({ spec, plan, now, unguarded: undefined })
         : undefined,
       cluster: {
         deleting: false,
@@ -248,7 +248,7 @@ export class RecoveryOperator {
     return { ...CLUSTER, ...this.#noted.facts(), members, replicas, now: this.#now() };
   }
 
-  #member(server: SeenServer, ordinal: number, report: DiskReport | undefined): SeenMember {
+  #member(server: SeenServer, ordinal: number, report: DiskReport | undefined): ObservedMember {
     const lost = server.isLost();
     const running = server.runs();
     const name = podName(CLUSTER.name, ordinal);
@@ -266,7 +266,7 @@ export class RecoveryOperator {
         deleting: false,
         running,
         hasRun: true,
-        trouble: undefined,
+        error: undefined,
       },
       claim: { uid: name, bound: true, lost, deleting: false, quarantined: false },
     };

@@ -1,5 +1,5 @@
 /** The state that the members of a group share within one lineage. */
-export type FakeHistory = {
+export type FakeGroup = {
   readonly clusterId: string;
   readonly lineage: string;
   /** A peer ID, like the keys of `voters`. */
@@ -19,22 +19,22 @@ export type FakeDisk = {
   readonly peer: string;
   readonly incarnation: string;
   /** Undefined on an empty disk. */
-  history: FakeHistory | undefined;
+  group: FakeGroup | undefined;
   reset: FakeReset | undefined;
   /** Description of the corruption; empty if the disk is intact. */
-  damage: string;
+  corruption: string;
 };
 
 export type FakeReset = {
   readonly planHash: string;
   readonly phase: 'PREPARED' | 'COMMITTED' | 'CLOSED';
   /** The state that a rollback restores. */
-  readonly before: FakeHistory;
-  readonly next: FakeHistory;
+  readonly before: FakeGroup;
+  readonly next: FakeGroup;
 };
 
 /** Returns the state of a newly bootstrapped group with this disk as its only voter. */
-export function diskHistory({ peer, incarnation }: FakeDisk, clusterId: string): FakeHistory {
+export function bootstrapGroup({ peer, incarnation }: FakeDisk, clusterId: string): FakeGroup {
   return {
     clusterId,
     lineage: `lineage-of-${clusterId}`,
@@ -48,6 +48,6 @@ export function diskHistory({ peer, incarnation }: FakeDisk, clusterId: string):
 }
 
 /** Whether this disk, with its current incarnation, is a voter. */
-export function hasVoter({ voters }: FakeHistory, { peer, incarnation }: FakeDisk): boolean {
+export function hasVoter({ voters }: FakeGroup, { peer, incarnation }: FakeDisk): boolean {
   return voters.get(peer) === incarnation;
 }

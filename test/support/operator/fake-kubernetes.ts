@@ -51,7 +51,7 @@ export class FakeKubernetes {
     this.api = new FakeApiServer({
       clock,
       kinds: KINDS,
-      before: (request) => this.#refusal(request) ?? 'proceed',
+      before: (request) => this.#rejection(request) ?? 'proceed',
       after: (request) => {
         this.#workloads.react(this.api, request);
         return 'proceed';
@@ -81,7 +81,7 @@ export class FakeKubernetes {
   }
 
   /** Returns the error with which a real API server would reject the request, if any. */
-  #refusal(request: FakeRequest): ApiError | undefined {
+  #rejection(request: FakeRequest): ApiError | undefined {
     const { plural } = request.type;
     if (plural === types.SERVICE_MONITORS.plural && !this.servesServiceMonitors)
       return unknownKind(request);

@@ -2,13 +2,13 @@ import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { ConnectReplica, Replica } from '../../../operator/observation/replicas.ts';
 import { PORTS, peerId, podName, type ClusterName } from '../../../operator/resources/names.ts';
-import { diskHistory, hasVoter, type FakeDisk, type FakeHistory } from './fake-history.ts';
+import { bootstrapGroup, hasVoter, type FakeDisk, type FakeGroup } from './fake-history.ts';
 import { FakeResets } from './fake-resets.ts';
 
 /** The status of a server with an empty disk. */
 const EMPTY = GetStatusResponse.decode(new Uint8Array());
 const CONTACT_MS = 100;
-const SILENT_MS = 60_000;
+const NO_CONTACT_MS = 60_000;
 
 /**
  * In-memory servers for any number of clusters. A leader executes each request immediately, and
@@ -39,16 +39,16 @@ export class FakeMembers {
   #format({ namespace, name }: ClusterName, ordinal: number, suffix: string): void {
     const pod = podName(name, ordinal);
     const peer = peerId({ namespace, name }, ordinal);
-    const empty = { history: undefined, reset: undefined, damage: '' };
+    const empty = { group: undefined, reset: undefined, corruption: '' };
     this.#disks.set(peer, { pod, peer, incarnation: `disk-of-${pod}${suffix}`, ...empty });
   }
 
   /** Makes a member the leader in a new term. */
   lead(cluster: ClusterName, ordinal: number): void {
-    const { history } = this.disk(cluster, ordinal);
-    if (history === undefined) return;
-    history.leader = peerId(cluster, ordinal);
-    history.term++;
+    const { group } = this.disk(cluster, ordinal);
+    if (group === undefined) return;
+    group.leader = peerId(cluster, ordinal);
+    group.term++;
   }
 
   disk(cluster: ClusterName, ordinal: number): FakeDisk {
@@ -72,80 +72,80 @@ export class FakeMembers {
         throw new Error('the server is not responding');
       return found;
     };
-    const answer = <T>(make: (own: FakeDisk) => T): Promise<T> =>
+    const respond = <T>(make: (own: FakeDisk) => T): Promise<T> =>
       Promise.resolve().then(() => make(disk()));
-    const lead = (change: (history: FakeHistory) => void): Promise<void> =>
-      answer(({ history }) => {
-        if (history?.leader !== peer) throw new Error(`${peer} is not the leader`);
-        change(history);
+    const lead = (change: (group: FakeGroup) => void): Promise<void> =>
+      respond(({ group }) => {
+        if (group?.leader !== peer) throw new Error(`${peer} is not the leader`);
+        change(group);
       });
     return {
-      status: ({ linearizable }) => answer((own) => this.#statusOf(own, linearizable)),
+      status: ({ linearizable }) => respond((own) => this.#statusOf(own, linearizable)),
       bootstrap: (_, clusterId) =>
-        answer((own) => {
-          own.history = diskHistory(own, clusterId);
+        respond((own) => {
+          own.group = bootstrapGroup(own, clusterId);
         }),
       joinFresh: () => Promise.reject(new Error('joinFresh is not supported by this fake')),
       claimOperator: ({ fence }) =>
-        lead((history) => {
-          history.fence = fence ?? 0;
-          history.index++;
-          history.configurationIndex = history.index;
+        lead((group) => {
+          group.fence = fence ?? 0;
+          group.index++;
+          group.configurationIndex = group.index;
         }),
       changePeers: (peers) =>
-        lead((history) => {
-          this.#changePeers(history, peers);
+        lead((group) => {
+          this.#changePeers(group, peers);
         }),
       transferLeader: (to) =>
-        lead((history) => {
-          history.leader = to;
-          history.term++;
+        lead((group) => {
+          group.leader = to;
+          group.term++;
         }),
       shownCertificate: () => Promise.resolve(undefined),
-      replica: () => answer((own) => this.#resets.report(own)),
+      replica: () => respond((own) => this.#resets.report(own)),
       prepareReset: (plan) =>
-        answer((own) => {
+        respond((own) => {
           this.#resets.prepare(own, plan);
         }),
       resetStep: (step, { planHash }) =>
-        answer((own) => {
+        respond((own) => {
           this.#resets.step(own, step, planHash);
         }),
       [Symbol.dispose]: () => undefined,
     };
   }
 
-  #changePeers(history: FakeHistory, peers: readonly string[]): void {
+  #changePeers(group: FakeGroup, peers: readonly string[]): void {
     const voters = peers.map((peer) => {
       const disk = this.#disks.get(peer);
-      if (disk !== undefined && !history.voters.has(peer)) disk.history = history;
-      return [peer, history.voters.get(peer) ?? disk?.incarnation ?? ''] as const;
+      if (disk !== undefined && !group.voters.has(peer)) disk.group = group;
+      return [peer, group.voters.get(peer) ?? disk?.incarnation ?? ''] as const;
     });
-    history.voters = new Map(voters);
-    history.index++;
-    history.configurationIndex = history.index;
+    group.voters = new Map(voters);
+    group.index++;
+    group.configurationIndex = group.index;
   }
 
   #statusOf(disk: FakeDisk, linearizable: boolean): ReplicaStatus {
-    const { peer, incarnation, history, reset } = disk;
+    const { peer, incarnation, group, reset } = disk;
     const own = { peerId: peer, incarnation, formatVersion: 1, version: '1.0.0', firstIndex: 1 };
-    if (history === undefined || !hasVoter(history, disk)) {
+    if (group === undefined || !hasVoter(group, disk)) {
       return { ...EMPTY, ...own, state: 'UNINITIALIZED' };
     }
-    const followers = [...history.voters.keys()]
+    const followers = [...group.voters.keys()]
       .filter((one) => one !== peer)
-      .map((one) => this.#followerOf(history, one));
-    const heard = followers.filter(({ lastContactMs }) => lastContactMs === CONTACT_MS);
-    const leads = history.leader === peer && reset?.phase !== 'PREPARED';
-    if (linearizable && !(leads && (heard.length + 1) * 2 > history.voters.size)) {
+      .map((one) => this.#followerOf(group, one));
+    const reachable = followers.filter(({ lastContactMs }) => lastContactMs === CONTACT_MS);
+    const leads = group.leader === peer && reset?.phase !== 'PREPARED';
+    if (linearizable && !(leads && (reachable.length + 1) * 2 > group.voters.size)) {
       throw new Error(`${peer} is not a leader with a quorum`);
     }
-    const { leader, term, fence, lineage, clusterId, configurationIndex, index } = history;
+    const { leader, term, fence, lineage, clusterId, configurationIndex, index } = group;
     return {
       ...EMPTY,
       ...own,
       joined: true,
-      peers: [...history.voters.keys()],
+      peers: [...group.voters.keys()],
       term,
       fence,
       lineage,
@@ -162,17 +162,17 @@ export class FakeMembers {
     };
   }
 
-  #followerOf(history: FakeHistory, peer: string): ReplicaStatus['followers'][number] {
+  #followerOf(group: FakeGroup, peer: string): ReplicaStatus['followers'][number] {
     const disk = this.#disks.get(peer);
-    const isHeard =
-      disk?.history === history && hasVoter(history, disk) && !this.silent.has(disk.pod);
+    const isReachable =
+      disk?.group === group && hasVoter(group, disk) && !this.silent.has(disk.pod);
     return {
       peerId: peer,
-      incarnation: history.voters.get(peer) ?? '',
+      incarnation: group.voters.get(peer) ?? '',
       voter: true,
-      matchIndex: history.index,
-      nextIndex: history.index + 1,
-      lastContactMs: isHeard ? CONTACT_MS : SILENT_MS,
+      matchIndex: group.index,
+      nextIndex: group.index + 1,
+      lastContactMs: isReachable ? CONTACT_MS : NO_CONTACT_MS,
       installingSnapshot: false,
       readonly: false,
     };

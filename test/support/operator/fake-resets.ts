@@ -1,7 +1,7 @@
 import { MembershipError } from '../../../client/index.ts';
 import { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { Replica } from '../../../operator/observation/replicas.ts';
-import { hasVoter, type FakeDisk, type FakeHistory } from './fake-history.ts';
+import { hasVoter, type FakeDisk, type FakeGroup } from './fake-history.ts';
 
 type ResetPlan = Parameters<Replica['prepareReset']>[0];
 
@@ -11,7 +11,7 @@ const EMPTY = GetReplicaResponse.decode(new Uint8Array());
 export class FakeResets {
   readonly #diskOf: (peer: string) => FakeDisk | undefined;
   /** The new group of each plan, by hash, shared between its survivors. */
-  readonly #begun = new Map<string, FakeHistory>();
+  readonly #newGroups = new Map<string, FakeGroup>();
 
   constructor(diskOf: (peer: string) => FakeDisk | undefined) {
     this.#diskOf = diskOf;
@@ -19,10 +19,10 @@ export class FakeResets {
 
   /** Returns the GetReplica response for a disk. */
   report(disk: FakeDisk): GetReplicaResponse {
-    const { peer, incarnation, history, reset, damage } = disk;
-    const own = { peerId: peer, incarnation, corruption: damage, verified: true, version: '1.0.0' };
-    if (history === undefined || !hasVoter(history, disk)) return { ...EMPTY, ...own };
-    const { clusterId, lineage, term, index, configurationIndex, fence, voters } = history;
+    const { peer, incarnation, group, reset, corruption } = disk;
+    const own = { peerId: peer, incarnation, corruption, verified: true, version: '1.0.0' };
+    if (group === undefined || !hasVoter(group, disk)) return { ...EMPTY, ...own };
+    const { clusterId, lineage, term, index, configurationIndex, fence, voters } = group;
     return {
       ...EMPTY,
       ...own,
@@ -32,7 +32,7 @@ export class FakeResets {
       configurationIndex,
       fence,
       joined: true,
-      state: damage === '' ? 'FOLLOWER' : 'INSPECT',
+      state: corruption === '' ? 'FOLLOWER' : 'INSPECT',
       lastLog: { term, index },
       committedIndex: index,
       knownAppliedIndex: index,
@@ -44,24 +44,24 @@ export class FakeResets {
 
   prepare(disk: FakeDisk, plan: ResetPlan): void {
     const { planHash } = plan;
-    const { history, incarnation, reset } = disk;
+    const { group, incarnation, reset } = disk;
     if (reset?.planHash === planHash) return;
     const isAsExpected =
-      incarnation === plan.expectedIncarnation && history?.lineage === plan.expectedLineage;
-    if (history === undefined || !isAsExpected || history.index !== plan.expectedLastLog?.index) {
-      throw refusal('the disk does not match the plan');
+      incarnation === plan.expectedIncarnation && group?.lineage === plan.expectedLineage;
+    if (group === undefined || !isAsExpected || group.index !== plan.expectedLastLog?.index) {
+      throw rejection('the disk does not match the plan');
     }
-    const next = this.#begun.get(planHash) ?? this.#begin(history, plan);
-    this.#begun.set(planHash, next);
-    disk.reset = { planHash, phase: 'PREPARED', before: history, next };
+    const next = this.#newGroups.get(planHash) ?? this.#createGroup(group, plan);
+    this.#newGroups.set(planHash, next);
+    disk.reset = { planHash, phase: 'PREPARED', before: group, next };
   }
 
-  #begin(history: FakeHistory, { lineage, term, newPeers }: ResetPlan): FakeHistory {
+  #createGroup(group: FakeGroup, { lineage, term, newPeers }: ResetPlan): FakeGroup {
     const [leader = ''] = newPeers;
-    const index = history.index + 1;
+    const index = group.index + 1;
     const voters = newPeers.map((peer) => [peer, this.#diskOf(peer)?.incarnation ?? ''] as const);
     return {
-      ...history,
+      ...group,
       lineage,
       leader,
       term,
@@ -73,11 +73,11 @@ export class FakeResets {
 
   step(disk: FakeDisk, step: Parameters<Replica['resetStep']>[0], planHash: string): void {
     const { reset } = disk;
-    if (reset?.planHash !== planHash) throw refusal(`plan ${planHash} is not on this disk`);
+    if (reset?.planHash !== planHash) throw rejection(`plan ${planHash} is not on this disk`);
     const { before, next } = reset;
     switch (step) {
       case 'commit':
-        disk.history = next;
+        disk.group = next;
         disk.reset = { ...reset, phase: 'COMMITTED' };
         return;
       case 'close':
@@ -87,12 +87,12 @@ export class FakeResets {
         disk.reset = undefined;
         return;
       case 'undo':
-        disk.history = before;
+        disk.group = before;
         disk.reset = undefined;
     }
   }
 }
 
-function refusal(message: string): MembershipError {
+function rejection(message: string): MembershipError {
   return new MembershipError('ESTALE', message, { number: 116, outcome: 'notProposed' });
 }

@@ -51,7 +51,7 @@ export class FakeWorkloads {
     const status = { ...set.status, ...seen };
     api.put(STATEFUL_SETS, { ...set, status }, 'controller');
     this.#runAll(api, set);
-    this.#end(api, set);
+    this.#removeExcessPods(api, set);
   }
 
   /** Simulates the loss of a member's node and disk; its pod restarts with an empty volume. */
@@ -90,7 +90,7 @@ export class FakeWorkloads {
     api.put(PODS, object, 'kubelet');
   }
 
-  #end(api: FakeApiServer, { metadata, spec }: Set): void {
+  #removeExcessPods(api: FakeApiServer, { metadata, spec }: Set): void {
     const { name, namespace = '' } = metadata;
     const labelSelector = `${LABELS.cluster}=${name}`;
     for (const pod of api.peekAll(PODS, { namespace, labelSelector })) {

@@ -1,11 +1,11 @@
 import type { Replica } from '../../../operator/observation/replicas.ts';
 
-const refuse = (): Promise<never> =>
+const reject = (): Promise<never> =>
   Promise.reject(new Error('this fake does not support disk reports or resets'));
 
 /** Stubs that reject the recovery calls, for fakes that do not support recoveries. */
 export const noResets: Pick<Replica, 'replica' | 'prepareReset' | 'resetStep'> = {
-  replica: refuse,
-  prepareReset: refuse,
-  resetStep: refuse,
+  replica: reject,
+  prepareReset: reject,
+  resetStep: reject,
 };

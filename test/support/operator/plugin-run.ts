@@ -11,7 +11,7 @@ import type {
   ResourceType,
 } from '../../../operator/controller/kubernetes-object.ts';
 import { runPlugin } from '../../../operator/plugin/command-line.ts';
-import type { PluginPorts, PodKey } from '../../../operator/plugin/dependencies.ts';
+import type { PluginDependencies, PodKey } from '../../../operator/plugin/dependencies.ts';
 import { PODS, SUBJECT_ACCESS_REVIEWS } from '../../../operator/resources/resource-types.ts';
 import { FakeClock } from '../kubernetes/fake-clock.ts';
 import { FakeKubernetes } from './fake-kubernetes.ts';
@@ -33,7 +33,7 @@ export type PluginResult = {
 };
 
 /** The simulated terminal. Without `inputs`, it is not interactive. */
-type Person = { readonly screen?: boolean; readonly inputs?: string[] };
+type TerminalOptions = { readonly screen?: boolean; readonly inputs?: string[] };
 
 type Attributes = { readonly verb?: string; readonly resource?: string };
 
@@ -50,7 +50,7 @@ export class PluginRun {
   /** Runs just before each patch, to simulate a concurrent write. */
   beforePatch: (() => void) | undefined;
   /** If true, patches are applied but their responses are lost. */
-  losesAnswers = false;
+  losesResponses = false;
   /** The secrets that servers were called with. */
   readonly secrets: string[] = [];
   /** Number of create and patch requests that commands have made. */
@@ -89,8 +89,8 @@ export class PluginRun {
   }
 
   /** Like `run`, but advances the fake clock until the command exits. */
-  async follow(argv: readonly string[], person: Person = {}): Promise<PluginResult> {
-    const { ended } = this.start(argv, person);
+  async follow(argv: readonly string[], options: TerminalOptions = {}): Promise<PluginResult> {
+    const { ended } = this.start(argv, options);
     let result: PluginResult | undefined;
     void ended.then((found) => {
       result = found;
@@ -105,7 +105,7 @@ export class PluginRun {
   /** Starts a command without waiting for it to exit. */
   start(
     argv: readonly string[],
-    { screen = false, inputs }: Person = {},
+    { screen = false, inputs }: TerminalOptions = {},
   ): { readonly ended: Promise<PluginResult>; readonly out: readonly string[]; stop(): void } {
     const stopping = new AbortController();
     const [out, err, screens]: [string[], string[], string[]] = [[], [], []];
@@ -128,7 +128,8 @@ export class PluginRun {
         code = value;
       },
     };
-    const connect = ({ namespace = NAMESPACE }): PluginPorts => this.#ports(namespace);
+    const connect = ({ namespace = NAMESPACE }): PluginDependencies =>
+      this.#dependencies(namespace);
     const ended = runPlugin(argv, { terminal, connect, version: '1.0.0' }).then(() => ({
       out: out.join('\n'),
       err: err.join('\n'),
@@ -144,13 +145,13 @@ export class PluginRun {
     };
   }
 
-  #ports(namespace: string): PluginPorts {
+  #dependencies(namespace: string): PluginDependencies {
     const { api } = this.kubernetes;
-    const guard = <T>(right: string, call: () => Promise<T>): Promise<T> => {
+    const guard = <T>(permission: string, call: () => Promise<T>): Promise<T> => {
       if (this.outage !== undefined) return Promise.reject(this.outage);
-      if (!this.denied.has(right)) return call();
+      if (!this.denied.has(permission)) return call();
       const details = { code: 403, reason: 'Forbidden' };
-      return Promise.reject(new ApiError(`${right} is forbidden`, details));
+      return Promise.reject(new ApiError(`${permission} is forbidden`, details));
     };
     return {
       api: {
@@ -169,7 +170,7 @@ export class PluginRun {
           guard(`patch ${type.plural}`, () => {
             this.writes++;
             this.beforePatch?.();
-            return this.#answered(api.patch(type, key, patch));
+            return this.#respond(api.patch(type, key, patch));
           }),
       },
       readPage: (pod) => guard('get pods/proxy', () => this.#page(pod)),
@@ -182,13 +183,13 @@ export class PluginRun {
         }),
       clock: this.clock,
       namespace,
-      where: `-n ${namespace}`,
+      targetFlags: `-n ${namespace}`,
     };
   }
 
-  async #answered<T>(answer: Promise<T>): Promise<T> {
-    const result = await answer;
-    if (this.losesAnswers) throw new ApiError('socket hang up', { code: 0 });
+  async #respond<T>(response: Promise<T>): Promise<T> {
+    const result = await response;
+    if (this.losesResponses) throw new ApiError('read ECONNRESET', { code: 0 });
     return result;
   }
 

@@ -1,7 +1,7 @@
 /**
  * The result of a Raft execution, reduced to what matters for data loss: terms, logs and commits.
  */
-export type RaftHistory = {
+export type RaftExecution = {
   readonly members: readonly {
     readonly term: number;
     /** The term of each entry, starting at index 1. */
@@ -24,30 +24,30 @@ export type RaftStep =
 type Member = { term: number; log: number[]; commitIndex: number };
 
 /** Executes steps on a minimal model of Raft (figure 2 of the paper). */
-export function playRaft(size: number, steps: readonly RaftStep[]): RaftHistory {
+export function executeRaft(size: number, steps: readonly RaftStep[]): RaftExecution {
   const group = new Group(size);
-  for (const step of steps) group.play(step);
+  for (const step of steps) group.execute(step);
   return group;
 }
 
-class Group implements RaftHistory {
+class Group implements RaftExecution {
   readonly members: Member[];
   committed: readonly number[] = [];
-  watermark: RaftHistory['watermark'];
+  watermark: RaftExecution['watermark'];
   #leader: Member | undefined;
 
   constructor(size: number) {
     this.members = Array.from({ length: size }, () => ({ term: 0, log: [], commitIndex: 0 }));
   }
 
-  play(step: RaftStep): void {
+  execute(step: RaftStep): void {
     if (step.type === 'elect') {
       this.#leader = elect(this.members, step) ?? this.#leader;
       return;
     }
     const leader = this.#leader;
     if (leader === undefined) return;
-    if (step.type === 'recordWatermark') this.#note(leader);
+    if (step.type === 'recordWatermark') this.#recordWatermark(leader);
     if (step.type === 'append') {
       for (let entry = 0; entry < step.entries; entry++) leader.log.push(leader.term);
     }
@@ -55,7 +55,7 @@ class Group implements RaftHistory {
     this.#commit(leader);
   }
 
-  #note({ term, commitIndex }: Member): void {
+  #recordWatermark({ term, commitIndex }: Member): void {
     if (commitIndex > 0) this.watermark = { term, commitIndex };
   }
 

@@ -2,29 +2,29 @@ import type { RecoveryState } from '../../../operator/api/atomic-cluster-recover
 import { recoveryStep } from '../../../operator/recovery/phases/recovery-step.ts';
 import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-observation.ts';
 import { HASH, planOf } from './recovery-looks.ts';
-import { broken, impossible } from './recovery-rules.ts';
+import { stepViolation, invariantViolation } from './recovery-rules.ts';
 import {
   describe,
   keyOf,
-  lookAt,
-  newWorld,
-  hasGoneOver,
-  noted,
+  observeModel,
+  initialState,
+  servesNewLineage,
+  recorded,
   NOTHING,
   ORDER,
   RESOLUTIONS,
   serve,
   situationOf,
   withDisk,
-  type Noted,
-  type World,
+  type RecordedStatus,
+  type ModelState,
 } from './recovery-world.ts';
 
 /**
  * Optional faults. Server crashes, failed calls, operator kills and spec changes are always
  * explored.
  */
-export type Misfortune =
+export type Fault =
   /** The status is lost. */
   | 'wiped'
   /** The operator acts on an old status and overwrites the current one. */
@@ -39,7 +39,7 @@ export type Misfortune =
   | 'leftBehind';
 
 export type Exploration = {
-  readonly worlds: number;
+  readonly stateCount: number;
   /** Every recovery state that was recorded. */
   readonly states: ReadonlySet<RecoveryState>;
   /** The first safety or liveness violation, with its trace. */
@@ -47,68 +47,68 @@ export type Exploration = {
 };
 
 type Step = typeof recoveryStep;
-type Next = { readonly label: string; readonly world: World };
-type Origin = { readonly label: string; readonly before: World | undefined };
+type Next = { readonly label: string; readonly model: ModelState };
+type Origin = { readonly label: string; readonly before: ModelState | undefined };
 
 /** Explores every reachable model state, and checks that each terminates once the faults stop. */
 export function explore(
   survivors: number,
-  misfortunes: readonly Misfortune[],
+  faults: readonly Fault[],
   step: Step = recoveryStep,
 ): Exploration {
-  return new Explorer(new Set(misfortunes), step).run(newWorld(survivors));
+  return new Explorer(new Set(faults), step).run(initialState(survivors));
 }
 
 class Violation extends Error {}
 
 /** A recovery that needs more reconciliations than this counts as not terminating. */
-const PASSES_MAX = 60;
+const RECONCILIATIONS_MAX = 60;
 
 class Explorer {
-  readonly #misfortunes: ReadonlySet<Misfortune>;
+  readonly #faults: ReadonlySet<Fault>;
   readonly #step: Step;
   readonly #cameFrom = new Map<number, Origin>();
   readonly #ends = new Set<number>();
   readonly #states = new Set<RecoveryState>();
   readonly #decisions = new Map<number, Decision>();
 
-  constructor(misfortunes: ReadonlySet<Misfortune>, step: Step) {
-    this.#misfortunes = misfortunes;
+  constructor(faults: ReadonlySet<Fault>, step: Step) {
+    this.#faults = faults;
     this.#step = step;
   }
 
-  run(start: World): Exploration {
+  run(start: ModelState): Exploration {
     const queue = [start];
     this.#cameFrom.set(keyOf(start), { before: undefined, label: 'start' });
     let violation: string | undefined;
-    for (const world of queue) {
-      violation = this.#visit(world, queue);
+    for (const model of queue) {
+      violation = this.#visit(model, queue);
       if (violation !== undefined) break;
     }
-    return { worlds: this.#cameFrom.size, states: this.#states, violation };
+    return { stateCount: this.#cameFrom.size, states: this.#states, violation };
   }
 
-  #visit(world: World, queue: World[]): string | undefined {
+  #visit(model: ModelState, queue: ModelState[]): string | undefined {
     try {
-      this.#calm(world);
-      for (const next of this.#nexts(world)) {
-        const nextKey = keyOf(next.world);
+      this.#checkTermination(model);
+      for (const next of this.#successors(model)) {
+        const nextKey = keyOf(next.model);
         if (this.#cameFrom.has(nextKey)) continue;
-        this.#cameFrom.set(nextKey, { before: world, label: next.label });
-        const wrong = impossible(next.world);
-        if (wrong !== undefined) return `${wrong}:\n${this.#trail(next.world)}`;
-        queue.push(next.world);
+        this.#cameFrom.set(nextKey, { before: model, label: next.label });
+        const wrong = invariantViolation(next.model);
+        if (wrong !== undefined) return `${wrong}:\n${this.#trace(next.model)}`;
+        queue.push(next.model);
       }
       return undefined;
     } catch (error) {
-      if (error instanceof Violation) return `${error.message}:\n${this.#trail(world)}`;
+      if (error instanceof Violation) return `${error.message}:\n${this.#trace(model)}`;
       throw error;
     }
   }
 
-  #trail(world: World): string {
+  #trace(model: ModelState): string {
     const lines: string[] = [];
-    for (let at: World | undefined = world; at !== undefined;) {
+    for (let at: ModelState | undefined = model; at !== undefined;) {
       const from = this.#cameFrom.get(keyOf(at));
       lines.unshift(`${from?.label ?? ''} => ${describe(at)}`);
       at = from?.before;
@@ -116,25 +116,26 @@ class Explorer {
     return lines.join('\n');
   }
 
-  #nexts(world: World): readonly Next[] {
-    const looks = [world.noted, ...(this.#misfortunes.has('stale') ? formerOf(world) : [])];
+  #successors(model: ModelState): readonly Next[] {
+    const statuses = [model.recorded, ...(this.#faults.has('stale') ? earlierStatuses(model) : [])];
     return [
-      ...looks.flatMap((seen) => this.#passes(world, seen)),
-      ...crashes(world),
-      ...people(world),
-      ...this.#strokes(world),
+      ...statuses.flatMap((seen) => this.#reconciliations(model, seen)),
+      ...crashes(model),
+      ...administratorSteps(model),
+      ...this.#environmentSteps(model),
     ];
   }
 
   /** Computes the next step and checks it against the safety rules. */
-  #decide(world: World, seen: Noted): Decision {
-    const key = situationOf(world, seen);
-    const decision = this.#decisions.get(key) ?? decisionOf(this.#step(lookAt(world, seen)));
+  #decide(model: ModelState, seen: RecordedStatus): Decision {
+    const key = situationOf(model, seen);
+    const decision = this.#decisions.get(key) ?? decisionOf(this.#step(observeModel(model, seen)));
     this.#decisions.set(key, decision);
     const { step } = decision;
     this.#states.add(step.state);
     // A final state is checked only when it is entered.
-    const wrong = step.finished && seen.state === step.state ? undefined : broken(world, step);
+    const wrong =
+      step.finished && seen.state === step.state ? undefined : stepViolation(model, step);
     if (wrong === undefined) return decision;
     throw new Violation(`${wrong} (${step.message}), seeing ${seen.state ?? 'no status'}`);
   }
@@ -143,209 +144,209 @@ class Explorer {
    * Successors of one reconciliation: the operator may be killed, and each call may or may not
    * arrive.
    */
-  #passes(world: World, seen: Noted): readonly Next[] {
-    const decision = this.#decide(world, seen);
-    const after = note(world, decision);
+  #reconciliations(model: ModelState, seen: RecordedStatus): readonly Next[] {
+    const decision = this.#decide(model, seen);
+    const after = record(model, decision);
     const label = `reconcile sees ${seen.state ?? 'nothing'}`;
     const { call } = decision.step;
-    if (call === undefined) return [{ label, world: after }];
+    if (call === undefined) return [{ label, model: after }];
     const called = this.#deliveries(after, call);
-    return [{ label: `${label}, killed`, world: after }, ...called].map((next) => ({
+    return [{ label: `${label}, killed`, model: after }, ...called].map((next) => ({
       ...next,
       label: `${label}, ${next.label}`,
     }));
   }
 
-  #deliveries(world: World, call: ResetCall): readonly Next[] {
-    let all: readonly Delivery[] = [{ label: call.type, world, answered: 'all' }];
+  #deliveries(model: ModelState, call: ResetCall): readonly Next[] {
+    let all: readonly Delivery[] = [{ label: call.type, model, response: 'all' }];
     for (const ordinal of call.members) {
       all = all.flatMap((one) => deliver(one, { type: call.type, ordinal }));
     }
     const isPrepare = call.type === 'prepare';
-    const nexts = all.flatMap(({ label, world, answered }) => [
-      { label, world: { ...world, answered: isPrepare ? answered : undefined } },
-      { label: `${label}, killed`, world },
+    const nexts = all.flatMap(({ label, model, response }) => [
+      { label, model: { ...model, response: isPrepare ? response : undefined } },
+      { label: `${label}, killed`, model },
     ]);
     // Late prepares are not explored: one would close a disk after the end, for a later recovery to
     // revert.
-    if (!this.#misfortunes.has('late') || isPrepare || world.late !== undefined) return nexts;
+    if (!this.#faults.has('late') || isPrepare || model.late !== undefined) return nexts;
     const lates = call.members.flatMap((ordinal) =>
-      nexts.map(({ label, world }) => ({
+      nexts.map(({ label, model }) => ({
         label: `${label}, late ${String(ordinal)}`,
-        world: { ...world, late: { ...call, members: [ordinal] } },
+        model: { ...model, late: { ...call, members: [ordinal] } },
       })),
     );
     return [...nexts, ...lates];
   }
 
   /** Returns the successors caused by the environment. */
-  #strokes(world: World): readonly Next[] {
-    const has = (one: Misfortune): boolean => this.#misfortunes.has(one);
-    const { late } = world;
+  #environmentSteps(model: ModelState): readonly Next[] {
+    const has = (one: Fault): boolean => this.#faults.has(one);
+    const { late } = model;
     return [
-      ...turnAway(world, has('leftBehind')),
-      ...(has('wiped') ? [{ label: 'wiped', world: { ...world, noted: NOTHING } }] : []),
-      ...(has('lost') ? losses(world) : []),
-      ...(has('facts') ? changesOfFacts(world) : []),
-      ...(late === undefined ? [] : [{ label: 'late call', world: arrive(world, late) }]),
-      ...rejoin(world),
+      ...supersede(model, has('leftBehind')),
+      ...(has('wiped') ? [{ label: 'wiped', model: { ...model, recorded: NOTHING } }] : []),
+      ...(has('lost') ? losses(model) : []),
+      ...(has('facts') ? changesOfFacts(model) : []),
+      ...(late === undefined ? [] : [{ label: 'late call', model: arrive(model, late) }]),
+      ...rejoin(model),
     ];
   }
 
   /** Checks that the recovery terminates when all members are up and every call gets a response. */
-  #calm(start: World): void {
-    const passed = new Set<number>();
-    let world = start;
-    while (passed.size < PASSES_MAX) {
-      world = inPeace(world);
-      const key = keyOf(world);
+  #checkTermination(start: ModelState): void {
+    const visited = new Set<number>();
+    let model = start;
+    while (visited.size < RECONCILIATIONS_MAX) {
+      model = withoutFaults(model);
+      const key = keyOf(model);
       if (this.#ends.has(key)) break;
-      if (passed.has(key)) {
-        world = this.#patienceLost(world);
+      if (visited.has(key)) {
+        model = this.#intervene(model);
         continue;
       }
-      passed.add(key);
-      const decision = this.#decide(world, world.noted);
+      visited.add(key);
+      const decision = this.#decide(model, model.recorded);
       const { step } = decision;
       if (step.finished) break;
-      world = note(world, decision);
-      if (step.call !== undefined) world = answerAll(world, step.call);
+      model = record(model, decision);
+      if (step.call !== undefined) model = deliverAll(model, step.call);
     }
-    if (passed.size >= PASSES_MAX)
-      throw new Violation(`does not terminate: ${world.noted.message}`);
-    for (const key of passed) this.#ends.add(key);
+    if (visited.size >= RECONCILIATIONS_MAX)
+      throw new Violation(`does not terminate: ${model.recorded.message}`);
+    for (const key of visited) this.#ends.add(key);
   }
 
   /** Simulates an administrator who acts on a stuck recovery, with RollBack as the last resort. */
-  #patienceLost(world: World): World {
-    const { approved, resolution, noted } = world;
+  #intervene(model: ModelState): ModelState {
+    const { approved, resolution, recorded } = model;
     const next = !approved ? 'Abort' : resolution === 'None' ? 'Reopen' : 'RollBack';
-    if (next === resolution) throw new Violation(`does not terminate: ${noted.message}`);
-    return { ...world, resolution: next };
+    if (next === resolution) throw new Violation(`does not terminate: ${recorded.message}`);
+    return { ...model, resolution: next };
   }
 }
 
-type Decision = { readonly step: RecoveryStep; readonly noted: Noted };
+type Decision = { readonly step: RecoveryStep; readonly recorded: RecordedStatus };
 
 function decisionOf(step: RecoveryStep): Decision {
-  return { step, noted: noted(step.state, step.plan, step.message) };
+  return { step, recorded: recorded(step.state, step.plan, step.message) };
 }
 
-function note(world: World, { noted }: Decision): World {
+function record(model: ModelState, { recorded }: Decision): ModelState {
   const furthest =
-    noted.state === undefined ? 0 : Math.max(world.furthest, ORDER.indexOf(noted.state));
-  return { ...world, noted, furthest, answered: undefined };
+    recorded.state === undefined ? 0 : Math.max(model.furthest, ORDER.indexOf(recorded.state));
+  return { ...model, recorded, furthest, response: undefined };
 }
 
 /** Returns every status that may have been recorded earlier. */
-function formerOf({ furthest, disks }: World): readonly Noted[] {
+function earlierStatuses({ furthest, disks }: ModelState): readonly RecordedStatus[] {
   return ORDER.slice(0, furthest + 1).map((state) =>
-    noted(state, state === 'Detected' ? undefined : planOf(disks.length)),
+    recorded(state, state === 'Detected' ? undefined : planOf(disks.length)),
   );
 }
 
-type Delivery = Next & { readonly answered: World['answered'] };
+type Delivery = Next & { readonly response: ModelState['response'] };
 
 /** Returns the outcomes of a call to one member: the request or the response may be lost. */
 function deliver(
-  { label, world, answered }: Delivery,
+  { label, model, response }: Delivery,
   to: { readonly type: ResetCall['type']; readonly ordinal: number },
 ): readonly Delivery[] {
-  const disk = world.disks[to.ordinal];
-  const none = { label: `${label} -`, world, answered: undefined };
+  const disk = model.disks[to.ordinal];
+  const none = { label: `${label} -`, model, response: undefined };
   if (disk?.up === false) return [none];
-  const served = serve(world, to);
-  const arrived = { label: `${label} ${String(to.ordinal)}`, world: served.world };
-  const half = withDisk(world, to.ordinal, { phase: 'prepared' });
-  const isHalf = to.type === 'prepare' && disk?.phase === 'untouched' && !served.refused;
+  const served = serve(model, to);
+  const arrived = { label: `${label} ${String(to.ordinal)}`, model: served.model };
+  const half = withDisk(model, to.ordinal, { phase: 'prepared' });
+  const isHalf = to.type === 'prepare' && disk?.phase === 'untouched' && !served.rejected;
   return [
     none,
-    { ...arrived, answered: served.refused ? 'rejected' : answered },
-    { ...arrived, label: `${arrived.label}?`, answered: undefined },
-    ...(isHalf ? [{ label: `${label} half`, world: half, answered: undefined }] : []),
+    { ...arrived, response: served.rejected ? 'rejected' : response },
+    { ...arrived, label: `${arrived.label}?`, response: undefined },
+    ...(isHalf ? [{ label: `${label} half`, model: half, response: undefined }] : []),
   ];
 }
 
-function arrive({ late: _, ...world }: World, { type, members }: ResetCall): World {
+function arrive({ late: _, ...model }: ModelState, { type, members }: ResetCall): ModelState {
   const [ordinal = 0] = members;
-  const done = { ...world, late: undefined };
-  return done.disks[ordinal]?.up === false ? done : serve(done, { type, ordinal }).world;
+  const done = { ...model, late: undefined };
+  return done.disks[ordinal]?.up === false ? done : serve(done, { type, ordinal }).model;
 }
 
-function crashes(world: World): readonly Next[] {
-  return world.disks.map(({ up }, ordinal) => ({
+function crashes(model: ModelState): readonly Next[] {
+  return model.disks.map(({ up }, ordinal) => ({
     label: `${up ? 'crash' : 'start'} ${String(ordinal)}`,
-    world: withDisk(world, ordinal, { up: !up }),
+    model: withDisk(model, ordinal, { up: !up }),
   }));
 }
 
 /** At most one disk is lost, because a second loss adds no new behaviour. */
-function losses(world: World): readonly Next[] {
-  if (world.disks.some(({ phase }) => phase === 'gone')) return [];
-  return world.disks.map((_, ordinal) => ({
+function losses(model: ModelState): readonly Next[] {
+  if (model.disks.some(({ phase }) => phase === 'gone')) return [];
+  return model.disks.map((_, ordinal) => ({
     label: `lost ${String(ordinal)}`,
-    world: withDisk(world, ordinal, { phase: 'gone', up: true }),
+    model: withDisk(model, ordinal, { phase: 'gone', up: true }),
   }));
 }
 
-function people(world: World): readonly Next[] {
-  const { noted, approved, resolution } = world;
-  const mayApprove = !approved && noted.state === 'Planned' && noted.plan?.hash === HASH;
+function administratorSteps(model: ModelState): readonly Next[] {
+  const { recorded, approved, resolution } = model;
+  const mayApprove = !approved && recorded.state === 'Planned' && recorded.plan?.hash === HASH;
   return [
-    ...(mayApprove ? [{ label: 'approve', world: { ...world, approved: true } }] : []),
+    ...(mayApprove ? [{ label: 'approve', model: { ...model, approved: true } }] : []),
     ...RESOLUTIONS.filter((other) => other !== resolution).map((other) => ({
       label: other,
-      world: { ...world, resolution: other },
+      model: { ...model, resolution: other },
     })),
   ];
 }
 
-function changesOfFacts(world: World): readonly Next[] {
-  const { disks } = world;
+function changesOfFacts(model: ModelState): readonly Next[] {
+  const { disks } = model;
   const last = disks.at(-1);
   return [
-    { label: 'facts change', world: { ...world, changed: !world.changed } },
-    { label: 'old leader', world: { ...world, oldLeader: !world.oldLeader } },
+    { label: 'facts change', model: { ...model, changed: !model.changed } },
+    { label: 'old leader', model: { ...model, oldLeader: !model.oldLeader } },
     ...(last?.phase === 'untouched'
-      ? [{ label: 'rejectsPlan', world: { ...world, rejectsPlan: true } }]
+      ? [{ label: 'rejectsPlan', model: { ...model, rejectsPlan: true } }]
       : []),
   ];
 }
 
 /** Members of the new lineage supersede those of the old one on first contact. */
-function turnAway(world: World, leftBehind: boolean): readonly Next[] {
-  const { disks } = world;
-  if (!disks.some(hasGoneOver)) return [];
+function supersede(model: ModelState, leftBehind: boolean): readonly Next[] {
+  const { disks } = model;
+  if (!disks.some(servesNewLineage)) return [];
   const away = disks.flatMap(({ phase, up }, ordinal) =>
     up && phase === 'untouched'
-      ? [{ label: 'superseded', world: withDisk(world, ordinal, { phase: 'superseded' }) }]
+      ? [{ label: 'superseded', model: withDisk(model, ordinal, { phase: 'superseded' }) }]
       : [],
   );
-  const other = { label: 'left behind', world: { ...world, leftBehind: 'superseded' as const } };
-  return leftBehind && !world.rejoined ? [...away, other] : away;
+  const other = { label: 'left behind', model: { ...model, leftBehind: 'superseded' as const } };
+  return leftBehind && !model.rejoined ? [...away, other] : away;
 }
 
-function rejoin(world: World): readonly Next[] {
-  const { noted, disks } = world;
-  const leads = disks.filter(hasGoneOver).length * 2 > disks.length;
-  if (noted.state !== 'Rejoining' || !leads) return [];
+function rejoin(model: ModelState): readonly Next[] {
+  const { recorded, disks } = model;
+  const leads = disks.filter(servesNewLineage).length * 2 > disks.length;
+  if (recorded.state !== 'Rejoining' || !leads) return [];
   // A lost member is replaced by a new one that never had the old lineage.
   const joined = disks.map((disk) => ({
     ...disk,
     phase: disk.phase === 'gone' ? ('reopened' as const) : disk.phase,
   }));
-  const whole = { ...world, disks: joined, rejoined: true, leftBehind: 'away' as const };
-  return [{ label: 'rejoin', world: whole }];
+  const whole = { ...model, disks: joined, rejoined: true, leftBehind: 'away' as const };
+  return [{ label: 'rejoin', model: whole }];
 }
 
-function inPeace(world: World): World {
-  const { late, disks, noted, approved } = world;
-  const arrived = late === undefined ? world : arrive(world, late);
+function withoutFaults(model: ModelState): ModelState {
+  const { late, disks, recorded, approved } = model;
+  const arrived = late === undefined ? model : arrive(model, late);
   const up = { ...arrived, disks: arrived.disks.map((disk) => ({ ...disk, up: true })) };
-  const met = turnAway(up, false).at(0)?.world ?? up;
+  const met = supersede(up, false).at(0)?.model ?? up;
   const isOver = disks.some(({ phase }) => ['committed', 'closed', 'reopened'].includes(phase));
-  const joined = rejoin(met).at(0)?.world ?? met;
-  const mayApprove = noted.state === 'Planned' && noted.plan?.hash === HASH;
+  const joined = rejoin(met).at(0)?.model ?? met;
+  const mayApprove = recorded.state === 'Planned' && recorded.plan?.hash === HASH;
   return {
     ...joined,
     oldLeader: joined.oldLeader && !isOver,
@@ -353,12 +354,12 @@ function inPeace(world: World): World {
   };
 }
 
-function answerAll(world: World, { type, members }: ResetCall): World {
-  let served = { world, refused: false };
+function deliverAll(model: ModelState, { type, members }: ResetCall): ModelState {
+  let served = { model, rejected: false };
   for (const ordinal of members) {
-    const next = serve(served.world, { type, ordinal });
-    served = { world: next.world, refused: served.refused || next.refused };
+    const next = serve(served.model, { type, ordinal });
+    served = { model: next.model, rejected: served.rejected || next.rejected };
   }
-  const answered = served.refused ? 'rejected' : 'all';
-  return { ...served.world, answered: type === 'prepare' ? answered : undefined };
+  const response = served.rejected ? 'rejected' : 'all';
+  return { ...served.model, response: type === 'prepare' ? response : undefined };
 }

@@ -6,13 +6,13 @@ import {
 import type {
   DiskReport,
   Inventory,
-  SeenMember,
+  ObservedMember,
 } from '../../../operator/recovery/inventory/inventory.ts';
 import type {
   Assessment,
-  ClusterSeen,
-  GroupSeen,
-  RecoveryLook,
+  ObservedCluster,
+  ObservedRecoveryGroup,
+  RecoveryObservation,
 } from '../../../operator/recovery/recovery-observation.ts';
 
 /** Fixtures for a cluster `c` with one lineage, whose survivors have the lowest ordinals. */
@@ -64,7 +64,7 @@ export function diskReport(ordinal: number, more: Partial<DiskReport> = {}): Dis
     configurationIndex: 1,
     fence: 1,
     reset: undefined,
-    damage: '',
+    corruption: '',
     verified: true,
     serving: true,
     leader: false,
@@ -96,7 +96,7 @@ export function reopened(ordinal: number, voters: readonly number[] = [0, 1]): D
   return diskReport(ordinal, { lineage: NEW_LINEAGE, voters });
 }
 
-export function seenMember(ordinal: number, report: DiskReport | undefined): SeenMember {
+export function observedMember(ordinal: number, report: DiskReport | undefined): ObservedMember {
   const nothing = { pod: undefined, claim: undefined, volume: undefined };
   return { ordinal, name: nameOf(ordinal), votes: true, report, ...nothing };
 }
@@ -111,7 +111,7 @@ export function inventoryOf(reports: readonly (DiskReport | undefined)[]): Inven
     watermark: undefined,
     configurationIndex: 0,
     replicas: reports.length,
-    members: reports.map((report, ordinal) => seenMember(ordinal, report)),
+    members: reports.map((report, ordinal) => observedMember(ordinal, report)),
     now: NOW,
   };
 }
@@ -126,7 +126,7 @@ export function planned(plan: RecoveryPlan, replicas: readonly RecoveryReplica[]
   return { replicas, outcome: { type: 'planned', plan } };
 }
 
-export function clusterSeen(more: Partial<ClusterSeen> = {}): ClusterSeen {
+export function observedCluster(more: Partial<ObservedCluster> = {}): ObservedCluster {
   return {
     paused: false,
     hibernate: false,
@@ -142,8 +142,8 @@ export function clusterSeen(more: Partial<ClusterSeen> = {}): ClusterSeen {
 export function groupOf(
   lineage: string,
   voters: readonly number[],
-  more: Partial<GroupSeen> = {},
-): GroupSeen {
+  more: Partial<ObservedRecoveryGroup> = {},
+): ObservedRecoveryGroup {
   return {
     lineage,
     leader: voters[0],
@@ -154,12 +154,12 @@ export function groupOf(
   };
 }
 
-export function spec(input: object = {}): RecoveryLook['spec'] {
+export function spec(input: object = {}): RecoveryObservation['spec'] {
   return recoverySpecSchema.parse({ clusterName: 'c', ...input });
 }
 
 /** Returns an observation with two of four members lost and a plan waiting for approval. */
-export function lookOf(more: Partial<RecoveryLook> = {}): RecoveryLook {
+export function observationOf(more: Partial<RecoveryObservation> = {}): RecoveryObservation {
   const reports = [diskReport(0), diskReport(1), undefined, undefined];
   const replicas = [replica(0, 'Read'), replica(1, 'Read'), replica(2, 'Lost'), replica(3, 'Lost')];
   const plan = planOf(2);
@@ -171,10 +171,10 @@ export function lookOf(more: Partial<RecoveryLook> = {}): RecoveryLook {
     status: { state: 'Planned', plan, replicas },
     olderUnfinished: undefined,
     lastCall: undefined,
-    cluster: clusterSeen(),
+    cluster: observedCluster(),
     inventory: inventoryOf(reports),
     assessment: planned(plan, replicas),
-    approvalRefusal: undefined,
+    approvalRejection: undefined,
     group: undefined,
     ...more,
   };

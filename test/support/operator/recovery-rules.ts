@@ -1,18 +1,24 @@
 import type { RecoveryState } from '../../../operator/api/atomic-cluster-recovery.ts';
 import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-observation.ts';
 import { HASH } from './recovery-looks.ts';
-import { ORDER, type Disk, type DiskPhase, type World } from './recovery-world.ts';
+import { ORDER, type Disk, type DiskPhase, type ModelState } from './recovery-world.ts';
 
 /** Returns the safety rule that a step violates given the true disk states, or undefined. */
-export function broken(world: World, { call, state, plan }: RecoveryStep): string | undefined {
+export function stepViolation(
+  model: ModelState,
+  { call, state, plan }: RecoveryStep,
+): string | undefined {
   if (plan !== undefined && plan.hash !== HASH && call !== undefined) return 'acts on another plan';
-  return (call && brokenCall(world, call)) ?? brokenEnd(world, state);
+  return (call && callViolation(model, call)) ?? finalStateViolation(model, state);
 }
 
 type Rule = (disks: readonly Disk[], members: readonly Disk[]) => string | undefined;
 
-function brokenCall({ disks, approved, ...world }: World, call: ResetCall): string | undefined {
-  if ((call.type === 'close' || call.type === 'undo') && world.everReopened) {
+function callViolation(
+  { disks, approved, ...model }: ModelState,
+  call: ResetCall,
+): string | undefined {
+  if ((call.type === 'close' || call.type === 'undo') && model.everReopened) {
     return `calls ${call.type} after a survivor has accepted writes`;
   }
   if (!approved && call.type !== 'undo') return `calls ${call.type} without an approval`;
@@ -25,8 +31,8 @@ function brokenCall({ disks, approved, ...world }: World, call: ResetCall): stri
 const CALLS: Readonly<Record<ResetCall['type'], Rule>> = {
   prepare: (disks, members) => {
     const isRepeat = every(members, 'prepared', 'copied');
-    const isOver = some(disks, 'committed', 'closed', 'reopened');
-    return isOver && !isRepeat ? 'after a survivor has committed the reset' : undefined;
+    const isCommitted = some(disks, 'committed', 'closed', 'reopened');
+    return isCommitted && !isRepeat ? 'after a survivor has committed the reset' : undefined;
   },
   commit: (disks) => {
     if (some(disks, 'closed')) return 'while it is being rolled back';
@@ -38,15 +44,15 @@ const CALLS: Readonly<Record<ResetCall['type'], Rule>> = {
   },
   reopen: (disks) => {
     const isFirst = !some(disks, 'reopened');
-    const areOver = every(disks, 'committed', 'gone');
-    return isFirst && !areOver ? 'before all have committed the reset' : undefined;
+    const areCommitted = every(disks, 'committed', 'gone');
+    return isFirst && !areCommitted ? 'before all have committed the reset' : undefined;
   },
   close: () => undefined,
   undo: (disks) => (some(disks, 'committed') ? 'before all are closed' : undefined),
 };
 
-function brokenEnd(
-  { disks, leftBehind, everReopened, furthest }: World,
+function finalStateViolation(
+  { disks, leftBehind, everReopened, furthest }: ModelState,
   state: RecoveryState,
 ): string | undefined {
   const isBack = every(disks, 'untouched', 'gone') && leftBehind === 'away';
@@ -69,7 +75,7 @@ function brokenEnd(
 }
 
 /** Returns the invariant that a model state violates, or undefined. */
-export function impossible({ disks }: World): string | undefined {
+export function invariantViolation({ disks }: ModelState): string | undefined {
   const mixed = some(disks, 'reopened') && some(disks, 'untouched', 'superseded', 'copied');
   return mixed ? 'a survivor accepts writes while another is back in the old lineage' : undefined;
 }

@@ -8,13 +8,13 @@ import {
 import type { DiskReport } from '../../../operator/recovery/inventory/inventory.ts';
 import type {
   Assessment,
-  GroupSeen,
+  ObservedRecoveryGroup,
   LastCall,
-  RecoveryLook,
+  RecoveryObservation,
   ResetCall,
 } from '../../../operator/recovery/recovery-observation.ts';
 import {
-  clusterSeen,
+  observedCluster,
   diskReport,
   groupOf,
   HASH,
@@ -61,7 +61,7 @@ const CALL_DIGITS = { prepare: 0, commit: 1, reopen: 2, close: 3, undo: 4 } as c
 export type Disk = { readonly phase: DiskPhase; readonly up: boolean };
 
 /** The status that the operator has recorded. */
-export type Noted = {
+export type RecordedStatus = {
   readonly state: RecoveryState | undefined;
   readonly plan: RecoveryPlan | undefined;
   readonly message: string;
@@ -75,10 +75,10 @@ export type Noted = {
  * The model state of one recovery: the survivors' disks, one member that was left behind, the
  * status, the operator's memory, a call in flight, and the spec.
  */
-export type World = {
+export type ModelState = {
   readonly disks: readonly Disk[];
   readonly leftBehind: 'away' | 'superseded';
-  readonly noted: Noted;
+  readonly recorded: RecordedStatus;
   /** Index in ORDER of the latest state ever recorded. */
   readonly furthest: number;
   readonly resolution: RecoverySpec['resolution'];
@@ -89,7 +89,7 @@ export type World = {
   readonly oldLeader: boolean;
   /** The last survivor's server rejects every plan. */
   readonly rejectsPlan: boolean;
-  readonly answered: 'all' | 'rejected' | undefined;
+  readonly response: 'all' | 'rejected' | undefined;
   readonly late: ResetCall | undefined;
   readonly rejoined: boolean;
   /** A survivor has accepted writes. Stays true even if its disk is lost. */
@@ -121,42 +121,42 @@ export const ORDER: readonly RecoveryState[] = [
   'Rejoining',
 ];
 
-export function noted(
+export function recorded(
   state: RecoveryState | undefined,
   plan: RecoveryPlan | undefined,
   message = '',
-): Noted {
+): RecordedStatus {
   const kept = state === 'Stale' ? message : '';
   const planKey =
     plan === undefined ? '' : `${plan.hash},${plan.loss.slice(0, 3)},${plan.survivors.join()}`;
   return { state, plan, message, key: `${state ?? ''}|${planKey}|${kept}` };
 }
 
-const NOTED_MAX = 1_024;
+const RECORDED_MAX = 1_024;
 const numbers = new Map<string, number>();
 
 /** Returns a number below RECORDED_MAX that is unique to the status key. */
-function numberOf({ key }: Noted): number {
+function numberOf({ key }: RecordedStatus): number {
   const number = numbers.get(key) ?? numbers.size;
-  assert(number < NOTED_MAX, 'too many distinct statuses for the state key');
+  assert(number < RECORDED_MAX, 'too many distinct statuses for the state key');
   numbers.set(key, number);
   return number;
 }
 
-export const NOTHING: Noted = noted(undefined, undefined);
+export const NOTHING: RecordedStatus = recorded(undefined, undefined);
 
-export function newWorld(survivors: number): World {
+export function initialState(survivors: number): ModelState {
   return {
     disks: ordinals(survivors).map(() => ({ phase: 'untouched', up: true })),
     leftBehind: 'away',
-    noted: NOTHING,
+    recorded: NOTHING,
     furthest: 0,
     resolution: 'None',
     approved: false,
     changed: false,
     oldLeader: false,
     rejectsPlan: false,
-    answered: undefined,
+    response: undefined,
     late: undefined,
     rejoined: false,
     everReopened: false,
@@ -167,41 +167,44 @@ export function newWorld(survivors: number): World {
  * Returns a key that distinguishes model states that can behave differently. It is a mixed-radix
  * number with one digit per component, because there are hundreds of thousands of states.
  */
-export function keyOf(world: World): number {
-  const { late, noted, furthest } = world;
+export function keyOf(model: ModelState): number {
+  const { late, recorded, furthest } = model;
   const call = late === undefined ? 0 : 1 + CALL_DIGITS[late.type] * 4 + (late.members[0] ?? 0);
-  return (situationOf(world, noted) * 32 + call) * ORDER.length + furthest;
+  return (situationOf(model, recorded) * 32 + call) * ORDER.length + furthest;
 }
 
 /** Returns a key for the inputs of a reconciliation that reads the status `recorded`. */
-export function situationOf(world: World, noted: Noted): number {
-  const { answered } = world;
+export function situationOf(model: ModelState, recorded: RecordedStatus): number {
+  const { response } = model;
   let key = 1;
-  for (const { phase, up } of world.disks) key = key * 16 + PHASE_DIGITS[phase] * 2 + Number(up);
-  key = key * NOTED_MAX + numberOf(noted);
-  key = key * RESOLUTIONS.length + RESOLUTIONS.indexOf(world.resolution);
-  key = key * 3 + (answered === undefined ? 0 : answered === 'all' ? 1 : 2);
-  for (const flag of FLAGS) key = key * 2 + Number(world[flag]);
-  return key * 2 + Number(world.leftBehind === 'away');
+  for (const { phase, up } of model.disks) key = key * 16 + PHASE_DIGITS[phase] * 2 + Number(up);
+  key = key * RECORDED_MAX + numberOf(recorded);
+  key = key * RESOLUTIONS.length + RESOLUTIONS.indexOf(model.resolution);
+  key = key * 3 + (response === undefined ? 0 : response === 'all' ? 1 : 2);
+  for (const flag of FLAGS) key = key * 2 + Number(model[flag]);
+  return key * 2 + Number(model.leftBehind === 'away');
 }
 
 /** Formats a model state for a violation trace. */
-export function describe(world: World): string {
-  const { disks, leftBehind, noted, furthest, resolution, answered, late } = world;
+export function describe(model: ModelState): string {
+  const { disks, leftBehind, recorded, furthest, resolution, response, late } = model;
   const survivors = disks.map(({ phase, up }) => `${phase}${up ? '+' : '-'}`);
   const call = late && `late ${late.type} ${late.members.join()}`;
-  const flags = FLAGS.filter((flag) => world[flag]);
-  return [...survivors, leftBehind, noted.key, furthest, resolution, call, answered, ...flags]
+  const flags = FLAGS.filter((flag) => model[flag]);
+  return [...survivors, leftBehind, recorded.key, furthest, resolution, call, response, ...flags]
     .filter(Boolean)
     .join(' ');
 }
 
 /** Returns the observation of a model state, with the current or an earlier status. */
-export function lookAt(world: World, { state, plan, message }: Noted): RecoveryLook {
-  const { disks, resolution, approved, answered } = world;
+export function observeModel(
+  model: ModelState,
+  { state, plan, message }: RecordedStatus,
+): RecoveryObservation {
+  const { disks, resolution, approved, response } = model;
   const count = disks.length;
-  const reports = [...disks.map((disk, ordinal) => reportOf(world, disk, ordinal)), others(world)];
-  const assessment = assessmentOf(world);
+  const reports = [...disks.map((disk, ordinal) => reportOf(model, disk, ordinal)), others(model)];
+  const assessment = assessmentOf(model);
   const replicas = ordinals(count).map((ordinal) => replica(ordinal, 'Read'));
   return {
     name: 'c-recovery-1',
@@ -210,24 +213,24 @@ export function lookAt(world: World, { state, plan, message }: Noted): RecoveryL
     olderUnfinished: undefined,
     spec: spec({ resolution, approvedPlanHash: approved ? HASH : '' }),
     status: { ...(state && { state }), ...(plan && { plan, replicas }), message },
-    lastCall: answered && lastCall(answered, count),
-    cluster: clusterSeen({ replicas: count + 1 }),
+    lastCall: response && lastCall(response, count),
+    cluster: observedCluster({ replicas: count + 1 }),
     inventory: inventoryOf(reports),
     assessment,
-    approvalRefusal: undefined,
-    group: leaderOf(world),
+    approvalRejection: undefined,
+    group: leaderOf(model),
   };
 }
 
-function lastCall(answered: 'all' | 'rejected', count: number): LastCall {
+function lastCall(response: 'all' | 'rejected', count: number): LastCall {
   const member = nameOf(count - 1);
-  const failure = { member, code: 'ESTALE', message: 'it is stale', refused: true };
+  const failure = { member, code: 'ESTALE', message: 'it is stale', rejected: true };
   const call = { type: 'prepare', planHash: HASH, members: ordinals(count) } as const;
-  return { ...call, failure: answered === 'all' ? undefined : failure };
+  return { ...call, failure: response === 'all' ? undefined : failure };
 }
 
 function reportOf(
-  { disks, rejoined }: World,
+  { disks, rejoined }: ModelState,
   { phase, up }: Disk,
   ordinal: number,
 ): DiskReport | undefined {
@@ -253,13 +256,13 @@ function reportOf(
 }
 
 /** Returns the report of the one non-survivor: lost, superseded, or rejoined in the new lineage. */
-function others({ leftBehind, rejoined, disks }: World): DiskReport | undefined {
+function others({ leftBehind, rejoined, disks }: ModelState): DiskReport | undefined {
   if (rejoined) return reopened(disks.length);
   if (leftBehind === 'away') return undefined;
   return diskReport(disks.length, { supersededBy: NEW_LINEAGE });
 }
 
-function assessmentOf({ disks, leftBehind, changed }: World): Assessment {
+function assessmentOf({ disks, leftBehind, changed }: ModelState): Assessment {
   const replicas = [
     ...disks.map((disk, ordinal) => replica(ordinal, stateOf(disk))),
     replica(disks.length, leftBehind === 'away' ? 'Lost' : 'Superseded'),
@@ -286,10 +289,10 @@ const OLD: readonly DiskPhase[] = ['untouched', 'prepared', 'copied'];
 /**
  * Returns the group if the old lineage has a leader or a majority of survivors serves the new one.
  */
-function leaderOf({ disks, oldLeader, rejoined }: World): GroupSeen | undefined {
+function leaderOf({ disks, oldLeader, rejoined }: ModelState): ObservedRecoveryGroup | undefined {
   const count = disks.length;
   if (oldLeader) return groupOf(LINEAGE, [count]);
-  const over = ordinals(count).filter((ordinal) => hasGoneOver(disks[ordinal]));
+  const over = ordinals(count).filter((ordinal) => servesNewLineage(disks[ordinal]));
   if (over.length * 2 <= count) return undefined;
   const voters = ordinals(count + Number(rejoined)).map((ordinal) => {
     return { ordinal, participating: ordinal === count || over.includes(ordinal) };
@@ -298,34 +301,34 @@ function leaderOf({ disks, oldLeader, rejoined }: World): GroupSeen | undefined 
 }
 
 /** Whether the disk's server is up and serves the new lineage. */
-export function hasGoneOver(disk: Disk | undefined): boolean {
+export function servesNewLineage(disk: Disk | undefined): boolean {
   return disk?.up === true && (disk.phase === 'committed' || disk.phase === 'reopened');
 }
 
 /** Applies a call to a survivor's disk, as its server would. */
 export function serve(
-  world: World,
+  model: ModelState,
   { type, ordinal }: { readonly type: ResetCall['type']; readonly ordinal: number },
-): { readonly world: World; readonly refused: boolean } {
-  const { disks } = world;
+): { readonly model: ModelState; readonly rejected: boolean } {
+  const { disks } = model;
   if (ordinal === disks.length) {
     return {
-      world: { ...world, leftBehind: type === 'undo' ? 'away' : world.leftBehind },
-      refused: false,
+      model: { ...model, leftBehind: type === 'undo' ? 'away' : model.leftBehind },
+      rejected: false,
     };
   }
   const phase = disks[ordinal]?.phase ?? 'untouched';
-  const isStubborn = world.rejectsPlan && ordinal === disks.length - 1 && type === 'prepare';
-  const next = isStubborn && phase === 'untouched' ? undefined : AFTER[type][phase];
-  if (next === undefined) return { world, refused: true };
+  const rejects = model.rejectsPlan && ordinal === disks.length - 1 && type === 'prepare';
+  const next = rejects && phase === 'untouched' ? undefined : AFTER[type][phase];
+  if (next === undefined) return { model, rejected: true };
   // The server restores the safety copy when it next starts.
   const restarts = type === 'undo' && (phase === 'closed' || phase === 'superseded');
-  return { world: withDisk(world, ordinal, { phase: next, up: !restarts }), refused: false };
+  return { model: withDisk(model, ordinal, { phase: next, up: !restarts }), rejected: false };
 }
 
-export function withDisk(world: World, ordinal: number, more: Partial<Disk>): World {
-  const disks = world.disks.map((disk, at) => (at === ordinal ? { ...disk, ...more } : disk));
-  return { ...world, disks, everReopened: world.everReopened || more.phase === 'reopened' };
+export function withDisk(model: ModelState, ordinal: number, more: Partial<Disk>): ModelState {
+  const disks = model.disks.map((disk, at) => (at === ordinal ? { ...disk, ...more } : disk));
+  return { ...model, disks, everReopened: model.everReopened || more.phase === 'reopened' };
 }
 
 /** The disk phase after each call. A call is rejected in the phases that are not listed. */

@@ -8,7 +8,7 @@ export class RunningOperator {
   readonly #end: Promise<void>;
 
   constructor(
-    ports: Pick<OperatorDependencies, 'api' | 'clock' | 'connect'> & Partial<OperatorDependencies>,
+    deps: Pick<OperatorDependencies, 'api' | 'clock' | 'connect'> & Partial<OperatorDependencies>,
     workers = 16,
   ) {
     const { manager, recorder } = assembleOperator(
@@ -26,7 +26,7 @@ export class RunningOperator {
         logFormat: 'json',
         podName: 'operator',
       },
-      { logger: recordingLogger(), metrics: createControllerMetrics(), ...ports },
+      { logger: recordingLogger(), metrics: createControllerMetrics(), ...deps },
     );
     this.#end = manager.run(this.#stop.signal).then(() => recorder.flush());
   }

@@ -49,8 +49,8 @@ describe('transfer-leader', () => {
   it.each([
     ['get secrets', 'kubectl auth can-i get secrets -n demo'],
     ['get pods/portforward', 'kubectl auth can-i get pods --subresource=portforward -n demo'],
-  ])('reports the missing permission %s', async (right, command) => {
-    run.denied.add(right);
+  ])('reports the missing permission %s', async (permission, command) => {
+    run.denied.add(permission);
     const { err, code } = await run.run('transfer-leader', 'c0', '--to', 'c0-2');
     expect(code).toBe(1);
     expect(err).toContain(command);

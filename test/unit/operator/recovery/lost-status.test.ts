@@ -1,15 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
-import type { RecoveryLook } from '../../../../operator/recovery/recovery-observation.ts';
+import type { RecoveryObservation } from '../../../../operator/recovery/recovery-observation.ts';
 import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
 import {
-  clusterSeen,
+  observedCluster,
   diskReport,
   groupOf,
   HASH,
   inReset,
   inventoryOf,
   LINEAGE,
-  lookOf,
+  observationOf,
   NEW_LINEAGE,
   OTHER_HASH,
   planOf,
@@ -20,7 +20,8 @@ import {
 const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more });
 
 describe('a recovery whose status was lost', () => {
-  const lost = (more: Partial<RecoveryLook>) => lookOf({ spec: approved(), status: {}, ...more });
+  const lost = (more: Partial<RecoveryObservation>) =>
+    observationOf({ spec: approved(), status: {}, ...more });
 
   it('reverts prepared survivors when none has committed the reset', () => {
     const inventory = inventoryOf([inReset(0, 'PREPARED'), diskReport(1)]);
@@ -81,32 +82,38 @@ describe('a recovery whose status was lost', () => {
 
 describe('a finished or obsolete recovery', () => {
   it.each(['Completed', 'Aborted', 'RolledBack', 'Failed'] as const)('stays %s', (state) => {
-    const status = { ...lookOf().status, state, message: 'as it was' };
+    const status = { ...observationOf().status, state, message: 'as it was' };
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), inReset(1, 'PREPARED')]);
-    const step = recoveryStep(lookOf({ spec: approved(), status, inventory, cluster: undefined }));
+    const step = recoveryStep(
+      observationOf({ spec: approved(), status, inventory, cluster: undefined }),
+    );
     expect(step).toMatchObject({ ...status, finished: true, call: undefined });
     expect(step.replicas).toEqual(status.replicas);
   });
 
   it('fails while an older one is in progress', () => {
-    const step = recoveryStep(lookOf({ olderUnfinished: 'c-recovery-0' }));
+    const step = recoveryStep(observationOf({ olderUnfinished: 'c-recovery-0' }));
     expect(step).toMatchObject({ state: 'Failed', call: undefined });
     expect(step.message).toMatch(/^c-recovery-0 is still in progress for the same cluster/);
   });
 
-  it.each<{ what: string; more: Partial<RecoveryLook> }>([
-    { what: 'its state', more: { status: { ...lookOf().status, state: 'SafetyCopy' } } },
+  it.each<{ what: string; more: Partial<RecoveryObservation> }>([
+    { what: 'its state', more: { status: { ...observationOf().status, state: 'SafetyCopy' } } },
     { what: 'a disk', more: { inventory: inventoryOf([inReset(0, 'PREPARED'), diskReport(1)]) } },
   ])('continues beside an older one when $what shows that it has started', ({ more }) => {
-    const look = lookOf({ spec: approved(), olderUnfinished: 'c-recovery-0', ...more });
-    expect(recoveryStep(look).call?.type).toBe('prepare');
+    const observation = observationOf({
+      spec: approved(),
+      olderUnfinished: 'c-recovery-0',
+      ...more,
+    });
+    expect(recoveryStep(observation).call?.type).toBe('prepare');
   });
 
   it('fails when its cluster is gone or was replaced by one of the same name', () => {
-    const gone = recoveryStep(lookOf({ cluster: undefined }));
+    const gone = recoveryStep(observationOf({ cluster: undefined }));
     expect(gone).toMatchObject({ state: 'Failed', message: 'AtomicCluster c does not exist' });
     const status = { state: 'SafetyCopy', plan: planOf(2, { clusterID: 'other' }) } as const;
-    const other = recoveryStep(lookOf({ spec: approved(), status }));
+    const other = recoveryStep(observationOf({ spec: approved(), status }));
     expect(other).toMatchObject({ state: 'Failed', call: undefined });
     expect(other.message).toContain('is for cluster ID other, but c now has ID id');
   });
@@ -114,26 +121,26 @@ describe('a finished or obsolete recovery', () => {
 
 describe('the recovery of a paused or hibernating cluster', () => {
   it.each([{ paused: true }, { hibernate: true }])('only reports the next state: %j', (more) => {
-    const cluster = clusterSeen(more);
-    const look = lookOf({ spec: approved(), cluster });
+    const cluster = observedCluster(more);
+    const observation = observationOf({ spec: approved(), cluster });
     const why = 'paused' in more ? 'spec.paused is set' : 'the cluster is hibernating';
-    expect(recoveryStep(look)).toMatchObject({
+    expect(recoveryStep(observation)).toMatchObject({
       state: 'Planned',
       message: `${why}, so no action is taken; next state: Approved`,
       call: undefined,
     });
     const inventory = inventoryOf([inReset(0, 'COMMITTED'), inReset(1, 'COMMITTED')]);
-    const status = { ...look.status, state: 'ReadOnly' } as const;
+    const status = { ...observation.status, state: 'ReadOnly' } as const;
     const back = approved({ resolution: 'RollBack' });
-    const step = recoveryStep({ ...look, spec: back, status, inventory });
+    const step = recoveryStep({ ...observation, spec: back, status, inventory });
     expect(step).toMatchObject({ state: 'ReadOnly', call: undefined });
   });
 
   it('can still be planned and aborted', () => {
-    const cluster = clusterSeen({ paused: true });
-    expect(recoveryStep(lookOf({ cluster }))).toMatchObject({ state: 'Planned' });
-    const look = lookOf({ cluster, spec: spec({ resolution: 'Abort' }) });
-    expect(recoveryStep(look)).toMatchObject({ state: 'Aborted' });
+    const cluster = observedCluster({ paused: true });
+    expect(recoveryStep(observationOf({ cluster }))).toMatchObject({ state: 'Planned' });
+    const observation = observationOf({ cluster, spec: spec({ resolution: 'Abort' }) });
+    expect(recoveryStep(observation)).toMatchObject({ state: 'Aborted' });
   });
 });
 
@@ -142,7 +149,7 @@ describe('a plan whose hash is not the approved one', () => {
     const options = { hash: OTHER_HASH };
     const inventory = inventoryOf([inReset(0, phase, options), inReset(1, phase, options)]);
     const status = { state: 'Resetting', plan: planOf(2, { hash: OTHER_HASH }) } as const;
-    const step = recoveryStep(lookOf({ spec: approved(), status, inventory }));
+    const step = recoveryStep(observationOf({ spec: approved(), status, inventory }));
     expect(step).toMatchObject({ state: 'Failed', call: undefined });
   });
 });

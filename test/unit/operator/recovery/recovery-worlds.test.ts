@@ -1,16 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import type {
-  RecoveryLook,
+  RecoveryObservation,
   RecoveryStep,
 } from '../../../../operator/recovery/recovery-observation.ts';
 import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
-import { explore, type Misfortune } from '../../../support/operator/recovery-explorer.ts';
+import { explore, type Fault } from '../../../support/operator/recovery-explorer.ts';
 import { diskReport, HASH, inReset } from '../../../support/operator/recovery-looks.ts';
 
 describe('recoveryStep in every reachable model state', () => {
   // 'stale' is worse than reality, where status writes are conditional on the resource version. It
   // is not combined with 'late': together they undo steps in a way that no disk could reveal.
-  it.each<{ survivors: number; faults: Misfortune[] }>([
+  it.each<{ survivors: number; faults: Fault[] }>([
     { survivors: 1, faults: ['wiped', 'stale', 'late', 'facts', 'leftBehind'] },
     { survivors: 2, faults: ['wiped', 'stale', 'facts', 'leftBehind'] },
     { survivors: 2, faults: ['wiped', 'late', 'facts', 'leftBehind'] },
@@ -21,33 +21,37 @@ describe('recoveryStep in every reachable model state', () => {
     { survivors: 3, faults: ['facts'] },
   ])('is safe and terminates: $survivors survivors, $faults', (situation) => {
     const { survivors, faults } = situation;
-    const { worlds, states, violation } = explore(survivors, faults);
+    const { stateCount, states, violation } = explore(survivors, faults);
     expect(violation).toBeUndefined();
-    expect(worlds).toBeGreaterThan(5_000);
+    expect(stateCount).toBeGreaterThan(5_000);
     expect([...states]).toEqual(expect.arrayContaining(['Completed', 'RolledBack', 'Aborted']));
   });
 });
 
 /** Returns the observation with its disk reports replaced. */
-function seeing(
-  look: RecoveryLook,
+function withReports(
+  observation: RecoveryObservation,
   report: (
-    member: RecoveryLook['inventory']['members'][number],
+    member: RecoveryObservation['inventory']['members'][number],
   ) => ReturnType<typeof inReset> | undefined,
-): RecoveryLook {
-  const members = look.inventory.members.map((one) => ({ ...one, report: report(one) }));
-  return { ...look, inventory: { ...look.inventory, members } };
+): RecoveryObservation {
+  const members = observation.inventory.members.map((one) => ({ ...one, report: report(one) }));
+  return { ...observation, inventory: { ...observation.inventory, members } };
 }
 
 /** Pretends that every survivor has confirmed the prepare call. */
-function believingInCopies(look: RecoveryLook): RecoveryLook {
-  const members = look.inventory.members.map(({ ordinal }) => ordinal);
+function assumingCopiesComplete(observation: RecoveryObservation): RecoveryObservation {
+  const members = observation.inventory.members.map(({ ordinal }) => ordinal);
   const lastCall = { type: 'prepare', planHash: HASH, members, failure: undefined } as const;
-  return { ...look, lastCall };
+  return { ...observation, lastCall };
 }
 
-function withCall(step: RecoveryStep, type: 'commit' | 'undo', look: RecoveryLook): RecoveryStep {
-  const marked = look.inventory.members.filter(({ report }) => report?.reset !== undefined);
+function withCall(
+  step: RecoveryStep,
+  type: 'commit' | 'undo',
+  observation: RecoveryObservation,
+): RecoveryStep {
+  const marked = observation.inventory.members.filter(({ report }) => report?.reset !== undefined);
   const members = marked.map(({ ordinal }) => ordinal);
   return { ...step, call: { type, planHash: HASH, members } };
 }
@@ -56,24 +60,28 @@ describe('the model checker', () => {
   it.each<{ fault: string; step: typeof recoveryStep; finds: string }>([
     {
       fault: 'a step that commits once the first survivor is prepared',
-      step: (look) => {
-        const step = recoveryStep(look);
-        const isOne = look.inventory.members.some(({ report }) => report?.reset !== undefined);
-        return step.call?.type === 'prepare' && isOne ? withCall(step, 'commit', look) : step;
+      step: (observation) => {
+        const step = recoveryStep(observation);
+        const isOne = observation.inventory.members.some(
+          ({ report }) => report?.reset !== undefined,
+        );
+        return step.call?.type === 'prepare' && isOne
+          ? withCall(step, 'commit', observation)
+          : step;
       },
       finds: 'calls commit before all are prepared and copied',
     },
     {
       fault: 'a step that does not wait for the safety copies',
-      step: (look) => recoveryStep(believingInCopies(look)),
+      step: (observation) => recoveryStep(assumingCopiesComplete(observation)),
       finds: 'calls commit before all are prepared and copied',
     },
     {
       fault: 'a step that treats an unresponsive member as untouched',
-      step: (look) =>
+      step: (observation) =>
         recoveryStep(
-          seeing(
-            look,
+          withReports(
+            observation,
             ({ ordinal, report }) => report ?? (ordinal < 2 ? diskReport(ordinal) : undefined),
           ),
         ),
@@ -81,11 +89,12 @@ describe('the model checker', () => {
     },
     {
       fault: 'a step that forgets that writes were accepted',
-      step: (look) => {
-        const state = look.status.state === 'Reopened' ? 'ReadOnly' : look.status.state;
-        const status = { ...look.status, ...(state && { state }) };
+      step: (observation) => {
+        const state =
+          observation.status.state === 'Reopened' ? 'ReadOnly' : observation.status.state;
+        const status = { ...observation.status, ...(state && { state }) };
         return recoveryStep(
-          seeing({ ...look, status }, ({ ordinal, report }) =>
+          withReports({ ...observation, status }, ({ ordinal, report }) =>
             report?.lineage.endsWith(HASH) === true ? inReset(ordinal, 'COMMITTED') : report,
           ),
         );
@@ -94,25 +103,25 @@ describe('the model checker', () => {
     },
     {
       fault: 'a step that restores before all survivors are closed',
-      step: (look) => {
-        const step = recoveryStep(look);
-        return step.call?.type === 'close' ? withCall(step, 'undo', look) : step;
+      step: (observation) => {
+        const step = recoveryStep(observation);
+        return step.call?.type === 'close' ? withCall(step, 'undo', observation) : step;
       },
       finds: 'calls undo before all are closed',
     },
     {
       fault: 'a step that executes an unapproved plan',
-      step: (look) => {
-        const approvedPlanHash = look.status.plan === undefined ? '' : HASH;
-        return recoveryStep({ ...look, spec: { ...look.spec, approvedPlanHash } });
+      step: (observation) => {
+        const approvedPlanHash = observation.status.plan === undefined ? '' : HASH;
+        return recoveryStep({ ...observation, spec: { ...observation.spec, approvedPlanHash } });
       },
       finds: 'without an approval',
     },
     {
       fault: 'a step that never leaves ReadOnly',
-      step: (look) => {
-        const step = recoveryStep(look);
-        return look.status.state === 'ReadOnly'
+      step: (observation) => {
+        const step = recoveryStep(observation);
+        return observation.status.state === 'ReadOnly'
           ? { ...step, state: 'ReadOnly', call: undefined, finished: false }
           : step;
       },

@@ -7,7 +7,7 @@ import { recoveries, settleGuarded } from '../../../support/operator/lost-majori
 import { PluginRun } from '../../../support/operator/plugin-run.ts';
 
 const SECONDS = 1_000;
-const NO_ROOM = { type: 'PodScheduled', status: 'False', message: '0/3 nodes are available' };
+const UNSCHEDULABLE = { type: 'PodScheduled', status: 'False', message: '0/3 nodes are available' };
 
 type JobObject = KubernetesObject & {
   readonly spec?: {
@@ -45,7 +45,7 @@ const podOf = (ordinal: number): PodObject => {
 function unschedule(ordinal: number): void {
   const { metadata } = podOf(ordinal);
   run.down.add(metadata.name);
-  run.kubernetes.api.put(PODS, { metadata, status: { conditions: [NO_ROOM] } });
+  run.kubernetes.api.put(PODS, { metadata, status: { conditions: [UNSCHEDULABLE] } });
 }
 
 /** Completes every reader Job with its member's entry of `reports`. */

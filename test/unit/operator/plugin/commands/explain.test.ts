@@ -18,7 +18,7 @@ async function explained(): Promise<readonly string[]> {
 }
 
 /** Returns the lines of the section with this title. */
-function under(title: string, lines: readonly string[]): readonly string[] {
+function section(title: string, lines: readonly string[]): readonly string[] {
   const from = lines.indexOf(title) + 1;
   const end = lines.indexOf('', from);
   return from === 0 ? [] : lines.slice(from, end === -1 ? undefined : end);
@@ -33,7 +33,7 @@ describe('explain', () => {
   it('reports that a settled cluster matches its spec', async () => {
     const lines = await explained();
     expect(lines[0]).toBe('demo/c0: Running, the cluster matches its spec');
-    expect(under('Events:', lines).join('\n')).toContain('starting 1 pods');
+    expect(section('Events:', lines).join('\n')).toContain('starting 1 pods');
   });
 
   it('prints the blocker, its age, what is awaited and the suggested actions', async () => {
@@ -62,14 +62,14 @@ describe('explain', () => {
   it('explains the grace period before the quorum counts as lost', async () => {
     run.down.add('c0-0');
     await run.clock.advance(10 * SECOND_MS);
-    expect(under('Waiting for:', await explained())).toEqual([
+    expect(section('Waiting for:', await explained())).toEqual([
       '  a leader; the quorum counts as lost after quorumLossGracePeriod 5m without one',
       '  c0-0 to participate: its server is not responding',
     ]);
     await run.clock.advance(300 * SECOND_MS);
     const lines = await explained();
     expect(lines.join('\n')).toContain('Stalled (QuorumLost)');
-    expect(under('Suggested actions:', lines)).toEqual([
+    expect(section('Suggested actions:', lines)).toEqual([
       '  restore the nodes and volumes of a majority; delete nothing while a member may still come back',
       "  check the server's log: kubectl logs c0-0 -n demo",
     ]);
@@ -79,10 +79,10 @@ describe('explain', () => {
     run.changeCluster({ spec: { hibernate: true } });
     await run.clock.advance(10 * SECOND_MS);
     const lines = await explained();
-    expect(under('Blocked by:', lines)).toEqual([
+    expect(section('Blocked by:', lines)).toEqual([
       '  Hibernated (Hibernated), for 10s: the pods are stopped',
     ]);
-    expect(under('Suggested actions:', lines)).toEqual([
+    expect(section('Suggested actions:', lines)).toEqual([
       '  start the pods: kubectl atomic wake c0 -n demo',
     ]);
   });
@@ -91,8 +91,8 @@ describe('explain', () => {
     await run.stop();
     run.kubernetes.applyClusters(1, { replicas: 5 });
     const lines = await explained();
-    expect(under('Expected next step of the operator:', lines)).toEqual(['  adding c0-3, c0-4']);
-    expect(under('Suggested actions:', lines)).toEqual([
+    expect(section('Expected next step of the operator:', lines)).toEqual(['  adding c0-3, c0-4']);
+    expect(section('Suggested actions:', lines)).toEqual([
       '  the operator has not observed the latest spec; check that it is running: kubectl get pods -A -l app.kubernetes.io/name=atomic-operator',
     ]);
   });
@@ -100,25 +100,25 @@ describe('explain', () => {
   it('shows warnings about pods and volumes, including events with deprecated fields', async () => {
     const at = (name: string) => ({ metadata: { namespace: 'demo', name } });
     const warning = { type: 'Warning', eventTime: null };
-    const tell = (name: string, event: object): void => {
+    const putEvent = (name: string, event: object): void => {
       run.kubernetes.api.put(EVENTS, { ...at(name), ...warning, ...event });
     };
     const pod = { kind: 'Pod', name: 'c0-1' };
     const deprecatedLastTimestamp = '2026-01-01T00:00:00Z';
-    tell('a', {
+    putEvent('a', {
       regarding: pod,
       reason: 'BackOff',
       note: 'again',
       deprecatedCount: 4,
       deprecatedLastTimestamp,
     });
-    tell('b', { regarding: { ...pod, name: 'c0-1-other' }, reason: 'Foreign' });
-    tell('c', { regarding: pod, type: 'Normal', reason: 'Pulled' });
-    tell('d', {
+    putEvent('b', { regarding: { ...pod, name: 'c0-1-other' }, reason: 'Foreign' });
+    putEvent('c', { regarding: pod, type: 'Normal', reason: 'Pulled' });
+    putEvent('d', {
       regarding: { kind: 'PersistentVolumeClaim', name: 'data-c0-1' },
       reason: 'NoSpace',
     });
-    const events = under('Events:', await explained()).join('\n');
+    const events = section('Events:', await explained()).join('\n');
     expect(events).toContain('BackOff');
     expect(events).toContain('again (4 times)');
     expect(events).toContain('NoSpace');
@@ -128,8 +128,8 @@ describe('explain', () => {
   it('lists missing permissions and does not guess', async () => {
     run.denied.add('list pods').add('list events').add('list nodes').add('get pods/proxy');
     const lines = await explained();
-    expect(under('Waiting for:', lines)).toEqual([]);
-    expect(under('Missing permissions:', lines)).toEqual([
+    expect(section('Waiting for:', lines)).toEqual([]);
+    expect(section('Missing permissions:', lines)).toEqual([
       '  cannot show the pods: permission denied; check with kubectl auth can-i list pods -n demo',
       '  cannot show whether the nodes of volumes exist: permission denied; check with kubectl auth can-i list nodes',
       '  cannot show the events: permission denied; check with kubectl auth can-i list events.events.k8s.io -n demo',
@@ -142,10 +142,10 @@ describe('explain', () => {
     const { out } = await run.run('explain', 'c0', '-o', 'json');
     expect(JSON.parse(out)).toMatchObject({
       status: 'MembersMissing',
-      gates: [{ what: 'Degraded (MembersMissing)' }],
+      blockers: [{ subject: 'Degraded (MembersMissing)' }],
       missing: ['c0-2 to participate: its server is not responding'],
       advice: ["check the server's log: kubectl logs c0-2 -n demo"],
-      unseen: [],
+      missingPermissions: [],
     });
   });
 });

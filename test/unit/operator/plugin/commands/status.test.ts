@@ -114,8 +114,8 @@ describe('status of one cluster', () => {
       quorum: 2,
       faultTolerance: 1,
       committedIndex: 3,
-      amiss: [],
-      unseen: [],
+      unhealthy: [],
+      missingPermissions: [],
       members: [
         { pod: 'c0-0', role: 'Leader', lag: 0 },
         { pod: 'c0-1', role: 'Follower', appliedIndex: 3, lastContactMs: 100 },

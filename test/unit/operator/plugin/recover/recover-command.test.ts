@@ -241,14 +241,14 @@ describe('recover approve, in an interactive terminal', () => {
 describe('recover, while it follows the progress', () => {
   beforeEach(() => loseDisks(run));
 
-  const away = new ApiError('connect ECONNREFUSED', { code: 0 });
+  const outage = new ApiError('connect ECONNREFUSED', { code: 0 });
 
   it('continues after an API server outage and reports it once', async () => {
     const [argv = []] = commandsIn((await plan()).out);
     await run.stop();
     const following = run.start(argv);
     await run.clock.advance(SECOND_MS);
-    run.outage = away;
+    run.outage = outage;
     await run.clock.advance(5 * SECOND_MS);
     run.outage = undefined;
     run.startOperator();
@@ -293,8 +293,10 @@ it('recover plan reports the grace period and waits until --timeout', async () =
   await run.clock.advance(2 * SECOND_MS);
   const { out, err, code } = await run.follow(['recover', 'plan', 'c0', '--timeout', '4s']);
   expect({ out, code }).toEqual({ out: '', code: 1 });
-  const [news, end] = err.split('\n');
-  expect(news).toMatch(/^\S+Z Detected: no leader for \d s; the disks will be read after 15 s$/);
+  const [progress, end] = err.split('\n');
+  expect(progress).toMatch(
+    /^\S+Z Detected: no leader for \d s; the disks will be read after 15 s$/,
+  );
   expect(end).toMatch(
     /c0-recovery-1 is Detected: .*; timed out after 4s, but the recovery continues$/,
   );

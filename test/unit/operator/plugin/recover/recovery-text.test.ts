@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { RecoveryPlan } from '../../../../../operator/api/atomic-cluster-recovery.ts';
-import { whereText } from '../../../../../operator/plugin/kube/connection.ts';
+import { targetFlagsText } from '../../../../../operator/plugin/kube/connection.ts';
 import { recoveryText } from '../../../../../operator/plugin/recover/recovery-text.ts';
 import type { RecoveryObject } from '../../../../../operator/recovery/recovery-object.ts';
 import { HASH, NOW, planOf, replica } from '../../../../support/operator/recovery-looks.ts';
@@ -25,8 +25,8 @@ function textOf(
   cluster: Parameters<typeof recoveryText>[1] = CLUSTER,
 ): string {
   const metadata = { namespace: 'ns', name: 'c-recovery-1' };
-  const place = { where: '-n ns', nowMs: Date.parse(NOW), disks: false };
-  return recoveryText({ metadata, spec, status }, cluster, place);
+  const renderContext = { targetFlags: '-n ns', nowMs: Date.parse(NOW), disks: false };
+  return recoveryText({ metadata, spec, status }, cluster, renderContext);
 }
 
 describe('the next steps', () => {
@@ -40,8 +40,8 @@ describe('the next steps', () => {
   });
 
   it('suggest only waking a hibernating cluster, whatever the recovery state', () => {
-    const asleep = { ...CLUSTER, spec: { hibernate: true } };
-    const text = textOf({ state: 'ReadOnly' }, undefined, asleep);
+    const hibernating = { ...CLUSTER, spec: { hibernate: true } };
+    const text = textOf({ state: 'ReadOnly' }, undefined, hibernating);
     expect(text).toContain('kubectl atomic wake c -n ns');
     expect(text).not.toContain('reopen');
   });
@@ -138,8 +138,8 @@ describe('a recovery', () => {
 
   it('with rejected survivors suggests letting the operator choose', () => {
     const message = 'c-1 cannot be a survivor: its disk is gone';
-    const refused = { type: 'Planned', status: 'False', reason: 'Rejected', message } as const;
-    const conditions = [{ ...refused, observedGeneration: 1, lastTransitionTime: NOW }];
+    const rejected = { type: 'Planned', status: 'False', reason: 'Rejected', message } as const;
+    const conditions = [{ ...rejected, observedGeneration: 1, lastTransitionTime: NOW }];
     const text = textOf({ state: 'Incomplete', message, conditions });
     expect(text).toContain(message);
     expect(text).toContain('kubectl atomic recover plan c -n ns --survivors all');
@@ -147,8 +147,8 @@ describe('a recovery', () => {
 });
 
 it('quotes the connection flags in suggested commands', () => {
-  expect(whereText({ namespace: 'ns' })).toBe('-n ns');
+  expect(targetFlagsText({ namespace: 'ns' })).toBe('-n ns');
   expect(
-    whereText({ namespace: 'ns', context: 'admin@prod', kubeconfig: "/home/ada/it's mine" }),
+    targetFlagsText({ namespace: 'ns', context: 'admin@prod', kubeconfig: "/home/ada/it's mine" }),
   ).toBe(String.raw`-n ns --context admin@prod --kubeconfig '/home/ada/it'\''s mine'`);
 });

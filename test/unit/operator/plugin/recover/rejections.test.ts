@@ -21,7 +21,7 @@ const planHash = () => recoveries(run)[0]?.status?.plan?.hash ?? '';
 const approve = (hash = planHash()) => ['recover', 'approve', 'c0', '--plan', hash];
 
 /** Runs a command that must fail without writing anything, and returns its error output. */
-async function refused(argv: readonly string[]): Promise<string> {
+async function rejected(argv: readonly string[]): Promise<string> {
   const { writes } = run;
   const before = recoveries(run).map(({ spec }) => spec);
   const { out, err, code } = await run.follow(argv);
@@ -53,7 +53,7 @@ describe('a plan that is waiting for approval', () => {
   });
 
   it('is not approved with a different hash', async () => {
-    const err = await refused(approve(OTHER_HASH));
+    const err = await rejected(approve(OTHER_HASH));
     expect(err).toContain(
       `the plan for c0 is ${planHash()}, not ${OTHER_HASH}: the observed state has changed, or the hash belongs to another cluster; nothing was changed`,
     );
@@ -62,7 +62,7 @@ describe('a plan that is waiting for approval', () => {
 
   it('is not approved without the approve verb, and the error says how to grant it', async () => {
     run.denied.add('approve atomicclusterrecoveries');
-    const err = await refused(approve());
+    const err = await rejected(approve());
     expect(err).toContain('cannot approve recoveries in namespace demo');
     expect(err).toContain('--clusterrole=atomicraft-recovery-approver');
     expect(err).toContain(
@@ -72,13 +72,13 @@ describe('a plan that is waiting for approval', () => {
 
   it('rejects --accept-missing without the approve verb', async () => {
     run.denied.add('approve atomicclusterrecoveries');
-    const err = await refused(['recover', 'plan', 'c0', '--accept-missing', 'c0-1']);
+    const err = await rejected(['recover', 'plan', 'c0', '--accept-missing', 'c0-1']);
     expect(err).toContain('cannot approve recoveries');
   });
 
   it('is not approved without the patch verb', async () => {
     run.denied.add('patch atomicclusterrecoveries');
-    expect(await refused(approve())).toContain('cannot patch atomicclusterrecoveries');
+    expect(await rejected(approve())).toContain('cannot patch atomicclusterrecoveries');
   });
 
   it.each([
@@ -88,7 +88,7 @@ describe('a plan that is waiting for approval', () => {
       'c0-recovery-1 is Planned: rollback is possible only between the reset and reopen',
     ],
   ])('rejects %s', async (command, why) => {
-    const err = await refused(['recover', command, 'c0']);
+    const err = await rejected(['recover', command, 'c0']);
     expect(err).toContain(why);
     expect(commandsIn(err)).toEqual([['recover', 'status', 'c0', '-n', 'demo']]);
   });
@@ -97,19 +97,19 @@ describe('a plan that is waiting for approval', () => {
     ['c0-1', 'c0-1 cannot be a survivor: its disk is Empty: its disk is empty'],
     ['c1-0', 'c1-0 is not a member of c0: members are named c0-0, c0-1'],
   ])('rejects %s as the only survivor', async (pod, why) => {
-    expect(await refused(['recover', 'plan', 'c0', '--survivors', pod])).toContain(why);
+    expect(await rejected(['recover', 'plan', 'c0', '--survivors', pod])).toContain(why);
   });
 
   it('is not affected by commands for a cluster that does not exist', async () => {
     for (const command of ['plan', 'reopen', 'rollback', 'abort', 'status']) {
-      const err = await refused(['recover', command, 'nope']);
+      const err = await rejected(['recover', command, 'nope']);
       expect(err).toContain('AtomicCluster nope not found in namespace demo; the namespace has c0');
     }
   });
 
   it('is not approved while the API server is unreachable', async () => {
     run.outage = new ApiError('connect ECONNREFUSED', { code: 0 });
-    const err = await refused(approve());
+    const err = await rejected(approve());
     run.outage = undefined;
     expect(err).toContain('cannot reach the API server');
   });
@@ -129,18 +129,20 @@ describe('an approval', () => {
     run.kubernetes.members.lead(C0, 0);
     await run.clock.advance(5 * SECOND_MS);
     expect(planHash()).not.toBe(stale);
-    expect(await refused(approve(stale))).toContain(`not ${stale}: the observed state has changed`);
+    expect(await rejected(approve(stale))).toContain(
+      `not ${stale}: the observed state has changed`,
+    );
   });
 
   it('is rejected when the survivor has become corrupt, as is choosing that survivor', async () => {
     await loseDisks(run);
     const stale = planHash();
-    run.kubernetes.members.disk(C0, 0).damage = 'the log is torn';
+    run.kubernetes.members.disk(C0, 0).corruption = 'the log is torn';
     await run.clock.advance(5 * SECOND_MS);
-    expect(await refused(approve(stale))).toContain(
+    expect(await rejected(approve(stale))).toContain(
       'c0-recovery-1 has no plan to approve; it is Incomplete: no member has a readable, intact disk',
     );
-    expect(await refused(['recover', 'plan', 'c0', '--survivors', 'c0-0'])).toContain(
+    expect(await rejected(['recover', 'plan', 'c0', '--survivors', 'c0-0'])).toContain(
       'c0-0 cannot be a survivor: its disk is Corrupt: the log is torn',
     );
   });
@@ -149,7 +151,7 @@ describe('an approval', () => {
     await loseDisks(run);
     await run.stop();
     await run.clock.advance(31 * 60 * SECOND_MS);
-    expect(await refused(approve())).toMatch(
+    expect(await rejected(approve())).toMatch(
       /plan \w+ expired at \S+Z \(this machine's clock shows \S+Z\)/,
     );
     const { out } = await run.run('recover', 'plan', 'c0');
@@ -161,7 +163,7 @@ describe('an approval', () => {
     await loseDisks(run);
     await run.stop();
     changeStatus(({ plan }) => ({ plan: { ...plan, clusterID: 'former' } }));
-    expect(await refused(approve())).toMatch(
+    expect(await rejected(approve())).toMatch(
       /plan \w+ is for cluster ID former, but c0 now has ID \S+/,
     );
   });
@@ -169,7 +171,7 @@ describe('an approval', () => {
   it('is rejected when it omits an unfenced member, and the full command is suggested', async () => {
     await loseContact(run);
     await run.follow(['recover', 'plan', 'c0', '--accept-missing', 'c0-1,c0-2']);
-    const err = await refused([...approve(), '--accept-unfenced', 'c0-1']);
+    const err = await rejected([...approve(), '--accept-unfenced', 'c0-1']);
     expect(err).toContain('c0-2 may still be running and serving clients');
     expect(commandsIn(err)).toEqual([
       [
@@ -193,7 +195,7 @@ describe('an approval', () => {
       ['recover', 'plan', 'c0'],
       ['recover', 'abort', 'c0'],
     ]) {
-      expect(commandsIn(await refused(argv))).toEqual([status]);
+      expect(commandsIn(await rejected(argv))).toEqual([status]);
     }
   });
 
@@ -211,9 +213,9 @@ describe('an approval', () => {
 
   it('can safely be repeated after its response is lost', async () => {
     await loseDisks(run);
-    run.losesAnswers = true;
+    run.losesResponses = true;
     const { err, code } = await run.follow(approve());
-    run.losesAnswers = false;
+    run.losesResponses = false;
     expect(code).toBe(1);
     expect(err).toContain(
       'may or may not have been updated; it is safe to run the same command again',
@@ -262,18 +264,18 @@ describe('a healthy cluster', () => {
   afterAll(() => run.stop());
 
   it('is not recovered', async () => {
-    expect(await refused(['recover', 'plan', 'c0'])).toContain(
+    expect(await rejected(['recover', 'plan', 'c0'])).toContain(
       'no recovery is needed: c0-0 is the leader of c0; nothing was changed',
     );
     for (const argv of [
       approve(OTHER_HASH),
       ...['reopen', 'rollback', 'abort'].map((one) => ['recover', one, 'c0']),
     ]) {
-      expect(await refused(argv)).toContain(
+      expect(await rejected(argv)).toContain(
         'no recovery of c0 is in progress; nothing was changed',
       );
     }
-    expect(await refused(['recover', 'status', 'c0'])).toContain('no recovery of c0 found');
+    expect(await rejected(['recover', 'status', 'c0'])).toContain('no recovery of c0 found');
   });
 
   it.each([
@@ -282,7 +284,7 @@ describe('a healthy cluster', () => {
   ])('rejects recovery commands while spec.%s is set', async (field, remedy) => {
     run.changeCluster({ spec: { [field]: true } });
     for (const argv of [['recover', 'plan', 'c0'], approve(OTHER_HASH)]) {
-      expect(await refused(argv)).toContain(`first run kubectl atomic ${remedy} c0 -n demo`);
+      expect(await rejected(argv)).toContain(`first run kubectl atomic ${remedy} c0 -n demo`);
     }
   });
 });

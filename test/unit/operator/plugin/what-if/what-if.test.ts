@@ -20,8 +20,14 @@ const scaled = (members: number, replicas: number, more: Partial<Observed> = {})
 const rolled = (members: number, more: Partial<Observed> = {}): Observed =>
   observed(members, { spec: spec({ replicas: members }), templateHash: 'hash-2', ...more });
 
-function text({ type, message, voters, toleranceMeanwhile, tolerance }: Step): string {
-  const [low, end] = [toleranceMeanwhile, tolerance].map((one) => String(one ?? '-'));
+function text({
+  type,
+  message,
+  voters,
+  toleranceDuringStep: toleranceDuringStep,
+  tolerance,
+}: Step): string {
+  const [low, end] = [toleranceDuringStep, tolerance].map((one) => String(one ?? '-'));
   const numbers = `${String(voters ?? '-')} voters, ${low ?? ''}/${end ?? ''}`;
   return `${type === 'wait' ? 'waits: ' : ''}${message} (${numbers})`;
 }
@@ -167,8 +173,8 @@ describe('whatIf with a missing member', () => {
   });
 
   it('blocks a rolling update before it applies the template', () => {
-    const silent = [pod(0), pod(1), pod(2, { report: undefined })];
-    const { blockedBy } = whatIf(rolled(3, { pods: silent, group: missing }));
+    const unresponsive = [pod(0), pod(1), pod(2, { report: undefined })];
+    const { blockedBy } = whatIf(rolled(3, { pods: unresponsive, group: missing }));
     expect(blockedBy).toBe('waiting for c-2 to participate before rolling out a new template');
   });
 
@@ -188,9 +194,9 @@ describe('whatIf with a missing member', () => {
   });
 
   it('is blocked by a new member that cannot be scheduled', () => {
-    const newcomer = brokenPod(3, { node: undefined, problem: 'it cannot be scheduled: no room' });
+    const newMember = brokenPod(3, { node: undefined, problem: 'it cannot be scheduled: no room' });
     const start = scaled(3, 4, {
-      pods: [pod(0), pod(1), pod(2), newcomer],
+      pods: [pod(0), pod(1), pod(2), newMember],
       statefulSet: statefulSet(4),
       claims: [claim(0), claim(1), claim(2), claim(3, { clusterId: undefined })],
     });

@@ -5,14 +5,14 @@ import { DiskReader } from '../../../../../operator/recovery/inventory/disk-read
 const CLUSTER = { namespace: 'demo', name: 'c' };
 
 /** A fake server that counts how often its disk is verified. */
-class ShownDisk {
-  damage = '';
+class FakeServer {
+  corruption = '';
   index = 7;
-  readThrough = 0;
+  verifications = 0;
 
   replica({ verify }: { readonly verify: boolean }): Promise<GetReplicaResponse> {
-    if (verify) this.readThrough++;
-    const corruption = verify ? this.damage : '';
+    if (verify) this.verifications++;
+    const corruption = verify ? this.corruption : '';
     const lastLog = { term: 1, index: this.index };
     return Promise.resolve(
       GetReplicaResponse.fromPartial({ corruption, verified: verify, lastLog }),
@@ -22,23 +22,23 @@ class ShownDisk {
 
 it('verifies an intact disk once, until it changes or the cache is cleared', async () => {
   const reader = new DiskReader(CLUSTER);
-  const disk = new ShownDisk();
-  for (let look = 0; look < 3; look++) await reader.read(0, disk);
-  expect(disk.readThrough).toBe(1);
+  const disk = new FakeServer();
+  for (let attempt = 0; attempt < 3; attempt++) await reader.read(0, disk);
+  expect(disk.verifications).toBe(1);
   disk.index++;
   await reader.read(0, disk);
-  expect(disk.readThrough).toBe(2);
-  disk.damage = 'a bit has flipped';
-  expect(await reader.read(0, disk)).toMatchObject({ damage: '', verified: true });
-  reader.forget();
-  expect(await reader.read(0, disk)).toMatchObject({ damage: 'a bit has flipped' });
+  expect(disk.verifications).toBe(2);
+  disk.corruption = 'a bit has flipped';
+  expect(await reader.read(0, disk)).toMatchObject({ corruption: '', verified: true });
+  reader.clearCache();
+  expect(await reader.read(0, disk)).toMatchObject({ corruption: 'a bit has flipped' });
 });
 
 it('reports a corrupt disk as intact after it is repaired', async () => {
   const reader = new DiskReader(CLUSTER);
-  const disk = new ShownDisk();
-  disk.damage = 'a bit has flipped';
-  expect(await reader.read(0, disk)).toMatchObject({ damage: 'a bit has flipped' });
-  disk.damage = '';
-  expect(await reader.read(0, disk)).toMatchObject({ damage: '', verified: true });
+  const disk = new FakeServer();
+  disk.corruption = 'a bit has flipped';
+  expect(await reader.read(0, disk)).toMatchObject({ corruption: 'a bit has flipped' });
+  disk.corruption = '';
+  expect(await reader.read(0, disk)).toMatchObject({ corruption: '', verified: true });
 });

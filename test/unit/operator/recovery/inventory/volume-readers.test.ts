@@ -3,8 +3,8 @@ import type { PodObject } from '../../../../../operator/observation/kubernetes-o
 import type { KubernetesObject } from '../../../../../operator/controller/kubernetes-object.ts';
 import type {
   Inventory,
-  SeenMember,
-  SeenPod,
+  ObservedMember,
+  ObservedPod,
 } from '../../../../../operator/recovery/inventory/inventory.ts';
 import { VolumeReaders } from '../../../../../operator/recovery/inventory/volume-readers.ts';
 import { JOBS, PODS } from '../../../../../operator/resources/resource-types.ts';
@@ -17,7 +17,7 @@ const SECONDS = 1_000;
 const MINUTES = 60 * SECONDS;
 const OWNER = { apiVersion: 'v1', kind: 'AtomicCluster', name: 'c', uid: 'cluster' };
 const CLAIM = { uid: 'claim', bound: true, lost: false, quarantined: false, deleting: false };
-const PENDING: SeenPod = {
+const PENDING: ObservedPod = {
   uid: 'pod',
   node: undefined,
   nodeGone: false,
@@ -25,10 +25,10 @@ const PENDING: SeenPod = {
   deleting: false,
   running: false,
   hasRun: false,
-  trouble: 'it cannot be scheduled',
+  error: 'it cannot be scheduled',
 };
 const ON_NODE = { ...PENDING, node: 'n', nodeReady: true };
-const NO_IMAGE = { ...ON_NODE, trouble: 'ImagePullBackOff: not found' };
+const NO_IMAGE = { ...ON_NODE, error: 'ImagePullBackOff: not found' };
 
 type JobObject = KubernetesObject & {
   readonly spec?: {
@@ -55,7 +55,10 @@ beforeEach(() => {
 const jobs = (): readonly JobObject[] => kubernetes.api.peekAll<JobObject>(JOBS);
 
 /** Reconciles once with member 1 as given, and returns the reading of its volume. */
-async function look(member: Partial<SeenMember>, { afterMs = 5 * SECONDS, mayBegin = true } = {}) {
+async function reconcile(
+  member: Partial<ObservedMember>,
+  { afterMs = 5 * SECONDS, mayStart: mayStart = true } = {},
+) {
   nowMs += afterMs;
   const found = inventoryOf([diskReport(0), undefined]);
   const members = found.members.map((one) => (one.ordinal === 1 ? { ...one, ...member } : one));
@@ -66,15 +69,18 @@ async function look(member: Partial<SeenMember>, { afterMs = 5 * SECONDS, mayBeg
     api: kubernetes.api,
     owner: OWNER,
     nowMs,
-    mayBegin,
+    mayStart,
     images: { server: 'server:2', operator: 'operator:1' },
   });
   return read.members[1]?.volume;
 }
 
-async function lookLong(member: Partial<SeenMember>, options?: { readonly mayBegin: boolean }) {
-  for (let times = 0; times < 3; times++) await look(member, options);
-  return look(member, options);
+async function reconcileUntilIdle(
+  member: Partial<ObservedMember>,
+  options?: { readonly mayStart: boolean },
+) {
+  for (let times = 0; times < 3; times++) await reconcile(member, options);
+  return reconcile(member, options);
 }
 
 /** Creates the pod of the only Job, failed with this termination message. */
@@ -88,10 +94,12 @@ function finish(message: string): void {
 
 describe('the volume of a member whose pod cannot run', () => {
   it('is read by one Job after the pod has been idle for a while', async () => {
-    expect(await look({ claim: CLAIM, pod: PENDING })).toBeUndefined();
+    expect(await reconcile({ claim: CLAIM, pod: PENDING })).toBeUndefined();
     expect(jobs()).toEqual([]);
-    expect(await lookLong({ claim: CLAIM, pod: PENDING })).toEqual({ type: 'inProgress' });
-    await lookLong({ claim: CLAIM, pod: PENDING });
+    expect(await reconcileUntilIdle({ claim: CLAIM, pod: PENDING })).toEqual({
+      type: 'inProgress',
+    });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     expect(jobs()).toHaveLength(1);
     const { template } = jobs()[0]?.spec ?? {};
     expect(template?.spec).toMatchObject({
@@ -104,54 +112,54 @@ describe('the volume of a member whose pod cannot run', () => {
   });
 
   it("is read with the operator's image when the server image cannot be pulled", async () => {
-    await lookLong({ claim: CLAIM, pod: NO_IMAGE });
+    await reconcileUntilIdle({ claim: CLAIM, pod: NO_IMAGE });
     expect(jobs()[0]?.spec?.template.spec.containers[0]?.image).toBe('operator:1');
   });
 
   it('keeps the result of its Job across an operator restart', async () => {
-    await lookLong({ claim: CLAIM, pod: PENDING });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     finish('it is empty');
     const reading = { type: 'failed', message: 'it is empty' };
-    expect(await look({ claim: CLAIM, pod: PENDING })).toEqual(reading);
+    expect(await reconcile({ claim: CLAIM, pod: PENDING })).toEqual(reading);
     readers = new VolumeReaders('operator-2');
-    expect(await look({ claim: CLAIM, pod: PENDING })).toEqual(reading);
+    expect(await reconcile({ claim: CLAIM, pod: PENDING })).toEqual(reading);
     expect(jobs()).toHaveLength(1);
   });
 
   it('is read again five minutes after an unsuccessful attempt', async () => {
-    await lookLong({ claim: CLAIM, pod: PENDING });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     const before = jobs()[0]?.metadata.uid;
     nowMs += 4 * MINUTES;
-    await lookLong({ claim: CLAIM, pod: PENDING });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     expect(jobs()[0]?.metadata.uid).toBe(before);
     nowMs += MINUTES;
-    await lookLong({ claim: CLAIM, pod: PENDING });
-    await lookLong({ claim: CLAIM, pod: PENDING });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     expect(jobs()).toHaveLength(1);
     expect(jobs()[0]?.metadata.uid).not.toBe(before);
   });
 
   it.each([
-    ['its pod has a node and may start', { claim: CLAIM, pod: { ...ON_NODE, trouble: undefined } }],
+    ['its pod has a node and may start', { claim: CLAIM, pod: { ...ON_NODE, error: undefined } }],
     ['its pod is replaced', { claim: CLAIM, pod: { ...PENDING, uid: 'another' } }],
     ['its server responds', { claim: CLAIM, pod: ON_NODE, report: diskReport(1) }],
     ['its claim is being deleted', { claim: { ...CLAIM, deleting: true }, pod: PENDING }],
   ])('is released immediately when %s', async (_, member) => {
-    await lookLong({ claim: CLAIM, pod: PENDING });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     finish('it is empty');
-    expect(await look(member)).toBeUndefined();
+    expect(await reconcile(member)).toBeUndefined();
     expect(jobs()).toEqual([]);
   });
 
   it('is released when the recovery is over', async () => {
-    await lookLong({ claim: CLAIM, pod: PENDING });
-    await readers.endAll({
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
+    await readers.deleteAll({
       observation: { namespace: 'ns', name: 'c', spec: spec() },
       pods: [],
       api: kubernetes.api,
       owner: OWNER,
       nowMs,
-      mayBegin: false,
+      mayStart: false,
       images: { server: '', operator: '' },
     });
     expect(jobs()).toEqual([]);
@@ -164,12 +172,12 @@ describe('the volume of a member whose pod cannot run', () => {
     ['the volume is lost', { claim: { ...CLAIM, lost: true }, pod: PENDING }],
     ['its claim is not bound', { claim: { ...CLAIM, bound: false }, pod: PENDING }],
   ])('is not read when %s', async (_, member) => {
-    expect(await lookLong(member)).toBeUndefined();
+    expect(await reconcileUntilIdle(member)).toBeUndefined();
     expect(jobs()).toEqual([]);
   });
 
   it('is not read during the grace period or after approval', async () => {
-    await lookLong({ claim: CLAIM, pod: PENDING }, { mayBegin: false });
+    await reconcileUntilIdle({ claim: CLAIM, pod: PENDING }, { mayStart: false });
     expect(jobs()).toEqual([]);
   });
 });

@@ -6,7 +6,7 @@ import { inspectDataPath } from '../../../../../server/data-dir/inspect-disk.ts'
 
 const CLUSTER = { namespace: 'ns', name: 'c' };
 
-function podThatLeft(message: string, exitCode = 0): PodObject {
+function terminatedPod(message: string, exitCode = 0): PodObject {
   const containerStatuses = [{ state: { terminated: { exitCode, message } } }];
   return { metadata: { name: 'c-reader-1' }, status: { phase: 'Succeeded', containerStatuses } };
 }
@@ -15,14 +15,14 @@ describe('the report of a reader', () => {
   it('is parsed from the output of atomic admin inspect', async () => {
     const [found] = await inspectDataPath('test/fixtures/braft-data/snapshot-and-log');
     const replica = { ...found, peers: [peerId(CLUSTER, 0), peerId(CLUSTER, 1)] };
-    const reading = readingOf(CLUSTER, 1, podThatLeft(JSON.stringify([replica])));
+    const reading = readingOf(CLUSTER, 1, terminatedPod(JSON.stringify([replica])));
     expect(reading).toMatchObject({
       type: 'read',
       report: {
         serving: false,
         leader: false,
         verified: true,
-        damage: '',
+        corruption: '',
         voters: [0, 1],
         lastLog: found?.lastLog,
         snapshot: { index: 15 },
@@ -34,17 +34,17 @@ describe('the report of a reader', () => {
   it('is rejected when it belongs to another member', async () => {
     const [found] = await inspectDataPath('test/fixtures/braft-data/log-only');
     const text = JSON.stringify([{ ...found, peerId: peerId(CLUSTER, 2) }]);
-    expect(readingOf(CLUSTER, 2, podThatLeft(text)).type).toBe('read');
+    expect(readingOf(CLUSTER, 2, terminatedPod(text)).type).toBe('read');
     const message = `the volume holds the data of ${peerId(CLUSTER, 2)}, not of c-1`;
-    expect(readingOf(CLUSTER, 1, podThatLeft(text))).toEqual({ type: 'failed', message });
+    expect(readingOf(CLUSTER, 1, terminatedPod(text))).toEqual({ type: 'failed', message });
   });
 
   it.each([
-    ['logs an error', podThatLeft('a\natomic: it is empty\n', 255), 'atomic: it is empty'],
-    ['fails without output', podThatLeft('', 137), 'the reader exited with code 137'],
+    ['logs an error', terminatedPod('a\natomic: it is empty\n', 255), 'atomic: it is empty'],
+    ['fails without output', terminatedPod('', 137), 'the reader exited with code 137'],
     [
       'prints an invalid report',
-      podThatLeft('[{"peerId":1}]'),
+      terminatedPod('[{"peerId":1}]'),
       'the reader produced no valid report',
     ],
     [

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import type { RecoveryLook } from '../../../../../operator/recovery/recovery-observation.ts';
+import type { RecoveryObservation } from '../../../../../operator/recovery/recovery-observation.ts';
 import { recoveryStep } from '../../../../../operator/recovery/phases/recovery-step.ts';
 import {
-  clusterSeen,
+  observedCluster,
   diskReport,
   EXPIRES,
   groupOf,
@@ -10,7 +10,7 @@ import {
   inReset,
   inventoryOf,
   LINEAGE,
-  lookOf,
+  observationOf,
   NEW_LINEAGE,
   NOW,
   OTHER_HASH,
@@ -24,21 +24,23 @@ const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more }
 
 describe('a recovery without an approval', () => {
   it('waits for the grace period', () => {
-    const cluster = clusterSeen({ noLeaderForMs: 4_000 });
-    const { state, message, plan } = recoveryStep(lookOf({ status: {}, cluster }));
+    const cluster = observedCluster({ noLeaderForMs: 4_000 });
+    const { state, message, plan } = recoveryStep(observationOf({ status: {}, cluster }));
     expect({ state, plan }).toEqual({ state: 'Detected', plan: undefined });
     expect(message).toBe('no leader for 4 s; the disks will be read after 15 s');
   });
 
   it('keeps its plan when a restarted operator counts the grace period from zero', () => {
-    const cluster = clusterSeen({ noLeaderForMs: 0 });
-    expect(recoveryStep(lookOf({ cluster })).state).toBe('Planned');
+    const cluster = observedCluster({ noLeaderForMs: 0 });
+    expect(recoveryStep(observationOf({ cluster })).state).toBe('Planned');
   });
 
   it('creates a plan that is valid for half an hour, and says how to approve it', () => {
     const plan = planOf(2, { needsAcceptMissing: ['c-2'], needsAcceptUnfenced: ['c-2', 'c-3'] });
     const accepts = spec({ acceptUnfenced: ['c-3'] });
-    const step = recoveryStep(lookOf({ status: {}, assessment: planned(plan), spec: accepts }));
+    const step = recoveryStep(
+      observationOf({ status: {}, assessment: planned(plan), spec: accepts }),
+    );
     expect(step).toMatchObject({ state: 'Planned', plan: { hash: HASH, expiresAt: EXPIRES } });
     expect(step.message).toBe(
       `plan ${HASH} is waiting for approval until ${EXPIRES}; run kubectl atomic recover plan c -n ns to review it and see how to approve it; it requires acceptMissing: c-2; it requires acceptUnfenced: c-2`,
@@ -52,19 +54,23 @@ describe('a recovery without an approval', () => {
     'renews the expiry time only after it has passed: a plan that $what at $expiresAt',
     ({ expiresAt, then }) => {
       const status = { state: 'Planned', plan: planOf(2, { expiresAt }) } as const;
-      expect(recoveryStep(lookOf({ status })).plan?.expiresAt).toBe(then);
+      expect(recoveryStep(observationOf({ status })).plan?.expiresAt).toBe(then);
     },
   );
 
   it('replaces the plan when the observed state changes', () => {
     const assessment = planned(planOf(2, { hash: OTHER_HASH }));
-    const stale = recoveryStep(lookOf({ assessment }));
+    const stale = recoveryStep(observationOf({ assessment }));
     expect(stale).toMatchObject({ state: 'Stale', plan: undefined });
-    const again = recoveryStep(lookOf({ assessment, status: { state: stale.state } }));
+    const again = recoveryStep(observationOf({ assessment, status: { state: stale.state } }));
     expect(again).toMatchObject({ state: 'Planned', plan: { hash: OTHER_HASH } });
   });
 
-  it.each<{ outcome: RecoveryLook['assessment']['outcome']; state: string; message: string }>([
+  it.each<{
+    outcome: RecoveryObservation['assessment']['outcome'];
+    state: string;
+    message: string;
+  }>([
     {
       outcome: {
         type: 'incomplete',
@@ -77,12 +83,12 @@ describe('a recovery without an approval', () => {
     { outcome: { type: 'rejected', message: 'no' }, state: 'Incomplete', message: 'no' },
     { outcome: { type: 'notNeeded', message: 'there' }, state: 'Inventory', message: 'there' },
   ])('reports why there is no plan: $outcome.type', ({ outcome, ...expected }) => {
-    const step = recoveryStep(lookOf({ assessment: { replicas: [], outcome } }));
+    const step = recoveryStep(observationOf({ assessment: { replicas: [], outcome } }));
     expect(step).toMatchObject({ ...expected, plan: undefined, call: undefined, finished: false });
-    expect(step.refused).toBe(outcome.type === 'rejected' ? 'Rejected' : undefined);
+    expect(step.rejected).toBe(outcome.type === 'rejected' ? 'Rejected' : undefined);
   });
 
-  it.each<{ what: string; more: Partial<RecoveryLook>; message: string }>([
+  it.each<{ what: string; more: Partial<RecoveryObservation>; message: string }>([
     {
       what: 'the group has a leader again',
       more: { group: groupOf(LINEAGE, [2, 3]) },
@@ -95,11 +101,15 @@ describe('a recovery without an approval', () => {
     },
     {
       what: 'the cluster is deleted',
-      more: { cluster: clusterSeen({ deleting: true }) },
+      more: { cluster: observedCluster({ deleting: true }) },
       message: 'the cluster is being deleted; nothing was changed',
     },
   ])('ends when $what', ({ more, message }) => {
-    expect(recoveryStep(lookOf(more))).toMatchObject({ state: 'Aborted', message, finished: true });
+    expect(recoveryStep(observationOf(more))).toMatchObject({
+      state: 'Aborted',
+      message,
+      finished: true,
+    });
   });
 });
 
@@ -110,25 +120,27 @@ describe('a reset left unfinished by another recovery', () => {
 
   it('is reverted if it was only prepared', () => {
     const inventory = inventoryOf([inReset(0, 'PREPARED', { hash: OTHER_HASH }), diskReport(1)]);
-    const step = recoveryStep(lookOf({ status: {}, inventory }));
+    const step = recoveryStep(observationOf({ status: {}, inventory }));
     expect(step.state).toBe('Inventory');
     expect(step.call).toEqual({ type: 'undo', planHash: OTHER_HASH, members: [0] });
   });
 
   it('is not reverted while an unresponsive member may have committed it', () => {
-    const step = recoveryStep(lookOf({ status: {}, inventory: left, assessment }));
+    const step = recoveryStep(observationOf({ status: {}, inventory: left, assessment }));
     expect(step).toMatchObject({ state: 'Incomplete', call: undefined });
     expect(step.message).toBe(
       `c-0 is prepared for plan ${OTHER_HASH} of another recovery; waiting for c-1, which may have committed the reset of plan ${OTHER_HASH}: it will restart automatically, or list it in acceptMissing`,
     );
     const accepted = spec({ acceptMissing: ['c-1'] });
-    const after = recoveryStep(lookOf({ status: {}, inventory: left, assessment, spec: accepted }));
+    const after = recoveryStep(
+      observationOf({ status: {}, inventory: left, assessment, spec: accepted }),
+    );
     expect(after.call?.type).toBe('undo');
   });
 
   it('is left to an administrator once it is committed', () => {
     const inventory = inventoryOf([inReset(0, 'COMMITTED', { hash: OTHER_HASH }), diskReport(1)]);
-    const step = recoveryStep(lookOf({ status: {}, inventory }));
+    const step = recoveryStep(observationOf({ status: {}, inventory }));
     expect(step).toMatchObject({ state: 'Incomplete', call: undefined });
     expect(step.message).toBe(
       `c-0 has committed the reset of plan ${OTHER_HASH} from another recovery; continue that recovery, or create one with approvedPlanHash ${OTHER_HASH} (and resolution RollBack to roll back)`,
@@ -136,21 +148,24 @@ describe('a reset left unfinished by another recovery', () => {
   });
 
   it('is ignored on a corrupt disk', () => {
-    const damaged = { ...inReset(0, 'PREPARED', { hash: OTHER_HASH }), damage: 'a bit flipped' };
-    const inventory = inventoryOf([damaged, diskReport(1)]);
-    expect(recoveryStep(lookOf({ inventory })).state).toBe('Planned');
+    const corrupt = {
+      ...inReset(0, 'PREPARED', { hash: OTHER_HASH }),
+      corruption: 'a bit flipped',
+    };
+    const inventory = inventoryOf([corrupt, diskReport(1)]);
+    expect(recoveryStep(observationOf({ inventory })).state).toBe('Planned');
   });
 });
 
 describe('an approval', () => {
   it('leads through Approved and Fencing to the prepare call while the plan still matches', () => {
-    const first = recoveryStep(lookOf({ spec: approved() }));
+    const first = recoveryStep(observationOf({ spec: approved() }));
     expect(first).toMatchObject({ state: 'Approved', call: undefined, requeueAfterMs: 500 });
-    const status = { ...lookOf().status, state: first.state };
-    const second = recoveryStep(lookOf({ spec: approved(), status }));
+    const status = { ...observationOf().status, state: first.state };
+    const second = recoveryStep(observationOf({ spec: approved(), status }));
     expect(second).toMatchObject({ state: 'Fencing', call: undefined });
     const third = recoveryStep(
-      lookOf({ spec: approved(), status: { ...status, state: second.state } }),
+      observationOf({ spec: approved(), status: { ...status, state: second.state } }),
     );
     expect(third).toMatchObject({ state: 'SafetyCopy', call: { type: 'prepare', planHash: HASH } });
     if (third.call?.type !== 'prepare') throw new Error('not a prepare');
@@ -172,45 +187,45 @@ describe('an approval', () => {
   it.each(['WrongHash', 'Expired', 'NotAccepted'] as const)(
     'fails the recovery when it is rejected as %s',
     (reason) => {
-      const approvalRefusal = { reason, message: 'why' };
-      const step = recoveryStep(lookOf({ spec: approved(), approvalRefusal }));
+      const approvalRejection = { reason, message: 'why' };
+      const step = recoveryStep(observationOf({ spec: approved(), approvalRejection }));
       expect(step).toMatchObject({
         state: 'Failed',
         message: 'why',
-        refused: reason,
+        rejected: reason,
         call: undefined,
       });
     },
   );
 
   it('waits for the guard policy without expiring', () => {
-    const approvalRefusal = { reason: 'ApprovalUnguarded', message: 'no policy' } as const;
+    const approvalRejection = { reason: 'ApprovalUnguarded', message: 'no policy' } as const;
     const plan = planOf(2, { expiresAt: NOW });
     const status = { state: 'Planned', plan } as const;
-    const step = recoveryStep(lookOf({ spec: approved(), status, approvalRefusal }));
+    const step = recoveryStep(observationOf({ spec: approved(), status, approvalRejection }));
     expect(step).toMatchObject({
       state: 'Planned',
       message: 'no policy',
-      refused: 'ApprovalUnguarded',
+      rejected: 'ApprovalUnguarded',
       finished: false,
       plan: { hash: HASH, expiresAt: EXPIRES },
     });
   });
 
   it('is not validated again once it was accepted', () => {
-    const status = { ...lookOf().status, state: 'Approved' } as const;
-    const approvalRefusal = { reason: 'Expired', message: 'late' } as const;
-    const step = recoveryStep(lookOf({ spec: approved(), status, approvalRefusal }));
+    const status = { ...observationOf().status, state: 'Approved' } as const;
+    const approvalRejection = { reason: 'Expired', message: 'late' } as const;
+    const step = recoveryStep(observationOf({ spec: approved(), status, approvalRejection }));
     expect(step.state).toBe('Fencing');
   });
 
   it.each(['Planned', 'Approved', 'Fencing', 'SafetyCopy'] as const)(
     'is invalid if the observed state changes before the first call: %s',
     (state) => {
-      const status = { ...lookOf().status, state };
+      const status = { ...observationOf().status, state };
       const assessment = planned(planOf(2, { hash: OTHER_HASH }));
-      const step = recoveryStep(lookOf({ spec: approved(), status, assessment }));
-      expect(step).toMatchObject({ state: 'Failed', refused: 'FactsChanged', call: undefined });
+      const step = recoveryStep(observationOf({ spec: approved(), status, assessment }));
+      expect(step).toMatchObject({ state: 'Failed', rejected: 'FactsChanged', call: undefined });
       expect(step.message).toBe(
         `the observed state no longer matches plan ${HASH}: it now yields plan ${OTHER_HASH}; nothing was changed; an approval can be used only once, so create a new recovery`,
       );
@@ -219,12 +234,14 @@ describe('an approval', () => {
 
   it('waits for an unresponsive survivor', () => {
     const inventory = inventoryOf([diskReport(0), undefined]);
-    const step = recoveryStep(lookOf({ spec: approved({ resolution: 'Abort' }), inventory }));
+    const step = recoveryStep(
+      observationOf({ spec: approved({ resolution: 'Abort' }), inventory }),
+    );
     expect(step).toMatchObject({ state: 'Planned', call: undefined, finished: false });
     expect(step.message).toContain(`waiting for c-1, which may be closed by plan ${HASH}`);
   });
 
-  it.each<{ what: string; more: Partial<RecoveryLook>; message: string }>([
+  it.each<{ what: string; more: Partial<RecoveryObservation>; message: string }>([
     {
       what: 'a majority is back',
       more: { assessment: { replicas: [], outcome: { type: 'notNeeded', message: '3 of 4' } } },
@@ -241,16 +258,16 @@ describe('an approval', () => {
       message: 'aborted by an administrator; nothing was changed',
     },
   ])('is aborted when $what before the first call', ({ more, message }) => {
-    const step = recoveryStep(lookOf({ spec: approved(), ...more }));
+    const step = recoveryStep(observationOf({ spec: approved(), ...more }));
     expect(step).toMatchObject({ state: 'Aborted', message, call: undefined });
   });
 
   it('fails the recovery when the status has no such plan', () => {
-    const step = recoveryStep(lookOf({ spec: approved(), status: {} }));
-    expect(step).toMatchObject({ state: 'Failed', call: undefined, refused: 'WrongHash' });
+    const step = recoveryStep(observationOf({ spec: approved(), status: {} }));
+    expect(step).toMatchObject({ state: 'Failed', call: undefined, rejected: 'WrongHash' });
     expect(step.message).toContain(`plan ${HASH} was approved, but this recovery has no such plan`);
     const status = { state: 'Planned', plan: planOf(2, { hash: OTHER_HASH }) } as const;
-    const other = recoveryStep(lookOf({ spec: approved(), status }));
+    const other = recoveryStep(observationOf({ spec: approved(), status }));
     expect(other.message).toBe(
       `plan ${HASH} was approved, but the current plan is ${OTHER_HASH}; no action is taken; create a new recovery`,
     );

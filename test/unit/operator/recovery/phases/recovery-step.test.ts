@@ -3,18 +3,18 @@ import type { RecoveryState } from '../../../../../operator/api/atomic-cluster-r
 import type { DiskReport } from '../../../../../operator/recovery/inventory/inventory.ts';
 import type {
   LastCall,
-  RecoveryLook,
+  RecoveryObservation,
 } from '../../../../../operator/recovery/recovery-observation.ts';
 import { recoveryStep } from '../../../../../operator/recovery/phases/recovery-step.ts';
 import {
-  clusterSeen,
+  observedCluster,
   diskReport,
   groupOf,
   HASH,
   inReset,
   inventoryOf,
   LINEAGE,
-  lookOf,
+  observationOf,
   NEW_LINEAGE,
   OTHER_HASH,
   planned,
@@ -31,17 +31,22 @@ const LOST = [undefined, undefined];
 function running(
   state: RecoveryState,
   disks: readonly (DiskReport | undefined)[],
-  more: Partial<RecoveryLook> = {},
-): RecoveryLook {
-  const status = { ...lookOf().status, state };
-  return lookOf({ spec: approved(), status, inventory: inventoryOf([...disks, ...LOST]), ...more });
+  more: Partial<RecoveryObservation> = {},
+): RecoveryObservation {
+  const status = { ...observationOf().status, state };
+  return observationOf({
+    spec: approved(),
+    status,
+    inventory: inventoryOf([...disks, ...LOST]),
+    ...more,
+  });
 }
 
 const prepared = (ordinal: number): DiskReport => inReset(ordinal, 'PREPARED');
 const committed = (ordinal: number): DiskReport => inReset(ordinal, 'COMMITTED');
 const closed = (ordinal: number): DiskReport => inReset(ordinal, 'CLOSED');
 
-function answered(type: LastCall['type'], failure?: LastCall['failure']): LastCall {
+function lastCallOf(type: LastCall['type'], failure?: LastCall['failure']): LastCall {
   return { type, planHash: HASH, members: [0, 1], failure };
 }
 
@@ -49,13 +54,13 @@ const undo = (...members: number[]) => ({ type: 'undo', planHash: HASH, members 
 
 describe('untouched survivors', () => {
   it('fail the recovery when one rejects the prepare call', () => {
-    const failure = { member: 'c-1', code: 'EIO', message: 'the disk is corrupt', refused: true };
+    const failure = { member: 'c-1', code: 'EIO', message: 'the disk is corrupt', rejected: true };
     const disks = [diskReport(0), diskReport(1)];
-    const look = running('SafetyCopy', disks, { lastCall: answered('prepare', failure) });
-    expect(recoveryStep(look)).toMatchObject({
+    const observation = running('SafetyCopy', disks, { lastCall: lastCallOf('prepare', failure) });
+    expect(recoveryStep(observation)).toMatchObject({
       state: 'Failed',
       call: undefined,
-      refused: 'FactsChanged',
+      rejected: 'FactsChanged',
       message: `c-1 rejected plan ${HASH}: the disk is corrupt; an approval can be used only once, so create a new recovery`,
     });
   });
@@ -63,32 +68,35 @@ describe('untouched survivors', () => {
 
 describe('prepared survivors', () => {
   it('are called again until all confirm that their safety copies are complete', () => {
-    const look = running('SafetyCopy', [prepared(0), prepared(1)]);
-    expect(recoveryStep(look)).toMatchObject({ state: 'SafetyCopy', call: { type: 'prepare' } });
-    const failure = { member: 'c-1', code: 'EIO', message: 'disk full', refused: false };
-    const repeated = recoveryStep({ ...look, lastCall: answered('prepare', failure) });
+    const observation = running('SafetyCopy', [prepared(0), prepared(1)]);
+    expect(recoveryStep(observation)).toMatchObject({
+      state: 'SafetyCopy',
+      call: { type: 'prepare' },
+    });
+    const failure = { member: 'c-1', code: 'EIO', message: 'disk full', rejected: false };
+    const repeated = recoveryStep({ ...observation, lastCall: lastCallOf('prepare', failure) });
     expect(repeated).toMatchObject({ state: 'SafetyCopy', call: { members: [0, 1] } });
     expect(repeated.message).toBe('closing and copying c-0, c-1; c-1: disk full');
-    const on = recoveryStep({ ...look, lastCall: answered('prepare') });
+    const on = recoveryStep({ ...observation, lastCall: lastCallOf('prepare') });
     expect(on).toMatchObject({ state: 'Resetting', call: { type: 'commit', members: [0, 1] } });
   });
 
   it('do not commit while one is unresponsive, even after a successful prepare', () => {
-    const lastCall = answered('prepare');
+    const lastCall = lastCallOf('prepare');
     const step = recoveryStep(running('SafetyCopy', [prepared(0), undefined], { lastCall }));
     expect(step).toMatchObject({ state: 'SafetyCopy', call: undefined });
     expect(step.message).toBe('c-0 stays closed until c-1 responds: it will restart automatically');
   });
 
-  it.each<{ what: string; more: Partial<RecoveryLook>; state: string; message: string }>([
+  it.each<{ what: string; more: Partial<RecoveryObservation>; state: string; message: string }>([
     {
       what: 'a server rejects the plan',
       more: {
-        lastCall: answered('prepare', {
+        lastCall: lastCallOf('prepare', {
           member: 'c-1',
           code: 'ESTALE',
           message: 'it has moved',
-          refused: true,
+          rejected: true,
         }),
       },
       state: 'Stale',
@@ -114,7 +122,7 @@ describe('prepared survivors', () => {
     },
     {
       what: 'the cluster is deleted',
-      more: { cluster: clusterSeen({ deleting: true }) },
+      more: { cluster: observedCluster({ deleting: true }) },
       state: 'SafetyCopy',
       message: 'the cluster is being deleted; reverting c-0, c-1',
     },
@@ -133,7 +141,7 @@ describe('prepared survivors', () => {
   ])('are reverted when $what', ({ more, state, message }) => {
     const disks = [prepared(0), prepared(1)];
     const step = recoveryStep(
-      running('SafetyCopy', disks, { lastCall: answered('prepare'), ...more }),
+      running('SafetyCopy', disks, { lastCall: lastCallOf('prepare'), ...more }),
     );
     expect(step).toMatchObject({ state, message, call: undo(0, 1) });
   });
@@ -141,17 +149,17 @@ describe('prepared survivors', () => {
   it('are reverted when another survivor loses its disk, and the reason is kept', () => {
     const replicas = [replica(0, 'Read'), replica(1, 'Lost')];
     const outcome = { type: 'incomplete', message: 'no', losslessAlternatives: [] } as const;
-    const look = running('SafetyCopy', [prepared(0), undefined], {
+    const observation = running('SafetyCopy', [prepared(0), undefined], {
       assessment: { replicas, outcome },
     });
-    const step = recoveryStep(look);
+    const step = recoveryStep(observation);
     const message = 'the disk of c-1 can no longer be used';
     expect(step).toMatchObject({ state: 'Stale', message, call: undo(0) });
-    const status = { ...look.status, state: step.state, message: step.message };
-    const again = recoveryStep({ ...look, status });
+    const status = { ...observation.status, state: step.state, message: step.message };
+    const again = recoveryStep({ ...observation, status });
     expect(again).toMatchObject({ state: 'Stale', message, call: undo(0) });
     const inventory = inventoryOf([diskReport(0), undefined, ...LOST]);
-    expect(recoveryStep({ ...look, status, inventory })).toMatchObject({
+    expect(recoveryStep({ ...observation, status, inventory })).toMatchObject({
       state: 'Failed',
       finished: true,
       call: undefined,
@@ -162,14 +170,17 @@ describe('prepared survivors', () => {
   it('continue when other members come and go without newer data', () => {
     const disks = [prepared(0), prepared(1)];
     const assessment = planned(planOf(2, { hash: OTHER_HASH }));
-    const look = running('SafetyCopy', disks, { assessment, lastCall: answered('prepare') });
-    expect(recoveryStep(look).call?.type).toBe('commit');
+    const observation = running('SafetyCopy', disks, {
+      assessment,
+      lastCall: lastCallOf('prepare'),
+    });
+    expect(recoveryStep(observation).call?.type).toBe('commit');
     const first = running('SafetyCopy', [prepared(0), diskReport(1)], { assessment });
     expect(recoveryStep(first)).toMatchObject({ state: 'Stale', call: undo(0) });
   });
 
   it('are not reverted when their disk is corrupt', () => {
-    const disks = [{ ...prepared(0), damage: 'a bit flipped' }, prepared(1)];
+    const disks = [{ ...prepared(0), corruption: 'a bit flipped' }, prepared(1)];
     const step = recoveryStep(running('SafetyCopy', disks));
     expect(step).toMatchObject({ state: 'Stale', call: undo(1) });
     expect(step.message).toBe('the disk of c-0 can no longer be used');
@@ -178,11 +189,11 @@ describe('prepared survivors', () => {
 
 describe('survivors of which some have committed the reset', () => {
   it('all commit, one after the other if necessary', () => {
-    const look = running('Resetting', [committed(0), prepared(1)]);
-    const asked = recoveryStep(look);
+    const observation = running('Resetting', [committed(0), prepared(1)]);
+    const asked = recoveryStep(observation);
     expect(asked).toMatchObject({ state: 'Resetting', call: { type: 'prepare', members: [1] } });
-    const lastCall = { ...answered('prepare'), members: [1] };
-    const step = recoveryStep({ ...look, lastCall });
+    const lastCall = { ...lastCallOf('prepare'), members: [1] };
+    const step = recoveryStep({ ...observation, lastCall });
     expect(step).toMatchObject({ state: 'Resetting', call: { type: 'commit', members: [1] } });
     expect(step.message).toBe(`c-1 must still commit the reset to ${NEW_LINEAGE}`);
   });
@@ -196,8 +207,8 @@ describe('survivors of which some have committed the reset', () => {
   });
 
   it('report that it is too late for Abort', () => {
-    const look = running('Resetting', [committed(0), undefined]);
-    const step = recoveryStep({ ...look, spec: approved({ resolution: 'Abort' }) });
+    const observation = running('Resetting', [committed(0), undefined]);
+    const step = recoveryStep({ ...observation, spec: approved({ resolution: 'Abort' }) });
     expect(step.message).toMatch(
       /; too late for Abort because survivors have committed the reset; use RollBack$/,
     );
@@ -211,7 +222,7 @@ describe('survivors of which some have committed the reset', () => {
     },
     {
       what: 'corrupt',
-      disk: diskReport(1, { damage: 'a bit flipped' }),
+      disk: diskReport(1, { corruption: 'a bit flipped' }),
       message: 'the disk of c-1: a bit flipped',
     },
     {
@@ -228,7 +239,7 @@ describe('survivors of which some have committed the reset', () => {
   });
 
   it('fail the recovery when the cluster is deleted', () => {
-    const cluster = clusterSeen({ deleting: true });
+    const cluster = observedCluster({ deleting: true });
     const step = recoveryStep(running('ReadOnly', [committed(0), committed(1)], { cluster }));
     expect(step).toMatchObject({ state: 'Failed', call: undefined });
   });
@@ -250,7 +261,7 @@ describe('a group in its new lineage', () => {
     expect(recoveryStep(running('Verifying', disks, seen)).state).toBe('ReadOnly');
   });
 
-  it.each<{ what: string; seen: RecoveryLook['group']; message: string }>([
+  it.each<{ what: string; seen: RecoveryObservation['group']; message: string }>([
     {
       what: 'there is no leader',
       seen: undefined,
@@ -314,9 +325,9 @@ describe('a group in its new lineage', () => {
   });
 
   it.each([{ resolution: 'Reopen' }, { reopen: 'Automatic' }])('enables writes: %j', (more) => {
-    const look = running('ReadOnly', disks, { group, spec: approved(more) });
+    const observation = running('ReadOnly', disks, { group, spec: approved(more) });
     const call = { type: 'reopen', planHash: HASH, members: [0, 1] };
-    expect(recoveryStep(look)).toMatchObject({ state: 'Reopened', call });
+    expect(recoveryStep(observation)).toMatchObject({ state: 'Reopened', call });
   });
 });
 
@@ -324,8 +335,8 @@ describe('a group with automatic reopening', () => {
   it('stays read-only after an Abort that came too late', () => {
     const both = approved({ reopen: 'Automatic', resolution: 'Abort' });
     const group = groupOf(NEW_LINEAGE, [0, 1]);
-    const look = running('ReadOnly', [committed(0), committed(1)], { group, spec: both });
-    expect(recoveryStep(look)).toMatchObject({ state: 'ReadOnly', call: undefined });
+    const observation = running('ReadOnly', [committed(0), committed(1)], { group, spec: both });
+    expect(recoveryStep(observation)).toMatchObject({ state: 'ReadOnly', call: undefined });
   });
 });
 
@@ -358,8 +369,8 @@ describe('a rollback', () => {
   });
 
   it('continues once a disk is closed, even if the resolution changes', () => {
-    const look = running('ReadOnly', [closed(0), diskReport(1)]);
-    const step = recoveryStep({ ...look, spec: approved({ resolution: 'Reopen' }) });
+    const observation = running('ReadOnly', [closed(0), diskReport(1)]);
+    const step = recoveryStep({ ...observation, spec: approved({ resolution: 'Reopen' }) });
     expect(step.call).toEqual(undo(0));
   });
 
@@ -423,10 +434,10 @@ describe('a reopened group', () => {
   });
 
   it('fails the recovery when it loses its majority again', () => {
-    const look = running('Rejoining', both);
-    expect(recoveryStep(look)).toMatchObject({ state: 'Failed', finished: true });
-    const cluster = clusterSeen({ noLeaderForMs: 14_000 });
-    expect(recoveryStep({ ...look, cluster })).toMatchObject({ state: 'Rejoining' });
+    const observation = running('Rejoining', both);
+    expect(recoveryStep(observation)).toMatchObject({ state: 'Failed', finished: true });
+    const cluster = observedCluster({ noLeaderForMs: 14_000 });
+    expect(recoveryStep({ ...observation, cluster })).toMatchObject({ state: 'Rejoining' });
   });
 
   it('reports the remedy for a survivor that was closed in the meantime', () => {

@@ -3,11 +3,11 @@ import {
   recoverySpecSchema,
   type RecoverySpec,
 } from '../../../../../operator/api/atomic-cluster-recovery.ts';
-import { approvalRefusal } from '../../../../../operator/recovery/plan/approval.ts';
+import { approvalRejection } from '../../../../../operator/recovery/plan/approval.ts';
 import { assess } from '../../../../../operator/recovery/plan/assess.ts';
 import type {
   Inventory,
-  SeenMember,
+  ObservedMember,
 } from '../../../../../operator/recovery/inventory/inventory.ts';
 import type { Assessment } from '../../../../../operator/recovery/recovery-observation.ts';
 import {
@@ -15,14 +15,14 @@ import {
   inventoryOf,
   NOW,
   planOf,
-  seenMember,
+  observedMember,
 } from '../../../../support/operator/recovery-looks.ts';
 
 const specOf = (more: Partial<RecoverySpec> = {}): RecoverySpec =>
   recoverySpecSchema.parse({ clusterName: 'c', ...more });
 
 /** Returns an inventory in which member 0 is readable and the others are as given. */
-function withOthers(...others: readonly Partial<SeenMember>[]): Inventory {
+function withOthers(...others: readonly Partial<ObservedMember>[]): Inventory {
   const inventory = inventoryOf([diskReport(0), undefined, undefined]);
   const members = inventory.members.map((member) => ({
     ...member,
@@ -40,19 +40,19 @@ const pod = {
   deleting: false,
   running: true,
   hasRun: true,
-  trouble: undefined,
+  error: undefined,
 };
 
 /** A member whose volume exists and whose node is not ready. */
-const SILENT: Partial<SeenMember> = { claim, pod: { ...pod, nodeReady: false } };
-const STARTING: Partial<SeenMember> = { claim };
-const LOST: Partial<SeenMember> = {};
-const EMPTY: Partial<SeenMember> = {
+const SILENT: Partial<ObservedMember> = { claim, pod: { ...pod, nodeReady: false } };
+const STARTING: Partial<ObservedMember> = { claim };
+const LOST: Partial<ObservedMember> = {};
+const EMPTY: Partial<ObservedMember> = {
   report: diskReport(1, { joined: false, lineage: '', lastLog: { term: 0, index: 0 } }),
 };
-const DAMAGED: Partial<SeenMember> = { report: diskReport(1, { damage: 'a checksum' }) };
-const OF_ANOTHER: Partial<SeenMember> = { report: diskReport(1, { clusterId: 'other' }) };
-const SUPERSEDED: Partial<SeenMember> = {
+const CORRUPT: Partial<ObservedMember> = { report: diskReport(1, { corruption: 'a checksum' }) };
+const OTHER_CLUSTER: Partial<ObservedMember> = { report: diskReport(1, { clusterId: 'other' }) };
+const SUPERSEDED: Partial<ObservedMember> = {
   report: diskReport(1, { supersededBy: 'root.abcdef01' }),
 };
 
@@ -61,10 +61,10 @@ const pending = {
   node: undefined,
   running: false,
   hasRun: false,
-  trouble: 'not enough CPU',
+  error: 'not enough CPU',
 };
 /** A member whose pod cannot run and whose volume was read by a reader Job. */
-const offline = (more: Parameters<typeof diskReport>[1] = {}): Partial<SeenMember> => ({
+const offline = (more: Parameters<typeof diskReport>[1] = {}): Partial<ObservedMember> => ({
   claim,
   pod: pending,
   volume: { type: 'read', report: diskReport(1, { serving: false, ...more }) },
@@ -82,10 +82,10 @@ describe('a member', () => {
     ['Starting', STARTING, false],
     ['Lost', LOST, true],
     ['Empty', EMPTY, true],
-    ['Corrupt', DAMAGED, false],
+    ['Corrupt', CORRUPT, false],
     ['Superseded', SUPERSEDED, true],
-    ['Superseded', OF_ANOTHER, true],
-    ['Starting', { claim, pod: { ...pod, running: false, trouble: 'ImagePull' } }, false],
+    ['Superseded', OTHER_CLUSTER, true],
+    ['Starting', { claim, pod: { ...pod, running: false, error: 'ImagePull' } }, false],
     ['Starting', { claim, pod: { ...pod, nodeGone: true } }, false],
     ['Lost', { claim: { ...claim, lost: true }, pod: { ...pod, nodeGone: true } }, true],
     // The claim was recreated after an administrator deleted the claim of a lost disk.
@@ -93,7 +93,7 @@ describe('a member', () => {
     ['Silent', { claim: { ...claim, lost: true }, pod: { ...pod, nodeReady: false } }, false],
     ['Starting', offline(), false],
     // A server that Kubernetes has lost track of may still write to the volume.
-    ['Corrupt', offline({ damage: 'a checksum' }), false],
+    ['Corrupt', offline({ corruption: 'a checksum' }), false],
     ['Superseded', offline({ supersededBy: 'root.abcdef01' }), true],
   ] as const)('is classified as %s', (state, seen, fenced) => {
     const { replicas } = assess(withOthers(seen), specOf());
@@ -127,7 +127,7 @@ describe('a plan', () => {
   });
 
   it('is not created while an unread disk is missing from acceptMissing', () => {
-    for (const other of [SILENT, STARTING, DAMAGED]) {
+    for (const other of [SILENT, STARTING, CORRUPT]) {
       const inventory = withOthers(other, LOST);
       const { outcome } = assess(inventory, specOf());
       expect(outcome).toMatchObject({ type: 'incomplete' });
@@ -230,8 +230,8 @@ describe('a plan', () => {
   it('needs acceptMissing for a new member whose log is ahead of the survivor', () => {
     const seen = withOthers(LOST, LOST);
     const report = diskReport(3, { lastLog: { term: 3, index: 150 } });
-    const newcomer = { ...seenMember(3, report), votes: false };
-    const members = [...seen.members, newcomer];
+    const newMember = { ...observedMember(3, report), votes: false };
+    const members = [...seen.members, newMember];
     const { outcome } = assess({ ...seen, configurationIndex: 1, members }, specOf());
     expect(outcome).toMatchObject({ type: 'incomplete' });
     const plan = planFrom(
@@ -254,7 +254,7 @@ describe('a plan', () => {
 
   it.each([
     ['c-1', LOST, /c-1 cannot be a survivor: it is Lost/],
-    ['c-1', DAMAGED, /c-1 cannot be a survivor: it is Corrupt: a checksum/],
+    ['c-1', CORRUPT, /c-1 cannot be a survivor: it is Corrupt: a checksum/],
     [
       'c-1',
       offline(),
@@ -294,7 +294,7 @@ describe('the hash of a plan', () => {
   const base = withOthers(SILENT, LOST);
   const spec = specOf({ acceptMissing: ['c-1'] });
   const hashOf = (inventory: Inventory): string => planFrom(assess(inventory, spec)).hash;
-  const changed = (ordinal: number, change: Partial<SeenMember>): Inventory => ({
+  const changed = (ordinal: number, change: Partial<ObservedMember>): Inventory => ({
     ...base,
     members: base.members.map((one) => (one.ordinal === ordinal ? { ...one, ...change } : one)),
   });
@@ -307,7 +307,7 @@ describe('the hash of a plan', () => {
   it('changes when the loss guarantee is weaker', () => {
     const watermark = { lineage: 'root', term: 3, commitIndex: 100, observedAt: NOW };
     const accept = specOf({ acceptMissing: ['c-1', 'c-2'] });
-    const planWith = (second: Partial<SeenMember>) =>
+    const planWith = (second: Partial<ObservedMember>) =>
       planFrom(assess({ ...withOthers(second, SILENT), configurationIndex: 1, watermark }, accept));
     const [all, some] = [planWith(offline()), planWith(SILENT)];
     expect([all.kept, some.kept]).toMatchObject([
@@ -360,7 +360,7 @@ describe('an approval', () => {
 
   it('is valid with the right hash and acceptances, before expiry and with the guard', () => {
     expect(
-      approvalRefusal({ spec: specOf(approval), plan, now, unguarded: undefined }),
+      approvalRejection({ spec: specOf(approval), plan, now, unguarded: undefined }),
     ).toBeUndefined();
   });
 
@@ -377,6 +377,6 @@ describe('an approval', () => {
       acceptMissing: [...acceptMissing],
       acceptUnfenced: [...acceptUnfenced],
     });
-    expect(approvalRefusal({ spec, plan, now: at, unguarded })).toMatchObject({ reason });
+    expect(approvalRejection({ spec, plan, now: at, unguarded })).toMatchObject({ reason });
   });
 });

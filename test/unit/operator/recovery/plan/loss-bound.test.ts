@@ -10,8 +10,8 @@ import type {
   Inventory,
 } from '../../../../../operator/recovery/inventory/inventory.ts';
 import {
-  playRaft,
-  type RaftHistory,
+  executeRaft,
+  type RaftExecution,
   type RaftStep,
 } from '../../../../support/operator/raft-history.ts';
 import { diskReport, inventoryOf, nameOf } from '../../../../support/operator/recovery-looks.ts';
@@ -39,23 +39,25 @@ const loss = fc.record({
   size: fc.constantFrom(...SIZES),
   steps: fc.array(step, { minLength: 5, maxLength: 60 }),
   /** Bit mask of the members whose disks are available. */
-  there: fc.nat(31),
+  available: fc.nat(31),
   /** Bit mask of those that the administrator chooses as survivors; no bit set means all. */
-  wanted: fc.nat(31),
+  chosen: fc.nat(31),
 });
 
-function report(history: RaftHistory, ordinal: number): DiskReport {
-  const { members } = history;
+function report(execution: RaftExecution, ordinal: number): DiskReport {
+  const { members } = execution;
   const { term = 0, log = [], commitIndex = 0 } = members[ordinal] ?? {};
   const voters = members.map((_, at) => at);
   const lastLog = { term: log.at(-1) ?? 0, index: log.length };
   return diskReport(ordinal, { term, lastLog, commitIndex, voters });
 }
 
-function lostOf(history: RaftHistory, there: number): Inventory {
-  const isThere = (ordinal: number): boolean => ((there >> ordinal) & 1) === 1;
-  const reports = history.members.map((_, at) => (isThere(at) ? report(history, at) : undefined));
-  const { watermark } = history;
+function lostOf(execution: RaftExecution, available: number): Inventory {
+  const isAvailable = (ordinal: number): boolean => ((available >> ordinal) & 1) === 1;
+  const reports = execution.members.map((_, at) =>
+    isAvailable(at) ? report(execution, at) : undefined,
+  );
+  const { watermark } = execution;
   return {
     ...inventoryOf(reports),
     configurationIndex: 1,
@@ -64,7 +66,7 @@ function lostOf(history: RaftHistory, there: number): Inventory {
 }
 
 /** Returns the indexes of committed entries that are missing from the log that a plan keeps. */
-function missing({ members, committed }: RaftHistory, plan: RecoveryPlan['leader']): number[] {
+function missing({ members, committed }: RaftExecution, plan: RecoveryPlan['leader']): number[] {
   const log = members.find((_, at) => nameOf(at) === plan)?.log ?? [];
   return committed.flatMap((term, at) => (log[at] === term ? [] : [at + 1]));
 }
@@ -73,17 +75,17 @@ describe('the data that a plan guarantees to keep', () => {
   it('is in the kept log for any earlier Raft execution', () => {
     let plans = 0;
     let losses = 0;
-    const property = fc.property(loss, ({ size, steps, there, wanted }) => {
-      const history = playRaft(size, steps);
-      const inventory = lostOf(history, there);
+    const property = fc.property(loss, ({ size, steps, available, chosen }) => {
+      const execution = executeRaft(size, steps);
+      const inventory = lostOf(execution, available);
       const names = inventory.members.map(({ name }) => name);
-      const survivors = names.filter((_, at) => ((there & wanted) >> at) % 2 === 1);
+      const survivors = names.filter((_, at) => ((available & chosen) >> at) % 2 === 1);
       const spec = recoverySpecSchema.parse({ clusterName: 'c', survivors, acceptMissing: names });
       const { outcome } = assess(inventory, spec);
       if (outcome.type !== 'planned') return;
       plans++;
       const { kept, leader } = outcome.plan;
-      const gone = missing(history, leader);
+      const gone = missing(execution, leader);
       if (gone.length > 0) losses++;
       if (kept.what === 'Everything') expect(gone).toEqual([]);
       if (kept.what === 'UpTo') expect(gone.filter((at) => at <= (kept.index ?? 0))).toEqual([]);
@@ -120,9 +122,9 @@ describe('the data that a plan guarantees to keep', () => {
   );
 
   it('is not Everything with half of an even group, as the rest may have added a member', () => {
-    const all = (letters: readonly number[]): RaftStep[] =>
-      letters.map((to) => ({ type: 'replicate', to, upTo: 'all' }));
-    const history = playRaft(4, [
+    const all = (followers: readonly number[]): RaftStep[] =>
+      followers.map((to) => ({ type: 'replicate', to, upTo: 'all' }));
+    const execution = executeRaft(4, [
       { type: 'elect', candidate: 0, voters: 3 },
       { type: 'append', entries: 5 },
       ...all([1, 2, 3]),
@@ -130,10 +132,10 @@ describe('the data that a plan guarantees to keep', () => {
       { type: 'append', entries: 2 },
       ...all([1, 2]),
     ]);
-    const keptBy = (there: number): RecoveryPlan['kept'] | undefined => {
+    const keptBy = (available: number): RecoveryPlan['kept'] | undefined => {
       const acceptMissing = [0, 1, 2, 3].map(nameOf);
       const spec = recoverySpecSchema.parse({ clusterName: 'c', acceptMissing });
-      const { outcome } = assess(lostOf(history, there), spec);
+      const { outcome } = assess(lostOf(execution, available), spec);
       return outcome.type === 'planned' ? outcome.plan.kept : undefined;
     };
     expect(keptBy(0b1100)).toEqual({ what: 'UpTo', index: 5, seenAt: SEEN_AT });

@@ -10,7 +10,7 @@ const pod = {
   deleting: false,
   running: false,
   hasRun: true,
-  trouble: undefined,
+  error: undefined,
 };
 /** Two unresponsive members, of which the second is on a node that is not ready. */
 const inventory = {
