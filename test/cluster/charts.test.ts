@@ -8,7 +8,7 @@ import { parse } from 'yaml';
 import { run } from './environment/command.ts';
 import { findPrograms } from './environment/programs.ts';
 import { externalKubeconfig } from './support/cluster-access.ts';
-import { CLUSTER_CHART, OPERATOR_CHART } from './support/helm.ts';
+import { CLUSTER_CHART, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
 
 const GOLDEN = join(import.meta.dirname, 'golden');
 const EXAMPLES = resolve(import.meta.dirname, '../../deploy/examples');
@@ -102,6 +102,6 @@ describe.each(Object.entries(RENDERS))('%s', (name, { chart, values }) => {
       mkdirSync(GOLDEN, { recursive: true });
       writeFileSync(file, rendered);
     }
-    expect(rendered).toBe(readFileSync(file, 'utf8'));
+    expect(trimDocuments(rendered)).toBe(trimDocuments(readFileSync(file, 'utf8')));
   });
 });

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { PRODUCT_IMAGE } from './environment/images.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
-import { CLUSTER_CHART, helm, OPERATOR_CHART } from './support/helm.ts';
+import { CLUSTER_CHART, helm, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
 import { apply, get, kubectl, restrictedNamespace } from './support/kubectl.ts';
 
 const SYSTEM = 'atomicraft-system';
@@ -60,7 +60,9 @@ describe('the charts', () => {
     const args = ['-n', SYSTEM, '--skip-tests'];
     const rendered = await helm('template', RELEASE, OPERATOR_CHART, ...args);
     const manifests = readFileSync(resolve(OPERATOR_CHART, '../../deploy/operator.yaml'), 'utf8');
-    expect(manifests.trim().endsWith(rendered.trim())).toBe(true);
+    // The file starts with a comment and the Namespace, which the chart does not render.
+    const fromChart = manifests.slice(manifests.indexOf('---\n'));
+    expect(trimDocuments(fromChart)).toBe(trimDocuments(rendered));
   });
 
   it('grant no cluster-wide permissions to an operator that watches one namespace', async () => {

@@ -10,3 +10,8 @@ export const CLUSTER_CHART = join(CHARTS, 'atomic-cluster');
 export function helm(...args: readonly string[]): Promise<string> {
   return runInCluster([program('helm'), ...args]);
 }
+
+/** Removes blank lines at the end of each YAML document, which differ between Helm versions. */
+export function trimDocuments(manifests: string): string {
+  return manifests.replaceAll(/\n+---\n/g, '\n---\n').trim();
+}
