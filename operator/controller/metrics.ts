@@ -24,6 +24,11 @@ export type ControllerMetrics = {
 export function createControllerMetrics(): ControllerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
+  // These gauges have a counter's `_total` suffix, which `promtool check metrics` rejects. Each is
+  // the sum of the gauge without the suffix, which remains.
+  for (const kind of ['handles', 'requests', 'resources']) {
+    registry.removeSingleMetric(`nodejs_active_${kind}_total`);
+  }
   return {
     registry,
     queue: queueMetrics(registry),

@@ -19,6 +19,11 @@ export function createServerMetrics(
 ): ServerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
+  // These gauges have a counter's `_total` suffix, which `promtool check metrics` rejects. Each is
+  // the sum of the gauge without the suffix, which remains.
+  for (const kind of ['handles', 'requests', 'resources']) {
+    registry.removeSingleMetric(`nodejs_active_${kind}_total`);
+  }
   new Gauge({
     name: 'atomicraft_info',
     help: 'Version of the server, as a label. The value is always 1.',

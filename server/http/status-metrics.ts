@@ -131,7 +131,7 @@ function addStatusGauges(registry: Registry, measure: Measure): void {
     },
   });
   const nodes: Gauge = new Gauge({
-    name: 'raft_node_count',
+    name: 'raft_nodes',
     help: 'Nodes in this process.',
     registers,
     collect: () => {

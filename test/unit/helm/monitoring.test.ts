@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -9,6 +10,7 @@ import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { createServerMetrics } from '../../../server/http/metrics.ts';
 import { LEADER_STATUS } from '../../support/leader-status.ts';
+import { requires } from '../../support/requires.ts';
 
 const CHART = resolve(import.meta.dirname, '../../../helm/atomic-operator');
 const read = (path: string): string => readFileSync(join(CHART, path), 'utf8');
@@ -74,6 +76,7 @@ async function operatorText(): Promise<string> {
   const clusters = new ClusterMetrics({ registry: metrics.registry, stores, guard });
   const queue = metrics.queue('atomiccluster');
   queue.taken(1, 1);
+  queue.finished(1);
   const controller = metrics.controller('atomiccluster');
   controller.started();
   controller.finished('success', 1);
@@ -123,6 +126,26 @@ const expressions = [
     dashboard(name).panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr)),
   ),
 ];
+
+describe.each([
+  ['server', serverText],
+  ['operator', operatorText],
+])('the metrics of the %s', (_, scrape) => {
+  requires('promtool')('pass promtool check metrics', async () => {
+    const input = await scrape();
+    // promtool skips metrics without samples. The GC histogram has none until the first collection.
+    const names = [...input.matchAll(/^# TYPE (\w+)/gm)].map(([, name = '']) => name);
+    const empty = names.filter((name) => !input.includes(`\n${name}`));
+    expect(empty.filter((name) => name !== 'nodejs_gc_duration_seconds')).toEqual([]);
+    expect(names).toContain('process_cpu_seconds_total');
+
+    const { status, stderr } = spawnSync('promtool', ['check', 'metrics'], {
+      input,
+      encoding: 'utf8',
+    });
+    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  });
+});
 
 describe('alerts and dashboards', () => {
   it('ask for metrics and labels only that servers and operators export', async () => {
