@@ -1,4 +1,11 @@
-import { LatencyHistogram, type LatencySummary } from './latency-histogram.ts';
+import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
+
+/** Number of recorded durations and their percentiles, to two significant digits. All 0 if none. */
+export type LatencySummary = {
+  readonly count: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+};
 
 /** Measurements of one interval of about a second. */
 export type ActivitySample = {
@@ -29,11 +36,15 @@ type Interval = Omit<ActivitySample, 'ageMs'> & { readonly endedAt: number };
 /** Number of intervals kept (ten minutes). */
 export const ACTIVITY_SAMPLES_MAX = 600;
 
+const MICROSECONDS_PER_MS = 1_000;
+/** Two significant digits need about 50 KiB per histogram; the default of three needs 350 KiB. */
+const HISTOGRAM_OPTIONS = { figures: 2 };
+
 /** Keeps the most recent activity samples of one group on this server. */
 export class ActivityLog {
   readonly #source: ActivitySource;
-  readonly #writes = new LatencyHistogram();
-  readonly #reads = new LatencyHistogram();
+  readonly #writes = createHistogram(HISTOGRAM_OPTIONS);
+  readonly #reads = createHistogram(HISTOGRAM_OPTIONS);
   readonly #intervals: Interval[] = [];
   #startedAt: number;
   #appliedBefore: number;
@@ -46,11 +57,11 @@ export class ActivityLog {
 
   /** Records the time from proposing a write on this server to applying it. */
   recordWrite(durationMs: number): void {
-    this.#writes.record(durationMs);
+    this.#writes.record(toMicroseconds(durationMs));
   }
 
   recordRead(durationMs: number): void {
-    this.#reads.record(durationMs);
+    this.#reads.record(toMicroseconds(durationMs));
   }
 
   /** Ends the current interval and starts the next. */
@@ -61,8 +72,8 @@ export class ActivityLog {
       endedAt,
       intervalMs: endedAt - this.#startedAt,
       appliedOperations: Math.max(0, applied - this.#appliedBefore),
-      writes: this.#writes.summary(),
-      reads: this.#reads.summary(),
+      writes: summarize(this.#writes),
+      reads: summarize(this.#reads),
       loopDelayMaxMs: this.#source.loopDelayMaxMs(),
     });
     if (this.#intervals.length > ACTIVITY_SAMPLES_MAX) this.#intervals.shift();
@@ -78,4 +89,17 @@ export class ActivityLog {
     const newest = samplesMax <= 0 ? [] : this.#intervals.slice(-samplesMax);
     return newest.map(({ endedAt, ...interval }) => ({ ...interval, ageMs: now - endedAt }));
   }
+}
+
+/** Node's histograms accept only positive integers. */
+function toMicroseconds(durationMs: number): number {
+  return Math.max(1, Math.round(durationMs * MICROSECONDS_PER_MS));
+}
+
+function summarize(histogram: RecordableHistogram): LatencySummary {
+  return {
+    count: histogram.count,
+    p50Ms: histogram.percentile(50) / MICROSECONDS_PER_MS,
+    p99Ms: histogram.percentile(99) / MICROSECONDS_PER_MS,
+  };
 }

@@ -3,7 +3,6 @@ import {
   ACTIVITY_SAMPLES_MAX,
   ActivityLog,
 } from '../../../../server/observability/activity-log.ts';
-import { LatencyHistogram } from '../../../../server/observability/latency-histogram.ts';
 
 function logOver(source: { now: number; applied: number }): ActivityLog {
   return new ActivityLog({
@@ -13,30 +12,34 @@ function logOver(source: { now: number; applied: number }): ActivityLog {
   });
 }
 
-describe('LatencyHistogram', () => {
+describe('the latencies of an interval', () => {
   it.each([
     [[1], 1, 1],
     [Array.from({ length: 100 }, (_, i) => i + 1), 50, 99],
-    [[0, 0, 0, 200], 0.01, 200],
-  ])('finds the percentiles of %j within a bucket', (durations, p50, p99) => {
-    const histogram = new LatencyHistogram();
-    for (const duration of durations) histogram.record(duration);
-    const summary = histogram.summary();
-    expect(summary.count).toBe(durations.length);
+    [[0, 0, 0, 200], 0.001, 200],
+  ])('have the percentiles of %j within one percent', (durations, p50, p99) => {
+    const log = logOver({ now: 0, applied: 0 });
+    for (const duration of durations) log.recordRead(duration);
+    log.endInterval();
+    const reads = log.samples(1)[0]?.reads;
+    expect(reads?.count).toBe(durations.length);
     for (const [found, exact] of [
-      [summary.p50Ms, p50],
-      [summary.p99Ms, p99],
+      [reads?.p50Ms, p50],
+      [reads?.p99Ms, p99],
     ] as const) {
       expect(found).toBeGreaterThanOrEqual(exact * 0.999);
-      expect(found).toBeLessThanOrEqual(exact * 1.081);
+      expect(found).toBeLessThanOrEqual(exact * 1.01);
     }
   });
 
-  it('is empty after a reset', () => {
-    const histogram = new LatencyHistogram();
-    histogram.record(5);
-    histogram.reset();
-    expect(histogram.summary()).toEqual({ count: 0, p50Ms: 0, p99Ms: 0 });
+  it('do not carry over to the next interval', () => {
+    const log = logOver({ now: 0, applied: 0 });
+    log.recordWrite(5);
+    log.recordRead(5);
+    log.endInterval();
+    log.endInterval();
+    const empty = { count: 0, p50Ms: 0, p99Ms: 0 };
+    expect(log.samples(1)).toMatchObject([{ writes: empty, reads: empty }]);
   });
 });
 
