@@ -1,4 +1,5 @@
 import { performance } from 'node:perf_hooks';
+import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../proto/model/operation-kind.ts';
 import { AtomicError } from './errors/atomic-error.ts';
 import { ConnectionPool } from './connection/connection-pool.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
@@ -7,10 +8,7 @@ import { LineageGuard } from './routing/lineage-guard.ts';
 import { MemberFinder } from './routing/member-finder.ts';
 import {
   checkInt64,
-  COMPARE_EXCHANGE,
-  EXCHANGE,
   fail,
-  GET,
   outcomeNow,
   type CompareExchangeResult,
   Operation,

@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
+import { GET } from '../../proto/model/operation-kind.ts';
 import type { RegisterSessionResponse } from '../../proto/gen/atomic/v1/atomic.ts';
 import { peerAddress } from '../../proto/model/peer-id.ts';
 import { AtomicError, type AtomicErrorCode } from '../errors/atomic-error.ts';
@@ -8,7 +9,7 @@ import { callMetadata } from '../connection/call-metadata.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import { DeadlineTimer } from './deadline-timer.ts';
 import { failureOfCall, failureOfObjection } from '../errors/failure.ts';
-import { fail, GET, outcomeNow, type Operation } from './operation.ts';
+import { fail, outcomeNow, type Operation } from './operation.ts';
 import { OperationQueue } from './operation-queue.ts';
 import { decide, type Attempt, type Decision, type Failure } from '../routing/retry.ts';
 import { ServerLink, type LinkOptions } from './server-link.ts';

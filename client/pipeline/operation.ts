@@ -1,9 +1,5 @@
+import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../../proto/model/operation-kind.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-
-/** The operations' numbers on the wire (OperationBatch.kinds). */
-export const GET = 1;
-export const EXCHANGE = 2;
-export const COMPARE_EXCHANGE = 3;
 
 /**
  * How a read is confirmed: by a quorum; by the leader's lease, where servers allow it; or by a quorum at any
@@ -67,8 +63,15 @@ export function complete(operation: Operation, exchanged: boolean, oldValue: big
   operation.settled = true;
   operation.onSettled?.();
   const { request } = operation;
-  if (request.kind === COMPARE_EXCHANGE) request.resolve({ exchanged, oldValue });
-  else request.resolve(oldValue);
+  switch (request.kind) {
+    case GET:
+    case EXCHANGE:
+      request.resolve(oldValue);
+      return;
+    case COMPARE_EXCHANGE:
+      request.resolve({ exchanged, oldValue });
+      return;
+  }
 }
 
 /** Gives the caller an error. */

@@ -1,6 +1,6 @@
+import { COMPARE_EXCHANGE, EXCHANGE, type WriteKind } from '../../../proto/model/operation-kind.ts';
 import type { ReadConsistency } from '../../raft/index.ts';
 import { DONE, type ResultColumns } from '../state/results.ts';
-import { COMPARE_EXCHANGE, EXCHANGE } from '../state/command.ts';
 import { INT64_BYTES } from '../state/int64.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import type { Failure } from './failure.ts';
@@ -45,7 +45,7 @@ export class UnaryOperations {
 
   #write(
     write: {
-      readonly kind: number;
+      readonly kind: WriteKind;
       readonly id: bigint;
       readonly expectedValue: bigint;
       readonly newValue: bigint;

@@ -1,10 +1,5 @@
-import {
-  COMPARE_EXCHANGE,
-  EXCHANGE,
-  GET,
-  sectionBytes,
-  type WriteColumns,
-} from '../state/command.ts';
+import { GET, isWriteKind } from '../../../proto/model/operation-kind.ts';
+import { sectionBytes, type WriteColumns } from '../state/command.ts';
 import type { CounterMap } from '../state/counter-map.ts';
 import { INT64_BYTES } from '../state/int64.ts';
 import { exhausted, invalid, type Failure } from '../grpc/failure.ts';
@@ -166,7 +161,7 @@ export function allGets(kinds: Uint8Array): boolean {
 }
 
 function allWrites(kinds: Uint8Array): boolean {
-  for (const kind of kinds) if (kind !== EXCHANGE && kind !== COMPARE_EXCHANGE) return false;
+  for (const kind of kinds) if (!isWriteKind(kind)) return false;
   return true;
 }
 

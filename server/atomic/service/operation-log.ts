@@ -1,6 +1,7 @@
+import { COMPARE_EXCHANGE, EXCHANGE, type WriteKind } from '../../../proto/model/operation-kind.ts';
 import type { Logger } from '../../raft/index.ts';
 import { DONE, type Results } from '../state/results.ts';
-import { EXCHANGE, type Command, type Section } from '../state/command.ts';
+import { writeKindAt, type Command, type Section } from '../state/command.ts';
 import { INT64_BYTES } from '../state/int64.ts';
 import type { SingleResult } from './single-operation.ts';
 
@@ -8,6 +9,11 @@ type Applied = SingleResult & {
   readonly name: 'get' | 'exchange' | 'cas';
   readonly id: bigint;
   readonly index: number;
+};
+
+const WRITE_NAMES: Readonly<Record<WriteKind, Applied['name']>> = {
+  [EXCHANGE]: 'exchange',
+  [COMPARE_EXCHANGE]: 'cas',
 };
 
 /** Logs an applied operation from an entry in braft's format. */
@@ -38,14 +44,14 @@ export function logBatch(
   const old = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
   let position = 0;
   for (const [number, section] of sections.entries()) {
-    const { data, count, kindsAt, idsAt, newAt } = section;
+    const { data, count, idsAt, newAt } = section;
     const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
     for (let at = 0; at < count; at++, position++) {
       if (results.isExpired(number)) continue;
       const success = statuses[position] === DONE;
       const oldValue = old.getBigInt64(position * INT64_BYTES, true);
       const line = lineOf({
-        name: view.getUint8(kindsAt + at) === EXCHANGE ? 'exchange' : 'cas',
+        name: WRITE_NAMES[writeKindAt(section, at)],
         id: view.getBigInt64(idsAt + at * INT64_BYTES, true),
         index,
         success,

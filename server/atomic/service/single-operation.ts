@@ -14,11 +14,16 @@ export function applySingle(
   command: Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>,
 ): SingleResult {
   const oldValue = counters.get(command.id) ?? 0n;
-  if (command.type === 'get') return { success: true, oldValue, newValue: oldValue };
-  if (command.type === 'compareExchange' && command.expectedValue !== oldValue) {
-    return { success: false, oldValue, newValue: oldValue };
+  switch (command.type) {
+    case 'get':
+      return { success: true, oldValue, newValue: oldValue };
+    case 'exchange':
+      counters.set(command.id, command.value);
+      return { success: true, oldValue, newValue: command.value };
+    case 'compareExchange':
+      if (command.expectedValue !== oldValue)
+        return { success: false, oldValue, newValue: oldValue };
+      counters.set(command.id, command.newValue);
+      return { success: true, oldValue, newValue: command.newValue };
   }
-  const newValue = command.type === 'exchange' ? command.value : command.newValue;
-  counters.set(command.id, newValue);
-  return { success: true, oldValue, newValue };
 }

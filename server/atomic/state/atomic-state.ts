@@ -1,5 +1,7 @@
+import { COMPARE_EXCHANGE, EXCHANGE } from '../../../proto/model/operation-kind.ts';
+import { unreachable } from '../../raft/core/assert.ts';
 import { DONE, MISMATCH, Results } from './results.ts';
-import { EXCHANGE, type Section } from './command.ts';
+import { writeKindAt, type Section } from './command.ts';
 import { CounterMap } from './counter-map.ts';
 import { INT64_BYTES, readWord } from './int64.ts';
 import { PREFETCH_COUNTERS, prefetchOperations } from './prefetch.ts';
@@ -95,7 +97,7 @@ export class AtomicState {
   }
 
   #execute(section: Section, run: Run, results: Results | undefined): void {
-    const { data, kindsAt, idsAt, expectedAt, newAt } = section;
+    const { data, idsAt, expectedAt, newAt } = section;
     const { counters } = this;
     const end = run.first + run.count;
     for (let at = run.first, resultAt = run.resultsAt; at < end; at++, resultAt++) {
@@ -104,10 +106,20 @@ export class AtomicState {
       counters.find(readWord(data, idsAt + offset), readWord(data, idsAt + offset + 4));
       const oldLow = counters.valueLow;
       const oldHigh = counters.valueHigh;
-      const matches =
-        data[kindsAt + at] === EXCHANGE ||
-        (readWord(data, expectedAt + offset) === oldLow &&
-          readWord(data, expectedAt + offset + 4) === oldHigh);
+      const kind = writeKindAt(section, at);
+      let matches: boolean;
+      switch (kind) {
+        case EXCHANGE:
+          matches = true;
+          break;
+        case COMPARE_EXCHANGE:
+          matches =
+            readWord(data, expectedAt + offset) === oldLow &&
+            readWord(data, expectedAt + offset + 4) === oldHigh;
+          break;
+        default:
+          unreachable(kind);
+      }
       results?.set(resultAt, matches ? DONE : MISMATCH, oldLow, oldHigh);
       // A failed compare-exchange does not create the counter.
       if (!matches) continue;

@@ -1,4 +1,12 @@
 import {
+  COMPARE_EXCHANGE,
+  EXCHANGE,
+  GET,
+  isWriteKind,
+  type OperationKind,
+  type WriteKind,
+} from '../../../proto/model/operation-kind.ts';
+import {
   CompareExchangeRequest,
   ExchangeRequest,
   GetRequest,
@@ -7,12 +15,8 @@ import { INT64_BYTES, readSafeInteger, readWord, writeSafeInteger, writeWord } f
 import type { SessionLimits } from '../limits.ts';
 import type { WriteId } from './write-id.ts';
 
-/**
- * Command types, the first byte of a log entry's data. 1 to 3 are braft's. Never reuse a number.
- */
-export const GET = 1;
-export const EXCHANGE = 2;
-export const COMPARE_EXCHANGE = 3;
+// Command types, the first byte of a log entry's data. An entry in braft's format starts with its
+// `OperationKind` (1 to 3) instead. Never reuse a number.
 const BATCH = 16;
 const REGISTER_SESSION = 17;
 const CHECKPOINT = 18;
@@ -26,7 +30,7 @@ const COLUMNS_BYTES_PER_OPERATION = 1 + 3 * INT64_BYTES;
 
 /** One client's batch of writes, in the columns of the wire format. */
 export type WriteColumns = {
-  /** EXCHANGE or COMPARE_EXCHANGE. */
+  /** One `WriteKind` per operation. */
   readonly kinds: Uint8Array;
   readonly ids: Uint8Array;
   readonly expectedValues: Uint8Array;
@@ -162,6 +166,12 @@ export function firstIdAt(data: Uint8Array): number | undefined {
   return BATCH_HEADER_BYTES + SECTION_HEADER_BYTES + writeId + readWord(data, BATCH_HEADER_BYTES);
 }
 
+/** Returns the kind of a section's operation at position `at`. */
+export function writeKindAt({ data, kindsAt }: Section, at: number): WriteKind {
+  // `decodeSection` has validated every kind.
+  return data[kindsAt + at] as WriteKind;
+}
+
 function prefixed(operation: number, message: Uint8Array): Uint8Array {
   const data = new Uint8Array(1 + message.length);
   data[0] = operation;
@@ -188,20 +198,25 @@ function encodeSection(data: Uint8Array, start: number, section: WriteColumns): 
   return at;
 }
 
-function decodeBraftCommand(operation: number, message: Uint8Array): Command {
+function decodeBraftCommand(operation: OperationKind, message: Uint8Array): Command {
   try {
-    if (operation === GET) return { type: 'get', id: required(GetRequest.decode(message).id) };
-    if (operation === EXCHANGE) {
-      const { id, value } = ExchangeRequest.decode(message);
-      return { type: 'exchange', id: required(id), value: required(value) };
+    switch (operation) {
+      case GET:
+        return { type: 'get', id: required(GetRequest.decode(message).id) };
+      case EXCHANGE: {
+        const { id, value } = ExchangeRequest.decode(message);
+        return { type: 'exchange', id: required(id), value: required(value) };
+      }
+      case COMPARE_EXCHANGE: {
+        const { id, expectedValue, newValue } = CompareExchangeRequest.decode(message);
+        return {
+          type: 'compareExchange',
+          id: required(id),
+          expectedValue: required(expectedValue),
+          newValue: required(newValue),
+        };
+      }
     }
-    const { id, expectedValue, newValue } = CompareExchangeRequest.decode(message);
-    return {
-      type: 'compareExchange',
-      id: required(id),
-      expectedValue: required(expectedValue),
-      newValue: required(newValue),
-    };
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new CommandError(`the request of operation ${operation} is corrupt: ${reason}`);
@@ -243,7 +258,7 @@ function decodeSection(data: Uint8Array, start: number): Section {
   }
   for (let at = kindsAt; at < kindsAt + count; at++) {
     const kind = data[at] ?? 0;
-    if (kind !== EXCHANGE && kind !== COMPARE_EXCHANGE) {
+    if (!isWriteKind(kind)) {
       throw new CommandError(`a batch holds a write of unknown kind ${kind}`);
     }
   }

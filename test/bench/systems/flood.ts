@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { credentials, status, type ClientDuplexStream } from '@grpc/grpc-js';
+import { EXCHANGE } from '../../../proto/model/operation-kind.ts';
 import { Latencies } from '../../../client/testing/latencies.ts';
-import { EXCHANGE } from '../../../client/pipeline/operation.ts';
 import {
   AtomicServiceClient,
   OperationBatch,

@@ -1,4 +1,5 @@
-import { decodeCommand, EXCHANGE, type Section } from '../../../server/atomic/state/command.ts';
+import { COMPARE_EXCHANGE, EXCHANGE } from '../../../proto/model/operation-kind.ts';
+import { decodeCommand, writeKindAt, type Section } from '../../../server/atomic/state/command.ts';
 import type { WriteId } from '../../../server/atomic/state/write-id.ts';
 import type { Write } from './counter-history.ts';
 
@@ -42,13 +43,18 @@ export class ExecutedWrites {
   }
 }
 
-function writesOf({ data, count, kindsAt, idsAt, expectedAt, newAt }: Section): readonly Write[] {
+function writesOf(section: Section): readonly Write[] {
+  const { data, count, idsAt, expectedAt, newAt } = section;
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   return Array.from({ length: count }, (_, at): Write => {
     const int64At = (column: number): bigint => view.getBigInt64(column + at * INT64_BYTES, true);
     const id = int64At(idsAt);
     const value = int64At(newAt);
-    if (view.getUint8(kindsAt + at) === EXCHANGE) return { type: 'exchange', id, value };
-    return { type: 'compareExchange', id, expected: int64At(expectedAt), value };
+    switch (writeKindAt(section, at)) {
+      case EXCHANGE:
+        return { type: 'exchange', id, value };
+      case COMPARE_EXCHANGE:
+        return { type: 'compareExchange', id, expected: int64At(expectedAt), value };
+    }
   });
 }

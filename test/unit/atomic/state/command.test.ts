@@ -1,9 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { COMPARE_EXCHANGE, EXCHANGE } from '../../../../proto/model/operation-kind.ts';
 import {
-  COMPARE_EXCHANGE,
   CommandError,
-  EXCHANGE,
   decodeCommand,
   encodeBatch,
   encodeBraftCommand,
