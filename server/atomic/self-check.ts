@@ -95,7 +95,7 @@ export class SelfCheck {
       const responses = hashes.size;
       logger.error('no majority agrees on the state', {
         index,
-        answers: responses,
+        responses,
         voters: voters.length,
       });
       return { type: 'noMajority', index };

@@ -46,13 +46,13 @@ function stream() {
   return { node, clock, core, call };
 }
 
-async function rejectedStream({ takesAnswers: isWritable = true } = {}) {
+async function rejectedStream({ isWritable = true } = {}) {
   const created = stream();
   created.call.isWritable = isWritable;
   await created.call.send(2);
   expect(created.call.isRead).toBe(true);
   await created.call.send(REJECTIONS_BEFORE_PAUSE);
-  expect(created.call).toMatchObject({ heard: ['EBUSY'], isRead: false });
+  expect(created.call).toMatchObject({ received: ['EBUSY'], isRead: false });
   return created;
 }
 
@@ -61,7 +61,7 @@ describe('a stream with requests rejected as busy', () => {
     const { call } = stream();
     await call.send(2);
     await call.send(REJECTIONS_BEFORE_PAUSE - 1);
-    expect(call).toMatchObject({ heard: ['EBUSY'], isRead: true });
+    expect(call).toMatchObject({ received: ['EBUSY'], isRead: true });
     await call.send(1);
     expect(call.isRead).toBe(false);
   });
@@ -70,7 +70,7 @@ describe('a stream with requests rejected as busy', () => {
     const { node, call } = await rejectedStream();
     node.release();
     await settled();
-    expect(call).toMatchObject({ heard: ['EBUSY', 'done'], isRead: true });
+    expect(call).toMatchObject({ received: ['EBUSY', 'done'], isRead: true });
   });
 
   it('resumes after a timeout and is rejected again if the group is stalled', async () => {
@@ -78,7 +78,7 @@ describe('a stream with requests rejected as busy', () => {
     await clock.advance(300);
     expect(call.isRead).toBe(true);
     await call.send(REJECTIONS_BEFORE_PAUSE);
-    expect(call).toMatchObject({ heard: ['EBUSY', 'EBUSY'], isRead: false });
+    expect(call).toMatchObject({ received: ['EBUSY', 'EBUSY'], isRead: false });
   });
 
   it('resumes when the service closes', async () => {
@@ -88,13 +88,13 @@ describe('a stream with requests rejected as busy', () => {
   });
 
   it('does not resume on drain alone', async () => {
-    const { call } = await rejectedStream({ takesAnswers: false });
+    const { call } = await rejectedStream({ isWritable: false });
     call.emit('drain');
     expect(call.isRead).toBe(false);
   });
 
   it('does not resume before drain, even if there is capacity', async () => {
-    const { node, call } = await rejectedStream({ takesAnswers: false });
+    const { node, call } = await rejectedStream({ isWritable: false });
     node.release();
     await settled();
     expect(call.isRead).toBe(false);
@@ -105,7 +105,7 @@ describe('a stream with requests rejected as busy', () => {
   it('is not paused when no in-flight operation could free capacity', async () => {
     const { call } = stream();
     await call.send(REJECTIONS_BEFORE_PAUSE);
-    expect(call).toMatchObject({ heard: ['EBUSY'], isRead: true });
+    expect(call).toMatchObject({ received: ['EBUSY'], isRead: true });
   });
 });
 

@@ -62,12 +62,12 @@ describe('createServerLogger', () => {
 
   it('rate-limits repeated lines and reports how many were omitted', () => {
     const { logger, lines, time } = recordingLogger();
-    for (let i = 0; i < 120; i++) logger.warn('refused', { i });
+    for (let i = 0; i < 120; i++) logger.warn('rejected', { i });
     logger.warn('something else');
     expect(lines).toHaveLength(21);
     time.now = 10_000;
-    logger.warn('refused');
-    expect(JSON.parse(lines.at(-1) ?? '')).toMatchObject({ message: 'refused', omitted: 100 });
+    logger.warn('rejected');
+    expect(JSON.parse(lines.at(-1) ?? '')).toMatchObject({ message: 'rejected', omitted: 100 });
   });
 });
 
