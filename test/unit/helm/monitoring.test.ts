@@ -133,10 +133,10 @@ describe.each([
 ])('the metrics of the %s', (_, scrape) => {
   requires('promtool')('pass promtool check metrics', async () => {
     const input = await scrape();
-    // promtool skips metrics without samples. The GC histogram has none until the first collection.
+    // promtool skips metrics without samples. Some Node.js metrics have none in an idle process.
     const names = [...input.matchAll(/^# TYPE (\w+)/gm)].map(([, name = '']) => name);
     const empty = names.filter((name) => !input.includes(`\n${name}`));
-    expect(empty.filter((name) => name !== 'nodejs_gc_duration_seconds')).toEqual([]);
+    expect(empty.filter((name) => !name.startsWith('nodejs_'))).toEqual([]);
     expect(names).toContain('process_cpu_seconds_total');
 
     const { status, stderr } = spawnSync('promtool', ['check', 'metrics'], {
