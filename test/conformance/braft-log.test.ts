@@ -101,7 +101,7 @@ describe('the log on disk', () => {
     const [name = ''] = await segmentsOn(disk);
     const bytes = disk.contents(`/log/${name}`);
     disk.plant(`/log/${name}`, Uint8Array.of(...bytes, ...bytes.subarray(0, 30)));
-    await expect(open(disk, 200)).rejects.toThrow(/is damaged at offset .* nothing was changed/);
+    await expect(open(disk, 200)).rejects.toThrow(/is corrupt at offset .* nothing was changed/);
   });
 
   it('logMetaMissing: a log without log_meta is refused, not deleted as braft does', async () => {
@@ -111,7 +111,9 @@ describe('the log on disk', () => {
     await log.close();
     const before = await segmentsOn(disk);
     await disk.remove('/log/log_meta');
-    await expect(open(disk, 200)).rejects.toThrow(/log_meta of a log in use is missing/);
+    await expect(open(disk, 200)).rejects.toThrow(
+      /log_meta is missing although the log was in use/,
+    );
     expect(await segmentsOn(disk)).toEqual(before);
   });
 

@@ -120,7 +120,9 @@ describe('a follower that dies', () => {
     await nodes.apply(leader, 'y');
     const disk = await nodes.kill('a');
     await disk.remove('/data/log');
-    await expect(nodes.start('a', { disk })).rejects.toThrow('of a log in use is missing');
+    await expect(nodes.start('a', { disk })).rejects.toThrow(
+      'is missing although the log was in use',
+    );
   });
 });
 

@@ -20,7 +20,7 @@ const OWNER = {
   drawIncarnation: () => 'another',
 };
 
-/** The list of a safety copy, of which an earlier start has brought the log back already. */
+/** The valid safety copy manifest, of which an earlier start has brought the log back already. */
 export async function safetyCopyDecoder(): Promise<Decoder> {
   const disk = await usedDisk();
   const right = await readDisk(disk, DATA);
@@ -28,7 +28,7 @@ export async function safetyCopyDecoder(): Promise<Decoder> {
   await disk.remove(`${COPY}/log`);
   await disk.syncDirectory(COPY);
   return {
-    name: 'list of a safety copy',
+    name: 'valid safety copy manifest',
     inputs: mutated([disk.contents(LIST)]),
     decode: async (bytes) => {
       const damaged = disk.durableCopy();

@@ -179,7 +179,7 @@ describe.each(Object.keys(DAMAGES))('a disk with %s', (name) => {
     async () => {
       const { corruption, lastLog, snapshot } = await inspect(victim.dataPath);
       expect(corruption).toContain(file);
-      if (name.includes('segment')) expect(corruption).toContain('damaged at offset');
+      if (name.includes('segment')) expect(corruption).toContain('corrupt at offset');
       else expect(lastLog.index).toBeGreaterThan(snapshot.index);
     },
     2 * MINUTES,

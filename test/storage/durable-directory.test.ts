@@ -46,7 +46,7 @@ describe('a folder that is to survive a crash', () => {
     const path = join(folder, 'pipe');
     execFileSync('mkfifo', [path]);
     await expect(makeDurableDirectory(nodeFileSystem, path)).rejects.toThrow(
-      `${path} is not a folder`,
+      `${path} is not a directory`,
     );
   });
 });

@@ -151,7 +151,7 @@ describe('the identity of a disk', () => {
   it('that is damaged is refused with file, problem and remedy', async () => {
     const disk = planted({ ...IDENTITY, crc32c: '00000000' });
     await expect(open(disk)).rejects.toThrow(
-      '/d/identity.json is damaged: its checksum does not match; ' +
+      '/d/identity.json is corrupt: its checksum does not match; ' +
         'remove this member from the group, wipe its disk and add it again',
     );
   });

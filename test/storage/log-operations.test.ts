@@ -87,7 +87,7 @@ it('a file that was emptied beneath the server is not taken for the end of the l
   await append(log, 1, 2);
   await disk.open('/log/log_inprogress_00000000000000000001', 'create');
   const read = log.read({ from: LogIndex(1), to: LogIndex(2), bytesMax: 1_000 });
-  await expect(read).rejects.toThrow(/does not hold entries 1 to 2 where they were written/);
+  await expect(read).rejects.toThrow(/cannot read entries 1 to 2: the segment changed/);
 });
 
 it('a full disk is told as such, and noticed again once there is room', async () => {

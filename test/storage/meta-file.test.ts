@@ -33,7 +33,7 @@ describe('a small file of the log, the vote or a snapshot', () => {
     bytes.fill(0, bytes.length - 8, bytes.length - 4);
     disk.plant('/d/meta', bytes);
     await expect(loadMetaFile(disk, '/d/meta', StablePBMeta)).rejects.toThrow(
-      '/d/meta is damaged: it has fields that are not known here, or a damaged checksum',
+      '/d/meta is corrupt: it has unknown fields or a corrupt checksum',
     );
   });
 
@@ -43,7 +43,7 @@ describe('a small file of the log, the vote or a snapshot', () => {
     const length = ENCODED.length + unknown.length;
     disk.plant('/d/meta', Uint8Array.of(0, 0, 0, length, ...ENCODED, ...unknown));
     await expect(loadMetaFile(disk, '/d/meta', StablePBMeta)).rejects.toThrow(
-      'it has fields that are not known here',
+      'it has unknown fields',
     );
   });
 
@@ -69,7 +69,7 @@ describe('a small file of the log, the vote or a snapshot', () => {
     const message = StablePBMeta.encode({ ...nothing, ...fields }).finish();
     await saveMetaFile(disk, '/d/raft_meta', message);
     const opened = openRaftMeta(disk, '/d', { ...NEW_DISK, acceptLostVote: true });
-    await expect(opened).rejects.toThrow(`/d/raft_meta is damaged: ${problem}`);
+    await expect(opened).rejects.toThrow(`/d/raft_meta is corrupt: ${problem}`);
   });
 
   it('never gives another term or vote after a flipped bit', async () => {

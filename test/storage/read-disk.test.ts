@@ -130,7 +130,7 @@ describe('reading the disk of a member', () => {
     const copy = disk.durableCopy();
     copy.flipBit(damaged, 8 * 30);
     const { damage, log, identity, hardState } = await readDisk(copy, '/data');
-    expect(damage).toContain(`${damaged} is damaged at offset 0: the payload checksum`);
+    expect(damage).toContain(`${damaged} is corrupt at offset 0: the payload checksum`);
     expect(log.lastIndex).toBe(first - 1);
     expect({ identity, hardState }).toEqual({
       identity: whole.identity,
@@ -142,7 +142,7 @@ describe('reading the disk of a member', () => {
     const copy = disk.durableCopy();
     await copy.remove('/data/log/log_meta');
     const { damage, log } = await readDisk(copy, '/data');
-    expect(damage).toContain('/data/log/log_meta of a log in use is missing');
+    expect(damage).toContain('/data/log/log_meta is missing although the log was in use');
     expect(log.lastIndex).toBe(LAST);
   });
 
@@ -162,7 +162,7 @@ describe('reading the disk of a member', () => {
     const path = disk.paths().find((one) => one.endsWith('/data')) ?? '';
     copy.flipBit(path, 8 * 100);
     const { damage, snapshot } = await readDisk(copy, '/data');
-    expect(damage).toContain(`${path} is damaged: its checksum does not match`);
+    expect(damage).toContain(`${path} is corrupt: its checksum does not match`);
     expect(snapshot).toEqual(whole.snapshot);
   });
 
@@ -170,7 +170,7 @@ describe('reading the disk of a member', () => {
     const copy = disk.durableCopy();
     copy.flipBit('/data/identity.json', 8 * 40);
     const { damage, identity, log } = await readDisk(copy, '/data');
-    expect(damage).toContain('/data/identity.json is damaged');
+    expect(damage).toContain('/data/identity.json is corrupt');
     expect(identity).toMatchObject({ group: '', peer: '', incarnation: '', joined: true });
     expect(log).toEqual(whole.log);
   });

@@ -71,17 +71,17 @@ it.each<[string, () => Promise<SimulatedDisk>, RegExp]>([
   ['its first segment is missing', () => without(0), /starts at 4, expected 1: a segment is miss/],
   ['its last segments are missing', () => without(1, 2), /ends at entry 3, but 9 was durable/],
   ['it holds entries twice', withTwice, /starts at 1, expected 4: .* there are two/],
-  ['durable entries have become zeros', withZeros, /entry 5 was durable and is gone/],
+  ['durable entries have become zeros', withZeros, /entry 5 was durable but is missing/],
   ['a newer program has written in it', withForeignEntry, /the entry kind 9 is unknown/],
   [
     'its terms fall',
     () => diskWith([entryAt(1, 3), entryAt(2, 2)]),
-    /the term of entry 2 is below the one before/,
+    /the term of entry 2 is lower than that of the previous entry/,
   ],
   [
     'nobody knows where it starts',
     withoutFirstIndex,
-    /log_meta is damaged: its index makes no sense/,
+    /log_meta is corrupt: its first index is invalid/,
   ],
 ])('a log is refused, and left as it is, when %s', async (_, diskOf, problem) => {
   const disk = await diskOf();

@@ -80,7 +80,7 @@ it('only the newest one is kept', async () => {
 });
 
 it.each([
-  ['gone', undefined, 'there is no complete safety copy, the reset cannot be undone'],
+  ['gone', undefined, 'cannot roll back the reset: the safety copy is incomplete'],
   ['another text', '{}', 'the checksum does not match'],
   ['no text', '\0', 'cannot read'],
 ])('a copy whose list is %s brings nothing back, and nothing is changed', async (_, list, text) => {
@@ -112,7 +112,7 @@ it('is not the copy of an earlier preparation, after which the disk has voted', 
   await back.close();
 });
 
-it('is refused when the list of what was copied is damaged: what is back already would go', async () => {
+it('is refused when the list of what was copied is corrupt: what is back already would go', async () => {
   const disk = new SimulatedDisk();
   const storage = await open(disk);
   await storage.identity.update({ lineage: OLD });

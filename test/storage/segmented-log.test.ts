@@ -162,7 +162,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
     for (let index = 1; index <= 3; index++) await log.write({ entries: [entry(index, 2)] });
     await log.close();
     disk.flipBit('/log/log_inprogress_00000000000000000001', 30 * 8);
-    await expect(SegmentedLog.open(disk, '/log', OPTIONS)).rejects.toThrow(/is damaged at offset/);
+    await expect(SegmentedLog.open(disk, '/log', OPTIONS)).rejects.toThrow(/is corrupt at offset/);
   });
 
   it('dataLost: refuses to open when entries that were durable are gone', async () => {

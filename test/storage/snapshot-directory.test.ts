@@ -101,14 +101,14 @@ describe('the folder of snapshots', () => {
     const receiver = await snapshots.receive(metaAt(7), [FILE]);
     await receiver.write(FILE, 0, CONTENT);
     await receiver.finish();
-    await expect(receiver.write(FILE, 0, Uint8Array.of(1))).rejects.toThrow(/is complete/);
+    await expect(receiver.write(FILE, 0, Uint8Array.of(1))).rejects.toThrow(/is already complete/);
   });
 
   it('fetches a file again that arrived damaged, from its start', async () => {
     const snapshots = await SnapshotDirectory.open(new SimulatedDisk(), '/s');
     const receiver = await snapshots.receive(metaAt(7), [FILE]);
     await receiver.write(FILE, 0, CONTENT.with(9, 0xff));
-    await expect(receiver.finish()).rejects.toThrow(/arrived damaged; it will be fetched again/);
+    await expect(receiver.finish()).rejects.toThrow(/was corrupt after the download/);
     expect(await receiver.receivedBytes(FILE)).toBe(0);
     await receiver.abandon();
     await receive(snapshots, 7);
@@ -122,7 +122,7 @@ describe('the folder of snapshots', () => {
     const receiver = await (await SnapshotDirectory.open(disk, '/s')).receive(metaAt(7), [FILE]);
     expect(await disk.list('/s/incoming_7_2')).toEqual([FILE.name]);
     const other = receiver.write({ ...FILE, name: 'other' }, 0, CONTENT);
-    await expect(other).rejects.toThrow('other is no file of this snapshot');
+    await expect(other).rejects.toThrow('other is not a file of this snapshot');
   });
 
   it('goes back to no older snapshot', async () => {

@@ -79,13 +79,17 @@ it.each<[string, () => Promise<void> | void, RegExp]>([
     () => {
       disk.plant(`${FOLDER}/data`, Uint8Array.of(1, 2));
     },
-    /data is damaged: its size is not as recorded/,
+    /data is corrupt: its size differs/,
   ],
-  ['nobody knows its place', () => rewrite(() => ({ meta: undefined })), /the meta is missing/],
+  [
+    'nobody knows its place',
+    () => rewrite(() => ({ meta: undefined })),
+    /the snapshot metadata is missing/,
+  ],
   [
     'a file has no name',
     () => rewrite(() => ({ files: [{ name: undefined, meta: undefined }] })),
-    /"" is no name for a file/,
+    /"" is not a valid snapshot file name/,
   ],
 ])('a snapshot is refused when %s', async (_, harm, problem) => {
   await save('data');

@@ -3,15 +3,15 @@ import type { SnapshotMeta } from '../core/message.ts';
 import type { RecoveredLog } from '../core/recovered.ts';
 import type { Identity } from './meta/identity-storage.ts';
 
-/** What the disk of a member holds, as it was read without changing anything. */
+/** The contents of a member's data directory, read without modifying it. */
 export type DiskContent = {
-  /** With empty texts when there is none, as in braft's directories, or it cannot be read. */
+  /** Has empty strings if identity.json is unreadable or absent, as in braft's directories. */
   readonly identity: Identity;
-  /** As a node would start with them. */
+  /** The term and vote that a node would start with. */
   readonly hardState: HardState;
-  /** Of a damaged log what stands in front of the damage. */
+  /** If the log is corrupt, the entries before the corruption. */
   readonly log: RecoveredLog;
   readonly snapshot: SnapshotMeta | undefined;
-  /** The first thing that keeps a server from starting here, in words; empty: nothing does. */
+  /** Describes the first problem that prevents a server from starting. Empty if there is none. */
   readonly damage: string;
 };

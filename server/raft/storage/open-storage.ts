@@ -16,37 +16,37 @@ export type StorageOptions = {
   readonly dataPath: string;
   readonly group: string;
   readonly peer: string;
-  /** Empty: adopted from the first leader. */
+  /** If empty, the cluster ID is adopted from the first leader. */
   readonly clusterId?: string;
   readonly drawIncarnation: () => string;
-  /** 8 MiB by default. */
+  /** The size at which a log segment is closed. Default: 8 MiB. */
   readonly segmentBytesMax?: number;
-  /** True by default. */
+  /** Whether log writes are synced. Default: true. */
   readonly sync?: boolean;
-  /** Starts although the vote of this member is lost; false by default. */
+  /** Starts even if this member's vote was lost. Default: false. */
   readonly acceptLostVote?: boolean;
-  /** Keeps other servers out; absent: nobody else can be there (tests). */
+  /** Locks the directory against other servers. Only tests omit it. */
   readonly lock?: (directory: string) => Promise<() => Promise<void>>;
 };
 
-/** Everything one node keeps on disk, open. */
+/** The open log, term and vote, snapshots and identity of one node. */
 export type OpenStorage = {
   readonly log: LogStorage;
   readonly meta: MetaStorage;
   readonly snapshots: SnapshotStorage;
   readonly identity: IdentityStorage;
-  /** Copies what makes this disk a member, for the roll-back of a plan. */
+  /** Copies the member's data so that a planned reset can be rolled back. */
   readonly safetyCopy: (planHash: string) => Promise<void>;
-  /** Forgets the copy that was made when the same plan was prepared before. */
+  /** Removes the copy from an earlier attempt at the same plan. */
   readonly dropSafetyCopy: (planHash: string) => Promise<void>;
   close(): Promise<void>;
 };
 
 /**
- * Opens a data directory, which may be new, ours, or written by braft.
+ * Opens a data directory, which may be new, written by this program or written by braft.
  *
- * @throws RaftError EBUSY (in use), EINVAL (another group, peer, cluster or a newer format), EIO
- *   (damaged or unreadable, with file and remedy).
+ * @throws RaftError EBUSY if it is in use; EINVAL if it belongs to another group, peer or cluster
+ * or has a newer format; EIO if it is corrupt or unreadable.
  */
 export async function openStorage(
   fileSystem: FileSystem,
@@ -59,10 +59,10 @@ export async function openStorage(
   let opened: LogStorage | undefined;
   try {
     await rejectJournaledLog(fileSystem, dataPath);
-    // Whose directory it is comes first: nothing of somebody else's may be touched.
+    // Check the identity first, so that another member's directory is never modified.
     const isKnown = (await fileSystem.stat(`${dataPath}/identity.json`)) !== undefined;
     const known = isKnown ? await identifyRestored(fileSystem, options) : undefined;
-    // Members promise things by their log and their vote: neither may be missing.
+    // A member has acknowledged entries and cast votes, so its log and vote must exist.
     const isMember = known?.current().joined === true;
     const log = await openLog(fileSystem, options, isMember);
     opened = log;
@@ -73,7 +73,7 @@ export async function openStorage(
     const identity = known ?? (await identify(hasData));
     const close = async (): Promise<void> => {
       await log.close();
-      // What is written later would be written to a directory that may be somebody else's by then.
+      // Finish pending writes before unlocking: another server may take the directory next.
       await identity.settled?.();
       await unlock?.();
     };
@@ -94,7 +94,7 @@ function entriesOf({ recovered: log }: LogStorage, { recovered: snapshot }: Snap
   return { lastLogTerm, hasData: log.lastIndex > 0 || snapshot !== undefined };
 }
 
-/** The identity of a directory that has one; a planned reset that is being undone is undone first. */
+/** Opens an existing identity, after completing any pending rollback of a planned reset. */
 async function identifyRestored(
   fileSystem: FileSystem,
   options: StorageOptions,
@@ -110,7 +110,7 @@ async function identifyRestored(
   return identify(dataPath);
 }
 
-/** Opens the identity of a directory that holds data, or is still empty. */
+/** Returns a function that opens or creates the directory's identity. */
 function identifier(
   fileSystem: FileSystem,
   options: StorageOptions,

@@ -11,10 +11,10 @@ import { readSnapshot } from './snapshot/content.ts';
 const NOBODY = { group: '', peer: '', clusterId: '', drawIncarnation: () => '' };
 
 /**
- * Reads the data directory of one member through, every checksum included, and changes nothing. No
- * server may write there meanwhile.
+ * Reads a member's data directory and verifies every checksum, without modifying anything. No
+ * server may write to the directory meanwhile.
  *
- * @throws RaftError EINVAL when a newer program has written it.
+ * @throws RaftError EINVAL if a newer version wrote the directory.
  */
 export async function readDisk(fileSystem: FileSystem, dataPath: string): Promise<DiskContent> {
   const damages: string[] = [];
@@ -28,7 +28,7 @@ export async function readDisk(fileSystem: FileSystem, dataPath: string): Promis
       return undefined;
     }
   };
-  // In the order in which a server opens them, so that the first damage is what it would say.
+  // Read in the order that a server uses, so that the first problem is the one it would report.
   await unlessDamaged(rejectJournaledLog(fileSystem, dataPath));
   const identity = await unlessDamaged(readIdentity(fileSystem, dataPath));
   const isMember = identity?.joined === true;

@@ -8,18 +8,18 @@ import { storageError } from './storage-error.ts';
 
 const FOLDER = 'safety';
 const IDENTITY = 'identity.json';
-/** All that makes a disk a member, beside its identity. */
+/** The directories that hold a member's Raft state. */
 const DATA = ['raft_meta', 'log', 'snapshot'];
-/** Written last: names what was copied. */
+/** The manifest of a copy. It is written last, so its presence marks the copy as complete. */
 const COMPLETE = 'complete.json';
 const CHUNK_BYTES = 1_048_576;
 
 /**
- * Copies what makes a disk a member to safety/PLAN_HASH, byte by byte: segments are cut in place when
- * a follower's log is corrected, which a hard link would share. The disk must be closed meanwhile.
- * Does nothing when the copy is complete; older copies are removed then.
+ * Copies the member's data to safety/PLAN_HASH and removes the copies of other plans. Does nothing
+ * if the copy is already complete. The node must not write meanwhile. Hard links are not used,
+ * because a follower truncates its segments in place.
  *
- * @throws RaftError ENOSPC or EIO: there is no copy then, and it can be begun again.
+ * @throws RaftError ENOSPC or EIO. The partial copy is removed, and the call can be retried.
  */
 export async function makeSafetyCopy(
   fileSystem: FileSystem,
@@ -30,7 +30,7 @@ export async function makeSafetyCopy(
   const folder = `${all}/${planHash}`;
   if (await isWhole(fileSystem, folder)) {
     try {
-      // The process may have ended before the names of an earlier attempt were durable.
+      // An earlier attempt may have crashed before its directory entries were durable.
       await fileSystem.syncDirectory(folder);
       await fileSystem.syncDirectory(all);
     } catch (error) {
@@ -52,15 +52,16 @@ export async function makeSafetyCopy(
     }
     await fileSystem.syncDirectory(all);
   } catch (error) {
-    // A disk that is full must have room to say that the plan was given up.
+    // Free the space: on a full disk the node must still be able to record that the plan was
+    // aborted.
     await removeSafetyCopy(fileSystem, dataPath, planHash).catch(() => undefined);
-    throw storageError(`cannot make the safety copy ${folder}`, error);
+    throw storageError(`cannot create the safety copy ${folder}`, error);
   }
 }
 
 /**
- * Forgets the copy of a plan that was given up before it was carried out: the disk has gone on since, has
- * voted perhaps, and the same plan may be made again.
+ * Removes the copy of a plan that was aborted before its commit. The member may have voted since
+ * then, so a second attempt at the same plan must not reuse the copy.
  *
  * @throws RaftError EIO
  */
@@ -72,7 +73,7 @@ export async function removeSafetyCopy(
   const folder = `${dataPath}/${FOLDER}/${planHash}`;
   if ((await fileSystem.stat(folder)) === undefined) return;
   try {
-    // First of all it is no complete copy any more.
+    // Remove the manifest first, so that a crash cannot leave a partial copy that looks complete.
     await fileSystem.remove(`${folder}/${COMPLETE}`);
     await fileSystem.syncDirectory(folder);
     await fileSystem.remove(folder);
@@ -82,8 +83,8 @@ export async function removeSafetyCopy(
 }
 
 /**
- * Whether a copy is complete and still there. The same plan can be made again after it was taken back,
- * and a crash may have left the list of what was brought back then.
+ * Whether the manifest and everything it lists exist. A crash during a rollback can leave the
+ * manifest behind, and the same plan may then be prepared again.
  */
 async function isWhole(fileSystem: FileSystem, folder: string): Promise<boolean> {
   if ((await fileSystem.stat(`${folder}/${COMPLETE}`)) === undefined) return false;
@@ -94,10 +95,10 @@ async function isWhole(fileSystem: FileSystem, folder: string): Promise<boolean>
 }
 
 /**
- * Brings the copy of a plan back that is being undone. What the plan's history has written goes; the
- * identity comes back last, so that a crash anywhere before leads here again.
+ * Rolls a planned reset back by restoring its safety copy, which discards the new lineage's data.
+ * The identity is restored last, so that the next start resumes an interrupted rollback.
  *
- * @throws RaftError EIO when there is no complete copy: nothing was changed then.
+ * @throws RaftError EIO. If there is no complete copy, nothing is modified.
  */
 export async function restoreSafetyCopy(
   fileSystem: FileSystem,
@@ -112,26 +113,29 @@ export async function restoreSafetyCopy(
   await copiedNames(fileSystem, folder);
   try {
     for (const name of DATA) {
-      // What is there no more was brought back by an earlier attempt.
+      // An earlier attempt has already restored this directory.
       if ((await fileSystem.stat(`${folder}/${name}`)) === undefined) continue;
       await fileSystem.remove(`${dataPath}/${name}`);
       await fileSystem.syncDirectory(dataPath);
       await move(fileSystem, name, { from: folder, to: dataPath });
     }
-    // It was copied while the disk was prepared, which is over.
+    // The identity was copied while the reset was prepared; clear that state.
     const identity = await identify(folder);
     await identity.update({ prepared: undefined });
     await move(fileSystem, IDENTITY, { from: folder, to: dataPath });
     await fileSystem.remove(folder);
     await fileSystem.syncDirectory(`${dataPath}/${FOLDER}`);
   } catch (error) {
-    throw storageError(`cannot bring back ${folder}; start again, which goes on from there`, error);
+    throw storageError(
+      `cannot restore ${folder}; restart the server to resume the rollback`,
+      error,
+    );
   }
 }
 
 async function copiedNames(fileSystem: FileSystem, folder: string): Promise<readonly unknown[]> {
   const path = `${folder}/${COMPLETE}`;
-  const missing = `${path}: there is no complete safety copy, the reset cannot be undone`;
+  const missing = `cannot roll back the reset: the safety copy is incomplete (${path} is missing)`;
   if ((await fileSystem.stat(path)) === undefined) throw new RaftError('EIO', missing);
   try {
     const text = new TextDecoder().decode(await fileSystem.readFile(path));
@@ -140,7 +144,7 @@ async function copiedNames(fileSystem: FileSystem, folder: string): Promise<read
   } catch (cause) {
     throw storageError(`cannot read ${path}`, cause);
   }
-  throw new RaftError('EIO', `${path}: not the list of a safety copy`);
+  throw new RaftError('EIO', `${path} is not a valid safety copy manifest`);
 }
 
 async function move(

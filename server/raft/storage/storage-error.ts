@@ -1,9 +1,9 @@
 import { RaftError } from '../../../proto/model/error.ts';
 
-/** What a disk operation failed with, as the library's error: ENOSPC stays, all else is EIO. */
+/** Converts a file system error to a RaftError. ENOSPC is preserved; other errors become EIO. */
 export function storageError(what: string, cause: unknown): RaftError {
   if (cause instanceof RaftError) return cause;
-  // Not `instanceof Error`: the file system's errors may come from another realm (tests).
+  // Not `instanceof Error`: under Jest, file system errors come from another realm.
   const coded = typeof cause === 'object' && cause !== null && 'code' in cause;
   const code = coded ? String(cause.code) : '';
   const text = cause instanceof Error ? cause.message : String(cause);
@@ -11,12 +11,12 @@ export function storageError(what: string, cause: unknown): RaftError {
 }
 
 /**
- * What to do about a disk that cannot be trusted. Not to put an older copy in its place: that has forgotten
- * what the member voted and acknowledged since.
+ * The remedy for a corrupt disk. Restoring an older copy is unsafe, because it lacks the member's
+ * later votes and acknowledged entries.
  */
 export const REPLACE_MEMBER = 'remove this member from the group, wipe its disk and add it again';
 
-/** A file whose content cannot be trusted, with what to do about it. */
+/** Returns the EIO error for a corrupt file, including the remedy. */
 export function damagedFile(path: string, problem: string, cause?: unknown): RaftError {
-  return new RaftError('EIO', `${path} is damaged: ${problem}; ${REPLACE_MEMBER}`, { cause });
+  return new RaftError('EIO', `${path} is corrupt: ${problem}; ${REPLACE_MEMBER}`, { cause });
 }

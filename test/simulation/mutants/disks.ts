@@ -105,7 +105,7 @@ export const DISKS: readonly Mutant[] = [
           try {
             return await open();
           } catch (error) {
-            const damaged = /\S+\/log_\d+_\d+(?= is damaged)/.exec(String(error))?.[0];
+            const damaged = /\S+\/log_\d+_\d+(?= is corrupt)/.exec(String(error))?.[0];
             if (damaged === undefined) throw error;
             await cutFrom(disk, damaged);
           }

@@ -3,19 +3,19 @@ import type { DatabaseSync } from 'node:sqlite';
 import { RaftError } from '../../../../proto/model/error.ts';
 import { storageError } from '../storage-error.ts';
 
-/** Result codes of the database engine. */
+/** SQLite result codes. */
 const BUSY = 5;
 const NOT_A_DATABASE = 26;
-/** Whoever only asks who holds the lock (`lockHolder`) has a part of it for a moment. */
+/** How long to wait for the lock: `lockHolder` briefly takes a shared lock on the same file. */
 const PATIENCE_MS = 200;
 
 /**
- * Keeps a second server out of a data directory. The lock is the kernel's: an exclusive lock on the
- * file `lock`, taken through the database engine that comes with Node, which has no other way to
- * one. It ends with the process, however that ends. The process id stands in `lock.pid` for people.
+ * Locks a data directory against a second server. Takes an exclusive kernel lock on the file `lock`
+ * through SQLite, because Node has no other file locking API. The kernel releases the lock when the
+ * process exits. The process ID is written to `lock.pid` for error messages.
  *
- * @returns what releases the lock.
- * @throws RaftError EBUSY naming the holder; EIO.
+ * @returns a function that releases the lock.
+ * @throws RaftError EBUSY with the process that holds the lock; EIO.
  */
 export async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   const path = `${directory}/lock`;
@@ -25,14 +25,14 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
     lock = await take(path);
   } catch (error) {
     if (hasResult(error, BUSY)) throw inUse(directory, await nameHolder(directory));
-    // The engine names no reason; the system does when the folder cannot be written.
+    // SQLite's error gives no cause. If the directory is not writable, report that instead.
     const reason: unknown = await access(directory, constants.W_OK).then(
       () => error,
       (cause: unknown) => cause,
     );
     throw storageError(`cannot lock the data directory ${directory}`, reason);
   }
-  // Without its text a refusal names no process, on a full disk for one; the lock stands.
+  // The PID only improves an error message, so a failed write (a full disk) is ignored.
   await writeFile(pidPath, `${String(process.pid)}\n`).catch(() => undefined);
   return async () => {
     await rm(pidPath, { force: true });
@@ -41,8 +41,8 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
 }
 
 /**
- * Who holds the lock of a directory, in words; undefined: nobody. Nothing is changed: it can be asked
- * of a disk that cannot be written, and beside a server.
+ * Describes the process that holds the lock on a directory, or returns undefined if it is not
+ * locked. Writes nothing, so it works on a read-only disk and while a server runs.
  */
 export async function lockHolder(directory: string): Promise<string | undefined> {
   const path = `${directory}/lock`;
@@ -55,26 +55,26 @@ export async function lockHolder(directory: string): Promise<string | undefined>
       lock.close();
     }
   } catch (error) {
-    // Without such a file, or with one of an earlier layout, nobody has locked anything.
+    // Any other error means that the lock file is missing or has the old format: not locked.
     if (hasResult(error, BUSY)) return nameHolder(directory);
   }
   return undefined;
 }
 
-/** The file under an exclusive lock. @throws the engine's error. */
+/** Opens the lock file exclusively. Throws SQLite's error on failure. */
 async function take(path: string): Promise<DatabaseSync> {
   try {
     return await openExclusively(path);
   } catch (error) {
     if (!hasResult(error, NOT_A_DATABASE)) throw error;
-    // An earlier layout kept text here, which holds nothing: the file itself stays the same one.
+    // Earlier builds stored text in this file. Truncating keeps the inode, and so any lock on it.
     await truncate(path);
     return openExclusively(path);
   }
 }
 
 async function openExclusively(path: string): Promise<DatabaseSync> {
-  // Not at the top: a Node too old for this program is to say so itself, and has no such module.
+  // Imported lazily: an old Node lacks this module and must reach the version check first.
   const { DatabaseSync } = await import('node:sqlite');
   const lock = new DatabaseSync(path, { timeout: PATIENCE_MS });
   try {
@@ -99,7 +99,7 @@ async function nameHolder(directory: string): Promise<string> {
 const pidPathIn = (directory: string): string => `${directory}/lock.pid`;
 
 function hasResult(error: unknown, code: number): boolean {
-  // Not `instanceof Error`: the engine's errors may come from another realm (tests).
+  // Not `instanceof Error`: under Jest, SQLite's errors come from another realm.
   return (
     typeof error === 'object' && error !== null && 'errcode' in error && error.errcode === code
   );

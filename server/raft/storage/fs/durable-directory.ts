@@ -3,11 +3,11 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from './file-system.ts';
 
 /**
- * Creates a folder and its missing parents so that they survive a crash: each name is synced in the
- * folder that holds it, and so are the names found inside. A file in a folder that was forgotten is
- * lost, synced or not.
+ * Creates a directory and its missing parents durably. Syncs each parent and the directory itself,
+ * because a synced file is still lost in a crash if its directory entry is not durable.
  *
- * @throws RaftError EIO when something else stands there; the file system's error.
+ * @throws RaftError EIO if the path exists and is not a directory; otherwise the file system's
+ * error.
  */
 export async function makeDurableDirectory(fileSystem: FileSystem, path: string): Promise<void> {
   const parent = dirname(path);
@@ -15,11 +15,11 @@ export async function makeDurableDirectory(fileSystem: FileSystem, path: string)
     await makeDurableDirectory(fileSystem, parent);
   }
   const found = await fileSystem.stat(path);
-  // Opening some of what is no folder, to sync it, would wait for ever.
-  if (found?.directory === false) throw new RaftError('EIO', `${path} is not a folder`);
+  // Opening a special file such as a FIFO to sync it would block forever.
+  if (found?.directory === false) throw new RaftError('EIO', `${path} is not a directory`);
   if (found === undefined) await fileSystem.makeDirectory(path);
-  // Also for one that is there: whoever made it may have been killed before it synced the name.
+  // Also for an existing directory: its creator may have been killed before this sync.
   await fileSystem.syncDirectory(parent);
-  // Names inside may likewise stand in memory alone; what is read from here on counts as durable.
+  // The caller treats the entries that it finds here as durable, so make them durable.
   await fileSystem.syncDirectory(path);
 }

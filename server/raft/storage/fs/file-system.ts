@@ -1,24 +1,23 @@
 /**
- * The disk as the storage code sees it. `node-file-system.ts` is the real one; the simulator's disk
- * is another, with crashes, torn writes and failing syncs. Paths are absolute, '/'-separated.
- *
- * Errors carry a Node-style `code` ('ENOENT', 'ENOSPC', 'EIO', ...).
+ * The file system interface of the storage layer. `node-file-system.ts` implements it on a real
+ * disk; the simulator's implementation adds crashes, torn writes and failing syncs. Paths are
+ * separated by '/'. Errors have a Node-style `code` such as 'ENOENT', 'ENOSPC' or 'EIO'.
  */
 export type FileSystem = {
   /** `create` makes a new empty file or truncates an existing one; `write` opens an existing one. */
   open(path: string, mode: 'read' | 'write' | 'create'): Promise<FileHandle>;
-  /** Creates a folder in one that is there; an existing one is fine. */
+  /** Creates a directory whose parent exists. Succeeds if the directory already exists. */
   makeDirectory(path: string): Promise<void>;
-  /** Names in a folder, sorted. */
+  /** Returns the sorted names in a directory. */
   list(path: string): Promise<readonly string[]>;
-  /** Size and kind, or undefined when nothing is there. */
+  /** Returns the size in bytes and the kind, or undefined if the path does not exist. */
   stat(path: string): Promise<{ readonly size: number; readonly directory: boolean } | undefined>;
   readFile(path: string): Promise<Uint8Array>;
-  /** Replaces a file or a folder atomically; durable only after `syncDirectory` of its parent. */
+  /** Renames atomically. Durable only after `syncDirectory` of the parent. */
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file or a whole folder; a missing one is fine. */
+  /** Removes a file or a directory tree. Succeeds if the path does not exist. */
   remove(path: string): Promise<void>;
-  /** Makes creations, renames and removals in this folder durable. */
+  /** Makes creations, renames and removals in this directory durable. */
   syncDirectory(path: string): Promise<void>;
 };
 
@@ -26,9 +25,9 @@ export type FileHandle = {
   readonly size: () => Promise<number>;
   /** Fills `target` from `position`; returns how many bytes were read (fewer at the end). */
   read(target: Uint8Array, position: number): Promise<number>;
-  /** As `read`, at once: for short reads that are almost always in the page cache. */
+  /** Synchronous `read`, for short reads that are almost always served from the page cache. */
   readNow(target: Uint8Array, position: number): number;
-  /** Writes all of `bytes` at `position` into the page cache, at once. */
+  /** Synchronously writes all of `bytes` at `position` into the page cache. */
   writeNow(bytes: Uint8Array, position: number): void;
   /** Makes everything written before this call durable (fdatasync). Never retried on failure. */
   sync(): Promise<void>;

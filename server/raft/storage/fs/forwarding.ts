@@ -1,6 +1,8 @@
 import type { FileHandle, FileSystem } from './file-system.ts';
 
-/** A file system that hands everything on: whoever wants some of it otherwise replaces that. */
+/**
+ * Returns a plain object that delegates to `fileSystem`, so that a wrapper can override methods.
+ */
 export function forwardingFileSystem(fileSystem: FileSystem): FileSystem {
   return {
     open: (path, mode) => fileSystem.open(path, mode),
@@ -14,7 +16,7 @@ export function forwardingFileSystem(fileSystem: FileSystem): FileSystem {
   };
 }
 
-/** As `forwardingFileSystem`, for one file. */
+/** Returns a plain object that delegates to `file`, so that a wrapper can override methods. */
 export function forwardingFile(file: FileHandle): FileHandle {
   return {
     size: () => file.size(),

@@ -11,20 +11,20 @@ const truncateTo = promisify(ftruncate);
 
 const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC } = constants;
 
-/** No file of ours is a link: one that is would lead a reader of snapshots elsewhere. */
+/** O_NOFOLLOW: a symbolic link in a snapshot could expose files outside the data directory. */
 const FLAGS = {
   read: O_RDONLY | O_NOFOLLOW,
   write: O_RDWR | O_NOFOLLOW,
   create: O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW,
 } as const;
 
-/** The disks of this machine. */
+/** The local file system. */
 export const nodeFileSystem: FileSystem = {
   async open(path, mode) {
     return new NodeFile(await fs.open(path, FLAGS[mode], 0o644));
   },
   async makeDirectory(path) {
-    // Not `recursive`: where nothing can be made, as in /proc, that one tries for ever.
+    // Not `recursive`: that mode can loop forever where directories cannot be created.
     await fs.mkdir(path).catch((error: unknown) => {
       if (!hasCode(error, 'EEXIST')) throw error;
     });
@@ -54,7 +54,7 @@ export const nodeFileSystem: FileSystem = {
   },
 };
 
-/** A file by its descriptor: reads and writes of the page cache at once, syncs in the background. */
+/** An open file. Page cache reads and writes are synchronous; syncs run in the thread pool. */
 class NodeFile implements FileHandle {
   readonly #handle: fs.FileHandle;
 
@@ -108,6 +108,6 @@ class NodeFile implements FileHandle {
 }
 
 function hasCode(error: unknown, code: string): boolean {
-  // Not `instanceof Error`: the file system's errors may come from another realm (tests).
+  // Not `instanceof Error`: under Jest, file system errors come from another realm.
   return typeof error === 'object' && error !== null && 'code' in error && error.code === code;
 }

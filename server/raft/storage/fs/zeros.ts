@@ -1,17 +1,17 @@
 import type { FileHandle } from './file-system.ts';
 
 /**
- * So much at a time: Linux keeps what is written at once in one piece of its page cache, and goes through
- * all of that for each small write later on.
+ * Zeros are written in small chunks. Linux caches one large write as one large folio and then
+ * processes the whole folio for each later small write.
  */
 const CHUNK = new Uint8Array(65_536);
-/** Everything else waits while so much is written. */
+/** Bytes written between two syncs. The event loop is blocked for this long. */
 const TURN_BYTES = 1_048_576;
 
 /**
- * Writes `bytes` zeros from the start of a new file, so that later writes into it need no new blocks; the last of
- * them are durable after the next sync. The syncs in between let others take their turn, and theirs are not held
- * up by one large one.
+ * Fills the first `bytes` of a new file with zeros, so that later writes allocate no blocks. The
+ * caller must sync the file afterwards. The intermediate syncs yield to the event loop and avoid
+ * one large sync that would delay the log's own syncs.
  */
 export async function fillWithZeros(file: FileHandle, bytes: number): Promise<void> {
   for (let at = 0; at < bytes; at += CHUNK.length) {

@@ -4,24 +4,24 @@ import { crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { replaceFile } from '../meta/meta-file.ts';
 
-/** Index, then checksum; all numbers big-endian. */
+/** A slot holds a 64-bit index and its CRC32C, both big-endian. */
 const SLOT_BYTES = 12;
 const CHECKSUM_AT = 8;
 const SLOTS = 2;
 const HIGH_WORD = 0x1_0000_0000;
 
 /**
- * DIR/durable: an entry up to which the log is known to be on disk. What is missing or damaged at or below
- * it cannot be an unsynced tail.
+ * The file DIR/durable, which records an index up to which the log is known to be synced. A missing
+ * or invalid entry at or below this index is corruption, not a torn write.
  *
- * It is noted in place, in one of two slots in turn: a torn write leaves the mark before. Now and then
- * the file is replaced by a durable one, which a full disk refuses: its server ends before the log itself
- * is out of space, and another one leads.
+ * `update` overwrites one of two slots alternately, so a torn write leaves the previous mark
+ * intact. `save` replaces the whole file. That fails on a full disk, which stops the server before
+ * the log itself runs out of space and lets another member lead.
  */
 export class DurableMark {
   readonly #fileSystem: FileSystem;
   readonly #path: string;
-  /** The file as it was last replaced. */
+  /** The file that the last `save` created. */
   #file: FileHandle | undefined;
   #index: LogIndex;
   #savedIndex: LogIndex | undefined;
@@ -42,17 +42,20 @@ export class DurableMark {
     return this.#index;
   }
 
-  /** Survives the end of this process; a power failure may bring back an older mark. Needs a `save` before. */
+  /**
+   * Writes the mark without a sync. It survives a process crash, but a power failure may restore an
+   * older mark. Requires an earlier `save`.
+   */
   note(index: LogIndex): void {
     if (index === this.#index) return;
-    assert(this.#file !== undefined, 'no mark was saved yet');
+    assert(this.#file !== undefined, 'cannot update the durable mark before it has been saved');
     this.#file.writeNow(slotOf(index), this.#nextSlot * SLOT_BYTES);
     this.#nextSlot = (this.#nextSlot + 1) % SLOTS;
     this.#index = index;
     this.#savedIndex = undefined;
   }
 
-  /** Survives a power failure, too. */
+  /** Writes the mark durably, so that it survives a power failure. */
   async save(index: LogIndex): Promise<void> {
     if (index === this.#savedIndex) return;
     const slot = slotOf(index);
@@ -79,7 +82,7 @@ function slotOf(index: LogIndex): Uint8Array {
   return slot;
 }
 
-/** The mark as it stands on disk. A missing or damaged one proves nothing: 0. */
+/** Reads the mark from disk. Returns 0 if it is missing or corrupt. */
 export async function readDurableMark(
   fileSystem: FileSystem,
   directory: string,
@@ -89,7 +92,7 @@ export async function readDurableMark(
   return decodeDurableMark(await fileSystem.readFile(path));
 }
 
-/** The newest mark that is intact; 0: none. */
+/** Returns the highest index in a slot with a valid checksum, or 0 if there is none. */
 export function decodeDurableMark(bytes: Uint8Array): LogIndex {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   let index = 0;

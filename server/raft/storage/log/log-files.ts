@@ -6,15 +6,19 @@ import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
 import { parseSegmentName } from './segment.ts';
 import { damagedFile } from '../storage-error.ts';
 
-/** One segment by its name. */
+/** A segment file and the index range in its name. */
 export type SegmentName = {
   readonly path: string;
   readonly first: LogIndex;
-  /** Undefined: the open one. */
+  /** Undefined for the open segment. */
   readonly last: LogIndex | undefined;
 };
 
-/** Notes the first entry of a log in DIR/log_meta. @throws RaftError EIO or ENOSPC. */
+/**
+ * Saves the log's first index in DIR/log_meta.
+ *
+ * @throws RaftError EIO or ENOSPC.
+ */
 export function saveFirstIndex(
   fileSystem: FileSystem,
   directory: string,
@@ -25,9 +29,9 @@ export function saveFirstIndex(
 }
 
 /**
- * The first entry of a log, as it was noted; undefined for a log that is yet to be made.
+ * Loads the log's first index from DIR/log_meta. Returns undefined for a new log.
  *
- * @throws RaftError EIO when the note is damaged, or missing although the log was in use.
+ * @throws RaftError EIO if the file is corrupt, or is missing although the log was in use.
  */
 export async function loadFirstIndex(
   fileSystem: FileSystem,
@@ -39,20 +43,20 @@ export async function loadFirstIndex(
   const message = await loadMetaFile(fileSystem, path, LogPBMeta);
   if (message !== undefined) return firstIndexFrom(path, message);
   if (segments.length === 0 && !mustExist) return undefined;
-  const remedy = 'bring it back, or wipe this member and add it to the group again';
-  throw new RaftError('EIO', `${path} of a log in use is missing; ${remedy}`);
+  const remedy = 'restore the file, or wipe this member and add it to the group again';
+  throw new RaftError('EIO', `${path} is missing although the log was in use; ${remedy}`);
 }
 
 function firstIndexFrom(path: string, { firstLogIndex }: LogPBMeta): LogIndex {
   try {
-    // One that is missing is no number, which is no index.
+    // A missing field becomes NaN, which LogIndex rejects.
     return LogIndex(Number(firstLogIndex));
   } catch (cause) {
-    throw damagedFile(path, 'its index makes no sense', cause);
+    throw damagedFile(path, 'its first index is invalid', cause);
   }
 }
 
-/** The segments among the files of a log, in order. */
+/** Returns the segment files among `names`, ordered by index. */
 export function segmentsAmong(names: readonly string[], directory: string): readonly SegmentName[] {
   return names
     .flatMap((name) => {
@@ -62,18 +66,18 @@ export function segmentsAmong(names: readonly string[], directory: string): read
     .sort((a, b) => a.first - b.first || (a.last === undefined ? 1 : -1));
 }
 
-/** Whether a crash cut compaction short before it removed this segment. */
+/** Whether this segment was compacted, but a crash prevented its removal. */
 export function isCompacted({ last }: SegmentName, firstIndex: LogIndex): boolean {
   return last !== undefined && last < firstIndex;
 }
 
-/** @throws RaftError EIO unless the segments hold all entries from `firstIndex` on, once each. */
+/** @throws RaftError EIO unless the segments cover all entries from `firstIndex` exactly once. */
 export function checkSequence(segments: readonly SegmentName[], firstIndex: LogIndex): void {
   let expected: number | undefined;
   for (const { path, first, last } of segments) {
     if (expected === undefined ? first > firstIndex : first !== expected) {
       const text = `${path} starts at ${String(first)}, expected ${String(expected ?? firstIndex)}`;
-      throw new RaftError('EIO', `${text}: a segment is missing or there are two open ones`);
+      throw new RaftError('EIO', `${text}: a segment is missing or there are two open segments`);
     }
     expected = last === undefined ? Number.NaN : last + 1;
   }

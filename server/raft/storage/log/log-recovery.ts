@@ -15,7 +15,7 @@ import { recoverSegment, scanSegment, type Scan, type SegmentFile } from './segm
 import { openName, type Segment } from './segment.ts';
 import { REPLACE_MEMBER, storageError } from '../storage-error.ts';
 
-/** Closed segments, oldest first, then the open one if there is one. */
+/** `segments` holds the closed segments, oldest first, and then the open segment, if any. */
 type OpenedLog = {
   readonly segments: Segment[];
   readonly open: Segment | undefined;
@@ -23,11 +23,10 @@ type OpenedLog = {
 };
 
 /**
- * Opens the segments of a log, removes what a crash has left half done, and makes durable what is
- * there.
+ * Opens the segments of a log, removes the leftovers of a crash and syncs the remaining entries.
  *
- * @throws RaftError EIO when something that was durable is missing or damaged; no entry is changed
- *   then.
+ * @throws RaftError EIO if a durable entry is missing or corrupt. No entry is modified in that
+ * case.
  */
 export async function recoverLog(
   fileSystem: FileSystem,
@@ -55,7 +54,7 @@ export async function recoverLog(
     }
     return await recoverFiles(files, { fileSystem, directory, mark, firstIndex });
   } catch (error) {
-    // Whoever cannot start from this disk may live on to tell why.
+    // Close the files: the process may keep running in inspection mode.
     for (const { file } of files) await file.close();
     throw error;
   }
@@ -82,22 +81,22 @@ async function recoverFiles(
   const recovered = recoveredLog(scan, firstIndex);
   const { lastIndex } = recovered;
   if (open !== undefined && open.lastIndex() < firstIndex - 1) {
-    // Compaction took all of it and was cut short by a crash before it removed the file.
+    // The whole segment was compacted, but a crash prevented its removal.
     await fileSystem.remove(`${directory}/${openName(open.first)}`);
     await open.file.close();
     segments.pop();
     open = undefined;
   }
   checkDurable(directory, lastIndex, mark.index());
-  // Recovery has made durable all it accepts: from now on none of it can pass for a torn tail.
+  // All recovered entries are now synced, so a later recovery must not treat them as a torn tail.
   await mark.save(LogIndex(Math.max(lastIndex, mark.index())));
   return { segments, open, recovered };
 }
 
 /**
- * What a log holds, read through without changing anything. `damage` says why a server would not
- * start from it; the log is then what can be read in front of that. A folder that is not there holds
- * nothing, which is damage too when the log was in use.
+ * Reads and validates a log without modifying it. If a server could not start from it, `corruption`
+ * says why and `log` holds the entries before the problem. A missing directory is an empty log, or
+ * corruption if `mustExist` is set.
  */
 export async function readLog(
   fileSystem: FileSystem,
@@ -117,7 +116,7 @@ export async function readLog(
     const used = found.filter((segment) => !isCompacted(segment, firstIndex));
     const durableIndex = await readDurableMark(fileSystem, directory);
     for (const segment of used) await scanFile(fileSystem, segment, { durableIndex, scan });
-    // How far the log goes is known by now, whatever else is wrong with it.
+    // Thrown only after the scan, so that the result still reports the log's last index.
     if (noted.status === 'rejected') throw noted.reason;
     checkSequence(used, firstIndex);
     const log = recoveredLog(scan, firstIndex);
@@ -142,7 +141,7 @@ async function scanFile(
   }
 }
 
-/** @throws RaftError EIO when the log ends before an entry that was on disk. */
+/** @throws RaftError EIO if the log ends before an entry that was durable. */
 function checkDurable(directory: string, lastIndex: LogIndex, durableIndex: LogIndex): void {
   if (lastIndex >= durableIndex) return;
   const text = `${directory} ends at entry ${String(lastIndex)}, but ${String(durableIndex)} was durable`;
@@ -153,7 +152,7 @@ function emptyScan(): Scan {
   return { termRuns: [], configurations: [], lastIndex: LogIndex(0), memory: new Uint8Array(0) };
 }
 
-/** What was scanned, from `firstIndex` on. */
+/** Returns the part of a scan that starts at `firstIndex`. */
 function recoveredLog(scan: Scan, firstIndex: LogIndex): RecoveredLog {
   const covering = scan.termRuns.findLastIndex(({ first }) => first <= firstIndex);
   const termRuns = scan.termRuns

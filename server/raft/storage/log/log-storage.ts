@@ -2,12 +2,12 @@ import type { LogEntry, LogWrite } from '../../core/entry.ts';
 import type { LogIndex } from '../../../../proto/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
 
-/** What is to be read of a log. */
+/** An inclusive range of entries to read, limited to about `bytesMax` bytes. */
 export type LogRange = {
   readonly from: LogIndex;
   readonly to: LogIndex;
   readonly bytesMax: number;
-  /** The entries will not be sent on, so they need not come with their `record`. */
+  /** Omits each entry's encoded `record`, which only replication needs. */
   readonly dataOnly?: boolean;
 };
 
@@ -18,38 +18,39 @@ export type LogRange = {
 export type LogStorage = AsyncDisposable & {
   readonly recovered: RecoveredLog;
   /**
-   * Cuts, then appends; group-committed: whatever arrives while one sync runs is covered by the
-   * next. An empty write resolves with the last write before it.
+   * Truncates the log if requested, then appends. Uses group commit: the next sync covers all
+   * writes that arrive during the current one. An empty write resolves when the preceding write
+   * does.
    *
-   * @throws RaftError EIO (or ENOSPC before anything was written): after the first EIO every later
-   *   write fails too, since a failed fsync may have dropped pages that a retry would report clean.
+   * @throws RaftError EIO, or ENOSPC before anything was written. After an EIO every write fails,
+   * because a failed fsync may have dropped pages that a retry would report as clean.
    */
   write(write: LogWrite): Promise<void>;
   /**
-   * Entries from `from` up to `to` inclusive, at most about `bytesMax` payload bytes but at least
-   * one entry. Sees every write handed in so far. Undefined when `from` is not in the log.
+   * Reads the entries of `range`: at least one, and at most about `bytesMax` payload bytes.
+   * Includes all writes submitted so far. Returns undefined if `from` is not in the log.
    *
-   * @throws RaftError EIO when a record's checksum does not match.
+   * @throws RaftError EIO if a record's checksum does not match.
    */
   read(range: LogRange): Promise<readonly LogEntry[] | undefined>;
-  /** Deletes whole segments below `firstKept` (braft truncate_prefix). In the FIFO. */
+  /** Deletes whole segments below `firstKept` (braft truncate_prefix). Ordered with writes. */
   truncatePrefix(firstKept: LogIndex): Promise<void>;
-  /** Drops everything; the log continues at `next` (braft reset). In the FIFO. */
+  /** Deletes all entries; the log continues at `next` (braft reset). Ordered with writes. */
   reset(next: LogIndex): Promise<void>;
-  /** False while the disk is so full that new proposals must be refused (reserve in use). */
+  /** False while no spare segment fits on the disk. The node then rejects new proposals. */
   readonly hasSpace: () => boolean;
   /**
-   * Looks in the background whether a full disk has room again; `hasSpace` tells then. Not to be called all the
-   * time: looking takes what little room there is.
+   * Checks in the background whether a full disk has free space again, and updates `hasSpace`. Call
+   * it sparingly: the check temporarily consumes the remaining space.
    */
   readonly lookForSpace: () => void;
   /**
-   * Notes on disk, soon, how far the log is durable: damage before there cannot be taken for a torn write
-   * then. To be called now and then; after much was written it costs a sync.
+   * Schedules an update of the durable mark, so that corruption before it is not mistaken for a
+   * torn write. Call it periodically; after large writes it costs a sync.
    */
   readonly noteDurable: () => void;
   /** Last index known durable (braft disk_index). */
   readonly durableIndex: () => LogIndex;
-  /** Waits for writes under way, syncs and closes. */
+  /** Waits for writes in progress, syncs and closes the files. */
   close(): Promise<void>;
 };

@@ -4,9 +4,9 @@ import { openName, Segment } from './segment.ts';
 import { fillWithZeros } from '../fs/zeros.ts';
 
 /**
- * Makes segments ahead of need: zero-filled and synced before they get their name, so that writes
- * into them need no new blocks and no stale bytes can be taken for records. The one kept in reserve
- * is also how a full disk is noticed while there is still room.
+ * Preallocates segments. A segment is zero-filled and synced before it is renamed into the log, so
+ * appends allocate no blocks and stale bytes cannot be mistaken for records. Failing to create the
+ * spare segment also detects a full disk before the log runs out of space.
  */
 export class SegmentFactory {
   readonly #fileSystem: FileSystem;
@@ -22,12 +22,12 @@ export class SegmentFactory {
     this.#bytes = bytes;
   }
 
-  /** False while no reserve could be made. */
+  /** False while the spare segment cannot be created. */
   hasSpace(): boolean {
     return !this.#diskIsFull;
   }
 
-  /** Makes the spare segment in the background, unless there is one. */
+  /** Creates the spare segment in the background if there is none. */
   prepare(): void {
     this.#spare ??= this.#make().then(
       (path) => {
@@ -35,7 +35,7 @@ export class SegmentFactory {
         return path;
       },
       () => {
-        // No space, or a disk that fails: the log itself reports the latter when it writes.
+        // The disk is full or failing. The log reports a failing disk on its next write.
         this.#diskIsFull = true;
         this.#spare = undefined;
         return undefined;
@@ -43,7 +43,7 @@ export class SegmentFactory {
     );
   }
 
-  /** An empty segment under its name, durably. @throws the file system's error. */
+  /** Durably creates an empty open segment. Throws the file system's error on failure. */
   async create(first: LogIndex): Promise<Segment> {
     const ready = await this.#spare;
     this.#spare = undefined;
@@ -69,7 +69,7 @@ export class SegmentFactory {
       await this.#fill(path);
       return path;
     } catch (error) {
-      // What was written of it would keep the disk full.
+      // A partial file would keep the disk full.
       await this.#fileSystem.remove(path).catch(() => undefined);
       throw error;
     }

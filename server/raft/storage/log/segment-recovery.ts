@@ -9,26 +9,26 @@ import { REPLACE_MEMBER } from '../storage-error.ts';
 
 const ZEROS = Buffer.alloc(65_536);
 
-/** What the scan of all segments gathers. */
+/** The state accumulated while scanning all segments. */
 export type Scan = {
   readonly termRuns: TermRun[];
   readonly configurations: IndexedConfiguration[];
-  /** The last entry that was found intact; 0: none yet. */
+  /** The index of the last intact entry so far, or 0. */
   lastIndex: LogIndex;
-  /** What one segment after the other is read into. */
+  /** The read buffer, reused for every segment. */
   memory: Uint8Array;
 };
 
-/** One file to be scanned. */
+/** An open handle to a segment that is to be scanned. */
 export type SegmentFile = {
   readonly path: string;
   readonly first: LogIndex;
-  /** From the name of a closed segment. */
+  /** The last index in the file name; undefined for the open segment. */
   readonly last: LogIndex | undefined;
   readonly file: FileHandle;
 };
 
-/** The records of a segment, and the bytes that they were read from, until the next one is scanned. */
+/** The records of one segment. `bytes` is valid only until the next segment is scanned. */
 type ScannedSegment = {
   readonly bytes: Uint8Array;
   /** Where each record starts, in order. */
@@ -37,11 +37,11 @@ type ScannedSegment = {
 };
 
 /**
- * Reads a segment from its start and checks every record. A closed segment must be whole. In the
- * open one, what follows `durableIndex` may be an unsynced tail of any shape: it is cut and made
- * zero, so that nothing of it can come back. Anything else is corruption.
+ * Validates every record of a segment. A closed segment must be complete. In the open segment,
+ * invalid data after `durableIndex` is an unsynced tail and is overwritten with zeros so that it
+ * cannot reappear. Any other invalid data is corruption.
  *
- * @throws RaftError EIO naming file, offset and remedy.
+ * @throws RaftError EIO with the file, the offset and the remedy.
  */
 export async function recoverSegment(
   source: SegmentFile,
@@ -55,7 +55,7 @@ export async function recoverSegment(
   return new Segment(first, file, { offsets, end });
 }
 
-/** As `recoverSegment`, and leaves the file as it is. */
+/** Validates a segment like `recoverSegment`, without modifying the file. */
 export async function scanSegment(
   source: SegmentFile,
   durableIndex: LogIndex,
@@ -65,7 +65,7 @@ export async function scanSegment(
   const size = await file.size();
   if (scan.memory.length < size) scan.memory = new Uint8Array(size);
   const bytes = scan.memory.subarray(0, size);
-  // Nothing of the segment before may pass for a part of this one.
+  // After a short read, clear the previous segment's bytes from the reused buffer.
   bytes.fill(0, await file.read(bytes, 0));
   const cursor = new RecordCursor(bytes);
   const offsets: number[] = [];
@@ -80,14 +80,14 @@ export async function scanSegment(
     offsets.push(cursor.start);
     scan.lastIndex = index;
   }
-  // A record with a damaged payload ends the log where it starts.
+  // If a payload is corrupt, the log ends at the start of its record.
   const end = outcome === 'record' ? cursor.start : cursor.end;
   const found = LogIndex(first + offsets.length - 1);
   checkEnd({ source, bytes, end, found }, cursor, durableIndex);
   return { bytes, offsets, end };
 }
 
-/** Decides whether the records may end here. @throws RaftError EIO when something is missing. */
+/** @throws RaftError EIO if the segment ends before an entry that it must contain. */
 function checkEnd(
   scanned: {
     readonly source: SegmentFile;
@@ -100,15 +100,15 @@ function checkEnd(
 ): void {
   const { source, bytes, end, found } = scanned;
   const { last } = source;
-  // Written whole, by a program that knows more: never a torn tail.
+  // An intact record in an unknown format was written by a newer version; it is not a torn tail.
   if (cursor.isForeign) throw damaged(source, end, cursor.problem);
-  // The cut of the unused rest may be lost where a sync failed; zeros hide nothing.
+  // Trailing zeros are allowed: a failed sync may have lost the truncation of the unused space.
   if (last !== undefined && !(found === last && isZeroFrom(bytes, end))) {
     const expected = `it should end with entry ${String(last)}`;
     throw damaged(source, end, cursor.problem === '' ? expected : cursor.problem);
   }
   if (last === undefined && found < durableIndex) {
-    const missing = `entry ${String(found + 1)} was durable and is gone`;
+    const missing = `entry ${String(found + 1)} was durable but is missing`;
     throw damaged(source, end, cursor.problem === '' ? missing : cursor.problem);
   }
 }
@@ -120,7 +120,7 @@ function noteRecord(source: SegmentFile, cursor: RecordCursor, index: LogIndex, 
       throw damaged(
         source,
         cursor.start,
-        `the term of entry ${String(index)} is below the one before`,
+        `the term of entry ${String(index)} is lower than that of the previous entry`,
       );
     }
     scan.termRuns.push({ first: index, term: Term(cursor.term) });
@@ -131,9 +131,9 @@ function noteRecord(source: SegmentFile, cursor: RecordCursor, index: LogIndex, 
 }
 
 /**
- * Makes durable what was read but never proved to be, and zeros behind it. Both may stand in the page cache
- * alone, and after a failed sync as clean pages: only writing them again helps. Zeros matter as much, for
- * they may cover what was cut.
+ * Rewrites and syncs the records after the durable mark and the zeros that follow them. They may
+ * exist only in the page cache, and a failed sync marks such pages clean, so a sync alone is not
+ * enough. The zeros matter too, because they may overwrite truncated entries.
  */
 async function settleTail(
   file: FileHandle,
@@ -156,6 +156,6 @@ function isZeroFrom(bytes: Uint8Array, start: number): boolean {
 }
 
 function damaged({ path }: SegmentFile, offset: number, problem: string): RaftError {
-  const what = `${path} is damaged at offset ${String(offset)}: ${problem}`;
+  const what = `${path} is corrupt at offset ${String(offset)}: ${problem}`;
   return new RaftError('EIO', `${what}; nothing was changed; ${REPLACE_MEMBER}`);
 }

@@ -1,4 +1,4 @@
-import { assert } from '../../core/assert.ts';
+import { fail } from '../../core/assert.ts';
 import type { LogEntry } from '../../core/entry.ts';
 import { LogIndex } from '../../../../proto/model/ids.ts';
 import { decodeRecords, recordOf } from '../../encoding/record.ts';
@@ -33,7 +33,7 @@ export class Segment {
   readonly file: FileHandle;
   /** Where each record starts, in order. */
   readonly #offsets: number[];
-  /** Where the next record goes. */
+  /** The offset at which the next record is written. */
   #end: number;
 
   constructor(first: LogIndex, file: FileHandle, found: { offsets: number[]; end: number }) {
@@ -55,19 +55,23 @@ export class Segment {
   append(entries: readonly LogEntry[]): void {
     let end = this.#end;
     for (const entry of entries) {
-      assert(entry.id.index === this.lastIndex() + 1, 'an entry does not follow the segment');
+      if (entry.id.index !== this.lastIndex() + 1) {
+        fail(`cannot append entry ${entry.id.index}: the segment ends at ${this.lastIndex()}`);
+      }
       this.#offsets.push(end);
       end += recordOf(entry).length;
     }
     const records = entries.map(recordOf);
     const [first] = records;
-    // One record, the usual case, is written as it is.
+    // Avoid a copy in the common case of a single record.
     const block = records.length === 1 && first !== undefined ? first : Buffer.concat(records);
     this.file.writeNow(block, this.#end);
     this.#end = end;
   }
 
-  /** Entries from..to within this segment, about `bytesMax` of them, at least one. */
+  /**
+   * Reads the entries `from`..`to` of this segment: at least one, at most about `bytesMax` bytes.
+   */
   read({ from, to, bytesMax, dataOnly }: LogRange): LogEntry[] {
     const start = this.#offsetOf(from);
     let last = to > from && this.#offsetOf(LogIndex(to + 1)) - start <= bytesMax ? to : from;
@@ -78,11 +82,11 @@ export class Segment {
     const count = this.file.readNow(bytes, start);
     const entries = decodeRecords(bytes, from, dataOnly);
     if (count === bytes.length && entries.length === last - from + 1) return entries;
-    const text = `the log does not hold entries ${String(from)} to ${String(last)} where they were written`;
+    const text = `cannot read entries ${String(from)} to ${String(last)}: the segment changed after it was written`;
     throw new RaftError('EIO', text);
   }
 
-  /** Forgets records from `index` on and overwrites them with zeros; durable after a sync. */
+  /** Removes the records from `index` on and overwrites them with zeros. Durable after a sync. */
   cutFrom(index: LogIndex): void {
     const offset = this.#offsetOf(index);
     this.file.writeNow(new Uint8Array(this.#end - offset), offset);
@@ -93,7 +97,8 @@ export class Segment {
   #offsetOf(index: LogIndex): number {
     if (index > this.lastIndex()) return this.#end;
     const offset = this.#offsets[index - this.first];
-    assert(offset !== undefined, 'an index outside the segment');
+    if (offset === undefined)
+      fail(`entry ${index} precedes the segment, which starts at ${this.first}`);
     return offset;
   }
 }

@@ -17,13 +17,13 @@ import { storageError } from '../storage-error.ts';
 export type SegmentedLogOptions = {
   /** A segment is closed once it is larger (braft raft_max_segment_size). */
   readonly segmentBytesMax: number;
-  /** False: nothing is synced; a power failure may lose acknowledged entries (braft raft_sync). */
+  /** If false, writes are not synced and a power failure may lose them (braft raft_sync). */
   readonly sync: boolean;
-  /** The log was in use: none at all is a lost one. Default: it may be new. */
+  /** Treats a missing log as corruption instead of creating a new one. Default: false. */
   readonly mustExist?: boolean;
 };
 
-/** After this many bytes the durable mark is synced, too. */
+/** The durable mark is synced after this many appended bytes. */
 const MARK_BYTES = 262_144;
 
 type Operation =
@@ -33,9 +33,9 @@ type Operation =
 type Waiter = Operation & { readonly resolve: () => void; readonly reject: (e: RaftError) => void };
 
 /**
- * The log in segment files with braft's names and bytes (braft SegmentLogStorage). One loop owns
- * the files: whatever arrives while it syncs becomes the next batch, so latency stays one sync and
- * throughput grows with load.
+ * The log, stored in segment files with braft's names and format (braft SegmentLogStorage). A
+ * single loop performs all writes. Writes that arrive during a sync form the next batch, so latency
+ * stays at one sync while throughput grows with load.
  */
 export class SegmentedLog implements LogStorage {
   readonly recovered: RecoveredLog;
@@ -44,7 +44,7 @@ export class SegmentedLog implements LogStorage {
   readonly #options: SegmentedLogOptions;
   readonly #factory: SegmentFactory;
   readonly #mark: DurableMark;
-  /** Closed ones, oldest first, then the open one if there is one. */
+  /** The closed segments, oldest first, and then the open segment, if any. */
   #segments: readonly Segment[];
   #open: Segment | undefined;
   #firstIndex: LogIndex;
@@ -55,7 +55,7 @@ export class SegmentedLog implements LogStorage {
   #failure: RaftError | undefined;
   #unsynced = false;
   #isMarkDue = false;
-  /** Since the mark was last synced. */
+  /** Bytes appended since the durable mark was last synced. */
   #unmarkedBytes = 0;
 
   private constructor(parts: {
@@ -85,8 +85,8 @@ export class SegmentedLog implements LogStorage {
   /**
    * Opens or creates the log in `directory`.
    *
-   * @throws RaftError EIO when something that was durable is missing or damaged; nothing is changed
-   *   then.
+   * @throws RaftError EIO if a durable entry is missing or corrupt. No entry is modified in that
+   * case.
    */
   static async open(
     fileSystem: FileSystem,
@@ -121,7 +121,7 @@ export class SegmentedLog implements LogStorage {
   }
 
   async read(range: LogRange): Promise<readonly LogEntry[] | undefined> {
-    // Writes handed in before are in the page cache once the loop has taken them.
+    // Queued writes become readable once the write loop has processed them.
     while (range.from > this.#lastIndex && this.#running !== undefined) await this.#running;
     const segment = this.#segments.findLast(({ first }) => first <= range.from);
     const inside = range.from >= this.#firstIndex && range.from <= this.#lastIndex;
@@ -152,7 +152,7 @@ export class SegmentedLog implements LogStorage {
   async close(): Promise<void> {
     while (this.#running !== undefined) await this.#running;
     const isWhole = this.#failure === undefined;
-    // First of all: what came now would open files again.
+    // Reject further operations first, because they would reopen files.
     this.#failure ??= new RaftError('EPERM', 'the log is closed');
     try {
       if (isWhole && this.#options.sync) await this.#mark.save(this.#durableIndex);
@@ -184,7 +184,7 @@ export class SegmentedLog implements LogStorage {
       try {
         await this.#performAll(batch);
         for (const { resolve } of batch) resolve();
-        // Nobody waits for this: where it fails, the next write does.
+        // No caller waits for the mark. If updating it fails, the next write reports the error.
         if (this.#isMarkDue) await this.#raiseMark();
       } catch (error) {
         this.#failAll(batch, storageError(`cannot write the log in ${this.#directory}`, error));
@@ -202,7 +202,7 @@ export class SegmentedLog implements LogStorage {
     await this.#sync();
   }
 
-  /** Plain writes happen at once; what must wait for the disk returns a promise. */
+  /** Performs an operation. Returns a promise only if it has to wait for the disk. */
   #perform(operation: Operation): Promise<void> | undefined {
     if (operation.type === 'truncatePrefix') return this.#dropBefore(operation.firstKept);
     if (operation.type === 'reset') return this.#restart(operation.next);
@@ -226,7 +226,7 @@ export class SegmentedLog implements LogStorage {
   }
 
   #appendTo(entries: readonly LogEntry[], bytes: number): void {
-    assert(this.#open !== undefined, 'no open segment');
+    assert(this.#open !== undefined, 'cannot append: the log has no open segment');
     this.#open.append(entries);
     this.#lastIndex = this.#open.lastIndex();
     this.#unmarkedBytes += bytes;
@@ -252,7 +252,7 @@ export class SegmentedLog implements LogStorage {
     await this.#mark.save(this.#durableIndex);
   }
 
-  /** Closes the open segment and opens the next: nothing of the next counts before this is done. */
+  /** Closes the open segment durably, and only then opens the next one. */
   async #roll(): Promise<void> {
     const next = LogIndex(this.#lastIndex + 1);
     if (this.#open !== undefined) await this.#closeSegment(this.#open);
@@ -271,10 +271,10 @@ export class SegmentedLog implements LogStorage {
     this.#open = undefined;
   }
 
-  /** A cut is a barrier: it is durable before anything is written in its place. */
+  /** A truncation is a barrier: it is durable before the replacing entries are written. */
   async #cutThenAppend(truncateFrom: LogIndex, entries: readonly LogEntry[]): Promise<void> {
     await this.#sync();
-    // The mark first: it must never claim what is about to go.
+    // Lower the mark first: it must never cover entries that are about to be removed.
     const lastKept = LogIndex(truncateFrom - 1);
     if (this.#mark.index() > lastKept) await this.#mark.save(lastKept);
     for (const segment of this.#segments.toReversed()) {
@@ -295,7 +295,7 @@ export class SegmentedLog implements LogStorage {
     if (this.#options.sync) await segment.file.sync();
   }
 
-  /** A closed segment that is cut becomes the open one again (braft truncate_suffix). */
+  /** Makes a closed segment the open one again before truncating it (braft truncate_suffix). */
   async #reopen(segment: Segment): Promise<void> {
     const from = `${this.#directory}/${closedName(segment.first, segment.lastIndex())}`;
     await this.#fileSystem.rename(from, `${this.#directory}/${openName(segment.first)}`);
@@ -317,8 +317,8 @@ export class SegmentedLog implements LogStorage {
 
   async #restart(next: LogIndex): Promise<void> {
     await this.#mark.save(LogIndex(0));
-    // Back to front, and the first index last: whatever a crash leaves of the old log is a prefix
-    // of it that ends before the snapshot, which the next start drops.
+    // Remove the newest segment first and save the first index last. A crash then leaves a prefix
+    // of the old log that ends before the snapshot, which the next start discards.
     for (const segment of this.#segments.toReversed()) await this.#removeSegment(segment);
     await this.#saveFirstIndex(next);
     this.#firstIndex = next;

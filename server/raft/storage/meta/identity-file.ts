@@ -7,23 +7,23 @@ import { replaceFile } from './meta-file.ts';
 import { jsonChecksum, sealedJson } from '../../../../proto/model/sealed-json.ts';
 import { damagedFile } from '../storage-error.ts';
 
-/** What a fresh disk is told about itself. */
+/** The values from which a new data directory's identity is created. */
 export type FreshIdentity = {
   readonly group: string;
   readonly peer: string;
-  /** Empty: adopted from the first leader. */
+  /** If empty, the cluster ID is adopted from the first leader. */
   readonly clusterId: string;
-  /** Draws the random identity of a disk. */
+  /** Generates a random incarnation. */
   readonly drawIncarnation: () => string;
-  /** The directory was written by braft, or by this program before it kept identities. */
+  /** The directory already holds data, written by braft or by a build without identity files. */
   readonly hasData: boolean;
 };
 
 /**
- * Opens DIR/identity.json, or draws a new identity and makes it durable before anything is sent.
+ * Opens DIR/identity.json. If it does not exist, creates a new identity and syncs it first.
  *
- * @throws RaftError EINVAL when the directory belongs to another group, peer or cluster; EIO when
- *   the file is damaged.
+ * @throws RaftError EINVAL if the directory belongs to another group, peer or cluster; EIO if the
+ * file is corrupt.
  */
 export async function openIdentity(
   fileSystem: FileSystem,
@@ -36,7 +36,7 @@ export async function openIdentity(
   if (found !== undefined) checkOwner(directory, found, fresh);
   let current = found ?? firstIdentity(fresh);
   if (found === undefined) await save(current);
-  // Updates follow each other: two at once could lose one.
+  // Updates are serialized, because concurrent updates could overwrite each other.
   let tail: Promise<void> = Promise.resolve();
   const update: IdentityStorage['update'] = (changes) => {
     tail = tail.then(async () => {
@@ -51,7 +51,11 @@ export async function openIdentity(
   return { current: () => current, update, settled: () => tail.catch(() => undefined) };
 }
 
-/** The identity of a directory; undefined when it has none. @throws RaftError EIO, EINVAL. */
+/**
+ * Reads a directory's identity, or returns undefined if it has none.
+ *
+ * @throws RaftError EIO if the file is corrupt; EINVAL if its format is too new.
+ */
 export async function readIdentity(
   fileSystem: FileSystem,
   directory: string,
@@ -63,7 +67,7 @@ export async function readIdentity(
 
 const pathIn = (directory: string): string => `${directory}/identity.json`;
 
-/** Who a disk is before anything has happened to it. */
+/** Returns the initial identity of a data directory. */
 export function firstIdentity({
   group,
   peer,
@@ -88,7 +92,7 @@ export function firstIdentity({
 
 function checkOwner(directory: string, identity: Identity, asked: FreshIdentity): void {
   const belongs = `the data directory ${directory} belongs to`;
-  const remedy = 'use another directory, or start with what it belongs to';
+  const remedy = 'use another directory, or start the server with the matching settings';
   if (identity.group !== asked.group) {
     const text = `${belongs} group ${identity.group}, not ${asked.group}; ${remedy}`;
     throw new RaftError('EINVAL', text);
@@ -170,7 +174,7 @@ function parseFields(path: string, content: Record<string, unknown>): Identity {
   };
 }
 
-/** A program that does not know of a reset would obey the configuration before it. */
+/** Reset state needs format 2: a version that ignored it would use the old configuration. */
 function formatVersionFor({ reset, prepared, supersededBy }: Identity): number {
   const isPlain = [reset, prepared, supersededBy].every((one) => one === undefined);
   return isPlain ? 1 : FORMAT_VERSION_MAX;

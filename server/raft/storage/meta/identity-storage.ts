@@ -1,51 +1,55 @@
 import type { Incarnation, Lineage, LogId, PeerId, Term } from '../../../../proto/model/ids.ts';
 
-/** A reset that is planned for several disks at once: the same words on each. */
+/** The parameters of a planned reset. Every surviving member receives the same values. */
 export type ResetOrder = {
-  /** Names the plan. */
+  /** Identifies the recovery plan. */
   readonly planHash: string;
   readonly lineage: Lineage;
   readonly voters: readonly PeerId[];
-  /** Above every term that one of the disks has seen: all that is written later has a later one. */
+  /** Higher than every term that a survivor has seen, so that new entries supersede old ones. */
   readonly term: Term;
-  /** The end of the longest of their logs: nobody leads the new history without all of it. */
+  /** The last entry of the longest surviving log. A leader of the new lineage must have it. */
   readonly lastLog: LogId;
 };
 
 /**
- * How far a planned reset is once it is committed. committed: reads only. closed: given up, the node
- * talks to nobody. undoing: the next start brings back what was there before. reopened: for good.
+ * The phase of a committed planned reset.
+ *
+ * - committed: the node serves only reads.
+ * - closed: the reset was aborted, and the node exchanges no messages with its peers.
+ * - undoing: the next start restores the safety copy.
+ * - reopened: the reset is final, and the node accepts writes.
  */
 export type ResetPhase = 'committed' | 'closed' | 'undoing' | 'reopened';
 
 /**
- * Who this disk is (identity.json): drawn once, synced before the first message. Ours, beside
- * braft's files.
+ * The identity of a data directory (identity.json; not in braft). It is created once and synced
+ * before the node sends its first message.
  */
 export type Identity = {
-  /** Which cluster the disk belongs to; empty until told. Another cluster's requests are refused. */
+  /** The cluster that owns the disk; empty until known. Other clusters' requests are rejected. */
   readonly clusterId: string;
   readonly group: string;
   readonly peer: string;
   readonly incarnation: Incarnation;
-  /** The history the disk holds; undefined until the first leader's append or the first start. */
+  /** The lineage of the data; undefined until the group starts or a leader first appends. */
   readonly lineage: Lineage | undefined;
   /**
-   * The disk has been addressed by its incarnation or stands in a configuration it holds: from then
-   * on it refuses requests that do not name its incarnation.
+   * A peer has addressed the disk by its incarnation, or its own configuration lists that
+   * incarnation. From then on the node rejects requests that omit the incarnation.
    */
   readonly bound: boolean;
-  /** May vote and campaign: started with initial_state=new, adopted, reset, or addressed. */
+  /** The node may vote and campaign: it was bootstrapped, adopted, reset or added by a leader. */
   readonly joined: boolean;
   /**
-   * The last reset_peers of this disk: its voters are in force until the log holds a configuration
-   * of `term` or later. Undefined: there was none.
+   * The last reset_peers on this disk, if any. Its voters are active until the log holds a
+   * configuration of `term` or later.
    */
   readonly reset:
     | {
         readonly voters: readonly PeerId[];
         readonly term: Term;
-        /** Of a planned reset: the plan, the history that it left behind, and how far it is. */
+        /** For a planned reset: the plan, the previous lineage and the current phase. */
         readonly planned?: {
           readonly planHash: string;
           readonly from: Lineage;
@@ -54,11 +58,13 @@ export type Identity = {
         };
       }
     | undefined;
-  /** A plan has gone on from this history without this disk: it serves nobody (closed-disk.ts). */
+  /** The lineage that replaced this disk's in a reset without it. The node serves no requests. */
   readonly supersededBy: Lineage | undefined;
-  /** A planned reset that waits for its commit or its end: until then the node talks to nobody. */
+  /**
+   * A planned reset that awaits commit or abort. Until then the node is isolated from its peers.
+   */
   readonly prepared: ResetOrder | undefined;
-  /** The longest that a leader was promised loyalty by this disk (loyalty.ts); undefined: never. */
+  /** The longest follower lease granted to a leader, in milliseconds (follower-lease.ts). */
   readonly loyalMs?: number;
   /** Newest format version this directory has been written with. */
   readonly formatVersion: number;
@@ -66,8 +72,12 @@ export type Identity = {
 
 export type IdentityStorage = {
   readonly current: () => Identity;
-  /** Merges `changes` and resolves once durable. @throws RaftError EIO. */
+  /**
+   * Merges `changes` and resolves when they are durable.
+   *
+   * @throws RaftError EIO.
+   */
   update(changes: Partial<Omit<Identity, 'incarnation'>>): Promise<void>;
-  /** Resolves once no update is under way any more, whatever became of it. */
+  /** Resolves when all pending updates have succeeded or failed. */
   readonly settled?: () => Promise<void>;
 };

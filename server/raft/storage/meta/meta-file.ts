@@ -4,11 +4,11 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { damagedFile, storageError } from '../storage-error.ts';
 
 /**
- * Replaces a small file atomically (braft ProtoBufFile: a big-endian length, then the message):
- * written beside it, synced, renamed, and the folder synced, so that a crash leaves the old one or
- * the new one. A field of our own behind the message carries its CRC32C.
+ * Atomically replaces a metadata file in braft's ProtoBufFile format: a big-endian length followed
+ * by the message. An extra field after the message holds its CRC32C. A crash leaves either the old
+ * or the new file.
  *
- * @throws RaftError EIO or ENOSPC; the old file is untouched then.
+ * @throws RaftError EIO or ENOSPC.
  */
 export async function saveMetaFile(
   fileSystem: FileSystem,
@@ -24,7 +24,11 @@ export async function saveMetaFile(
   await replaceFile(fileSystem, path, bytes);
 }
 
-/** Replaces any small file atomically and durably. @throws RaftError EIO or ENOSPC. */
+/**
+ * Atomically and durably replaces a small file.
+ *
+ * @throws RaftError EIO or ENOSPC.
+ */
 export async function replaceFile(
   fileSystem: FileSystem,
   path: string,
@@ -46,16 +50,16 @@ export async function replaceFile(
   }
 }
 
-/** The generated code of a message. */
+/** The generated encoder and decoder of a protobuf message. */
 export type MessageForm<Message> = {
   readonly decode: (bytes: Uint8Array) => Message;
   readonly encode: (message: Message) => { readonly finish: () => Uint8Array };
 };
 
 /**
- * The message in such a file; undefined when there is no file.
+ * Loads a metadata file, or returns undefined if it does not exist.
  *
- * @throws RaftError EIO when it is not whole.
+ * @throws RaftError EIO if the file is corrupt.
  */
 export async function loadMetaFile<Message>(
   fileSystem: FileSystem,
@@ -76,9 +80,9 @@ export async function loadMetaFile<Message>(
     throw damagedFile(path, 'its checksum does not match');
   }
   const message = decoded(path, encoded, form);
-  // braft's own files carry no checksum, but nothing else either: what is over may be a damaged one.
+  // braft's files have no checksum and no unknown fields, so extra bytes may be a corrupt checksum.
   if (!isSealed && Buffer.compare(form.encode(message).finish(), encoded) !== 0) {
-    throw damagedFile(path, 'it has fields that are not known here, or a damaged checksum');
+    throw damagedFile(path, 'it has unknown fields or a corrupt checksum');
   }
   return message;
 }
@@ -93,6 +97,6 @@ function decoded<Message>(path: string, bytes: Uint8Array, form: MessageForm<Mes
 
 const LENGTH_BYTES = 4;
 const CHECKSUM_BYTES = 4;
-/** Key of field 1000, fixed32: one that braft does not know and skips. */
+/** The protobuf tag of the checksum: field 1000, fixed32. braft skips it as an unknown field. */
 const SEAL_TAG = [0xc5, 0x3e];
 const SEAL_BYTES = SEAL_TAG.length + CHECKSUM_BYTES;

@@ -2,8 +2,12 @@ import type { HardState } from '../../core/event.ts';
 
 /** Term and vote on disk, replaced atomically (braft RaftMetaStorage). */
 export type MetaStorage = {
-  /** What was stored when opened; term 1 and no vote when nothing was (as braft). */
+  /** The state at opening. A new directory has term 1 and no vote, as in braft. */
   readonly recovered: HardState;
-  /** Resolves once durable. One call at a time. @throws RaftError EIO. */
+  /**
+   * Resolves when the state is durable. Calls must not overlap.
+   *
+   * @throws RaftError EIO.
+   */
   save(hardState: HardState): Promise<void>;
 };

@@ -9,23 +9,23 @@ import { loadMetaFile, saveMetaFile } from './meta-file.ts';
 import type { MetaStorage } from './meta-storage.ts';
 import { damagedFile } from '../storage-error.ts';
 
-/** What else a disk tells of the votes that its member may have given. */
+/** Evidence from the rest of the data directory about whether the member may have voted. */
 export type VoteHistory = {
-  /** Of the last entry in log or snapshot; 0: there is none. */
+  /** The term of the last entry in the log or snapshot, or 0. */
   readonly lastLogTerm: number;
-  /** The member may have voted: a file that is missing is a lost one. */
+  /** If true, a missing raft_meta file means that a vote was lost. */
   readonly mayHaveVoted: boolean;
-  /** Start although the vote is lost (braft: always). */
+  /** Starts even if the vote was lost, as braft always does. */
   readonly acceptLostVote: boolean;
 };
 
 /**
- * Term and vote in DIR/raft_meta with braft's bytes. On a new disk it is written at once, so that
- * later a missing one is known to be lost. A lost vote that is accepted makes the node start in the
- * term after the log's, having voted for nobody (braft 5.4).
+ * Opens the term and vote in DIR/raft_meta, in braft's format. A new directory gets the file
+ * immediately, so that its later absence is detected as a loss. With `acceptLostVote`, a node whose
+ * vote is lost starts without a vote in the term after its last entry.
  *
- * @throws RaftError EIO when the file is damaged, lost, or older than the log: a member that forgot
- *   its vote could elect two leaders in one term.
+ * @throws RaftError EIO if the file is corrupt, missing or older than the log. A member that lost
+ * its vote could elect two leaders in one term.
  */
 export async function openRaftMeta(
   fileSystem: FileSystem,
@@ -41,7 +41,11 @@ export async function openRaftMeta(
   return { recovered, save };
 }
 
-/** Term and vote with which a node would start; changes nothing. @throws RaftError EIO, as above. */
+/**
+ * Returns the term and vote that a node would start with, without writing anything.
+ *
+ * @throws RaftError EIO in the same cases as `openRaftMeta`.
+ */
 export async function readRaftMeta(
   fileSystem: FileSystem,
   directory: string,
@@ -66,14 +70,14 @@ function startingFrom(
   if (stored !== undefined && stored.term >= lastLogTerm) return stored;
   const isLost = stored !== undefined || mayHaveVoted;
   if (isLost && !acceptLostVote) throw lostVote(pathIn(directory), stored);
-  // Without a log that is term 1, where braft starts to count: the first leader has term 2.
+  // An empty log gives term 1, as in braft, so the first leader has term 2.
   return noVote(Term(lastLogTerm + 1));
 }
 
 function lostVote(path: string, stored: HardState | undefined): RaftError {
   const what = stored === undefined ? 'is missing' : 'is older than the log';
-  const danger = 'a member that forgot its vote could elect two leaders in one term';
-  const remedy = 'bring the file back, or wipe this member and add it to the group again';
+  const danger = 'a member that lost its vote could elect two leaders in one term';
+  const remedy = 'restore the file, or wipe this member and add it to the group again';
   const last = 'if neither is possible, start once with --accept_lost_vote=true';
   return new RaftError('EIO', `${path} ${what}: ${danger}; ${remedy}; ${last}`);
 }

@@ -1,10 +1,10 @@
 import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileHandle } from '../fs/file-system.ts';
 
-/** As much of a file as is in memory at once. */
+/** The size of the read buffer. */
 const CHUNK_BYTES = 262_144;
 
-/** Size and CRC32C of a whole file as the meta of a snapshot lists them; reads it piece by piece. */
+/** Computes the size and CRC32C of a file for the snapshot metadata, reading it in chunks. */
 export async function snapshotChecksum(
   file: FileHandle,
 ): Promise<{ readonly size: number; readonly checksum: string }> {

@@ -14,14 +14,14 @@ import { damagedFile, storageError } from '../storage-error.ts';
 
 const META_NAME = '__raft_snapshot_meta';
 
-/** Names of finished snapshots, the newest last. */
+/** Returns the directory names of completed snapshots, oldest first. */
 export function snapshotsAmong(names: readonly string[]): string[] {
   return names.filter((name) => /^snapshot_\d{20}$/.test(name)).sort();
 }
 
 /**
- * The newest snapshot, read through without changing anything. `damage` says why a server would not
- * start from it; `meta` is undefined when there is none, or none can be read.
+ * Validates the newest snapshot without modifying it. If a server could not start from it,
+ * `corruption` says why. `meta` is undefined if there is no snapshot or its metadata is unreadable.
  */
 export async function readSnapshot(
   fileSystem: FileSystem,
@@ -43,20 +43,28 @@ export async function readSnapshot(
   }
 }
 
-/** What the meta of a snapshot says of it. */
+/** The contents of a snapshot's metadata file. */
 type Content = {
   readonly meta: SnapshotMeta;
   readonly files: readonly { name: string; size: number | undefined; checksum: string }[];
 };
 
-/** Reads the meta of the snapshot in the folder `path`. @throws RaftError EIO. */
+/**
+ * Reads the metadata of the snapshot in the directory `path`.
+ *
+ * @throws RaftError EIO.
+ */
 export async function loadMeta(fileSystem: FileSystem, path: string): Promise<Content> {
   const message = await loadMetaFile(fileSystem, `${path}/${META_NAME}`, LocalSnapshotPbMeta);
   if (message === undefined) throw new RaftError('EIO', `${path}/${META_NAME} is missing`);
   return contentFrom(path, message);
 }
 
-/** The files as they are found. @throws RaftError EIO unless they are as they were recorded. */
+/**
+ * Verifies the files of a snapshot and returns them with their sizes.
+ *
+ * @throws RaftError EIO if a file is missing or its size or checksum differs from the metadata.
+ */
 export async function checkFiles(
   fileSystem: FileSystem,
   path: string,
@@ -68,7 +76,7 @@ export async function checkFiles(
     const found = await fileSystem.stat(`${path}/${name}`);
     if (found === undefined) throw new RaftError('EIO', `${path}/${name} is missing`);
     if (size !== undefined && size !== found.size) {
-      throw damagedFile(`${path}/${name}`, 'its size is not as recorded');
+      throw damagedFile(`${path}/${name}`, 'its size differs from the snapshot metadata');
     }
     if (checksum !== '') await verify(fileSystem, `${path}/${name}`, checksum);
     listed.push({ name, size: found.size, checksum });
@@ -86,7 +94,11 @@ async function verify(fileSystem: FileSystem, path: string, checksum: string): P
   throw damagedFile(path, 'its checksum does not match');
 }
 
-/** Writes the meta of a snapshot, durably. @throws RaftError EIO or ENOSPC. */
+/**
+ * Durably writes the metadata of a snapshot.
+ *
+ * @throws RaftError EIO or ENOSPC.
+ */
 export function saveMeta(
   fileSystem: FileSystem,
   path: string,
@@ -104,7 +116,7 @@ export function saveMeta(
 
 function contentFrom(path: string, message: LocalSnapshotPbMeta): Content {
   if (message.meta === undefined) {
-    throw damagedFile(`${path}/${META_NAME}`, 'the meta is missing');
+    throw damagedFile(`${path}/${META_NAME}`, 'the snapshot metadata is missing');
   }
   const files = message.files.map(({ name = '', meta }) => ({
     name,

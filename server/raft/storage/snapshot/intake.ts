@@ -5,7 +5,7 @@ import { checkFileName } from './file-name.ts';
 import type { SnapshotFile, SnapshotReceiver } from './snapshot-storage.ts';
 import { storageError } from '../storage-error.ts';
 
-/** Where a copied snapshot arrives; its folder stays after a broken copy, so that it can be resumed. */
+/** Receives a snapshot download. Its directory is kept after a failure so that it can resume. */
 export class SnapshotIntake implements SnapshotReceiver {
   readonly path: string;
   readonly #files: readonly SnapshotFile[];
@@ -50,7 +50,11 @@ export class SnapshotIntake implements SnapshotReceiver {
 
   write({ name }: SnapshotFile, offset: number, bytes: Uint8Array): Promise<void> {
     try {
-      if (this.#sealed !== undefined) throw new RaftError('EPERM', `${this.path} is complete`);
+      if (this.#sealed !== undefined)
+        throw new RaftError(
+          'EPERM',
+          `cannot write to ${this.path}: the download is already complete`,
+        );
       this.#handle(name).writeNow(bytes, offset);
       return Promise.resolve();
     } catch (error) {
@@ -65,12 +69,12 @@ export class SnapshotIntake implements SnapshotReceiver {
     this.#sealed = sealed;
   }
 
-  /** Why the disk is not to be trusted any more, if so. */
+  /** The error of a failed sync, after which the disk cannot be trusted. */
   failure(): RaftError | undefined {
     return this.#failure;
   }
 
-  /** The files as they were checked and synced; undefined until `finish` is through. */
+  /** The verified and synced files; undefined until `finish` has succeeded. */
   sealed(): readonly SnapshotFile[] | undefined {
     return this.#sealed;
   }
@@ -84,20 +88,24 @@ export class SnapshotIntake implements SnapshotReceiver {
     const found = await snapshotChecksum(handle);
     if (found.size === size && (checksum === '' || checksum === found.checksum)) {
       await handle.sync().catch((error: unknown) => {
-        // The next sync may report success for pages that this one has lost.
+        // Record the failure: a retried sync may report success for pages that were lost.
         this.#failure = storageError(`cannot sync ${this.path}/${name}`, error);
         throw this.#failure;
       });
       return { name, ...found };
     }
-    // What is here cannot be resumed: the next attempt starts over.
+    // The file cannot be resumed, so the next attempt starts from the beginning.
     await handle.truncate(0);
-    throw new RaftError('EIO', `${this.path}/${name} arrived damaged; it will be fetched again`);
+    throw new RaftError(
+      'EIO',
+      `${this.path}/${name} was corrupt after the download; it will be downloaded again`,
+    );
   }
 
   #handle(name: string): FileHandle {
     const handle = this.#handles.get(name);
-    if (handle === undefined) throw new RaftError('EINVAL', `${name} is no file of this snapshot`);
+    if (handle === undefined)
+      throw new RaftError('EINVAL', `${name} is not a file of this snapshot`);
     return handle;
   }
 

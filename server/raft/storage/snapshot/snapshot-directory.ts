@@ -20,22 +20,23 @@ type Saved = {
   readonly meta: SnapshotMeta;
   readonly path: string;
   readonly files: readonly SnapshotFile[];
-  /** One for being the newest, one for each open reader. */
+  /** Reference count: one per open reader, plus one while this is the newest snapshot. */
   references: number;
 };
 
 /**
- * Snapshots in DIR/snapshot_<index> with braft's layout; the newest is kept, an older one until its
- * last reader closes (braft LocalSnapshotStorage). Files, meta and names are synced in that order.
+ * Stores snapshots in DIR/snapshot_<index> with braft's layout (braft LocalSnapshotStorage). Keeps
+ * the newest snapshot, and an older one until its last reader closes. Syncs the files, then the
+ * metadata, then the directory entries.
  */
 export class SnapshotDirectory implements SnapshotStorage {
   readonly recovered: SnapshotMeta | undefined;
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   #newest: Saved | undefined;
-  /** Settles when the last one is published: an older one would take the place of a newer otherwise. */
+  /** Serializes publishing, so that an older snapshot cannot replace a newer one. */
   #publishing: Promise<void> = Promise.resolve();
-  /** The latest one; what it has sealed is what may be installed. */
+  /** The latest download. Only files that it has verified may be installed. */
   #intake: SnapshotIntake | undefined;
 
   private constructor(fileSystem: FileSystem, directory: string, newest: Saved | undefined) {
@@ -45,7 +46,11 @@ export class SnapshotDirectory implements SnapshotStorage {
     this.recovered = newest?.meta;
   }
 
-  /** Opens or creates the folder; older snapshots and unfinished ones go. @throws RaftError EIO. */
+  /**
+   * Opens or creates the directory and removes old and incomplete snapshots.
+   *
+   * @throws RaftError EIO.
+   */
   static async open(fileSystem: FileSystem, directory: string): Promise<SnapshotDirectory> {
     try {
       await makeDurableDirectory(fileSystem, directory);
@@ -54,7 +59,7 @@ export class SnapshotDirectory implements SnapshotStorage {
       for (const older of found) await fileSystem.remove(`${directory}/${older}`);
       await fileSystem.remove(`${directory}/temp`);
       const saved = name === undefined ? undefined : await load(fileSystem, `${directory}/${name}`);
-      // Whether what has arrived of another is on the disk nobody knows: a sync of it may have failed.
+      // Discard downloads from before the restart: one of their syncs may have failed.
       for (const path of await intakes(fileSystem, directory)) await fileSystem.remove(path);
       return new SnapshotDirectory(fileSystem, directory, saved);
     } catch (error) {
@@ -93,7 +98,8 @@ export class SnapshotDirectory implements SnapshotStorage {
         path,
         addFile: (name) => {
           checkFileName(name);
-          if (names.has(name)) throw new RaftError('EEXIST', `${name} was added before`);
+          if (names.has(name))
+            throw new RaftError('EEXIST', `${name} has already been added to the snapshot`);
           names.add(name);
         },
       });
@@ -164,7 +170,10 @@ export class SnapshotDirectory implements SnapshotStorage {
     const { index } = meta.lastIncluded;
     if (index <= this.lastIndex()) {
       await this.#fileSystem.remove(from);
-      throw new RaftError('ESTALE', `a snapshot at ${String(this.lastIndex())} is here already`);
+      throw new RaftError(
+        'ESTALE',
+        `a snapshot at index ${String(this.lastIndex())} already exists`,
+      );
     }
     await saveMeta(this.#fileSystem, from, { meta, files });
     const path = `${this.#directory}/snapshot_${String(index).padStart(20, '0')}`;
@@ -188,7 +197,7 @@ export class SnapshotDirectory implements SnapshotStorage {
     range: { readonly offset: number; readonly bytesMax: number },
   ): Promise<Uint8Array> {
     if (!saved.files.some((file) => file.name === name)) {
-      throw new RaftError('EPERM', `${name} is no file of this snapshot`);
+      throw new RaftError('EPERM', `${name} is not a file of this snapshot`);
     }
     try {
       const file = await this.#fileSystem.open(`${saved.path}/${name}`, 'read');
@@ -206,7 +215,7 @@ export class SnapshotDirectory implements SnapshotStorage {
   }
 }
 
-/** Folders of downloads that were not installed. */
+/** Lists the directories of downloads that were not installed. */
 async function intakes(fileSystem: FileSystem, directory: string): Promise<readonly string[]> {
   const names = await fileSystem.list(directory);
   return names

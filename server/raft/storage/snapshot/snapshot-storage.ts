@@ -2,7 +2,7 @@ import type { LogIndex } from '../../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../core/message.ts';
 import type { RaftError } from '../../../../proto/model/error.ts';
 
-/** One file of a snapshot as its meta lists it. */
+/** One file in a snapshot's metadata. `size` is in bytes. */
 export type SnapshotFile = {
   /** Relative name; no '..', no leading '/', no NUL. */
   readonly name: string;
@@ -11,11 +11,15 @@ export type SnapshotFile = {
   readonly checksum: string;
 };
 
-/** Writes one snapshot into the temporary folder (braft SnapshotWriter). */
+/** Writes one snapshot into a temporary directory (braft SnapshotWriter). */
 export type SnapshotWriter = {
-  /** The folder to write files into. */
+  /** The directory to write files into. */
   readonly path: string;
-  /** Registers a file written under `path`. @throws RaftError EEXIST or EINVAL (bad name). */
+  /**
+   * Registers a file that was written under `path`.
+   *
+   * @throws RaftError EEXIST if it is already registered; EINVAL if the name is invalid.
+   */
   addFile(name: string): void;
 };
 
@@ -29,40 +33,42 @@ export type SnapshotReader = {
   close(): Promise<void>;
 };
 
-/** Receives a copied snapshot; complete files left by a broken copy are kept and resumed. */
+/** Receives a snapshot download. Files from an interrupted download are kept and resumed. */
 export type SnapshotReceiver = {
-  /** Bytes of a file already here from an earlier attempt; the copy goes on from there. */
+  /** Returns the bytes received in earlier attempts; the download resumes at this offset. */
   receivedBytes(file: SnapshotFile): Promise<number>;
   write(file: SnapshotFile, offset: number, bytes: Uint8Array): Promise<void>;
   /** Checks size and checksum of every file and syncs them. @throws RaftError EIO on mismatch. */
   finish(): Promise<void>;
-  /** Gives up for now; what has arrived stays for a resumed copy of the same snapshot. */
+  /** Stops the download and keeps the received data for a later attempt at the same snapshot. */
   abandon(): Promise<void>;
 };
 
 /** The newest snapshot on disk (braft SnapshotStorage): written to temp, synced, renamed. */
 export type SnapshotStorage = {
-  /** Meta of the newest snapshot when opened. */
+  /** The metadata of the newest snapshot at opening. */
   readonly recovered: SnapshotMeta | undefined;
   /** Opens the newest snapshot, or undefined when there is none. */
   open(): Promise<SnapshotReader | undefined>;
   /**
-   * Saves a snapshot: calls `fill` with a writer, then syncs the files, writes the meta and renames
-   * the folder into place. Nothing remains of it when `fill` or a write fails.
+   * Saves a snapshot: calls `fill` with a writer, syncs the files, writes the metadata and renames
+   * the directory into place. Leaves nothing behind on failure.
    *
-   * @throws RaftError ESTALE when a newer one was installed meanwhile; EIO; whatever `fill` throws.
+   * @throws RaftError ESTALE if a newer snapshot was installed meanwhile; EIO; or the error from
+   * `fill`.
    */
   save(meta: SnapshotMeta, fill: (writer: SnapshotWriter) => Promise<void>): Promise<void>;
   /**
-   * Starts or resumes receiving the snapshot described. One at a time: what came of any other, or
-   * was received and not committed, goes.
+   * Starts or resumes a download. Only one is kept: data of any other uncommitted download is
+   * removed.
    */
   receive(meta: SnapshotMeta, files: readonly SnapshotFile[]): Promise<SnapshotReceiver>;
-  /** Why the disk failed while the last one was received, if that is why it was not. */
+  /** The disk error that made the last download fail, if any. */
   receivingFailure(): RaftError | undefined;
   /**
-   * Makes the received snapshot the newest, with the files that `finish` checked and synced; durable
-   * when resolved. @throws RaftError EIO when it was not finished; ESTALE as `save`.
+   * Durably makes the downloaded snapshot the newest one.
+   *
+   * @throws RaftError EIO if `finish` has not succeeded; ESTALE if a newer snapshot exists.
    */
   commitReceived(meta: SnapshotMeta): Promise<void>;
   /** Index of the newest snapshot; 0 when none. */
