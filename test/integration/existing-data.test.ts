@@ -20,7 +20,7 @@ afterAll(() => cluster.stop());
 
 it('reads the follower lease that an earlier build stored as loyalMs', async () => {
   const identity = await readIdentity(nodeFileSystem, FIXTURE);
-  expect(Object.values(identity ?? {})).toContain(6_000);
+  expect(identity?.followerLeaseMs).toBe(6_000);
 });
 
 it('serves the snapshot and the log of a data directory from an earlier build', async () => {

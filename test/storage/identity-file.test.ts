@@ -98,7 +98,7 @@ describe('the identity of a disk', () => {
     ['an unknown phase', { ...GOAL, planned: { ...PLANNED, phase: 'half' } }],
   ])('with a reset that has %s is refused', async (_, reset) => {
     await expect(open(planted({ ...IDENTITY, reset }))).rejects.toThrow(
-      '"reset" is missing or not',
+      '"reset" is missing or invalid',
     );
   });
 
@@ -166,11 +166,11 @@ describe('the identity of a disk', () => {
 
   it.each([
     ['a field that is missing', { bound: undefined }, /"bound" is missing/],
-    ['a field of another type', { joined: 'yes' }, /"joined" is missing or not/],
-    ['a text of another type', { group: 7 }, /"group" is missing or not/],
-    ['no format', { formatVersion: undefined }, /"formatVersion" is missing or not/],
-    ['half an order', { prepared: {} }, /"prepared" is missing or not/],
-    ['a field that was never there', { crc32d: '00000000' }, /"crc32d" is no field/],
+    ['a field of another type', { joined: 'yes' }, /"joined" is missing or invalid/],
+    ['a text of another type', { group: 7 }, /"group" is missing or invalid/],
+    ['no format', { formatVersion: undefined }, /"formatVersion" is missing or invalid/],
+    ['half an order', { prepared: {} }, /"prepared" is missing or invalid/],
+    ['a field that was never there', { crc32d: '00000000' }, /"crc32d" is an unknown field/],
     ['a newer format', { formatVersion: 3 }, /format version 3, which this program cannot read/],
   ])('without a checksum and with %s is refused', async (_, change, message) => {
     await expect(open(planted({ ...IDENTITY, ...change }))).rejects.toThrow(message);

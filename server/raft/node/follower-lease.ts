@@ -17,7 +17,7 @@ function promisedMs(options: LoyaltyOptions): number {
  * timeouts, for a leader cannot know of that.
  */
 export function loyaltyToKeep(options: LoyaltyOptions, identity: IdentityStorage): number {
-  return Math.max(promisedMs(options), identity.current().loyalMs ?? 0);
+  return Math.max(promisedMs(options), identity.current().followerLeaseMs ?? 0);
 }
 
 /** Forgets an older promise that was longer, at the end of a run that has outlasted it. */
@@ -26,10 +26,10 @@ export async function forgetOldPromise(
   identity: IdentityStorage,
   ranMs: number,
 ): Promise<void> {
-  const loyalMs = promisedMs(options);
-  const { loyalMs: kept = 0 } = identity.current();
-  if (kept <= loyalMs || ranMs < kept) return;
-  await identity.update({ loyalMs }).catch(() => {
+  const followerLeaseMs = promisedMs(options);
+  const { followerLeaseMs: kept = 0 } = identity.current();
+  if (kept <= followerLeaseMs || ranMs < kept) return;
+  await identity.update({ followerLeaseMs }).catch(() => {
     // A longer promise than was made harms nobody.
   });
 }

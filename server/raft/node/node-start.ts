@@ -48,7 +48,7 @@ export async function recover(start: Start): Promise<Recovered> {
   // A disk that was never used has promised nothing to anybody.
   const isUsed = !empty || hardState.term > 1 || hardState.votedFor !== undefined;
   await settleIdentity(start, empty);
-  const { joined, reset, loyalMs } = storage.identity.current();
+  const { joined, reset, followerLeaseMs } = storage.identity.current();
   return {
     now: options.clock.now(),
     hardState,
@@ -61,7 +61,7 @@ export async function recover(start: Start): Promise<Recovered> {
       term: reset.term,
       lastLog: reset.planned?.lastLog,
     },
-    ...(isUsed && loyalMs !== undefined && { followerLeaseMs: loyalMs }),
+    ...(isUsed && followerLeaseMs !== undefined && { followerLeaseMs }),
   };
 }
 
@@ -118,12 +118,12 @@ async function settleIdentity(start: Start, empty: boolean): Promise<void> {
   const joins = joined || (empty && options.initialState === 'new' && named);
   const voters = latestVoters(options);
   const first = joins && lineage === undefined && voters.size > 0;
-  const loyalMs = loyaltyToKeep(options, identity);
-  const isLoyal = loyalMs === (identity.current().loyalMs ?? 0);
+  const followerLeaseMs = loyaltyToKeep(options, identity);
+  const isLoyal = followerLeaseMs === (identity.current().followerLeaseMs ?? 0);
   if (joins === joined && !first && isLoyal) return;
   await identity.update({
     joined: joins,
-    ...(!isLoyal && { loyalMs }),
+    ...(!isLoyal && { followerLeaseMs }),
     ...(first && { lineage: firstLineage(group, voters) }),
   });
 }

@@ -1,11 +1,9 @@
-import { Incarnation, Lineage } from '../../../../proto/model/ids.ts';
+import { Incarnation } from '../../../../proto/model/ids.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import type { Identity, IdentityStorage } from './identity-storage.ts';
-import { parseOrder, parseReset } from './identity-reset.ts';
+import { decodeIdentity, encodeIdentity, formatVersionFor } from './identity-format.ts';
 import { replaceFile } from './meta-file.ts';
-import { jsonChecksum, sealedJson } from '../../../../proto/model/sealed-json.ts';
-import { damagedFile } from '../storage-error.ts';
 
 /** The values from which a new data directory's identity is created. */
 export type FreshIdentity = {
@@ -31,7 +29,7 @@ export async function openIdentity(
   fresh: FreshIdentity,
 ): Promise<IdentityStorage> {
   const save = (identity: Identity): Promise<void> =>
-    replaceFile(fileSystem, pathIn(directory), sealedJson(identity));
+    replaceFile(fileSystem, pathIn(directory), encodeIdentity(identity));
   const found = await readIdentity(fileSystem, directory);
   if (found !== undefined) checkOwner(directory, found, fresh);
   let current = found ?? firstIdentity(fresh);
@@ -62,7 +60,7 @@ export async function readIdentity(
 ): Promise<Identity | undefined> {
   const path = pathIn(directory);
   if ((await fileSystem.stat(path)) === undefined) return undefined;
-  return parse(path, await fileSystem.readFile(path));
+  return decodeIdentity(path, await fileSystem.readFile(path));
 }
 
 const pathIn = (directory: string): string => `${directory}/identity.json`;
@@ -107,77 +105,3 @@ function checkOwner(directory: string, identity: Identity, asked: FreshIdentity)
     throw new RaftError('EINVAL', text);
   }
 }
-
-function parse(path: string, bytes: Uint8Array): Identity {
-  const { crc32c: checksum, ...content } = parseObject(path, bytes);
-  if (checksum !== undefined && checksum !== jsonChecksum(content)) {
-    throw damagedFile(path, 'its checksum does not match');
-  }
-  checkFormatVersion(path, content['formatVersion']);
-  const identity = parseFields(path, content);
-  // Files written before there was a checksum hold exactly the fields that were known then.
-  const unknown = Object.keys(content).find((name) => !(name in identity));
-  if (checksum === undefined && unknown !== undefined) {
-    throw damagedFile(path, `"${unknown}" is no field of it`);
-  }
-  return identity;
-}
-
-function parseObject(path: string, bytes: Uint8Array): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
-    return { ...(Object(value) as Record<string, unknown>) };
-  } catch (cause) {
-    throw damagedFile(path, 'it is not JSON', cause);
-  }
-}
-
-function checkFormatVersion(path: string, formatVersion: unknown): void {
-  if (typeof formatVersion !== 'number' || formatVersion <= FORMAT_VERSION_MAX) return;
-  const what = `format version ${String(formatVersion)}`;
-  throw new RaftError('EINVAL', `${path} has ${what}, which this program cannot read; upgrade it`);
-}
-
-function parseFields(path: string, content: Record<string, unknown>): Identity {
-  const wrong = (name: string): RaftError =>
-    damagedFile(path, `"${name}" is missing or not as it should be`);
-  const text = (name: string): string => {
-    const field = content[name];
-    if (typeof field === 'string') return field;
-    throw wrong(name);
-  };
-  const flag = (name: string): boolean => {
-    const field = content[name];
-    if (typeof field === 'boolean') return field;
-    throw wrong(name);
-  };
-  const { formatVersion, loyalMs } = content;
-  if (loyalMs !== undefined && typeof loyalMs !== 'number') throw wrong('loyalMs');
-  if (typeof formatVersion !== 'number') throw wrong('formatVersion');
-  const reset = parseReset(content['reset']);
-  if (reset === 'damaged') throw wrong('reset');
-  const prepared = parseOrder(content['prepared']);
-  if (prepared === 'damaged') throw wrong('prepared');
-  return {
-    clusterId: text('clusterId'),
-    group: text('group'),
-    peer: text('peer'),
-    incarnation: Incarnation(text('incarnation')),
-    lineage: 'lineage' in content ? Lineage(text('lineage')) : undefined,
-    bound: flag('bound'),
-    joined: flag('joined'),
-    reset,
-    supersededBy: 'supersededBy' in content ? Lineage(text('supersededBy')) : undefined,
-    prepared,
-    ...(loyalMs !== undefined && { loyalMs }),
-    formatVersion,
-  };
-}
-
-/** Reset state needs format 2: a version that ignored it would use the old configuration. */
-function formatVersionFor({ reset, prepared, supersededBy }: Identity): number {
-  const isPlain = [reset, prepared, supersededBy].every((one) => one === undefined);
-  return isPlain ? 1 : FORMAT_VERSION_MAX;
-}
-
-const FORMAT_VERSION_MAX = 2;

@@ -65,7 +65,7 @@ export type Identity = {
    */
   readonly prepared: ResetOrder | undefined;
   /** The longest follower lease granted to a leader, in milliseconds (follower-lease.ts). */
-  readonly loyalMs?: number;
+  readonly followerLeaseMs?: number;
   /** Newest format version this directory has been written with. */
   readonly formatVersion: number;
 };
