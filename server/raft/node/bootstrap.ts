@@ -7,10 +7,10 @@ import type { NodeEngine } from './node-engine.ts';
 const CLUSTER_ID_LENGTH_MAX = 200;
 
 /**
- * Makes an empty disk the only voter of a new group. Whose the disk is comes first and durably: a
- * crash after that leaves a disk that nobody else can take in and that only a repeat brings on.
+ * Makes an empty disk the only voter of a new group. The cluster ID and lineage are saved first, so
+ * after a crash no other group can adopt the disk and a retry completes the bootstrap.
  *
- * @throws RaftError as NodeApi.bootstrap says.
+ * @throws RaftError as documented on NodeApi.bootstrap.
  */
 export async function bootstrap<Context>(
   engine: NodeEngine<Context>,
@@ -29,7 +29,7 @@ export async function bootstrap<Context>(
     checkEmpty(engine, disk, clusterId);
     await found(engine, disk, clusterId);
   }
-  // In a group of several it is others who decide when the next entry is committed.
+  // Do not wait in a larger group, where a commit depends on the other voters.
   if (voters.size <= 1) await engine.committedAsVoter();
 }
 
@@ -51,20 +51,20 @@ async function found<Context>(
     const { electionTimeoutMs } = engine.state.timing;
     const term = Term(engine.state.hardState.term + 1);
     driver.submit({ type: 'resetPeers', now, requestId: reset.ticket, voters, term });
-    // Nobody else could be leading: no need to wait for an election timeout.
+    // The only voter need not wait for an election timeout.
     driver.submit({ type: 'campaign', now, requestId: campaign.ticket, electionTimeoutMs });
   });
   await answered;
 }
 
-/** @throws RaftError unless the disk is empty, or was being founded for this cluster. */
+/** @throws RaftError unless the disk is empty or holds an interrupted bootstrap of this cluster. */
 function checkEmpty<Context>(
   engine: NodeEngine<Context>,
   { group, clusterId, lineage, joined }: Identity,
   asked: string,
 ): void {
   const { id } = engine.state.options;
-  const advice = 'give an empty disk, or the cluster that this one belongs to';
+  const advice = 'use an empty disk, or pass the cluster that this disk belongs to';
   if (clusterId !== '' && clusterId !== asked) {
     const text = `this disk belongs to cluster ${clusterId}, not ${asked}; ${advice}`;
     throw new RaftError('EEXIST', text);
@@ -75,7 +75,7 @@ function checkEmpty<Context>(
   const { log, snapshot, configurations } = engine.state;
   if ((!unused && !interrupted) || log.lastId().index > 0 || snapshot !== undefined) {
     const owner = clusterId === '' ? 'a cluster without an id' : `cluster ${clusterId}`;
-    throw new RaftError('EEXIST', `this disk belongs to a group of ${owner} already; ${advice}`);
+    throw new RaftError('EEXIST', `this disk already belongs to a group of ${owner}; ${advice}`);
   }
   if (configurations.latest().configuration.voters.size > 0) {
     const text = 'this server was started with voters (--conf)';

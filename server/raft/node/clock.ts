@@ -1,16 +1,16 @@
 import { performance } from 'node:perf_hooks';
 import { MonotonicMs } from '../../../proto/model/ids.ts';
 
-/** Time and timers as the node sees them; the simulator has its own. Wall time never appears. */
+/** Monotonic time and timers. The simulator injects its own implementation. */
 export type Clock = {
   now(): MonotonicMs;
   /** Runs `callback` once after `delayMs`; the returned function cancels it. */
   after(delayMs: number, callback: () => void): () => void;
-  /** Runs `callback` once what has already arrived (one poll phase of the loop) was handled. */
+  /** Runs `callback` after the event loop has handled pending I/O. */
   afterPendingInput(callback: () => void): void;
 };
 
-/** What is due in one and the same millisecond. */
+/** The callbacks that are due in the same millisecond and share one timer. */
 type Appointment = {
   readonly callbacks: Set<{ readonly run: () => void }>;
   readonly timer: NodeJS.Timeout;
@@ -36,8 +36,8 @@ function appointmentAt(dueAt: number, delayMs: number): Appointment {
 }
 
 /**
- * The process's monotonic clock and timers. Timers do not keep the process alive. Those that are due
- * together run in one callback: what they send leaves together.
+ * The process's monotonic clock. Its timers do not keep the process alive. Timers that are due in
+ * the same millisecond run in one callback, so that their messages are sent in one batch.
  */
 export const systemClock: Clock = {
   now: () => MonotonicMs(performance.now()),

@@ -2,16 +2,16 @@ import type { Lineage } from '../../../proto/model/ids.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 
-/** Why a node talks to nobody and serves nobody, although nothing has failed. */
+/** Why a healthy node is isolated from its peers and serves no requests. */
 export type Closure =
-  /** A plan has gone on from this disk's history without it. */
+  /** A planned reset started a new lineage without this disk. */
   | { readonly type: 'superseded'; readonly by: Lineage }
-  /** What a plan found on this disk must stay true until the plan is carried out. */
+  /** A reset is prepared, and the disk must stay as the plan observed it until the commit. */
   | { readonly type: 'prepared'; readonly planHash: string }
-  /** The history that a plan began is being given up. */
+  /** A committed reset is being rolled back. */
   | { readonly type: 'closed'; readonly planHash: string };
 
-/** The one place that says which disks are closed; undefined: this one is open. */
+/** Returns why the disk is closed, or undefined if it is open. */
 export function closureOf({ supersededBy, prepared, reset }: Identity): Closure | undefined {
   if (supersededBy !== undefined) return { type: 'superseded', by: supersededBy };
   if (prepared !== undefined) return { type: 'prepared', planHash: prepared.planHash };
@@ -19,28 +19,28 @@ export function closureOf({ supersededBy, prepared, reset }: Identity): Closure 
   return phase === 'closed' || phase === 'undoing' ? { type: 'closed', planHash } : undefined;
 }
 
-/** What a caller is told of a closed disk. */
+/** Returns the error with which a closed disk rejects requests. */
 export function closedError(closure: Closure): RaftError {
   switch (closure.type) {
     case 'superseded': {
-      const text = `this disk is superseded: the group has gone on as ${closure.by} without it`;
-      return new RaftError('EPERM', `${text}; its data is kept, and serves nobody`);
+      const text = `this disk is superseded: the group continued as lineage ${closure.by} without it`;
+      return new RaftError('EPERM', `${text}; its data is kept but not served`);
     }
     case 'prepared': {
-      const text = `a reset of plan ${closure.planHash} is prepared here`;
+      const text = `a reset of plan ${closure.planHash} is prepared on this member`;
       return new RaftError('EBUSY', `${text}: commit or undo it first`);
     }
     case 'closed': {
-      const text = `the reset of plan ${closure.planHash} is being given up here`;
-      return new RaftError('EBUSY', `${text}: undo it, which brings the former history back`);
+      const text = `the reset of plan ${closure.planHash} is being rolled back on this member`;
+      return new RaftError('EBUSY', `${text}: undo it to restore the previous lineage`);
     }
   }
 }
 
-/** A plan that was committed and may still be taken back lets the group be read, not changed. */
+/** Returns an error while a committed reset can still be rolled back: the group is read-only. */
 export function readOnlyError({ reset }: Identity): RaftError | undefined {
   const { planHash, phase } = reset?.planned ?? {};
   if (planHash === undefined || phase !== 'committed') return undefined;
-  const text = `the group is read-only since the recovery by plan ${planHash}`;
-  return new RaftError('EREADONLY', `${text}: reopen it, or take it back`);
+  const text = `the group is read-only after the recovery by plan ${planHash}`;
+  return new RaftError('EREADONLY', `${text}: reopen it or roll the recovery back`);
 }

@@ -7,7 +7,7 @@ export const FORMAT_VERSION_MAX = CORE_DEFAULTS.formatVersionMax;
 
 const MIB = 1_048_576;
 
-/** Bounds of the node shell, with their defaults filled in. */
+/** The limits that the node enforces outside the core, with defaults applied. */
 export type Limits = {
   readonly snapshotIntervalMs: number;
   readonly snapshotLogBytes: number;
@@ -24,7 +24,7 @@ export function resolveLimits<Context>(options: NodeOptions<Context>): Limits {
   };
 }
 
-/** What the core needs to know, with defaults filled in (braft NodeOptions and flags). */
+/** Returns the core's options, with defaults applied (braft NodeOptions and flags). */
 export function coreOptionsOf<Context>(
   options: Pick<NodeOptions<Context>, 'seed'> & Partial<NodeOptions<Context>>,
   self: { readonly peer: PeerId; readonly incarnation: Incarnation },

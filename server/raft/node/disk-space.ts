@@ -9,7 +9,7 @@ import type { PendingRequests } from './pending.ts';
 import type { PersistQueue } from './persist-queue.ts';
 
 const LOOK_EVERY_MS = 2_000;
-/** By then the others have looked at their own disks, too, and told of them. */
+/** Failed checks before a transfer. By then the followers have reported their own free space. */
 const LOOKS_BEFORE_LEAVING = 3;
 
 export type DiskSpacePorts = {
@@ -22,10 +22,9 @@ export type DiskSpacePorts = {
 };
 
 /**
- * Looks after the disk of a node every now and then: lets the log note how far it is, and finds out whether
- * there is room for more. A leader without any refuses writes: it hands over to a member that has some. Where
- * nobody has, nothing is written at all, and reads go on. A leader also hands over when writes wait for its
- * disk, and that gets no further.
+ * Periodically updates the log's durable mark and checks for free space. A leader whose disk is
+ * full or stalled transfers leadership to a member that has space. If no member has space, the
+ * group rejects writes and continues to serve reads.
  */
 export class DiskSpace {
   readonly #ports: DiskSpacePorts;
@@ -39,7 +38,7 @@ export class DiskSpace {
   }
 
   start(): void {
-    // Nobody is to count on room that nobody has looked for.
+    // Report no free space until the first check has confirmed some.
     this.#ports.submit({ type: 'setSpace', hasSpace: false });
     this.#arm();
   }
@@ -75,13 +74,13 @@ export class DiskSpace {
     if (heir === undefined) return;
     const { ticket, promise } = requests.open<unknown>();
     promise.catch(() => {
-      // It cannot take over just now: the next look tries again.
+      // The transfer was rejected; the next check retries it.
     });
     submit({ type: 'transferLeadership', now: clock.now(), requestId: ticket, target: heir.peer });
   }
 }
 
-/** It has room and the whole log, and answers: the handing over takes no time in which nobody serves. */
+/** Whether a follower can lead at once: it has space and the whole log, and is responsive. */
 function canTakeOver(
   state: RaftState,
   { peer, hasSpace, matchIndex, lastContact }: Progress,

@@ -14,18 +14,18 @@ export type DriverPorts = {
   readonly state: RaftState;
   readonly step: typeof step;
   readonly clock: Clock;
-  /** Carries out everything but sends, in order, without waiting and without throwing. */
+  /** Executes every effect except `send`, in order. Must not block or throw. */
   readonly carryOut: (effect: Exclude<Effect, { type: 'send' }>) => void;
-  /** The messages of one turn, in order. `atOnce`: they should leave before this returns. */
+  /** Sends the messages of one turn in order. If `immediately` is set, flushes before returning. */
   readonly send: (messages: readonly Message[], atOnce: boolean) => void;
-  /** The core threw: the program is wrong and the node must stop. */
+  /** Called if the core throws, which indicates a bug. The node must stop. */
   readonly onFault: (error: unknown) => void;
 };
 
 /**
- * The one loop of a node: every event that has queued up goes through `step`, and its effects are
- * carried out at once, without waiting for disk or network. Events that effects cause join the
- * queue; nothing here is ever re-entered.
+ * The event loop of a node. Passes each queued event to `step` and starts its effects without
+ * waiting for the disk or the network. Events that effects produce are queued, so `step` is never
+ * re-entered.
  */
 export class Driver {
   readonly #ports: DriverPorts;
@@ -39,26 +39,26 @@ export class Driver {
     this.#ports = ports;
   }
 
-  /** Starts the ticks. */
+  /** Starts the tick timer. */
   start(): void {
     this.#scheduleTick();
   }
 
-  /** Takes an event; handled before this returns unless the loop is already turning. */
+  /** Queues an event. It is handled before this returns, unless the loop is already running. */
   submit(event: Event): void {
     if (this.#stopped) return;
     this.#inbox.push(event);
     if (!this.#turning) this.#turn();
   }
 
-  /** Messages that may leave now because what they promise is durable. */
+  /** Sends messages that were waiting for a write to become durable. */
   sendNow(messages: readonly Message[]): void {
     if (this.#stopped || messages.length === 0) return;
     if (this.#turning) this.#outgoing.push(...messages);
     else this.#ports.send(messages, false);
   }
 
-  /** Takes no more events. `last` is still handled, within the running turn if there is one. */
+  /** Stops accepting events and drops queued ones. `last` is still handled. */
   stop(last?: Event): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -76,7 +76,7 @@ export class Driver {
       }
       this.#sendOutgoing(false);
     } catch (error) {
-      // The state is not to be trusted any more: not even to resign.
+      // The state may be inconsistent, so stop without a final `resign` event.
       this.stop();
       this.#ports.onFault(error);
     } finally {
@@ -90,12 +90,12 @@ export class Driver {
     for (const effect of effects) {
       if (effect.type === 'send') this.#outgoing.push(effect.message);
     }
-    // What followers have to write should reach them before the leader begins to write it, too.
+    // Send appends before the local write starts, so that both disks work in parallel.
     if (effects.some(({ type }) => type === 'persist')) this.#sendOutgoing(true);
     for (const effect of effects) {
       if (effect.type !== 'send') carryOut(effect);
     }
-    // The next tick of a much longer timing would come too late.
+    // Reschedule: a tick planned with a longer timeout would come too late.
     if (event.type === 'setTiming') this.#scheduleTick();
   }
 
@@ -112,7 +112,7 @@ export class Driver {
     this.#cancelTick();
     const interval = Math.max(1, heartbeatIntervalMs(state) / TICKS_PER_HEARTBEAT);
     const now = clock.now();
-    // When the other groups of this process tick, too: then what they send shares frames.
+    // Align ticks across the groups of this process, so that their messages are batched.
     const planned = (Math.round(now / interval) + 1) * interval;
     this.#cancelTick = clock.after(planned - now, () => {
       const lateByMs = clock.now() - planned;
@@ -120,7 +120,7 @@ export class Driver {
         this.#tick(clock.now(), 0);
         return;
       }
-      // The process slept. What its peers said meanwhile waits in the sockets: hear it first.
+      // The process was paused. Read the peers' pending messages before checking timeouts.
       clock.afterPendingInput(() => {
         this.#tick(clock.now(), lateByMs);
       });

@@ -5,7 +5,7 @@ import type { ApplyIterator } from './state-machine.ts';
 
 type DataEntry = Extract<LogEntry, { kind: 'data' }>;
 
-/** Walks one run of DATA entries (braft IteratorImpl). */
+/** Iterates over one batch of data entries (braft IteratorImpl). */
 export class EntryIterator<Context> implements ApplyIterator<Context> {
   readonly #entries: readonly DataEntry[];
   readonly #contextAt: (id: LogId) => Context | undefined;
@@ -46,22 +46,22 @@ export class EntryIterator<Context> implements ApplyIterator<Context> {
   }
 
   setErrorAndRollback(entries: number, reason: string): void {
-    assert(entries > 0, 'a rollback of no entries');
-    // Past the end the current entry is the one after the last, which does not count.
+    assert(entries > 0, `cannot roll back ${entries} entries: the count must be positive`);
+    // At the end of the batch there is no current entry, so count from the last one.
     const first = Math.max(0, Math.min(this.#position + 1, this.#entries.length) - entries);
     const entry = this.#entries[first];
-    assert(entry !== undefined, 'a rollback of an empty run');
+    assert(entry !== undefined, 'cannot roll back: the batch is empty');
     this.#rollback = { first: entry.id.index, reason };
   }
 
-  /** The first entry that counts as not applied, when the state machine gave up. */
+  /** The first entry that was rolled back, if the state machine reported an error. */
   rollback(): { readonly first: LogIndex; readonly reason: string } | undefined {
     return this.#rollback;
   }
 
   #current(): DataEntry {
     const entry = this.#entries[this.#position];
-    assert(entry !== undefined, 'the iterator is not valid');
+    assert(entry !== undefined, 'the iterator is past the last entry; check valid() first');
     return entry;
   }
 }

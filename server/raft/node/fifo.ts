@@ -1,6 +1,6 @@
 /**
- * A queue that is mostly empty again soon after something came: taking the last one from the front of an array
- * shrinks it, which takes longer than most of what is queued.
+ * A FIFO queue for workloads that drain it often. Avoids `Array.shift`, whose resizing costs more
+ * than handling most items. Memory is released only when the queue becomes empty.
  */
 export class Fifo<Item> {
   #items: Item[] = [];

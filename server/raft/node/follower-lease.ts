@@ -1,26 +1,26 @@
 import { CORE_DEFAULTS, type CoreOptions } from '../core/options.ts';
 import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 
-/** What decides how long a voter is loyal. */
+/** The options that determine the length of the follower lease. */
 export type LoyaltyOptions = Partial<
   Pick<CoreOptions, 'electionTimeoutMs' | 'clockDriftMaxMs' | 'leaderLease'>
 >;
 
-/** How long a lease may count on this member after a heartbeat, clock drift included; 0: not at all. */
+/** How long this member withholds its vote after a heartbeat, including drift; 0 without leases. */
 function promisedMs(options: LoyaltyOptions): number {
   const { leaderLease, electionTimeoutMs, clockDriftMaxMs } = { ...CORE_DEFAULTS, ...options };
   return leaderLease ? electionTimeoutMs + clockDriftMaxMs : 0;
 }
 
 /**
- * The longest loyalty to keep on the disk: what was promised before holds after a restart with shorter
- * timeouts, for a leader cannot know of that.
+ * Returns the follower lease to persist: the longest one granted so far. It must hold after a
+ * restart with shorter timeouts, because the leader does not know about the restart.
  */
 export function loyaltyToKeep(options: LoyaltyOptions, identity: IdentityStorage): number {
   return Math.max(promisedMs(options), identity.current().followerLeaseMs ?? 0);
 }
 
-/** Forgets an older promise that was longer, at the end of a run that has outlasted it. */
+/** Shortens the persisted lease at shutdown, if the node has run longer than the old lease. */
 export async function forgetOldPromise(
   options: LoyaltyOptions,
   identity: IdentityStorage,
@@ -30,6 +30,6 @@ export async function forgetOldPromise(
   const { followerLeaseMs: kept = 0 } = identity.current();
   if (kept <= followerLeaseMs || ranMs < kept) return;
   await identity.update({ followerLeaseMs }).catch(() => {
-    // A longer promise than was made harms nobody.
+    // Keeping the longer lease is safe.
   });
 }

@@ -16,7 +16,7 @@ import type {
   StateMachine,
 } from './state-machine.ts';
 
-/** Entries applied in one go, before the loop may do something else. */
+/** The maximum number of entries applied before yielding to the event loop. */
 const APPLY_ENTRIES_MAX = 1_024;
 const READ_BYTES_MAX = 1_048_576;
 
@@ -26,7 +26,7 @@ export type FsmPorts<Context> = {
   readonly stateMachine: StateMachine<Context>;
   readonly pending: PendingTasks<Context>;
   readonly clock: Clock;
-  /** Committed entries from..to, at least the first; from memory or disk. */
+  /** Reads committed entries from memory or disk. Returns at least the entry at `from`. */
   readonly entries: (
     from: LogIndex,
     limits: { readonly to: LogIndex; readonly bytesMax: number },
@@ -36,20 +36,20 @@ export type FsmPorts<Context> = {
 };
 
 /**
- * Calls the state machine, one call after another (braft FSMCaller): everything it sees goes
- * through this queue in the order in which the node produced it.
+ * Calls the state machine's callbacks one at a time, in the order in which the node produced the
+ * events (braft FSMCaller).
  */
 export class FsmCaller<Context> {
   readonly #ports: FsmPorts<Context>;
   readonly #tasks = new Fifo<() => unknown>();
   readonly #contextAt = (id: LogId): Context | undefined => this.#ports.pending.contextAt(id);
-  /** The commit at the very end of the queue: a later one joins it; nothing may overtake. */
+  /** The commit at the tail of the queue, if any. A later commit is merged into it. */
   #lastCommit: { to: LogIndex } | undefined;
   #busy = false;
   #applied: LogIndex;
-  /** Snapshots up to here are queued to be loaded: entries they cover may be gone already. */
+  /** The index of the newest snapshot queued for loading. Entries up to it may be deleted. */
   #loadingTo = LogIndex(0);
-  /** The snapshot that the state came from last. */
+  /** The index of the last loaded snapshot. */
   #loaded: LogIndex | undefined;
   #error: NodeError | undefined;
   /** Settles when the latest asynchronous callback has finished; undefined while none runs. */
@@ -70,7 +70,7 @@ export class FsmCaller<Context> {
     return this.#activity;
   }
 
-  /** Entries up to `index` are committed. Several in a row become one run. */
+  /** Queues the entries up to `index` for applying. Consecutive commits are merged. */
   commit(index: LogIndex): void {
     if (this.#lastCommit !== undefined) {
       this.#lastCommit.to = index;
@@ -84,7 +84,7 @@ export class FsmCaller<Context> {
     this.#run();
   }
 
-  /** onLeaderStart follows once the entry at `index`, the leader's own first, is applied. */
+  /** Calls onLeaderStart once the leader's first entry, at `index`, has been applied. */
   leaderStart(index: LogIndex, term: Term): void {
     this.enqueue(() => {
       this.#leaderStart = { index, term };
@@ -107,15 +107,16 @@ export class FsmCaller<Context> {
     this.enqueue(() => this.#ports.stateMachine.onStopFollowing?.(context));
   }
 
-  /** Replaces the state by a snapshot unless the state is already past it. */
+  /** Queues loading a snapshot into the state machine and resolves when it is loaded. */
   load(meta: SnapshotMeta, open: () => Promise<SnapshotReader | undefined>): Promise<void> {
     this.#loadingTo = LogIndex(Math.max(this.#loadingTo, meta.lastIncluded.index));
     return this.#enqueueWaiting(async () => {
       this.#activity = 'loading';
       const reader = await open();
-      if (reader === undefined) throw new RaftError('ENODATA', 'the snapshot is gone');
+      if (reader === undefined)
+        throw new RaftError('ENODATA', 'cannot load the snapshot: it no longer exists');
       try {
-        // A failure while it was made durable ends everything.
+        // The node may have failed while the snapshot was being made durable.
         if (this.#error !== undefined) throw this.#error.error;
         await this.#loadFrom(reader);
       } finally {
@@ -125,8 +126,8 @@ export class FsmCaller<Context> {
   }
 
   /**
-   * Runs `save` with the index that the state stands for; the queue goes on as soon as `save` calls
-   * back, when the state machine has fixed what it will write.
+   * Queues `run` and passes it the applied index. The queue resumes when `run` calls `captured`,
+   * after the state machine has captured the state that it will write.
    */
   save(run: (applied: LogIndex, fixed: () => void) => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -143,7 +144,7 @@ export class FsmCaller<Context> {
     });
   }
 
-  /** The node failed: onError once, and nothing is applied from now on. */
+  /** Stops applying entries and calls onError once. */
   fail(error: NodeError): void {
     if (this.#error !== undefined) return;
     this.#error = error;
@@ -152,7 +153,7 @@ export class FsmCaller<Context> {
     this.#track(running === undefined ? notify() : running.then(notify));
   }
 
-  /** Runs after everything queued; the last call the state machine gets. */
+  /** Calls onShutdown after all queued work. */
   shutdown(): Promise<void> {
     return new Promise((resolve) => {
       this.#push(async () => {
@@ -230,7 +231,7 @@ export class FsmCaller<Context> {
     this.#busy = false;
   }
 
-  /** What fits into one go and is in memory, the usual case, is applied before this returns. */
+  /** Applies up to `committed`. Synchronous in the common case of one batch in memory. */
   #applyTo(committed: LogIndex): void | Promise<void> {
     this.#activity = 'applying';
     const more = this.#applyNext(committed);
@@ -238,11 +239,11 @@ export class FsmCaller<Context> {
     this.#activity = 'idle';
   }
 
-  /** A loop, for a chain of calls that await each other would keep all their entries until the last. */
+  /** Uses a loop: recursive awaits would keep every batch in memory until the last one ends. */
   async #applyBacklog(first: true | Promise<boolean>, committed: LogIndex): Promise<void> {
     let more = await first;
     while (more) {
-      // A long backlog must not keep heartbeats waiting.
+      // Yield, so that a long backlog does not delay heartbeats.
       await new Promise<void>((resolve) => {
         this.#ports.clock.afterPendingInput(resolve);
       });
@@ -251,7 +252,7 @@ export class FsmCaller<Context> {
     this.#activity = 'idle';
   }
 
-  /** Applies the entries of one go; says whether there may be more. */
+  /** Applies one batch and returns whether more entries may remain. */
   #applyNext(committed: LogIndex): boolean | Promise<boolean> {
     if (this.#applied >= committed || this.#error !== undefined) return false;
     const to = LogIndex(Math.min(committed, this.#applied + APPLY_ENTRIES_MAX));
@@ -271,7 +272,7 @@ export class FsmCaller<Context> {
         throw new RaftError('EIO', `the committed entry at index ${at} is missing`);
       }
     } catch (error) {
-      // A snapshot that waits to be loaded has replaced this part of the log.
+      // A snapshot that is queued for loading has replaced this part of the log.
       if (this.#applied < this.#loadingTo) return false;
       this.#ports.onError({ type: 'log', error: asRaftError(error) });
       return false;
@@ -309,13 +310,14 @@ export class FsmCaller<Context> {
     const { pending, stateMachine } = this.#ports;
     const iterator = new EntryIterator(run, this.#contextAt);
     yield this.#track(stateMachine.onApply(iterator));
-    if (iterator.valid()) iterator.setErrorAndRollback(1, 'onApply returned before the end');
+    if (iterator.valid())
+      iterator.setErrorAndRollback(1, 'onApply returned without consuming all entries');
     const rollback = iterator.rollback();
     const end = rollback === undefined ? last.id.index : rollback.first - 1;
     for (const { id } of run) if (id.index <= end) pending.applied(id);
     this.#applied = LogIndex(Math.max(this.#applied, end));
     if (rollback === undefined) return !this.#hasFailed();
-    const text = `the state machine gave up at index ${String(rollback.first)}: ${rollback.reason}`;
+    const text = `the state machine failed at index ${String(rollback.first)}: ${rollback.reason}`;
     const error = new RaftError('ESTATEMACHINE', text, { outcome: 'unknown' });
     for (const { id } of run) pending.failAt(id.index, error);
     this.#ports.onError({ type: 'stateMachine', error });
@@ -341,7 +343,7 @@ export class FsmCaller<Context> {
   async #loadFrom(reader: SnapshotReader): Promise<void> {
     const { lastIncluded, configuration: record, configurationIndex } = reader.meta;
     const { index } = lastIncluded;
-    // A newer one was installed before this one's turn came, and has been loaded in its place.
+    // An earlier queued load has already opened and loaded this snapshot.
     if (this.#loaded === index) return;
     const { stateMachine, pending } = this.#ports;
     if (stateMachine.onSnapshotLoad === undefined) {
@@ -350,7 +352,7 @@ export class FsmCaller<Context> {
     await this.#track(stateMachine.onSnapshotLoad(reader));
     this.#applied = index;
     this.#loaded = index;
-    // Tasks of a former leadership that the snapshot covers: done, but with which result is lost.
+    // The snapshot may cover tasks that this node proposed as leader; their results are lost.
     const lost = 'a snapshot replaced the state before the result of this task was known';
     pending.failUpTo(index, new RaftError('EPERM', lost, { outcome: 'unknown' }));
     await this.#announceConfiguration(record.configuration, configurationIndex);

@@ -9,14 +9,18 @@ import { recover } from './node-start.ts';
 import type { NodeStatus } from './node-status.ts';
 import { nodeStatus } from './node-view.ts';
 
-/** What a node would say of itself that was started on a disk, without starting one. */
+/** The status that a node would report if it were started on a disk. */
 export type InspectedDisk = {
   readonly status: NodeStatus;
-  /** Why none would start there, in words; empty: nothing was found. */
+  /** Why a node could not start on the disk. Empty if no problem was found. */
   readonly damage: string;
 };
 
-/** Judges the content of a disk by the rules of a start. Changes nothing. @throws RaftError EINVAL. */
+/**
+ * Applies the startup checks to the contents of a disk, without modifying it.
+ *
+ * @throws RaftError EINVAL for a witness or a newer format.
+ */
 export async function inspectedDisk(content: DiskContent): Promise<InspectedDisk> {
   const { identity } = content;
   const peer = peerOf(identity.peer);
@@ -62,7 +66,7 @@ async function startFrom(
   } catch (error) {
     const { code, message } = asRaftError(error);
     if (code !== 'EIO') throw error;
-    // Log and snapshot do not fit together: the snapshot stands for itself.
+    // The log does not connect to the snapshot, so report the snapshot alone.
     const lastIndex = snapshot?.lastIncluded.index ?? LogIndex(0);
     const none = { firstIndex: LogIndex(lastIndex + 1), lastIndex };
     const recovered = await startWith({ ...none, termRuns: [], configurations: [] });
@@ -70,7 +74,7 @@ async function startFrom(
   }
 }
 
-/** What is to be written at a start stays in memory. */
+/** Replaces the writes that startup would perform. */
 const nothing = (): Promise<void> => Promise.resolve();
 
 function peerOf(text: string): PeerId {

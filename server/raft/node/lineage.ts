@@ -4,15 +4,15 @@ import { afterPlainReset, LINEAGE_LENGTH_MAX } from '../../../proto/model/lineag
 import { peersText } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 
-/** The history that begins when a group first starts: the same on every member given `voters`. */
+/** Returns the lineage of a new group. It is the same on every member with the same `voters`. */
 export function firstLineage(group: string, voters: ReadonlySet<PeerId>): Lineage {
   return digest(`first\n${group}\n${peersText(voters)}`);
 }
 
 /**
- * The history that begins with a plain reset: survivors that are given the same voters agree on it.
+ * Returns the lineage after a reset_peers. It is the same on every survivor with the same `voters`.
  *
- * @throws RaftError EINVAL when the path of histories has become too long.
+ * @throws RaftError EINVAL if the lineage path would become too long.
  */
 export function lineageAfterReset(
   before: Lineage | undefined,
@@ -21,11 +21,11 @@ export function lineageAfterReset(
   if (before === undefined) return digest(`reset\n\n${peersText(voters)}`);
   const after = afterPlainReset(before, leafOf(voters));
   if (after.length <= LINEAGE_LENGTH_MAX) return after;
-  const advice = 'begin a new one with a copy of its data';
+  const advice = 'create a new group from a backup of its data';
   throw new RaftError('EINVAL', `this group has been reset too often: ${advice}`);
 }
 
-/** Whether a history began with a plain reset to these voters. */
+/** Whether a lineage was started by a reset_peers to these voters. */
 export function beganWithReset(lineage: Lineage, voters: ReadonlySet<PeerId>): boolean {
   return (
     lineage === lineageAfterReset(undefined, voters) ||

@@ -1,4 +1,4 @@
-/** Where a node writes what people read; the server passes its own (winston stays outside). */
+/** The node's logging interface. It keeps the library independent of a logging package. */
 export type Logger = {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;

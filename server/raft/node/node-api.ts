@@ -22,10 +22,10 @@ export type MembershipResult = {
 /** Guards of a membership change (see MembershipChange). */
 export type ChangeGuard = Omit<MembershipChange, 'target'>;
 
-/** A reset of the peers as it was planned for this disk, from what was found on it. */
+/** A planned reset for one member, with the state that the plan observed on its disk. */
 export type ResetPlan = Omit<ResetOrder, 'voters'> & {
   readonly voters: ReadonlySet<PeerId>;
-  /** What the disk must be and hold. */
+  /** The disk must still have this state, or the plan is stale. */
   readonly expected: {
     readonly incarnation: Incarnation;
     readonly lineage: Lineage;
@@ -34,8 +34,8 @@ export type ResetPlan = Omit<ResetOrder, 'voters'> & {
 };
 
 /**
- * One member of one group in this process: braft's Node, method by method, with promises in place
- * of closures. Failures are RaftErrors with braft's codes. `node.ts` implements it.
+ * The API of one member of a Raft group: braft's Node with promises instead of closures. Failures
+ * are RaftErrors with braft's codes. `node.ts` implements it.
  */
 export type NodeApi<Context> = {
   readonly group: string;
@@ -46,26 +46,32 @@ export type NodeApi<Context> = {
   isLeader(): boolean;
   isLeaderLeaseValid(): boolean;
   leaderLeaseStatus(): LeaderLeaseStatus;
-  /** Stops: a leader wakes its best successor first. Idempotent (braft shutdown). */
+  /** Stops the node. A leader first asks its most up-to-date follower to campaign. Idempotent. */
   shutdown(): Promise<void>;
   /** Resolves when the node has stopped (braft join). */
   join(): Promise<void>;
   /**
-   * Replicates a task; resolves with its log id once applied on this node.
+   * Replicates a task and resolves with its log ID once this node has applied it.
    *
-   * @throws RaftError EPERM (not leader, or expectedTerm passed, or stopped), EBUSY (transferring,
-   *   or too much pending), EREADONLY, ENOSPC: all `notProposed`; EPERM `unknown` when leadership
-   *   was lost after it was proposed; ESTATEMACHINE.
+   * @throws RaftError with the outcome `notProposed`: EPERM (not the leader, wrong `expectedTerm`,
+   * or stopped), EBUSY (transferring leadership, or too many pending tasks), EREADONLY, ENOSPC.
+   * With the outcome `unknown`: EPERM if leadership was lost after the proposal; ESTATEMACHINE.
    */
   apply(task: Task<Context>): Promise<{ readonly index: LogIndex; readonly term: Term }>;
   /**
-   * Resolves once the state machine reflects everything committed before this call (ReadIndex,
-   * dissertation §6.4), or at once under a valid lease when asked for. With `member` any member can tell.
+   * Resolves once the state machine reflects every entry committed before this call (ReadIndex,
+   * dissertation §6.4). With `lease`, a valid leader lease replaces the quorum round. With
+   * `member`, any member can serve the read.
    *
-   * @throws RaftError EPERM (not leader; with `member`: no leader is known, or it has changed).
+   * @throws RaftError EPERM if this node is not the leader, or with `member` if the leader is
+   * unknown or has changed.
    */
   readIndex(options?: { readonly consistency?: ReadConsistency }): Promise<LogIndex>;
-  /** The voters, on the leader only. @throws RaftError EPERM. */
+  /**
+   * Returns the voters.
+   *
+   * @throws RaftError EPERM if this node is not the leader.
+   */
   listPeers(): readonly PeerId[];
   addPeer(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
   removePeer(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
@@ -74,48 +80,49 @@ export type NodeApi<Context> = {
   removeLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
   promoteLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
   claimOperator(guard: ChangeGuard): Promise<MembershipResult>;
-  /** This node alone adopts `voters`; for a group whose majority is gone. */
+  /** Sets this node's voters without consensus, to recover a group that lost its majority. */
   resetPeers(voters: ReadonlySet<PeerId>): Promise<void>;
-  /** First half of a planned reset on this survivor; see planned-reset.ts for what is thrown. */
+  /** Phase one of a planned reset on this survivor. See planned-reset.ts for the errors. */
   prepareReset(plan: ResetPlan): Promise<void>;
   /**
-   * Second half: the disk goes over to the new history, whose group serves reads as soon as it leads.
+   * Phase two of a planned reset: switches the disk to the new lineage. The group serves reads as
+   * soon as it elects a leader.
    *
-   * @throws RaftError ENOENT when the plan is not prepared here.
+   * @throws RaftError ENOENT if the plan is not prepared on this member.
    */
   commitReset(planHash: string): Promise<void>;
-  /** Takes writes again: the plan stays. @throws RaftError as planned-reset-end.ts says. */
+  /** Makes a committed reset final and accepts writes. See planned-reset-end.ts for the errors. */
   reopenReset(planHash: string): Promise<void>;
-  /** Closes a committed disk so that it can be undone. @throws RaftError as planned-reset-end.ts says. */
+  /** Isolates this member so that its committed reset can be undone. See planned-reset-end.ts. */
   closeReset(planHash: string): Promise<void>;
   /**
-   * Back to the old history: at once, or at the next start (`atRestart`), which the caller brings
-   * about. @throws RaftError as planned-reset.ts says.
+   * Returns to the previous lineage, immediately (`undone`) or when the caller restarts the node
+   * (`atRestart`). See planned-reset.ts for the errors.
    */
   undoReset(planHash: string): Promise<'undone' | 'atRestart'>;
-  /** Reads log and snapshot through; what is wrong with them in words, or nothing. */
+  /** Verifies the log and the snapshot. Returns a description of the corruption, or ''. */
   verifyDisk(): Promise<string>;
   /**
-   * Makes an empty disk the only voter of a new group of the cluster `clusterId`; resolves once
-   * that is committed. Repeating it is harmless, and finishes what a crash interrupted.
+   * Makes an empty disk the only voter of a new group in the cluster `clusterId`, and resolves once
+   * that is committed. Idempotent; a retry completes an interrupted bootstrap.
    *
-   * @throws RaftError EINVAL for an empty id or beside initial voters; EEXIST when the disk belongs
-   *   to a group or to another cluster; EBUSY while a leader is just taking it in.
+   * @throws RaftError EINVAL for an empty ID or if initial voters are set; EEXIST if the disk
+   * belongs to a group or to another cluster; EBUSY while a leader is adding the node.
    */
   bootstrap(clusterId: string): Promise<void>;
-  /** Saves a snapshot now. Without anything new since the last one: success, nothing saved. */
+  /** Saves a snapshot. Succeeds without saving if nothing was applied since the last one. */
   snapshot(): Promise<void>;
   vote(electionTimeoutMs: number): Promise<void>;
-  /** One argument: the sum with the clock drift stays; two: both are set. */
+  /** Sets the election timeout. Without `clockDriftMaxMs`, the sum of the two stays the same. */
   resetElectionTimeoutMs(electionTimeoutMs: number, clockDriftMaxMs?: number): Promise<void>;
-  /** 'any' lets the most up-to-date follower lead. Resolves when the transfer has started. */
+  /** Resolves when the transfer has started. 'any' selects the most up-to-date follower. */
   transferLeadershipTo(target: PeerId | 'any'): Promise<void>;
-  /** First DATA entry at or after `index`, up to the applied index. */
+  /** Returns the first applied data entry at or after `index`. */
   readCommittedUserLog(index: number): Promise<{ index: LogIndex; data: Uint8Array }>;
   status(): NodeStatus;
   /**
-   * Cluster, history and incarnation of this disk. A superseded one tells of the history that has gone
-   * on without it, which it does not hold: its incarnation is in `superseded`.
+   * Returns the cluster, lineage and incarnation of this disk. A superseded disk reports the
+   * lineage that replaced it, and its incarnation in `superseded`.
    */
   origin(): Origin & { readonly incarnation: string; readonly superseded?: string };
   enterReadonlyMode(): Promise<void>;

@@ -29,8 +29,8 @@ import { SnapshotSchedule } from './snapshot-schedule.ts';
 import type { NodeError } from './state-machine.ts';
 
 /**
- * The moving parts of one running node, wired: core, driver, disk, state machine, reads, snapshots.
- * `Node` is its public face.
+ * Connects the components of a running node: core, driver, storage, state machine, reads and
+ * snapshots. `Node` is the public API on top of it.
  */
 export class NodeEngine<Context> {
   readonly state: RaftState;
@@ -125,7 +125,7 @@ export class NodeEngine<Context> {
     this.snapshotSchedule = this.#createSchedule();
   }
 
-  /** Starts timers; a lone voter need not wait for anybody. A disk that is closed for good stays still. */
+  /** Starts the timers, unless the disk is superseded or being rolled back. */
   start(): void {
     if (this.#isShut()) {
       this.close();
@@ -149,7 +149,7 @@ export class NodeEngine<Context> {
     return this.#failure;
   }
 
-  /** Neither leads nor votes nor serves from here on; only a restart can open it again. */
+  /** Stops leading, voting and serving requests until the next restart. */
   close(): void {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: false });
     this.snapshotSchedule.stop();
@@ -160,7 +160,7 @@ export class NodeEngine<Context> {
     this.#answerEverything(message, code);
   }
 
-  /** Why requests are not taken although nothing has failed. */
+  /** The error for requests while the disk is closed, or undefined if it is open. */
   closedError(): RaftError | undefined {
     const closure = closureOf(this.#options.storage.identity.current());
     return closure === undefined ? undefined : closedError(closure);
@@ -178,7 +178,7 @@ export class NodeEngine<Context> {
     await this.#becomingVoter.promise;
   }
 
-  /** Resolves when all that was handed to the disk is durable, or this node leads no more. For one at a time. */
+  /** Resolves when all queued writes are durable or leadership is lost. Supports one waiter. */
   waitForDisk(): Promise<void> {
     return new Promise((resolve) => {
       this.#endWaitForDisk = resolve;
@@ -199,19 +199,22 @@ export class NodeEngine<Context> {
     this.#becomingVoter = undefined;
   }
 
-  /** A peer greeted and said which disk it speaks from and which formats it reads. */
+  /** Records the incarnation and supported formats that a peer sent in its handshake. */
   announced(peer: PeerId, { incarnation, formatVersionMax }: PeerAnnouncement): void {
     this.messages.hear(peer, incarnation);
     if (!this.messages.mayRemember(this.state.announcedFormats, peer)) return;
     this.driver.submit({ type: 'peerAnnounced', peer, incarnation, formatVersionMax });
   }
 
-  /** The node stops working for good: it leads no more and answers nobody (braft on_error). */
+  /** Stops the node permanently and fails all pending requests (braft on_error). */
   fail(error: NodeError): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     const { logger } = this.#options;
-    logger.error('the node failed and stops', { type: error.type, message: error.error.message });
+    logger.error('the node failed and is stopping', {
+      type: error.type,
+      message: error.error.message,
+    });
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
     this.snapshotSchedule.stop();
     this.#space.stop();
@@ -219,7 +222,7 @@ export class NodeEngine<Context> {
     this.fsm.fail(error);
   }
 
-  /** Stops in order: hand leadership on, answer everybody, let the state machine finish. */
+  /** Shuts down gracefully: transfers leadership, fails pending requests and drains the queues. */
   async stop(): Promise<void> {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
     this.#stopping = true;
@@ -231,23 +234,23 @@ export class NodeEngine<Context> {
     const last = this.fsm.shutdown();
     await this.snapshots.settled();
     await last;
-    // A snapshot that was still saved has shortened the log.
+    // A snapshot that finished meanwhile may have queued a log compaction.
     await this.persist.drain();
     const { identity } = this.#options.storage;
     const ranMs = this.now() - (this.#startedAt ?? this.now());
     await forgetOldPromise(this.state.options, identity, ranMs);
   }
 
-  /** Saves a snapshot that nobody asked for; one that cannot be saved now is tried again later. */
+  /** Saves a scheduled snapshot. Failures are at most logged, because the schedule retries. */
   saveSnapshotQuietly(): void {
-    // What a plan found on a disk stays as it is.
+    // A closed disk must stay as the recovery plan observed it.
     if (this.closedError() !== undefined) return;
     this.snapshots.save().catch((error: unknown) => {
       const { code, message } = asRaftError(error);
-      // ESTALE: a newer one was installed meanwhile.
+      // These are expected; ESTALE means that a newer snapshot was installed meanwhile.
       if (['EBUSY', 'EPERM', 'EINVAL', 'ESTALE'].includes(code)) return;
       const fields = { group: this.#group, code, message };
-      this.#options.logger.warn('a snapshot could not be saved', fields);
+      this.#options.logger.warn('cannot save a snapshot', fields);
     });
   }
 
@@ -327,14 +330,14 @@ export class NodeEngine<Context> {
     });
   }
 
-  /** Entries from..to, at least the first, from memory or disk; undefined when they are gone. */
+  /** Reads at least the entry at `from`, from memory or disk; undefined if it was compacted. */
   entries(
     from: LogIndex,
     limits: Omit<LogRange, 'from'>,
   ): readonly LogEntry[] | Promise<readonly LogEntry[] | undefined> {
     const recent = this.state.log.slice(from, limits.to);
     if (recent !== undefined) return recent;
-    // Beyond what is known durable the disk may still hold a suffix that is about to be cut.
+    // Past the durable index, the disk may still hold entries that are about to be truncated.
     const to = LogIndex(Math.min(limits.to, this.state.durableIndex));
     return this.#options.storage.log.read({ ...limits, from, to });
   }
@@ -469,7 +472,7 @@ export class NodeEngine<Context> {
     this.reads.failAbove(commitIndex, new RaftError('EPERM', text, { leader }));
   }
 
-  /** A configuration that names this disk binds it: requests must name it from now on. */
+  /** Marks the disk as bound once a configuration lists its incarnation. */
   #bindDisk(): void {
     const { identity } = this.#options.storage;
     const { id, incarnation } = this.state.options;

@@ -10,78 +10,84 @@ import type { Logger } from './logger.ts';
 import type { CopySnapshot } from './snapshot-executor.ts';
 import type { StateMachine } from './state-machine.ts';
 
-/** Everything a node keeps on disk, opened by the caller; the node closes it on shutdown. */
+/** A node's storage. The caller opens it, and the node closes it on shutdown. */
 export type NodeStorage = {
   readonly log: LogStorage;
   readonly meta: MetaStorage;
-  /** Absent: no snapshots (braft: no snapshot_uri). */
+  /** If absent, snapshots are disabled (braft: no snapshot_uri). */
   readonly snapshots?: SnapshotStorage;
   readonly identity: IdentityStorage;
-  /** Copies what makes this disk a member, for the roll-back of a plan. Absent: no copy is made. */
+  /** Copies the member's data so that a planned reset can be rolled back. Optional. */
   readonly safetyCopy?: (planHash: string) => Promise<void>;
-  /** Forgets the copy that was made when the same plan was prepared before. */
+  /** Removes the copy from an earlier attempt at the same plan. */
   readonly dropSafetyCopy?: (planHash: string) => Promise<void>;
-  /** Releases the directory lock and whatever else was opened; called last. */
+  /** Closes the files and releases the directory lock. Called last. */
   close(): Promise<void>;
 };
 
-/** How one node behaves (braft NodeOptions). Durations are milliseconds and end in `Ms`. */
+/** The options of a node (braft NodeOptions). Names that end in `Ms` are in milliseconds. */
 export type NodeOptions<Context> = {
   readonly stateMachine: StateMachine<Context>;
   readonly storage: NodeStorage;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Seed of the election timer's random part. */
+  /** The seed for the election timer's jitter. */
   readonly seed: number;
-  /** Voters of a group that starts for the first time (braft initial_conf); may be empty. */
+  /** The voters of a new group (braft initial_conf). May be empty. */
   readonly initialVoters: ReadonlySet<PeerId>;
   /**
-   * `new`: an empty disk named in initialVoters may vote at once, because the whole group starts for
-   * the first time. `existing` (the default): an empty disk waits until a leader addresses it.
+   * `new`: the whole group starts for the first time, so an empty disk that is listed in
+   * `initialVoters` may vote immediately. `existing` (default): an empty disk waits until a leader
+   * adds it.
    */
   readonly initialState?: 'new' | 'existing';
-  /** Fetches snapshots from other nodes; absent: this node cannot install any. */
+  /** Downloads snapshots from other nodes. If absent, this node cannot install snapshots. */
   readonly copySnapshot?: CopySnapshot;
-  /** Draws ids that nobody can guess; random by default. */
+  /** Generates unguessable IDs for snapshot downloads. Default: random UUIDs. */
   readonly newCopyId?: () => string;
-  /** The core's step, replaced by tests that plant faults. */
+  /** Replaces the core's `step`, for tests that inject bugs. */
   readonly step?: typeof step;
-  /** An election starts after this long without a leader, up to half as much more at random. */
+  /** Time without a leader before an election, plus up to 50 % jitter. Default: 1000. */
   readonly electionTimeoutMs?: number; // 1000
-  /** How far clocks may drift apart within one lease. Counts only where leases are on. */
+  /** The maximum clock drift during one lease. Used only with `leaderLease`. Default: 1000. */
   readonly clockDriftMaxMs?: number; // 1000
-  /** Allows reads under the leader lease (braft raft_enable_leader_lease). */
+  /** Allows reads under the leader lease (braft raft_enable_leader_lease). Default: false. */
   readonly leaderLease?: boolean; // false
-  /** How long adding a peer waits without an answer from it; 0: the election timeout. */
+  /**
+   * How long a new peer may be unresponsive while it catches up. Default: 0, the election timeout.
+   */
   readonly catchUpTimeoutMs?: number; // 0
-  /** Gives up adding a peer after this long even if it answers. */
+  /** The total time that a new peer has to catch up. Default: 10 minutes. */
   readonly catchUpTotalTimeoutMs?: number; // 600_000
-  /** A peer counts as caught up when this close to the end of the log, in entries. */
+  /** A peer is caught up when it lags by at most this many entries. Default: 1000. */
   readonly catchUpMarginEntries?: number; // 1000
-  /** Saves a snapshot this often, when something was applied; 0: never by time. */
+  /** The interval between snapshots; 0 disables periodic snapshots. Default: 1 hour. */
   readonly snapshotIntervalMs?: number; // 3_600_000
-  /** Saves a snapshot when the log since the last one reaches this many bytes, and `snapshotBytes`; 0: never by size. */
+  /**
+   * Saves a snapshot when the log has grown by this many bytes and by the state machine's
+   * `snapshotBytes`; 0 disables this trigger. Default: 64 MiB.
+   */
   readonly snapshotLogBytes?: number; // 64 MiB
-  /** Tasks proposed but not yet applied, above which `apply` fails with EBUSY. */
+  /** `apply` fails with EBUSY above this many unapplied tasks. Default: 100,000. */
   readonly pendingTasksMax?: number; // 100_000
-  /** Payload bytes proposed but not yet applied, above which `apply` fails with EBUSY. */
+  /** `apply` fails with EBUSY above this many unapplied payload bytes. Default: 64 MiB. */
   readonly pendingBytesMax?: number; // 64 MiB
-  /** Bytes in one append request (braft raft_max_body_size). */
+  /** The maximum size of an append request (braft raft_max_body_size). Default: 512 KiB. */
   readonly appendBytesMax?: number; // 512 KiB
-  /** Entries in flight to one peer. */
+  /** The maximum number of unacknowledged entries per peer. Default: 4096. */
   readonly inFlightEntriesMax?: number; // 4096
-  /** Bytes in flight to one peer. */
+  /** The maximum number of unacknowledged bytes per peer. Default: 8 MiB. */
   readonly inFlightBytesMax?: number; // 8 MiB
-  /** Newest entries kept in memory for followers, in bytes. */
+  /** The size of the in-memory cache of recent entries. Default: 2 MiB. */
   readonly recentBytesMax?: number; // 2 MiB
 };
 
-/** One task to replicate (braft Task). The node owns `data` from then on. */
+/** One task to replicate (braft Task). Do not modify `data` after passing it to `apply`. */
 export type Task<Context> = {
   readonly data: Uint8Array;
-  /** Handed back by the iterator on this node. */
+  /** Returned by the apply iterator's `context()` on this node. Not replicated. */
   readonly context?: Context;
-  /** Refused with EPERM unless the leader is in this term. */
+  /** The task is rejected with EPERM unless the leader is in this term. */
   readonly expectedTerm?: number;
 };

@@ -10,13 +10,13 @@ import type { NodeOptions, NodeStorage } from './node-options.ts';
 import { firstLineage } from './lineage.ts';
 import { loyaltyToKeep, type LoyaltyOptions } from './follower-lease.ts';
 
-/** What of the storage a start needs. */
+/** The parts of the storage that startup uses. */
 type StartStorage = Pick<NodeStorage, 'meta' | 'identity'> & {
   readonly log: Pick<NodeStorage['log'], 'recovered' | 'reset'>;
   readonly snapshots?: Pick<NonNullable<NodeStorage['snapshots']>, 'recovered'>;
 };
 
-/** Who the node is and what it was told; enough to decide how it starts. */
+/** The node's identity and the options that determine how it starts. */
 type Start = {
   readonly group: string;
   readonly peer: PeerId;
@@ -28,11 +28,11 @@ type Start = {
 };
 
 /**
- * Brings log and snapshot into agreement and decides whether this disk may vote (braft
+ * Reconciles the log with the snapshot and decides whether this disk may vote (braft
  * LogManager::check_consistency and Node::init).
  *
- * @throws RaftError EIO when entries between snapshot and log are missing; EINVAL for a peer that
- *   cannot be one, or for a group that writes a newer format.
+ * @throws RaftError EIO if entries between the snapshot and the log are missing; EINVAL for a
+ * witness or for a group that uses a newer format.
  */
 export async function recover(start: Start): Promise<Recovered> {
   const { options, peer } = start;
@@ -45,7 +45,7 @@ export async function recover(start: Start): Promise<Recovered> {
   const log = await agreeingLog(storage);
   const hardState = await settleTerm(storage);
   const empty = log.lastIndex === 0 && snapshot === undefined;
-  // A disk that was never used has promised nothing to anybody.
+  // A disk that was never used has granted no follower lease.
   const isUsed = !empty || hardState.term > 1 || hardState.votedFor !== undefined;
   await settleIdentity(start, empty);
   const { joined, reset, followerLeaseMs } = storage.identity.current();
@@ -65,17 +65,17 @@ export async function recover(start: Start): Promise<Recovered> {
   };
 }
 
-/** Refuses what a newer program has begun to write (the group's active format version). */
+/** Rejects a group whose active format version is newer than this program supports. */
 function checkFormat({ log, snapshots }: StartStorage): void {
   const newest = log.recovered.configurations.at(-1) ?? snapshots?.recovered?.configuration;
   const active = newest?.formatVersion ?? 0;
   if (active <= FORMAT_VERSION_MAX) return;
   const text = `the group writes format version ${String(active)}`;
-  const advice = `this program reads up to ${String(FORMAT_VERSION_MAX)}: run a newer one`;
+  const advice = `this program supports up to ${String(FORMAT_VERSION_MAX)}: upgrade it`;
   throw new RaftError('EINVAL', `${text}; ${advice}`);
 }
 
-/** The term at least that of the last reset: a crash may have come between the two files. */
+/** Raises the term to that of the last reset, in case of a crash between writing the two files. */
 async function settleTerm({ meta, identity }: StartStorage): Promise<HardState> {
   const { reset } = identity.current();
   if (reset === undefined || reset.term <= meta.recovered.term) return meta.recovered;
@@ -84,7 +84,9 @@ async function settleTerm({ meta, identity }: StartStorage): Promise<HardState> 
   return raised;
 }
 
-/** The log as the core may use it, reset when a crash left a snapshot that it does not reach. */
+/**
+ * Returns the log, after resetting it if a crash left it behind or in conflict with the snapshot.
+ */
 async function agreeingLog({ log, snapshots }: StartStorage): Promise<Recovered['log']> {
   const { recovered } = log;
   const last = snapshots?.recovered?.lastIncluded;
@@ -107,8 +109,8 @@ async function agreeingLog({ log, snapshots }: StartStorage): Promise<Recovered[
 }
 
 /**
- * Decides once, durably, whether an unused disk takes part from the start or waits to be added; and notes
- * how long its member will be loyal.
+ * Persists whether an unused disk votes from the start or waits to be added, and the length of its
+ * follower lease.
  */
 async function settleIdentity(start: Start, empty: boolean): Promise<void> {
   const { group, peer, options } = start;

@@ -3,8 +3,8 @@ import type { IndexedConfiguration } from '../core/membership.ts';
 import type { ResetPhase } from '../storage/meta/identity-storage.ts';
 
 /**
- * braft State; the order matters to its users: below `error` means active. Ours: superseded and
- * closed, of a disk that serves nobody (closed-disk.ts).
+ * braft's State, in braft's order: the states before `error` are active. `superseded` and `closed`
+ * are additions for a disk that serves no requests (closed-disk.ts).
  */
 export type NodeState =
   | 'leader'
@@ -18,25 +18,25 @@ export type NodeState =
   | 'shutting'
   | 'shutdown';
 
-/** braft LeaderLeaseStatus. Term and epoch mean something only when valid. */
+/** braft's LeaderLeaseStatus. The term and epoch are meaningful only in the state `valid`. */
 export type LeaderLeaseStatus = {
   readonly state: 'disabled' | 'expired' | 'notReady' | 'valid';
   readonly term: Term;
-  /** Grows by one at each leader start, also when a failed transfer resumes. */
+  /** Incremented each time the node starts to lead, including after a failed transfer. */
   readonly leaseEpoch: number;
 };
 
-/** What a leader knows of one peer (braft PeerStatus). */
+/** The leader's replication state for one peer (braft PeerStatus). */
 export type PeerStatus = {
-  /** The disk that is counted for this peer, or the first one heard of; undefined before that. */
+  /** The incarnation bound to this peer, or else the first one observed; undefined until then. */
   readonly incarnation: Incarnation | undefined;
   readonly valid: boolean;
   readonly installingSnapshot: boolean;
-  /** Waiting before the next probe. */
+  /** The leader is backing off before its next probe. */
   readonly blocking: boolean;
   readonly matchIndex: LogIndex;
   readonly nextIndex: LogIndex;
-  /** Milliseconds since the peer last answered; undefined before its first answer. */
+  /** Milliseconds since the peer's last response; undefined before the first. */
   readonly lastContactMs: number | undefined;
   readonly inFlightEntries: number;
   /** First index not sent to a read-only peer; 0 when writable. */
@@ -44,13 +44,13 @@ export type PeerStatus = {
   readonly consecutiveErrors: number;
 };
 
-/** How far a planned reset is on one disk. */
+/** The phase of a planned reset on one member. */
 export type ResetStatus = {
   readonly planHash: string;
   readonly phase: 'prepared' | Exclude<ResetPhase, 'reopened'>;
 };
 
-/** What a node knows of itself (braft NodeStatus). Maps are filled on the leader only. */
+/** The status of a node (braft NodeStatus). The follower maps are filled only on the leader. */
 export type NodeStatus = {
   readonly state: NodeState;
   readonly peer: PeerId;
@@ -59,10 +59,10 @@ export type NodeStatus = {
   readonly term: Term;
   readonly committedIndex: LogIndex;
   readonly knownAppliedIndex: LogIndex;
-  /** First task waiting to be committed; 0: none. */
+  /** The index of the first pending task, or 0. */
   readonly pendingIndex: number;
   readonly pendingTasks: number;
-  /** Entry being applied right now; 0: none. */
+  /** The index of the entry being applied, or 0. */
   readonly applyingIndex: number;
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
@@ -76,21 +76,21 @@ export type NodeStatus = {
   readonly committedConfigurationIndex: LogIndex;
   readonly changeStage: 'none' | 'catchingUp' | 'joint' | 'stable';
   readonly stableFollowers: ReadonlyMap<PeerId, PeerStatus>;
-  /** Peers that are being caught up and not members yet. */
+  /** Peers that are catching up and are not yet members. */
   readonly unstableFollowers: ReadonlyMap<PeerId, PeerStatus>;
   readonly identity: {
     readonly clusterId: string;
     readonly incarnation: Incarnation;
     readonly lineage: Lineage | undefined;
     readonly joined: boolean;
-    /** A plan has gone on from this history without this disk. */
+    /** The lineage that replaced this disk's in a planned reset without it. */
     readonly supersededBy: Lineage | undefined;
-    /** The planned reset that waits here; undefined when there is none. */
+    /** The planned reset in progress on this member, if any. */
     readonly reset: ResetStatus | undefined;
   };
-  /** Whom it voted for in `term`. */
+  /** The candidate that this node voted for in `term`. */
   readonly votedFor: PeerId | undefined;
-  /** Milliseconds until timers fire; undefined: stopped. */
+  /** Milliseconds until each timer fires; undefined if it is stopped. */
   readonly timers: {
     readonly electionMs: number | undefined;
     readonly voteMs: number | undefined;
@@ -98,8 +98,8 @@ export type NodeStatus = {
     readonly snapshotMs: number | undefined;
   };
   readonly electionTimeoutMs: number;
-  /** Milliseconds since the leader was last heard, on a follower. */
+  /** On a follower, milliseconds since the last message from the leader. */
   readonly lastLeaderContactMs: number | undefined;
-  /** Messages refused by reason, since start. */
+  /** The number of rejected peer messages since startup, by reason. */
   readonly refusedMessages: Readonly<Record<string, number>>;
 };

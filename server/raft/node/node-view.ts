@@ -30,14 +30,14 @@ export type NodeFacts = Pick<
   readonly now: number;
 };
 
-/** The state of a node in braft's words; a pre-vote leaves a follower a follower. */
+/** Returns the node's state by braft's names, in which a pre-candidate is a follower. */
 export function nodeState(state: RaftState, lifecycle: NodeFacts['lifecycle']): NodeState {
   if (lifecycle !== 'active') return lifecycle;
   const role = roleName(state.role);
   return role === 'preCandidate' ? 'follower' : role;
 }
 
-/** braft get_status, from the core's state and what the node knows besides. */
+/** Builds the node's status from the core's state and `facts` (braft get_status). */
 export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
   const { members, catchingUp } = followersOf(state);
   const { identity, lifecycle, now } = facts;
@@ -45,7 +45,7 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
   const last = state.log.lastId();
   const isFollower = state.role.type === 'follower' && state.leader !== undefined;
   const { incarnations } = state.configurations.latest().configuration;
-  // A disk that is bound and has not been heard of in this term is known all the same.
+  // If the peer has not responded in this term, use the incarnation from the configuration.
   const memberStatus = (one: Progress): PeerStatus => ({
     ...peerStatus(one, now),
     incarnation: one.incarnation ?? incarnations.get(one.peer),

@@ -21,12 +21,13 @@ import { resetPeers } from './reset-peers.ts';
 import { verifyDisk } from './verify-disk.ts';
 import type { NodeError } from './state-machine.ts';
 
-/** Entries looked through at once for a user log. */
+/** The size of one read while searching the log for a data entry. */
 const SCAN_BYTES_MAX = 262_144;
 
 /**
- * One member of one group in this process (braft Node). `init` starts it; every failure is a
- * RaftError; `shutdown` may be called at any time, also after a failed `init`.
+ * One member of a Raft group (braft Node). Create one with `startNode`, or call `init` with your
+ * own storage and transport. Every failure is a RaftError. `shutdown` may be called at any time,
+ * also after a failed `init`. `NodeApi` documents the methods.
  */
 export class Node<Context = unknown> implements NodeApi<Context> {
   readonly group: string;
@@ -46,14 +47,14 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   /**
-   * Loads the newest snapshot, then takes part in the group (braft init).
+   * Loads the newest snapshot and starts to participate in the group (braft init).
    *
-   * @throws RaftError EINVAL when called twice or for a witness; EIO when entries are missing; what
-   *   the state machine failed to load the snapshot with.
+   * @throws RaftError EINVAL if called twice or for a witness; EIO if entries are missing; or the
+   * state machine's error from loading the snapshot.
    */
   async init(options: NodeOptions<Context>): Promise<void> {
     if (this.#lifecycle !== 'uninitialized' || this.#options !== undefined) {
-      throw new RaftError('EINVAL', 'this node was initialized before');
+      throw new RaftError('EINVAL', 'this node is already initialized');
     }
     this.#options = options;
     const recovered = await recover({ group: this.group, peer: this.peer, options });
@@ -73,7 +74,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     engine.start();
     const { configuration } = engine.state.configurations.latest();
     const alone = configuration.voters.size === 1 && configuration.voters.has(this.peer);
-    // Nobody else could be leading: no need to wait for an election timeout (braft).
+    // The only voter need not wait for an election timeout (as in braft).
     if (alone && engine.state.joined && engine.closedError() === undefined)
       await this.vote(engine.state.timing.electionTimeoutMs);
   }
@@ -97,7 +98,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return nodeState(this.#engine.state, this.#effectiveLifecycle(this.#engine));
   }
 
-  /** What stopped the node, if anything did (braft: state ERROR). */
+  /** The error that stopped the node, if any (braft state ERROR). */
   failure(): NodeError | undefined {
     return this.#engine?.failure();
   }
@@ -243,7 +244,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const sum = timing.electionTimeoutMs + timing.clockDriftMaxMs;
     const drift = clockDriftMaxMs ?? sum - electionTimeoutMs;
     if (electionTimeoutMs <= 0 || drift < 0) {
-      const text = `the election timeout must lie between 1 and ${String(sum)} ms`;
+      const text = `the election timeout must be between 1 and ${String(sum)} ms`;
       throw new RaftError('EINVAL', text);
     }
     const now = engine.now();
@@ -322,10 +323,12 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return engine !== undefined && isReadonly(engine.state);
   }
 
-  /** Shutdown may have come while `init` waited for the disk, which is closed then. */
+  /**
+   * Throws if `shutdown` was called, and closed the storage, while `init` was waiting for the disk.
+   */
   #requireStarting(): void {
     if (this.#lifecycle !== 'uninitialized') {
-      throw new RaftError('EPERM', 'the node was shut down while it started');
+      throw new RaftError('EPERM', 'the node was shut down during startup');
     }
   }
 
@@ -388,8 +391,8 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   };
 
   /**
-   * Followers commit without their leader's disk. Where that one falls far behind, proposals wait for it, and
-   * count as pending meanwhile: what it has not written would fill the memory.
+   * Followers can commit without the leader's disk. If that disk falls far behind, proposals wait
+   * for it as pending tasks, so that unwritten entries cannot exhaust the memory.
    */
   #flushSoon(engine: NodeEngine<Context>): void {
     if (!engine.persist.isFarBehind() || engine.state.role.type !== 'leader') {
@@ -397,7 +400,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       return;
     }
     void engine.waitForDisk().then(() => {
-      // What was waited for may have taken the last room.
+      // The writes that just finished may have filled the disk.
       const full = this.#spaceError();
       if (full === undefined) this.#flushProposals();
       else
@@ -408,7 +411,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
 
   #spaceError(): RaftError | undefined {
     if (this.#optionsOf().storage.log.hasSpace()) return undefined;
-    return new RaftError('ENOSPC', 'the disk is almost full: free some space, writes then go on');
+    return new RaftError('ENOSPC', 'the disk is almost full; free some space to resume writes');
   }
 
   #refusalFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
@@ -432,7 +435,11 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     throw new RaftError('EPERM', 'Node is down');
   }
 
-  /** The engine of a node that takes requests. @throws RaftError after a failure, on a closed disk. */
+  /**
+   * Returns the engine.
+   *
+   * @throws RaftError if the node has failed or its disk is closed.
+   */
   #working(): NodeEngine<Context> {
     const engine = this.#running();
     const refusal = refusalOf(engine);
@@ -440,7 +447,11 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return engine;
   }
 
-  /** The engine of a node whose disk may be closed. @throws RaftError EPERM after a failure. */
+  /**
+   * Returns the engine even if the disk is closed.
+   *
+   * @throws RaftError EPERM if the node has failed.
+   */
   #whole(): NodeEngine<Context> {
     const engine = this.#running();
     const failure = engine.failure();

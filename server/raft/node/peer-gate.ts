@@ -5,7 +5,7 @@ import type { Identity } from '../storage/meta/identity-storage.ts';
 import type { AddressedMessage, ReceiveRefusal } from '../transport/transport.ts';
 import { closureOf } from './closed-disk.ts';
 
-/** What a message must make durable about this disk before the core may see it. */
+/** Identity fields that must be durable before the core may handle a message. */
 export type IdentityChange = Partial<
   Pick<
     Identity,
@@ -15,21 +15,21 @@ export type IdentityChange = Partial<
 
 export type GateVerdict =
   | { readonly type: 'refuse'; readonly reason: ReceiveRefusal }
-  /** Not taken, and more than that: the sender's history has gone on from ours. */
+  /** Rejects the message, and closes this disk because the sender's lineage supersedes ours. */
   | { readonly type: 'supersede'; readonly by: Lineage }
   | { readonly type: 'pass' }
   | { readonly type: 'passAfter'; readonly change: IdentityChange };
 
 /**
- * Checks a message against this disk: cluster, history and the disk the sender means. Membership
- * of the sender is not checked: a lagging member must hear leaders it does not know yet
- * (dissertation §4.1).
+ * Validates a message's cluster, lineage and target incarnation against this disk. The sender's
+ * membership is not checked, because a lagging member must accept a leader that it does not know
+ * yet (dissertation §4.1).
  */
 export function checkMessage(identity: Identity, addressed: AddressedMessage): GateVerdict {
   const { message } = addressed;
   const { toIncarnation } = message;
   const closure = closureOf(identity);
-  // What was found on this disk for a plan must stay true until the plan is carried out.
+  // A closed disk must stay as the recovery plan observed it.
   if (closure !== undefined) {
     return refuse(closure.type === 'superseded' ? 'superseded' : 'notActive');
   }
@@ -53,7 +53,7 @@ function otherHistory(
   return supersedes(theirs, own) ? { type: 'supersede', by: theirs } : refuse('lineageMismatch');
 }
 
-/** A leader that speaks to this disk tells it which history and cluster it belongs to. */
+/** Adopts the lineage and cluster of the first leader that contacts this disk. */
 function adopt(identity: Identity, addressed: AddressedMessage): GateVerdict {
   const change: { -readonly [Key in keyof IdentityChange]: IdentityChange[Key] } = {};
   const addressedHere = addressed.message.toIncarnation === identity.incarnation;

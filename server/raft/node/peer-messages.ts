@@ -13,10 +13,10 @@ import { closureOf } from './closed-disk.ts';
 import type { Logger } from './logger.ts';
 import { checkMessage, type IdentityChange } from './peer-gate.ts';
 
-/** A message that waits for the identity to be durable, with all that came after it. */
+/** The maximum number of messages buffered while an identity change is being synced. */
 const HELD_MESSAGES_MAX = 10_000;
 
-/** Peers whose disk and formats are remembered, members aside. */
+/** The maximum number of peers whose incarnation and formats are cached. Members are exempt. */
 const PEERS_REMEMBERED_MAX = 1_000;
 
 export type PeerMessagesPorts = {
@@ -24,16 +24,16 @@ export type PeerMessagesPorts = {
   readonly identity: IdentityStorage;
   readonly transport: Pick<Transport, 'send'>;
   readonly logger: Logger;
-  /** A node that has failed or stops takes nothing any more. */
+  /** False once the node has failed or is stopping. */
   readonly isActive: () => boolean;
   readonly isMember: (peer: PeerId) => boolean;
   readonly deliver: (message: Message) => void;
-  /** This disk serves nobody any more. */
+  /** Stops the node from serving requests. */
   readonly close: () => void;
   readonly onFailure: (error: unknown) => void;
 };
 
-/** What passes between this disk and its peers: whom it listens to, and as whom it speaks. */
+/** Validates incoming peer messages against the disk's identity and adds it to outgoing ones. */
 export class PeerMessages {
   readonly refusals: Record<ReceiveRefusal, number> = {
     unknownGroup: 0,
@@ -44,7 +44,7 @@ export class PeerMessages {
     superseded: 0,
   };
   readonly #ports: PeerMessagesPorts;
-  /** The disk that each peer spoke from last. */
+  /** The incarnation in each peer's latest message. */
   readonly #heard = new Map<PeerId, Incarnation>();
   #held: AddressedMessage[] | undefined;
 
@@ -52,11 +52,11 @@ export class PeerMessages {
     this.#ports = ports;
   }
 
-  /** Takes a message from the transport, or says why not. */
+  /** Accepts a message from the transport, or returns why it is rejected. */
   receive(addressed: AddressedMessage): Refusal | undefined {
     if (!this.#ports.isActive()) return this.#refuse('notActive');
     if (this.#held !== undefined) {
-      // An identity change is being made durable: keep the order.
+      // An identity change is being synced. Buffer the message to preserve the order.
       if (this.#held.length < HELD_MESSAGES_MAX) this.#held.push(addressed);
       return undefined;
     }
@@ -72,14 +72,14 @@ export class PeerMessages {
       this.#ports.deliver(message);
       return undefined;
     }
-    // A failure is the node's: it has been told.
+    // `changeIdentity` has already reported a failure to the node.
     void this.changeIdentity(verdict.change, () => {
       this.#ports.deliver(message);
     }).catch(() => undefined);
     return undefined;
   }
 
-  /** A peer did not take our messages: its history may have gone on from ours. */
+  /** Handles a peer's rejection, which may reveal that its lineage supersedes ours. */
   refused({ lineage }: Refusal): void {
     if (lineage === undefined || !this.#ports.isActive()) return;
     const own = this.#ports.identity.current();
@@ -87,12 +87,12 @@ export class PeerMessages {
     if (supersedes(lineage, own.lineage)) this.#supersede(lineage);
   }
 
-  /** Which disk a peer speaks from. */
+  /** Records a peer's incarnation. */
   hear(peer: PeerId, incarnation: Incarnation): void {
     if (this.mayRemember(this.#heard, peer)) this.#heard.set(peer, incarnation);
   }
 
-  /** Strangers choose their names: they must neither fill the memory nor keep members out of it. */
+  /** Bounds a cache of peers. Non-members can use any name and must not crowd out members. */
   mayRemember(peers: ReadonlyMap<PeerId, unknown>, peer: PeerId): boolean {
     return peers.size < PEERS_REMEMBERED_MAX || peers.has(peer) || this.#ports.isMember(peer);
   }
@@ -114,13 +114,16 @@ export class PeerMessages {
   }
 
   /**
-   * Makes a change of who this disk is durable and runs `then`, before any message is looked at.
+   * Durably changes the identity and runs `then` before any further message is handled.
    *
-   * @throws RaftError EBUSY while another change is under way; EIO, and the node has failed.
+   * @throws RaftError EBUSY during another change; EIO, which also fails the node.
    */
   async changeIdentity(change: IdentityChange, then: () => void): Promise<void> {
     if (this.#held !== undefined) {
-      throw new RaftError('EBUSY', 'this disk is just being taken in; try again');
+      throw new RaftError(
+        'EBUSY',
+        "another change to this disk's identity is in progress; try again",
+      );
     }
     this.#held = [];
     try {
@@ -133,16 +136,16 @@ export class PeerMessages {
     }
   }
 
-  /** Whether a change of who this disk is is being made durable. */
+  /** Whether an identity change is being synced. */
   isChangingIdentity(): boolean {
     return this.#held !== undefined;
   }
 
-  /** Noted before anything else: not even a crash may make this disk a member of its group again. */
+  /** Durably marks the disk as superseded, so that it cannot rejoin its old group after a crash. */
   #supersede(by: Lineage): void {
-    this.#ports.logger.warn('this disk is superseded and serves nobody any more', { by });
-    // It stops now; that it stays so is told once it is durable. While another change is made
-    // durable, the next message leads here again.
+    this.#ports.logger.warn('this disk is superseded and no longer serves requests', { by });
+    // Messages are blocked at once, and the node closes when the change is durable. If another
+    // change is in progress, the next message from that lineage retries this one.
     this.changeIdentity({ supersededBy: by }, this.#ports.close).catch(() => undefined);
   }
 
@@ -154,16 +157,16 @@ export class PeerMessages {
 
   #refuse(reason: ReceiveRefusal): Refusal {
     this.refusals[reason]++;
-    // A disk that is superseded only knows of the later history, which may have been taken back since:
-    // it would turn away those that are to go on.
+    // Report only our own lineage. The lineage that superseded this disk may have been rolled back
+    // since, and reporting it would close valid members.
     if (reason !== 'lineageMismatch') return { reason };
     return { reason, lineage: this.#ports.identity.current().lineage };
   }
 
   /**
-   * A peer that the configuration does not bind, or binds no more, may be bound in its own eyes, and
-   * refuses requests that name no disk. So the one is named that it has been heard from: otherwise
-   * a candidate might never win, and a former member could not be added again.
+   * Adds the peer's last known incarnation to a message that has none. A peer can consider itself
+   * bound although our configuration does not bind it, and then rejects such messages. Without
+   * this, a candidate might never win and a former member could not be added again.
    */
   #addressed(message: Message): Message {
     if (message.toIncarnation !== undefined) return message;

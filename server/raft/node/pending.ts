@@ -12,8 +12,8 @@ type PendingTask<Context> = {
 type ProposedTask<Context> = PendingTask<Context> & { readonly id: LogId };
 
 /**
- * Tasks between their proposal and their answer (braft ClosureQueue): by ticket until they have an
- * index, then by index. Every task is answered exactly once.
+ * Tracks tasks from proposal to result (braft ClosureQueue): by request ID until they have a log
+ * index, then by index. Every task is settled exactly once.
  */
 export class PendingTasks<Context> {
   readonly #byTicket = new Map<RequestId, PendingTask<Context>>();
@@ -29,13 +29,13 @@ export class PendingTasks<Context> {
     return this.#byTicket.size + this.#byIndex.size;
   }
 
-  /** The oldest task that waits to be committed and applied; 0: none. */
+  /** The index of the oldest task that has not been applied, or 0. */
   firstIndex(): number {
     for (const index of this.#byIndex.keys()) return index;
     return 0;
   }
 
-  /** Whether `bytes` more would exceed a bound: the caller refuses the task as busy. */
+  /** Whether a task of `bytes` would exceed a limit. The caller then rejects it with EBUSY. */
   isFull(bytes: number): boolean {
     return this.size() >= this.#limits.tasksMax || this.#bytes + bytes > this.#limits.bytesMax;
   }
@@ -52,7 +52,7 @@ export class PendingTasks<Context> {
     this.#byIndex.set(id.index, { ...task, id });
   }
 
-  /** False when the ticket is not a task. */
+  /** Rejects a task that has no index yet. Returns false if the request is not such a task. */
   refuse(ticket: RequestId, error: RaftError): boolean {
     const task = this.#byTicket.get(ticket);
     if (task === undefined) return false;
@@ -62,13 +62,13 @@ export class PendingTasks<Context> {
     return true;
   }
 
-  /** The context of an entry proposed here in that very term. */
+  /** Returns the context of the task that this node proposed with this index and term. */
   contextAt(id: LogId): Context | undefined {
     const task = this.#at(id.index);
     return task?.id.term === id.term ? task.context : undefined;
   }
 
-  /** The entry was applied. A task that had its place in another term was overwritten. */
+  /** Resolves the task at an applied index, or rejects it if another leader overwrote its entry. */
   applied(id: LogId): void {
     const task = this.#take(id.index);
     if (task?.id.term === id.term) task.resolve(task.id);
@@ -85,20 +85,20 @@ export class PendingTasks<Context> {
     }
   }
 
-  /** Leadership is lost: what is not committed may still be, by another leader. */
+  /** Rejects the uncommitted tasks after a loss of leadership. Another leader may commit them. */
   failAbove(index: LogIndex, error: RaftError): void {
     for (const at of [...this.#byIndex.keys()]) {
       if (at > index) this.#take(at)?.reject(error);
     }
   }
 
-  /** The node stops: everything is answered. */
+  /** Rejects all tasks when the node stops. */
   failAll(errorOf: (outcome: 'notProposed' | 'unknown') => RaftError): void {
     for (const ticket of [...this.#byTicket.keys()]) this.refuse(ticket, errorOf('notProposed'));
     for (const index of [...this.#byIndex.keys()]) this.#take(index)?.reject(errorOf('unknown'));
   }
 
-  /** Followers, and whoever applies its log at a start, ask for every entry and have no tasks. */
+  /** Skips the lookup in the common case of a follower or a log replay, which have no tasks. */
   #at(index: number): ProposedTask<Context> | undefined {
     return this.#byIndex.size === 0 ? undefined : this.#byIndex.get(index);
   }
@@ -112,7 +112,7 @@ export class PendingTasks<Context> {
   }
 }
 
-/** Requests other than tasks (reads, changes, transfers), answered once by ticket. */
+/** Tracks requests other than tasks, such as membership changes and transfers, by request ID. */
 export class PendingRequests {
   readonly #requests = new Map<
     RequestId,
@@ -125,7 +125,7 @@ export class PendingRequests {
     this.#newTicket = newTicket;
   }
 
-  /** A promise that settles when its ticket is answered. */
+  /** Registers a request. The promise settles when the core responds to its ID. */
   open<Answer>(): { readonly ticket: RequestId; readonly promise: Promise<Answer> } {
     const ticket = this.#newTicket();
     const promise = new Promise<Answer>((resolve, reject) => {
@@ -133,7 +133,7 @@ export class PendingRequests {
         reject(this.#closed);
         return;
       }
-      // The ticket's own effect brings an answer of the type its caller asked for.
+      // The effect for this request ID carries the result type that the caller declared.
       this.#requests.set(ticket, { resolve: resolve as (value: unknown) => void, reject });
     });
     return { ticket, promise };
@@ -151,7 +151,7 @@ export class PendingRequests {
     request?.reject(error);
   }
 
-  /** The node stops: everything is answered, and whatever still comes is refused at once. */
+  /** Rejects all pending and future requests when the node stops. */
   failAll(error: RaftError): void {
     this.#closed ??= error;
     for (const ticket of [...this.#requests.keys()]) this.refuse(ticket, error);

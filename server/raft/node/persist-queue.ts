@@ -9,7 +9,7 @@ import type { MetaStorage } from '../storage/meta/meta-storage.ts';
 import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
 import type { NodeError } from './state-machine.ts';
 
-/** How far a leader's own disk may be behind what it has proposed. */
+/** How many bytes a leader may have proposed that its own disk has not yet synced. */
 const BACKLOG_BYTES_MAX = 16_777_216;
 
 type Write = Extract<Effect, { type: 'persist' | 'install' }>;
@@ -21,18 +21,18 @@ export type PersistPorts = {
   readonly log: LogStorage;
   readonly meta: MetaStorage;
   readonly snapshots: SnapshotStorage | undefined;
-  /** Whom this disk belongs to at present. */
+  /** Returns the disk's current lineage. */
   readonly lineage: () => Lineage | undefined;
   /** Called in order, once everything up to and including a write is durable. */
   readonly onDurable: (durable: Durable, thenSend: readonly Message[]) => void;
-  /** Called once; nothing completes after it. */
+  /** Called at most once. No write completes after it. */
   readonly onFailure: (error: NodeError) => void;
 };
 
 /**
- * The one FIFO of everything a node makes durable. Plain log writes are handed to the log at once,
- * where they share syncs; a write with a hard state or a snapshot waits for all before it, and all
- * after it wait for it, since such writes must not overtake each other.
+ * Orders all of a node's writes. Plain appends go to the log immediately and share its syncs. A
+ * write that includes a hard state or a snapshot is a barrier: it waits for all earlier writes, and
+ * all later writes wait for it.
  */
 export class PersistQueue {
   readonly #ports: PersistPorts;
@@ -45,7 +45,7 @@ export class PersistQueue {
     this.#ports = ports;
   }
 
-  /** Whether so much waits to become durable that no more should be proposed. */
+  /** Whether the unsynced backlog is so large that new proposals should wait. */
   isFarBehind(): boolean {
     return this.#backlogBytes > BACKLOG_BYTES_MAX;
   }
@@ -68,7 +68,7 @@ export class PersistQueue {
       () => {
         this.#backlogBytes -= bytes;
         if (this.#failed) return;
-        // A vote or an acknowledgement of one history must not leave as if it were of the next.
+        // Drop votes and acknowledgements that belong to a lineage that was reset meanwhile.
         const isOurs = this.#ports.lineage() === lineage;
         this.#ports.onDurable(durable, isOurs ? write.thenSend : []);
       },
@@ -78,7 +78,7 @@ export class PersistQueue {
     );
   }
 
-  /** Deletes entries before `firstKept`, behind whatever is queued. */
+  /** Deletes the entries before `firstKept`, after all queued writes. */
   compact(firstKept: LogIndex): void {
     this.#tail = this.#tail
       .then(() => (this.#failed ? undefined : this.#ports.log.truncatePrefix(firstKept)))
@@ -101,8 +101,9 @@ export class PersistQueue {
 
   async #install({ meta, resetLog }: Extract<Write, { type: 'install' }>): Promise<void> {
     const { snapshots, log } = this.#ports;
-    if (snapshots === undefined) throw new RaftError('EINVAL', 'this node keeps no snapshots');
-    // The snapshot first: a crash in between leaves both, and the start drops the log then.
+    if (snapshots === undefined)
+      throw new RaftError('EINVAL', 'cannot install a snapshot: this node has no snapshot storage');
+    // Commit the snapshot first. After a crash between the two steps, startup discards the log.
     await snapshots.commitReceived(meta);
     const next = LogIndex(meta.lastIncluded.index + 1);
     await (resetLog ? log.reset(next) : log.truncatePrefix(next));

@@ -3,9 +3,10 @@ import type { Identity, IdentityStorage, ResetPhase } from '../storage/meta/iden
 import type { NodeEngine } from './node-engine.ts';
 
 /**
- * Takes writes again on this member: the plan can no longer be taken back. Repeating it is harmless.
+ * Makes a committed reset final, so that this member accepts writes again. Idempotent.
  *
- * @throws RaftError ENOENT when the plan is not committed here; EPERM when it is being given up.
+ * @throws RaftError ENOENT if the plan is not committed on this member; EPERM if it is being rolled
+ * back.
  */
 export async function reopenReset<Context>(
   engine: NodeEngine<Context>,
@@ -15,16 +16,19 @@ export async function reopenReset<Context>(
   const phase = phaseOf(identity.current(), planHash);
   if (phase === 'reopened') return;
   if (phase !== 'committed') {
-    throw new RaftError('EPERM', `plan ${planHash} is being given up here: it cannot be reopened`);
+    throw new RaftError(
+      'EPERM',
+      `cannot reopen plan ${planHash}: it is being rolled back on this member`,
+    );
   }
   await setPhase(engine, identity, 'reopened');
 }
 
 /**
- * Closes a member whose plan is committed: it steps down at once and talks to nobody, also after a
- * restart, so that undoReset can follow on all of them. Repeating it is harmless.
+ * Isolates a member whose reset is committed. It steps down and exchanges no messages, also after a
+ * restart, so that `undoReset` can then run on all members. Idempotent.
  *
- * @throws RaftError ENOENT when the plan is not committed here; EPERM when it was reopened.
+ * @throws RaftError ENOENT if the plan is not committed on this member; EPERM if it was reopened.
  */
 export async function closeReset<Context>(
   engine: NodeEngine<Context>,
@@ -34,14 +38,14 @@ export async function closeReset<Context>(
   const phase = phaseOf(identity.current(), planHash);
   if (phase === 'closed' || phase === 'undoing') return;
   if (phase === 'reopened') {
-    throw new RaftError('EPERM', `plan ${planHash} was reopened: it cannot be taken back any more`);
+    throw new RaftError('EPERM', `plan ${planHash} was reopened and can no longer be rolled back`);
   }
   await setPhase(engine, identity, 'closed', () => {
     engine.close();
   });
 }
 
-/** Notes, durably, that the next start is to bring the former history back (safety-copy.ts). */
+/** Durably records that the next start must restore the previous lineage (safety-copy.ts). */
 export async function undoAtRestart<Context>(
   engine: NodeEngine<Context>,
   identity: IdentityStorage,
@@ -52,7 +56,7 @@ export async function undoAtRestart<Context>(
 function phaseOf({ reset }: Identity, planHash: string): ResetPhase {
   const planned = reset?.planned;
   if (planned?.planHash === planHash) return planned.phase;
-  throw new RaftError('ENOENT', `no reset of plan ${planHash} is committed here`);
+  throw new RaftError('ENOENT', `no reset of plan ${planHash} is committed on this member`);
 }
 
 async function setPhase<Context>(

@@ -16,14 +16,14 @@ import { undoAtRestart } from './planned-reset-end.ts';
 import { verifyDisk } from './verify-disk.ts';
 
 /**
- * First half of a planned reset, on each survivor: checks that the disk is as the plan found it,
- * keeps it so and makes a copy of it. From then on the node talks to nobody, also after a restart,
- * until the plan is committed or undone. Repeating it is harmless, and completes the copy.
+ * Phase one of a planned reset, run on each survivor. Checks that the disk is still as the plan
+ * observed it, isolates the node and creates a safety copy. The node stays isolated, also after a
+ * restart, until the plan is committed or undone. Idempotent; a retry completes the copy.
  *
- * @throws RaftError EINVAL for a plan that cannot be; ESTALE when the disk is not as expected; EPERM
- *   when the group can still decide by itself; EBUSY beside another reset; EIO when the disk cannot
- *   be read through. Nothing is changed then.
- *   ENOSPC or EIO when the copy cannot be made: the disk stays prepared, repeat or undo.
+ * @throws RaftError, with nothing changed: EINVAL for an invalid plan; ESTALE if the disk has
+ * changed; EPERM if the group still has a quorum; EBUSY during another reset; EIO if the disk is
+ * corrupt.
+ * @throws RaftError ENOSPC or EIO if the copy fails. The reset stays prepared: retry or undo it.
  */
 export async function prepareReset<Context>(
   engine: NodeEngine<Context>,
@@ -37,10 +37,10 @@ export async function prepareReset<Context>(
   if (disk.prepared?.planHash !== planHash) {
     requireFit(plan, disk, engine.state);
     await requireSound(storage, engine.state);
-    // What a leader of the old history has offered would take the place of the log.
+    // A snapshot from a leader of the old lineage would replace the log.
     engine.snapshots.abandonDownload();
     await dropSafetyCopy?.(planHash);
-    // It may have moved on meanwhile.
+    // Check again: the state may have changed during the awaits above.
     requireFit(plan, identity.current(), engine.state);
     const prepared = { planHash, lineage, voters: [...voters], term, lastLog };
     await engine.messages.changeIdentity({ prepared }, () => undefined);
@@ -51,10 +51,10 @@ export async function prepareReset<Context>(
 }
 
 /**
- * Second half: the disk goes over to the new history and its voters, in one write. Repeating it is
- * harmless.
+ * Phase two of a planned reset: switches the disk to the new lineage and voters in one atomic
+ * write. Idempotent.
  *
- * @throws RaftError ENOENT when the plan is not prepared here.
+ * @throws RaftError ENOENT if the plan is not prepared on this member.
  */
 export async function commitReset<Context>(
   engine: NodeEngine<Context>,
@@ -67,7 +67,7 @@ export async function commitReset<Context>(
   if (prepared?.planHash !== planHash || from === undefined) {
     throw new RaftError(
       'ENOENT',
-      `no reset of plan ${planHash} is prepared here; prepare it first`,
+      `no reset of plan ${planHash} is prepared on this member; prepare it first`,
     );
   }
   const { lineage, voters, term, lastLog } = prepared;
@@ -88,12 +88,12 @@ export async function commitReset<Context>(
 }
 
 /**
- * Gives a planned reset up. A prepared one, and a committed one of which the log holds nothing yet, at
- * once (`undone`); a closed one, and a disk that only this plan has superseded, at the next start of
- * the server (`atRestart`): the disk then belongs to its old history again, as the plan found it.
+ * Rolls a planned reset back, so that the disk returns to its previous lineage. Returns `undone`
+ * for a prepared reset, or a committed one with no new log entries. Returns `atRestart`, and takes
+ * effect at the next start, for a closed reset or a disk that this plan superseded.
  *
- * @throws RaftError ENOENT when there is nothing of this plan; EPERM when the new history has begun
- *   and was not closed, or was reopened.
+ * @throws RaftError ENOENT if the plan is unknown on this member; EPERM if the new lineage has
+ * entries and was not closed, or was reopened.
  */
 export async function undoReset<Context>(
   engine: NodeEngine<Context>,
@@ -102,7 +102,7 @@ export async function undoReset<Context>(
 ): Promise<'undone' | 'atRestart'> {
   const disk = identity.current();
   if (disk.prepared?.planHash === planHash) {
-    // A crash may have left a part of it, which fills the disk.
+    // Remove the copy even if a crash left it incomplete, because it takes disk space.
     await dropSafetyCopy?.(planHash);
     await engine.messages.changeIdentity({ prepared: undefined }, () => undefined);
     return 'undone';
@@ -114,7 +114,7 @@ export async function undoReset<Context>(
     return 'atRestart';
   }
   if (!isCommitted(disk, planHash)) {
-    throw new RaftError('ENOENT', `nothing of plan ${planHash} is to be undone here`);
+    throw new RaftError('ENOENT', `there is nothing to undo for plan ${planHash} on this member`);
   }
   return undoCommitted(engine, identity, disk.reset?.planned);
 }
@@ -127,16 +127,23 @@ async function undoCommitted<Context>(
   if (phase === 'closed') await undoAtRestart(engine, identity);
   if (phase === 'closed' || phase === 'undoing') return 'atRestart';
   if (engine.messages.isChangingIdentity()) {
-    throw new RaftError('EBUSY', 'this disk is just being changed; try again');
+    throw new RaftError(
+      'EBUSY',
+      "another change to this disk's identity is in progress; try again",
+    );
   }
   if (phase === 'reopened' || !engine.state.configurations.isOverridden()) {
     const last = engine.state.log.lastId();
     const entry = `${String(last.term)}/${String(last.index)}`;
-    const advice = phase === 'reopened' ? 'it was reopened, and stays' : 'close it first';
-    throw new RaftError('EPERM', `the new history has begun, its log ends at ${entry}: ${advice}`);
+    const advice =
+      phase === 'reopened' ? 'the reset was reopened and is final' : 'close the reset first';
+    throw new RaftError(
+      'EPERM',
+      `the new lineage has started and its log ends at ${entry}: ${advice}`,
+    );
   }
-  // The core first: it must not win an election of the history that is being given up. A crash in
-  // between leaves a committed reset, which can be undone again.
+  // Update the core first, so that it cannot win an election in the abandoned lineage. A crash
+  // before the identity is saved leaves a committed reset, which can be undone again.
   const { ticket, promise } = engine.requests.open<unknown>();
   engine.driver.submit({ type: 'undoReset', now: engine.now(), requestId: ticket });
   const saved = engine.messages.changeIdentity(
@@ -148,8 +155,8 @@ async function undoCommitted<Context>(
 }
 
 function otherPlan(supersededBy: Lineage, planHash: string): RaftError {
-  const text = `this disk is superseded by ${supersededBy}, which plan ${planHash} did not begin`;
-  return new RaftError('EPERM', `${text}: it stays so`);
+  const text = `this disk is superseded by lineage ${supersededBy}, which plan ${planHash} did not create`;
+  return new RaftError('EPERM', `${text}: it remains superseded`);
 }
 
 function isCommitted({ reset }: Identity, planHash: string): boolean {
@@ -162,11 +169,11 @@ function requireFit(plan: ResetPlan, disk: Identity, state: RaftState): void {
   if (refusal !== undefined) throw refusal;
 }
 
-/** What was found well when the plan was made can have rotted since. */
+/** Verifies the disk again, because it may have become corrupt since the plan was created. */
 async function requireSound(storage: NodeStorage, { log, durableIndex }: RaftState): Promise<void> {
   const damage = await verifyDisk(storage, { first: log.firstIndex(), last: durableIndex });
   if (damage === '') return;
-  throw new RaftError('EIO', `this disk is damaged: ${damage}; nothing was changed`);
+  throw new RaftError('EIO', `this disk is corrupt: ${damage}; nothing was changed`);
 }
 
 function unsoundness(
@@ -175,20 +182,22 @@ function unsoundness(
   { options, configurations, log }: RaftState,
 ): RaftError | undefined {
   const invalid = (text: string): RaftError => new RaftError('EINVAL', text);
-  if (!PLAN_HASH_PATTERN.test(planHash)) return invalid(`"${planHash}" is not the hash of a plan`);
+  if (!PLAN_HASH_PATTERN.test(planHash)) return invalid(`"${planHash}" is not a valid plan hash`);
   if (!voters.has(options.id)) return invalid(`${options.id} is not among the new voters`);
   if (compareLogIds(lastLog, log.lastId()) < 0) {
-    return invalid(`${options.id} holds more than the log that the plan is to keep`);
+    return invalid(`the log of ${options.id} is longer than the log that the plan keeps`);
   }
   if (disk.lineage !== undefined && lineage !== afterPlan(disk.lineage, planHash)) {
-    return invalid(`${lineage} does not go on from ${disk.lineage} by plan ${planHash}`);
+    return invalid(`lineage ${lineage} does not follow from ${disk.lineage} by plan ${planHash}`);
   }
   if (lineage.length > LINEAGE_LENGTH_MAX) {
-    return invalid('this group has been reset too often: begin a new one with a copy of its data');
+    return invalid(
+      'this group has been reset too often: create a new group from a backup of its data',
+    );
   }
   const { outgoing, voters: present } = configurations.latest().configuration;
   if (outgoing !== undefined || peersText(present) !== peersText(voters)) return undefined;
-  return invalid('these are the voters already: no reset is needed');
+  return invalid('these are already the voters: no reset is needed');
 }
 
 function staleness(
@@ -205,7 +214,7 @@ function staleness(
   ];
   const changed = facts.find(([, found, planned]) => found !== planned);
   const stale = (text: string): RaftError =>
-    new RaftError('ESTALE', `the plan is stale: ${text}; make a new one, nothing was changed`);
+    new RaftError('ESTALE', `the plan is stale: ${text}; nothing was changed, create a new plan`);
   if (changed !== undefined) {
     const [what, found, planned] = changed;
     return stale(`the ${what} of this disk is ${found}, not ${planned}`);
@@ -220,16 +229,16 @@ function untimeliness(disk: Identity, { leader, options, configurations }: RaftS
   if (disk.reset?.planned?.phase === 'committed') {
     return new RaftError(
       'EBUSY',
-      'an earlier plan is committed and waits: reopen or close it first',
+      'an earlier plan is committed but not finished: reopen or close it first',
     );
   }
   if (configurations.isOverridden()) {
-    return new RaftError('EBUSY', 'an earlier reset has led to no leader yet: undo it first');
+    return new RaftError('EBUSY', 'an earlier reset has not elected a leader yet: undo it first');
   }
   if (leader !== undefined) {
-    return new RaftError('EPERM', `${leader} leads the group: nothing is to be recovered`);
+    return new RaftError('EPERM', `${leader} leads the group: no recovery is needed`);
   }
   const { voters } = configurations.latest().configuration;
   if (voters.size > 1 || !voters.has(options.id)) return undefined;
-  return new RaftError('EPERM', 'this server alone is a majority: nothing is to be recovered');
+  return new RaftError('EPERM', 'this server is a majority by itself: no recovery is needed');
 }

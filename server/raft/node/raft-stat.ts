@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../proto/model/ids.ts';
 import type { NodeStatus, PeerStatus } from './node-status.ts';
 
-/** One group of one server in the text form of braft's /raft_stat page, lines ended by "\n". */
+/** Formats a node's status like braft's /raft_stat page. Every line ends with a newline. */
 export function raftStat(group: string, status: NodeStatus): string {
   const lines = [
     `[${group}]`,

@@ -18,8 +18,8 @@ export type ReadPorts = {
 };
 
 /**
- * Reads on their way (dissertation §6.4): all reads of one turn share one read event; each is
- * answered when the state machine has applied what its round requires.
+ * Tracks pending reads (dissertation §6.4). Reads from the same turn of the event loop share one
+ * read event. Each resolves when the state machine has applied its read index.
  */
 export class ReadRequests {
   readonly #ports: ReadPorts;
@@ -46,7 +46,7 @@ export class ReadRequests {
     this.applied();
   }
 
-  /** The state machine moved on: answer what it covers. */
+  /** Resolves the reads that the applied index now covers. */
   applied(): void {
     if (this.#ready.length === 0) return;
     const applied = this.#ports.appliedIndex();
@@ -54,7 +54,7 @@ export class ReadRequests {
     if (due.length === 0) return;
     this.#ready = this.#ready.filter(({ index }) => index > applied);
     for (const { index, byLease, batch } of due) {
-      // The lease may have run out while the entries were applied: ask a quorum after all.
+      // If the lease expired while entries were applied, confirm leadership with a quorum instead.
       if (byLease && !this.#ports.isLeaseValid()) this.#ask(batch, 'linearizable');
       else for (const { resolve } of batch.waiters) resolve(index);
     }
@@ -68,8 +68,8 @@ export class ReadRequests {
   }
 
   /**
-   * Leadership is lost. Reads that wait for its first entry may wait for ever: whoever leads next may
-   * not have it, and nobody need write anything in its place.
+   * Rejects reads that wait for an uncommitted index after a loss of leadership. They could wait
+   * forever, because the next leader may never commit an entry at that index.
    */
   failAbove(committed: LogIndex, error: RaftError): void {
     const lost = this.#ready.filter(({ index }) => index > committed);

@@ -7,11 +7,11 @@ import { closedError, closureOf, readOnlyError } from './closed-disk.ts';
 import type { NodeEngine } from './node-engine.ts';
 
 /**
- * Gives this node alone other voters (braft reset_peers). The new history and its voters are on disk
- * before the configuration changes: neither can the old members reach the new group, nor does a crash
- * leave a disk that belongs to the new history and obeys the old configuration.
+ * Sets this node's voters without consensus (braft reset_peers). The new lineage and voters are
+ * saved together before the configuration changes. Old members therefore cannot reach the new
+ * group, and a crash cannot leave the new lineage with the old configuration.
  *
- * @throws RaftError as NodeApi.resetPeers says.
+ * @throws RaftError if the disk is closed or read-only, or if the core rejects the voters.
  */
 export async function resetPeers<Context>(
   engine: NodeEngine<Context>,
@@ -25,7 +25,7 @@ export async function resetPeers<Context>(
   const readOnly = readOnlyError(disk);
   if (readOnly !== undefined) throw readOnly;
   const { lineage, joined, reset } = disk;
-  // The others were reset before, and have taken this disk in: it need only hear the rest from them.
+  // The other survivors were reset first, and their leader has already adopted this empty disk.
   if (isEmpty(state) && lineage !== undefined && beganWithReset(lineage, voters)) return;
   const term = firstTermAfter(state.hardState.term, lineage);
   let answered: Promise<unknown> = Promise.resolve();
@@ -36,7 +36,7 @@ export async function resetPeers<Context>(
   };
   const resets = willReset(state, voters);
   if (resets) {
-    // What a leader of the old history has offered would take the place of the log.
+    // A snapshot from a leader of the old lineage would replace the log.
     engine.snapshots.abandonDownload();
     const history = { lineage: lineageAfterReset(lineage, voters), joined: true };
     await engine.messages.changeIdentity(
@@ -49,7 +49,7 @@ export async function resetPeers<Context>(
   try {
     await answered;
   } catch (error) {
-    // Refused after all: this disk still belongs to its old history.
+    // The core rejected the reset, so restore the previous identity.
     if (resets && engine.failure() === undefined) {
       await engine.messages.changeIdentity({ lineage, joined, reset }, () => undefined);
     }
@@ -57,13 +57,14 @@ export async function resetPeers<Context>(
   }
 }
 
-/** More terms than a history goes through before an administrator has reached the last survivor. */
+/** More terms than the old lineage can use up before an administrator has reset every survivor. */
 const TERMS_OF_A_HISTORY = 1_000_000;
 
 /**
- * Survivors are reset one after the other, and until then the old history may lead some of them on. Its
- * terms must not be those of the new one: two entries of one index and term would be taken for the same
- * (Raft §5.3). A planned reset needs no such distance: it closes all survivors first.
+ * Returns the first term of the new lineage. Survivors are reset one at a time, and the old lineage
+ * may hold elections meanwhile. The two must not share a term, or different entries with the same
+ * index and term would be treated as equal (Raft §5.3). A planned reset needs no such gap, because
+ * it isolates all survivors first.
  */
 function firstTermAfter(term: Term, lineage: Lineage | undefined): Term {
   if (lineage === undefined) return Term(term + 1);
@@ -74,7 +75,7 @@ function isEmpty({ configurations, log }: RaftState): boolean {
   return configurations.latest().configuration.voters.size === 0 && log.lastIndex() === 0;
 }
 
-/** Whether the core will take the new voters, as far as can be told before it is asked. */
+/** Predicts whether the core will accept and apply the new voters. */
 function willReset({ role, configurations }: RaftState, voters: ReadonlySet<PeerId>): boolean {
   const { configuration } = configurations.latest();
   if (voters.size === 0 || (role.type === 'leader' && role.change !== undefined)) return false;

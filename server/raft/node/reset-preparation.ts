@@ -1,6 +1,6 @@
 /**
- * The preparation of a planned reset that runs on this disk. Whoever asks for one gives up before a
- * large log is read through and copied, and asks again: it then waits for what runs already.
+ * Tracks the running preparation of a planned reset. Verifying and copying a large log can outlast
+ * the caller's timeout, so a retry joins the preparation that is already running.
  */
 export class ResetPreparation {
   #running: { readonly planHash: string; readonly done: Promise<void> } | undefined;
@@ -19,7 +19,9 @@ export class ResetPreparation {
     return this.#running.done;
   }
 
-  /** What else is done to the disk must not change it in the middle of a copy. */
+  /**
+   * Waits for the running preparation, so that the caller does not modify the disk during a copy.
+   */
   async ended(): Promise<void> {
     await this.#running?.done.catch(() => undefined);
   }

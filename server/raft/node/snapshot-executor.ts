@@ -12,7 +12,7 @@ import type { NodeStatus } from './node-status.ts';
 import { SnapshotOffers } from './snapshot-offers.ts';
 import type { NodeError, StateMachine } from './state-machine.ts';
 
-/** Fetches the files behind a client into the storage; `transport/snapshot-copier.ts` does it. */
+/** Downloads a snapshot into the storage. Implemented in `transport/snapshot/copier.ts`. */
 export type CopySnapshot = (copy: {
   readonly client: SnapshotCopyClient;
   readonly meta: SnapshotMeta;
@@ -35,13 +35,13 @@ export type SnapshotPorts<Context> = {
   }) => SnapshotCopyClient;
   readonly termAt: (index: LogIndex) => SnapshotMeta['lastIncluded']['term'] | undefined;
   readonly configurationAt: (index: LogIndex) => IndexedConfiguration;
-  /** Resolves when everything handed to the disk so far is durable. */
+  /** Resolves when all writes queued so far are durable. */
   readonly drained: () => Promise<void>;
   readonly submit: (event: Event) => void;
   readonly onError: (error: NodeError) => void;
 };
 
-/** What a leader offered to this node. */
+/** A snapshot that a leader offered to this node for download. */
 type SnapshotOffer = {
   readonly meta: SnapshotMeta;
   readonly from: PeerId;
@@ -57,7 +57,7 @@ export class SnapshotExecutor<Context> {
   #last: SnapshotMeta['lastIncluded'] | undefined;
   #activity: SnapshotActivity = 'idle';
   #download: { readonly offer: SnapshotOffer; readonly controller: AbortController } | undefined;
-  /** The fetching and the saving under way; both end, one way or another, before `stop` does. */
+  /** The download and the save in progress. Shutdown waits for both. */
   #fetching: Promise<void> = Promise.resolve();
   #saving: Promise<void> = Promise.resolve();
   #stopped = false;
@@ -73,11 +73,11 @@ export class SnapshotExecutor<Context> {
   }
 
   /**
-   * Saves a snapshot of what is applied (braft do_snapshot). Nothing new since the last one is
-   * success without a new snapshot.
+   * Saves a snapshot of the applied state (braft do_snapshot). Succeeds without saving if nothing
+   * was applied since the last one.
    *
-   * @throws RaftError EINVAL (no snapshots here), EPERM (stopped), EBUSY (saving or loading), or
-   *   what the state machine or the disk failed with.
+   * @throws RaftError EINVAL if snapshots are disabled; EPERM if stopped; EBUSY while saving or
+   * loading; or the error from the state machine or the disk.
    */
   async save(): Promise<void> {
     const { fsm } = this.#ports;
@@ -89,7 +89,7 @@ export class SnapshotExecutor<Context> {
     try {
       await saving;
     } catch (error) {
-      // A disk that fails is not tried again; what the state machine threw is its own affair.
+      // A disk error fails the node. A state machine error fails only this snapshot.
       const broken = error instanceof RaftError && error.code === 'EIO';
       if (broken) this.#reportUnlessStopped(error);
       throw error;
@@ -98,7 +98,7 @@ export class SnapshotExecutor<Context> {
     }
   }
 
-  /** Serves the newest snapshot under a fresh id and tells the follower about it. */
+  /** Offers the newest snapshot under a new copy ID and sends the follower an install request. */
   async offer(
     message: Omit<InstallSnapshotRequest, 'meta' | 'copyId' | 'type'>,
     send: (request: InstallSnapshotRequest) => void,
@@ -112,12 +112,12 @@ export class SnapshotExecutor<Context> {
     send({ ...message, type: 'installSnapshotRequest', meta: reader.meta, copyId });
   }
 
-  /** What the machine `fetcher` may fetch under `copyId`. */
+  /** Returns the snapshot that the host `fetcher` may download under `copyId`, if any. */
   copySource(copyId: string, fetcher: string): SnapshotCopySource | undefined {
     return this.#offers.source(copyId, fetcher);
   }
 
-  /** Fetches an offered snapshot; the core learns whether it has arrived. */
+  /** Downloads an offered snapshot and reports the result to the core. */
   download(offer: SnapshotOffer): Promise<void> {
     const { snapshots, submit } = this.#ports;
     this.#download?.controller.abort();
@@ -129,7 +129,7 @@ export class SnapshotExecutor<Context> {
       return Promise.resolve();
     }
     const { signal } = controller;
-    // One at a time: an older fetch, and the installing of what it brought, use the same folder.
+    // Wait for the previous download and its installation, which use the same directory.
     this.#fetching = Promise.all([this.#fetching, this.#ports.drained()])
       .then(() => this.#fetch(snapshots, offer, signal))
       .finally(() => {
@@ -138,7 +138,7 @@ export class SnapshotExecutor<Context> {
     return this.#fetching;
   }
 
-  /** Gives up what is being fetched: from here on it does not arrive. */
+  /** Aborts the current download and reports it to the core as failed. */
   abandonDownload(): void {
     if (this.#download === undefined) return;
     const { offer, controller } = this.#download;
@@ -185,7 +185,7 @@ export class SnapshotExecutor<Context> {
     if (!this.#stopped) this.#ports.onError({ type: 'snapshot', error });
   }
 
-  /** Resolves when nothing is being fetched or saved any more, whatever came of it. */
+  /** Resolves when the download and the save in progress have succeeded or failed. */
   async settled(): Promise<void> {
     await Promise.all([this.#fetching, this.#saving]);
   }
@@ -202,7 +202,7 @@ export class SnapshotExecutor<Context> {
     const save = snapshots.save(meta, async (writer) => {
       try {
         const written = stateMachine.onSnapshotSave?.(writer);
-        // From here on the state may change: the state machine has fixed what it writes.
+        // The state machine has captured its state, so applying may resume.
         fixed();
         await written;
       } catch (error) {
@@ -210,7 +210,7 @@ export class SnapshotExecutor<Context> {
         throw error;
       }
     });
-    // The storage may wrap what the state machine threw; its caller wants the original.
+    // The storage wraps errors. Report a state machine's error as such, not as a disk error.
     await save.catch((error: unknown) => {
       throw own.failure === undefined ? asRaftError(error) : stateMachineError(own.failure.error);
     });
@@ -236,7 +236,7 @@ export class SnapshotExecutor<Context> {
       const broken = snapshots.receivingFailure();
       if (broken !== undefined) this.#reportUnlessStopped(broken);
       if (aborted()) return;
-      logger.warn('fetching a snapshot failed', { peer, message: asRaftError(error).message });
+      logger.warn('cannot download the snapshot', { peer, message: asRaftError(error).message });
       submit(failedDownload(offer));
     } finally {
       client.close();
@@ -253,7 +253,7 @@ function failedDownload({ meta, copyId }: SnapshotOffer): Event {
   return { type: 'snapshotDownloadFailed', meta, copyId };
 }
 
-/** A snapshot that the state machine could not write is its own affair: the node goes on. */
+/** Converts an error from onSnapshotSave to one that does not fail the node. */
 function stateMachineError(error: unknown): RaftError {
   if (error instanceof RaftError && error.code !== 'EIO') return error;
   const text = error instanceof Error ? error.message : String(error);

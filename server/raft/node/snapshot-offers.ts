@@ -3,21 +3,21 @@ import type { SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 
-/** How long an offered snapshot may be fetched after its last use. */
+/** An offer expires this long after its last use. */
 const LIFETIME_MS = 600_000;
 
-/** Offers kept open for one follower: the newest, and one it may still be fetching. */
+/** Open offers per follower: the newest, and an older one that it may still be downloading. */
 const OFFERS_PER_PEER_MAX = 2;
 
 type Offer = {
   readonly to: PeerId;
   readonly reader: SnapshotReader;
-  /** The machine that asked first: an id that somebody else got hold of is of no use. */
+  /** The first host that used the offer. Other hosts are rejected even if they know the ID. */
   fetchedBy: string | undefined;
   cancelExpiry: () => void;
 };
 
-/** Snapshots that followers may fetch for a while, under ids that nobody can guess. */
+/** The snapshots that followers may download for a limited time, under unguessable IDs. */
 export class SnapshotOffers {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #newCopyId: () => string;
@@ -28,7 +28,7 @@ export class SnapshotOffers {
     this.#newCopyId = newCopyId;
   }
 
-  /** Takes over `reader`; resolves with the id to fetch it by. */
+  /** Takes ownership of `reader` and resolves with the ID under which it is offered. */
   async add(to: PeerId, reader: SnapshotReader): Promise<string> {
     const copyId = this.#newCopyId();
     const older = [...this.#offers].filter(([, other]) => other.to === to).map(([id]) => id);
@@ -39,7 +39,7 @@ export class SnapshotOffers {
     return copyId;
   }
 
-  /** What the machine `fetcher` may fetch under `copyId`. */
+  /** Returns the snapshot that the host `fetcher` may download under `copyId`, if any. */
   source(copyId: string, fetcher: string): SnapshotCopySource | undefined {
     const offer = this.#offers.get(copyId);
     if (offer === undefined || (offer.fetchedBy ??= fetcher) !== fetcher) return undefined;

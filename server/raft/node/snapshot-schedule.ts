@@ -5,16 +5,16 @@ import type { Limits } from './defaults.ts';
 type SchedulePorts = {
   readonly clock: Clock;
   readonly limits: Pick<Limits, 'snapshotIntervalMs' | 'snapshotLogBytes'>;
-  /** About how large a snapshot would be now. */
+  /** Estimates the size of a snapshot in bytes. */
   readonly snapshotBytes: () => number;
-  /** False while another one is saved, fetched or loaded. */
+  /** False while another snapshot is being saved, downloaded or loaded. */
   readonly canSave: () => boolean;
   readonly save: () => void;
 };
 
 /**
- * Saves a snapshot when enough time has passed or enough log was written since the last one it asked for. The
- * first interval is cut short by chance, so that peers spread out.
+ * Triggers a snapshot when the interval has passed or the log has grown enough since the last
+ * trigger. The first interval is randomly shortened, so that members do not save simultaneously.
  */
 export class SnapshotSchedule {
   readonly #ports: SchedulePorts;
@@ -31,16 +31,16 @@ export class SnapshotSchedule {
     if (snapshotIntervalMs > 0) this.#arm(1 + prng.next() * (snapshotIntervalMs - 1));
   }
 
-  /** The log has grown by so many bytes of data. */
+  /** Records that `bytes` of entry data were appended to the log. */
   logged(bytes: number): void {
     const { limits, snapshotBytes, canSave } = this.#ports;
     this.#logBytes += bytes;
     if (limits.snapshotLogBytes === 0 || this.#logBytes < limits.snapshotLogBytes) return;
-    // Otherwise each write would cost the more, the larger the state is (dissertation §5.1.2).
+    // Waiting for the snapshot's size keeps the cost per write constant (dissertation §5.1.2).
     if (this.#logBytes >= snapshotBytes() && canSave()) this.#save();
   }
 
-  /** Milliseconds until the next save by time; undefined: none is planned. */
+  /** Milliseconds until the next periodic snapshot; undefined if none is scheduled. */
   remainingMs(): number | undefined {
     if (this.#dueAt === undefined) return undefined;
     return Math.max(0, this.#dueAt - this.#ports.clock.now());

@@ -12,7 +12,7 @@ export type CallbackResult = unknown;
  * The node calls one callback at a time and awaits a returned promise before the next call. The
  * only exception is the part of `onSnapshotSave` after its first `await`. A callback must not wait
  * for `apply`, `readIndex`, `snapshot` or `shutdown` of its own node, because these wait for the
- * callback. If a callback throws or rejects, the node fails with ESTATEMACHINE.
+ * callback. An error from `onSnapshotSave` fails that snapshot; any other fails the node.
  *
  * `Context` is the value that the proposer attached to its task. The iterator returns it on the
  * proposing node, which saves decoding the entry and can carry the result back.

@@ -4,12 +4,12 @@ import { asRaftError } from '../../../proto/model/error.ts';
 import type { SnapshotFile, SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { NodeStorage } from './node-options.ts';
 
-/** Read and checked at once; between two pieces others have their turn. */
+/** The amount verified between two yields to the event loop. */
 const PIECE_BYTES = 1_048_576;
 
 /**
- * Reads log and snapshot of an open disk through, from `first` to `last`, and says what is wrong with
- * them; empty when nothing is. Changes nothing.
+ * Verifies the log entries `first`..`last` and the newest snapshot of a running node, without
+ * modifying them. Returns a description of the first problem, or '' if there is none.
  */
 export async function verifyDisk(
   { log, snapshots }: NodeStorage,
@@ -29,7 +29,7 @@ async function verifyLog(log: NodeStorage['log'], first: LogIndex, last: LogInde
   while (from <= last) {
     const entries = await log.read({ from, to: last, bytesMax: PIECE_BYTES });
     const end = entries?.at(-1);
-    // Compacted meanwhile: what is left begins later.
+    // The entries were compacted meanwhile.
     if (end === undefined) return;
     from = LogIndex(end.id.index + 1);
   }

@@ -101,7 +101,7 @@ describe('a disk without a node', () => {
     const snapshot = { ...SNAPSHOT, configuration: record(99) };
     await expect(inspectedDisk(content({ snapshot }))).rejects.toMatchObject({
       code: 'EINVAL',
-      message: expect.stringContaining('run a newer one'),
+      message: expect.stringContaining('upgrade it'),
     });
   });
 });

@@ -160,7 +160,7 @@ describe('log and snapshot at the start', () => {
     const newer = { index: 5, term: 3, formatVersion: 2 };
     await expect(start({ log: [6, 9], snapshot: newer })).rejects.toMatchObject({
       code: 'EINVAL',
-      message: 'the group writes format version 2; this program reads up to 1: run a newer one',
+      message: 'the group writes format version 2; this program supports up to 1: upgrade it',
     });
   });
 
