@@ -12,7 +12,9 @@ const IDENTITY = 'identity.json';
 const DATA = ['raft_meta', 'log', 'snapshot'];
 /** The manifest of a copy. It is written last, so its presence marks the copy as complete. */
 const COMPLETE = 'complete.json';
-const CHUNK_BYTES = 1_048_576;
+/** The copy buffer is sized to the file, within these limits: most files are tiny. */
+const CHUNK_BYTES_MIN = 4_096;
+const CHUNK_BYTES_MAX = 1_048_576;
 
 /**
  * Copies the member's data to safety/PLAN_HASH and removes the copies of other plans. Does nothing
@@ -159,7 +161,7 @@ async function move(
 
 async function copyTree(fileSystem: FileSystem, from: string, to: string): Promise<void> {
   const found = await fileSystem.stat(from);
-  if (found?.directory !== true) return copyFile(fileSystem, from, to);
+  if (found?.directory !== true) return copyFile(fileSystem, { from, to, size: found?.size ?? 0 });
   await fileSystem.makeDirectory(to);
   for (const name of await fileSystem.list(from)) {
     await copyTree(fileSystem, `${from}/${name}`, `${to}/${name}`);
@@ -167,12 +169,15 @@ async function copyTree(fileSystem: FileSystem, from: string, to: string): Promi
   await fileSystem.syncDirectory(to);
 }
 
-async function copyFile(fileSystem: FileSystem, from: string, to: string): Promise<void> {
+async function copyFile(
+  fileSystem: FileSystem,
+  { from, to, size }: { readonly from: string; readonly to: string; readonly size: number },
+): Promise<void> {
   const source = await fileSystem.open(from, 'read');
   try {
     const target = await fileSystem.open(to, 'create');
     try {
-      await copyBytes(source, target);
+      await copyBytes(source, target, Math.min(Math.max(size, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX));
       await target.sync();
     } finally {
       await target.close();
@@ -182,8 +187,12 @@ async function copyFile(fileSystem: FileSystem, from: string, to: string): Promi
   }
 }
 
-async function copyBytes(source: FileHandle, target: FileHandle): Promise<void> {
-  const chunk = new Uint8Array(CHUNK_BYTES);
+async function copyBytes(
+  source: FileHandle,
+  target: FileHandle,
+  chunkBytes: number,
+): Promise<void> {
+  const chunk = new Uint8Array(chunkBytes);
   let position = 0;
   for (;;) {
     const length = await source.read(chunk, position);
