@@ -33,8 +33,12 @@ export default {
     '<rootDir>/runtime/',
     '<rootDir>/.cache/',
   ],
-  maxWorkers: 2,
-  testTimeout: 60_000,
+  globalSetup: '<rootDir>/scripts/jest-setup.ts',
+  testSequencer: '<rootDir>/scripts/jest-sequencer.mjs',
+  // Sized for two cores: tests with real servers spend much of their time waiting.
+  maxWorkers: 3,
+  // Only a guard against hangs; it must hold on a busy machine.
+  testTimeout: 300_000,
   reporters: [
     'default',
     ...(resultsFile === undefined

@@ -36,20 +36,20 @@ const BANNERS = {
 
 /** Returns the paths of the bundled programs. */
 export function programFiles(): readonly string[] {
-  return NAMES.map(fileOf);
+  return NAMES.map((name) => fileOf(name, 'dist'));
 }
 
-function fileOf(name: keyof typeof PROGRAMS): string {
-  return join('dist', name, PROGRAMS[name].format === 'cjs' ? 'main.cjs' : 'main.js');
+function fileOf(name: keyof typeof PROGRAMS, root: string): string {
+  return join(root, name, PROGRAMS[name].format === 'cjs' ? 'main.cjs' : 'main.js');
 }
 
 /**
  * Bundles a program into one file and resolves with its path. A bundle loads in half the time of
  * separate modules, which shortens server restarts and CLI commands.
  */
-export async function bundleProgram(name: keyof typeof PROGRAMS): Promise<string> {
+export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'): Promise<string> {
   const { entry, format, assets }: Program = PROGRAMS[name];
-  const outfile = fileOf(name);
+  const outfile = fileOf(name, root);
   await bundle({
     entryPoints: [entry],
     outfile,
@@ -81,7 +81,7 @@ export async function bundle(
 function copyAssets(assets: string, folder: string): void {
   for (const asset of globSync(assets)) copy(asset, join(folder, basename(asset)));
   // gRPC reflection loads these from ../proto, relative to the bundle.
-  for (const file of globSync('proto/**/*.proto')) copy(file, join('dist', file));
+  for (const file of globSync('proto/**/*.proto')) copy(file, join(dirname(folder), file));
 }
 
 /** Copies a file atomically, because a running program may be reading the destination. */

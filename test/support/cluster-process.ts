@@ -4,9 +4,10 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { programFile } from './programs.ts';
 
 const POLL_MS = 20;
-const HANG_GUARD_MS = 60_000;
+const HANG_GUARD_MS = 120_000;
 /** A frozen server takes connections and never answers. */
 const HTTP_TIMEOUT_MS = 2_000;
 
@@ -28,7 +29,7 @@ export type ClusterProcessOptions = {
   /** 1000 by default, as with `npm start`. */
   readonly electionTimeoutMs?: number;
   readonly flags?: readonly string[];
-  /** The file that is run; default: the sources. */
+  /** The file that is run; default: see `programFile`. */
   readonly program?: string;
   /** For Node itself. */
   readonly nodeFlags?: readonly string[];
@@ -193,7 +194,7 @@ export class ClusterProcess {
     const command = [
       process.execPath,
       ...(this.#options.nodeFlags ?? []),
-      this.#options.program ?? 'server/main.ts',
+      this.#options.program ?? programFile('server/main.ts'),
       `--port=${String(port)}`,
       `--peer=${peer}`,
       `--http_port=${String(httpPort)}`,
@@ -220,7 +221,9 @@ export async function runProgram(program: string, args: readonly string[]): Prom
 }
 
 function startProgram(program: string, args: readonly string[]): Program {
-  const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, [programFile(program), ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let stdout = '';
   let stderr = '';
   child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()));

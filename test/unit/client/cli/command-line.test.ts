@@ -6,8 +6,9 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import type { BackupResponse } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
 import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
+import { programFile } from '../../../support/programs.ts';
 
-const MAIN = join(import.meta.dirname, '../../../../server/cli/main.ts');
+const MAIN = programFile('server/cli/main.ts');
 const PORT = 23_500;
 const CONF = `--conf=127.0.0.1:${PORT}`;
 /** Nothing listens there. */

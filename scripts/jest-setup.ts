@@ -1,0 +1,13 @@
+import { env } from 'node:process';
+import { bundleProgram } from './bundle-programs.ts';
+
+/** Not dist/, which a build deletes while tests may be running. */
+const FOLDER = '.cache';
+
+/** Bundles the programs that tests start hundreds of times; see test/support/programs.ts. */
+export default async function bundleProgramsForTests(): Promise<void> {
+  env['TEST_BUNDLES'] = JSON.stringify({
+    'server/main.ts': await bundleProgram('atomic-server', FOLDER),
+    'server/cli/main.ts': await bundleProgram('atomic', FOLDER),
+  });
+}
