@@ -155,11 +155,11 @@ describe('three real servers', () => {
   it('members are added and removed by the command line, and a newcomer gets a snapshot', async () => {
     await using client = connect({ servers: cluster.conf, timeoutMs: 10_000 });
     for (let id = 1n; id <= 100n; id++) await client.exchange(id, id);
-    const group = ['--group=Atomic', `--conf=${cluster.conf}`];
+    const group = ['--group=Atomic', `--conf=${cluster.conf}`, '--timeout_ms=60000'];
     for (let round = 0; round < 2; round++) {
       for (const { peer } of cluster.servers) {
-        const saved = await cluster.atomic('admin', 'snapshot', '--group=Atomic', `--peer=${peer}`);
-        expect(saved.code).toBe(0);
+        const saved = await cluster.atomic('admin', 'snapshot', ...group, `--peer=${peer}`);
+        expect(saved).toMatchObject({ code: 0 });
       }
       await client.exchange(1_000n + BigInt(round), 1n);
     }

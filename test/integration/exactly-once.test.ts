@@ -1,19 +1,20 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
+import { budget } from '../support/budget.ts';
 
-const KILLS = 10;
+const KILLS = budget({ short: 2, long: 10 });
 const IDS = [1n, 2n, 3n, 4n];
 
 const cluster = new ClusterProcess({ size: 3, firstPort: 26_000, electionTimeoutMs: 500 });
 
 beforeAll(async () => {
   await cluster.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 type Counted = { readonly id: number; readonly successes: number; readonly unknown: number };
 type Summary = { readonly broken: string | null; readonly counters: readonly Counted[] };
@@ -27,7 +28,7 @@ const valuesOf = (client: AtomicClient): Promise<bigint[]> =>
   Promise.all(IDS.map((id) => client.get(id)));
 
 describe('count --exactly_once', () => {
-  it('counts each success once while ten leaders are killed', async () => {
+  it('counts each success once while leaders are killed', async () => {
     const count = cluster.inBackground(
       'count',
       `--conf=${cluster.conf}`,
@@ -56,5 +57,5 @@ describe('count --exactly_once', () => {
     expect(counters.map(({ unknown }) => unknown)).toEqual(IDS.map(() => 0));
     // Started from 0: what the servers hold is what was reported as done, no more and no less.
     expect(await valuesOf(client)).toEqual(counters.map(({ successes }) => BigInt(successes)));
-  }, 300_000);
+  });
 });

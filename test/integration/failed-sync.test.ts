@@ -14,11 +14,11 @@ const traceFile = join(cluster.folder, 'syncs');
 
 beforeAll(async () => {
   await cluster.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 /** From when it resolves on, each sync of file contents that the server asks for fails. */
 async function failSyncs({ child }: ServerProcess): Promise<void> {
@@ -46,7 +46,11 @@ function syncedFiles(): readonly string[] {
 }
 
 describe('a server whose disk fails to sync', () => {
-  requires('linux', 'root', 'strace')(
+  requires(
+    'linux',
+    'root',
+    'strace',
+  )(
     'acknowledges nothing more, never tries that file again, and ends; what it had said stands',
     async () => {
       const server = cluster.server(0);
@@ -70,6 +74,5 @@ describe('a server whose disk fails to sync', () => {
       await cluster.serving(server);
       expect(await client.get(1n)).toBe(5n);
     },
-    120_000,
   );
 });

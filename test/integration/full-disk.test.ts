@@ -21,7 +21,7 @@ afterEach(async () => {
   await cluster?.stop();
   disk?.remove();
   [cluster, disk] = [undefined, undefined];
-}, 30_000);
+});
 
 /**
  * Three servers under load, of which server 0 has a small disk and is started again whenever it

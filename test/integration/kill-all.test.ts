@@ -2,18 +2,19 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../client/index.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
+import { budget } from '../support/budget.ts';
 
-const ROUNDS = 20;
+const ROUNDS = budget({ short: 4, long: 20 });
 
 const cluster = new ClusterProcess({ size: 3, firstPort: 26_400, electionTimeoutMs: 300 });
 
 beforeAll(async () => {
   await cluster.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 /** When a round's kill comes: spread over the range, in an order that looks random. */
 const delayMs = (round: number, rangeMs: number): number =>
@@ -50,5 +51,5 @@ describe('all servers killed at once, at any moment', () => {
     const { code, stdout, stderr } = await load.ended;
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
     expect(JSON.parse(stdout)).toMatchObject({ verdict: { ok: true, registers: 2 } });
-  }, 300_000);
+  });
 });

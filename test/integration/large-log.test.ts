@@ -7,8 +7,10 @@ import { LogIndex, Term } from '../../server/raft/index.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
+import { budget } from '../support/budget.ts';
 
-const ENTRIES = 1_000_000;
+/** Only the long run writes more entries than fit into the server's heap. */
+const ENTRIES = budget({ short: 50_000, long: 1_000_000 });
 const ENTRIES_PER_WRITE = 10_000;
 
 const cluster = new ClusterProcess({
@@ -22,11 +24,11 @@ const cluster = new ClusterProcess({
 
 beforeAll(async () => {
   await cluster.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 /** Step `count` of counting id 1 up: it takes effect only after all steps before it. */
 function counting(count: number, id: LogEntry['id']): LogEntry {
@@ -51,7 +53,7 @@ async function fill({ dataPath, peer }: ServerProcess): Promise<void> {
   await storage.close();
 }
 
-describe('a server with a million entries in its log', () => {
+describe(`a server with ${String(ENTRIES)} entries in its log`, () => {
   it('starts, serves what they add up to, and does so again after a kill', async () => {
     const server = cluster.server(0);
     await cluster.kill(server, 'SIGTERM');
@@ -69,5 +71,5 @@ describe('a server with a million entries in its log', () => {
     // Nothing of it came from a snapshot.
     expect(stat).toMatch(/^last_snapshot_index: 0\s*$/m);
     expect(stat).toContain('storage: [1, ');
-  }, 120_000);
+  });
 });

@@ -10,11 +10,11 @@ const cluster = new ClusterProcess({ size: 1, firstPort: FIRST_PORT });
 
 beforeAll(async () => {
   await cluster.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 const peer = (number: number): string => cluster.server(number).peer;
 const peers = (...numbers: readonly number[]): string => numbers.map(peer).join(',');
@@ -130,7 +130,7 @@ describe('atomic admin changes the members of real servers under load', () => {
 
     await refusesGuesses();
     await survivesLossOfQuorum();
-  }, 300_000);
+  });
 });
 
 async function refusesGuesses(): Promise<void> {

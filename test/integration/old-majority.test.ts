@@ -35,13 +35,13 @@ let oldLineage = '';
 beforeAll(async () => {
   for (const number of [0, 1, 2]) writeFileSync(secretOf(number), OLD_SECRET);
   await cluster.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   for (const client of clients) await client.close();
   await cluster.stop();
   rmSync(folder, { recursive: true });
-}, 30_000);
+});
 
 const survivor = (): ServerProcess => cluster.server(0);
 const others = (): readonly ServerProcess[] => [cluster.server(1), cluster.server(2)];
@@ -134,13 +134,13 @@ describe('an old majority that goes on beside a group that was recovered without
     for (const server of others()) await cluster.kill(server);
     expect(await veteran.get(1n)).toBe(1n);
     expect(veteran.lineage).toBe(afterPlan(oldLineage, PLAN));
-  }, 240_000);
+  });
 
   it('serves a client that knows nothing, which is what no client can tell by itself', async () => {
     for (const server of others()) cluster.restart(server);
     await Promise.all(others().map((server) => cluster.serving(server)));
     expect(await clientOf(OTHERS).exchange(1n, 3n)).toBe(2n);
-  }, 120_000);
+  });
 
   it('gets nothing to do from a client that has seen the new group, even when that is away', async () => {
     expect(await veteran.exchange(1n, 10n)).toBe(1n);
@@ -151,7 +151,7 @@ describe('an old majority that goes on beside a group that was recovered without
     cluster.restart(survivor());
     await cluster.serving(survivor());
     expect(await veteran.get(1n)).toBe(10n);
-  }, 120_000);
+  });
 
   it('is refused from the first answer on by a client that is told the lineage', async () => {
     const lineage = afterPlan(oldLineage, PLAN);
@@ -164,7 +164,7 @@ describe('an old majority that goes on beside a group that was recovered without
     expect(await clientOf(OTHERS).get(1n)).toBe(3n);
     const everywhere = `${OTHERS},127.0.0.1:28400`;
     expect(await clientOf(everywhere, lineage).get(1n)).toBe(10n);
-  }, 120_000);
+  });
 
   it('serves nobody any more once it meets the new group, and tells of it', async () => {
     for (const [at, server] of others().entries()) {
@@ -202,5 +202,5 @@ describe('an old majority that goes on beside a group that was recovered without
       await expect(client.get(1n, { timeoutMs: GONE_MS })).rejects.toThrow(AtomicError);
       return client.lineage === afterPlan(oldLineage, PLAN);
     });
-  }, 120_000);
+  });
 });

@@ -38,7 +38,7 @@ afterAll(async () => {
   await admin.close();
   await cluster.stop();
   rmSync(folder, { recursive: true });
-}, 30_000);
+});
 
 const health = async (number: number, service: string): Promise<string> => {
   using client = new HealthClient(`127.0.0.1:${String(HEALTH_PORT + number)}`);
@@ -63,7 +63,7 @@ describe('servers as an operator runs them', () => {
     expect(await health(0, 'readiness')).toBe('NOT_SERVING');
     expect(await health(0, '')).toBe('NOT_SERVING');
     expect(await admin.getStatus(peer(0))).toMatchObject({ joined: false, clusterId: '' });
-  }, 60_000);
+  });
 
   it('are bootstrapped once, whoever asks and how often', async () => {
     const incarnation = await admin.bootstrap(peer(0), 'cluster-1');
@@ -77,7 +77,7 @@ describe('servers as an operator runs them', () => {
     for (const number of [1, 2]) await turns(number, 'readiness', 'SERVING');
     // One that the group has taken in cannot found another one.
     await expect(admin.bootstrap(peer(1), 'cluster-2')).rejects.toMatchObject({ code: 'EEXIST' });
-  }, 60_000);
+  });
 
   it('tell a linearizable status on the leader only, and their version', async () => {
     const leader = await admin.getStatus(peer(0), { linearizable: true });
@@ -92,7 +92,7 @@ describe('servers as an operator runs them', () => {
     const asked = once.getStatus(peer(1), { linearizable: true });
     await expect(asked).rejects.toMatchObject({ code: 'EPERM' });
     expect(await once.getStatus(peer(1))).toMatchObject({ state: 'FOLLOWER' });
-  }, 60_000);
+  });
 
   it('ask administrators for the secret, counters for nothing', async () => {
     await using stranger = new MembershipClient({ group: 'Atomic', conf: CONF });
@@ -107,7 +107,7 @@ describe('servers as an operator runs them', () => {
     expect(without).toMatchObject({ code: 255, stderr: expect.stringContaining('its secret') });
     const given = [...flags, `--auth_secret_file=${secretFile}`];
     expect(await cluster.atomic('admin', 'get_status', ...given)).toMatchObject({ code: 0 });
-  }, 60_000);
+  });
 
   it('exchange the secret without a restart', async () => {
     writeFileSync(secretFile, `${OLD_SECRET}\n${NEW_SECRET}`);
@@ -125,7 +125,7 @@ describe('servers as an operator runs them', () => {
     await cluster.until('the old one is refused', async () => !(await accepted(OLD_SECRET)()));
     expect(await accepted(NEW_SECRET)()).toBe(true);
     expect((await cluster.atomic('get', '1', `--conf=${CONF}`)).stdout).toContain('5');
-  }, 60_000);
+  });
 
   it('begin anew with an empty disk when the group has removed them', async () => {
     const server = cluster.server(2);
@@ -153,7 +153,7 @@ describe('servers as an operator runs them', () => {
     await admin.addPeer(peer(2));
     await turns(2, 'readiness', 'SERVING');
     expect(await admin.getStatus(peer(2))).toMatchObject({ clusterId: 'cluster-1' });
-  }, 60_000);
+  });
 
   it('refuse a server with another secret, which says so once', async () => {
     const server = cluster.server(2);
@@ -176,7 +176,7 @@ describe('servers as an operator runs them', () => {
     expect(await health(2, 'readiness')).toBe('NOT_SERVING');
     expect((await admin.getStatus(peer(0))).term).toBe(term);
     expect(refusals(readFileSync(server.log, 'utf8'))).toBeLessThanOrEqual(4);
-  }, 60_000);
+  });
 });
 
 describe('a server that cannot be as safe as it was told', () => {

@@ -11,7 +11,7 @@ let cluster: ClusterProcess;
 
 afterEach(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 type Members = { readonly leader: ServerProcess; readonly followers: readonly ServerProcess[] };
 type Choice = (members: Members) => readonly ServerProcess[];

@@ -7,7 +7,7 @@ import { join, relative } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { runProgram } from '../support/cluster-process.ts';
 
-const HANG_GUARD_MS = 40_000;
+const HANG_GUARD_MS = 120_000;
 const POLL_MS = 20;
 const PORT = 24_700;
 

@@ -68,6 +68,5 @@ describe('the status page in a real browser', () => {
         await browser.close();
       }
     },
-    60_000,
   );
 });

@@ -46,7 +46,7 @@ const FLAGS = [
 afterAll(async () => {
   for (const cluster of clusters) await cluster.stop();
   rmSync(folder, { recursive: true });
-}, 60_000);
+});
 
 function clusterFrom(firstPort: number, flags: readonly string[]): ClusterProcess {
   const cluster = new ClusterProcess({ size: 3, firstPort, flags });
@@ -91,7 +91,7 @@ describe('a group with certificates', () => {
     expect(await asPeer(peer, asClient)).toBe('PERMISSION_DENIED');
     expect(await asPeer(peer, asAdmin)).toBe('PERMISSION_DENIED');
     expect(await asPeer(peer, asServer)).toBe('NOT_FOUND');
-  }, 120_000);
+  });
 
   it('tells nothing to callers without', async () => {
     const plain = await cluster.atomic('get', '7', conf);
@@ -99,7 +99,7 @@ describe('a group with certificates', () => {
     await expect(
       asPeer(peer, certify('x', [SERVER_NAME], { by: nextAuthority, ca: authority.cert })),
     ).resolves.toBe('UNAVAILABLE');
-  }, 60_000);
+  });
 
   it('goes on while its authority is exchanged, and everybody with it', async () => {
     await using admin = new MembershipClient({
@@ -128,7 +128,7 @@ describe('a group with certificates', () => {
     expect(read).toMatchObject({ code: 0, stdout: expect.stringContaining('42') });
     // By the connection from before.
     expect(await admin.getStatus(peer)).toMatchObject({ peerId: `${peer}:0:0` });
-  }, 180_000);
+  });
 });
 
 describe('a group without certificates', () => {
@@ -160,25 +160,21 @@ describe('a group without certificates', () => {
     expect(code).toBe(0);
     const plain = await cluster.atomic('get', '7', `--conf=${cluster.conf}`);
     expect(plain).toMatchObject({ code: 3 });
-  }, 300_000);
+  });
 });
 
 describe('a server', () => {
   it.each([
     ['other names', ['other.tls.test'], {}, 'nothing that fits --tls_peer_names'],
     ['a date in the past', [SERVER_NAME], { lifeMs: -1_000 }, 'has expired'],
-  ])(
-    'does not start with a certificate of %s',
-    async (_what, names, life, reason) => {
-      const path = join(folder, 'unfit');
-      writeTlsFolder(path, { ...authority.issue({ names, ...life }), ca: authority.cert });
-      const flags = [`--tls_path=${path}`, `--tls_peer_names=${SERVER_NAME}`];
-      const data = `--data_path=${join(folder, 'data')}`;
-      const { code, stderr } = await runProgram('server/main.ts', ['--port=27650', data, ...flags]);
-      expect(stderr).toContain(reason);
-      expect(stderr.trim().split('\n')).toHaveLength(1);
-      expect(code).toBe(64);
-    },
-    180_000,
-  );
+  ])('does not start with a certificate of %s', async (_what, names, life, reason) => {
+    const path = join(folder, 'unfit');
+    writeTlsFolder(path, { ...authority.issue({ names, ...life }), ca: authority.cert });
+    const flags = [`--tls_path=${path}`, `--tls_peer_names=${SERVER_NAME}`];
+    const data = `--data_path=${join(folder, 'data')}`;
+    const { code, stderr } = await runProgram('server/main.ts', ['--port=27650', data, ...flags]);
+    expect(stderr).toContain(reason);
+    expect(stderr.trim().split('\n')).toHaveLength(1);
+    expect(code).toBe(64);
+  });
 });

@@ -3,6 +3,7 @@ import { plan } from '../../operator/cluster/plan/plan.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import { loseDiskOf } from './faults.ts';
 import { Schedule, type Outcome } from './schedule.ts';
+import { budget } from '../support/budget.ts';
 
 type Scenario = {
   readonly from: number;
@@ -36,7 +37,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'larger volumes': { from: 3, steps: [enlarge] },
   replace: { from: 3, steps: [(schedule) => loseDiskOf(schedule, 1)] },
 };
-const PAIRS = 40;
+const PAIRS = budget({ short: 5, long: 40 });
 
 function run({ from, steps }: Scenario, killedAfter: readonly number[], traced = false): Outcome {
   const replicas = from === 0 ? 3 : from;

@@ -2,9 +2,10 @@ import { env } from 'node:process';
 import { describe, expect, it } from '@jest/globals';
 import { plan } from '../../operator/cluster/plan/plan.ts';
 import { runSeed } from './random-schedule.ts';
+import { budget } from '../support/budget.ts';
 
-const SEEDS = 2_000;
-const BATCH = 500;
+const SEEDS = budget({ short: 200, long: 2_000 });
+const BATCH = 200;
 
 /** What went wrong with a seed, and how it came to that; empty when nothing did. */
 function report(seed: number): string {

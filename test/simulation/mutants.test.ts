@@ -15,11 +15,7 @@ const FAST = [
 ];
 
 describe('the simulation', () => {
-  it.each(FAST)(
-    'finds a product that %s',
-    async (name) => {
-      expect((await hunt(mutantOf(name), 60)).foundBy).toBeDefined();
-    },
-    240_000,
-  );
+  it.each(FAST)('finds a product that %s', async (name) => {
+    expect((await hunt(mutantOf(name), 60)).foundBy).toBeDefined();
+  });
 });

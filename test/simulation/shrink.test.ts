@@ -17,4 +17,4 @@ it('a failing run is made smaller and still fails for the same reason', async ()
   const smaller = { ...failing, forMs, faults: new Set(faults) };
   const again = await simulate({ ...smaller, settings: { ...settings, clients } });
   expect(again.foundBy).toBe(found.foundBy);
-}, 240_000);
+});

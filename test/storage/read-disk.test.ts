@@ -121,7 +121,7 @@ describe('reading the disk of a member', () => {
       }
     }
     expect(refused).toBeGreaterThan(5 * FLIPS);
-  }, 60_000);
+  });
 
   it('names file and offset of a damaged entry, and tells what stands in front of it', async () => {
     const closed = disk.paths().filter((path) => /log_\d{20}_\d{20}$/.test(path));

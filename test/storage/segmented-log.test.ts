@@ -59,7 +59,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
       expect(isCorrect(found, before, running)).toBe(true);
       await log.close();
     }
-  }, 60_000);
+  });
 
   it('dataLost: opens with a prefix when the open segment ends at any byte of its last records', async () => {
     const disk = new SimulatedDisk();
@@ -95,7 +95,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
         if (texts !== undefined) expect(right.slice(0, texts.length)).toEqual(texts);
       }
     }
-  }, 60_000);
+  });
 
   it('after a failed sync nothing is acknowledged and the file is not synced again', async () => {
     const disk = new SimulatedDisk();

@@ -99,7 +99,7 @@ describe('WorkQueue', () => {
       if (attempt < 1999) await waitOf(clock, queue);
     }
     expect(clock.nextIn()).toBe(300_000);
-  }, 120_000);
+  });
 
   it('counts failures for each key', async () => {
     const { clock, queue } = setUp();

@@ -6,11 +6,17 @@ import type {
 import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
 import { explore, type Fault } from '../../../support/operator/recovery-explorer.ts';
 import { diskReport, HASH, inReset } from '../../../support/operator/recovery-looks.ts';
+import { budget } from '../../../support/budget.ts';
 
-describe('recoveryStep in every reachable model state', () => {
-  // 'stale' is worse than reality, where status writes are conditional on the resource version. It
-  // is not combined with 'late': together they undo steps in a way that no disk could reveal.
-  it.each<{ survivors: number; faults: Fault[] }>([
+// 'stale' and 'late' are combined only for one survivor. The real status is written with a resource
+// version check, so the model's stale status is worse than reality: together with late calls it
+// would undo steps in a way that the disks cannot reveal.
+const SITUATIONS = budget<{ survivors: number; faults: Fault[] }[]>({
+  short: [
+    { survivors: 1, faults: ['wiped', 'stale', 'late', 'facts', 'leftBehind'] },
+    { survivors: 2, faults: ['lost', 'leftBehind'] },
+  ],
+  long: [
     { survivors: 1, faults: ['wiped', 'stale', 'late', 'facts', 'leftBehind'] },
     { survivors: 2, faults: ['wiped', 'stale', 'facts', 'leftBehind'] },
     { survivors: 2, faults: ['wiped', 'late', 'facts', 'leftBehind'] },
@@ -19,7 +25,11 @@ describe('recoveryStep in every reachable model state', () => {
     { survivors: 3, faults: ['lost', 'leftBehind'] },
     { survivors: 3, faults: ['late'] },
     { survivors: 3, faults: ['facts'] },
-  ])('is safe and terminates: $survivors survivors, $faults', (situation) => {
+  ],
+});
+
+describe('recoveryStep in every reachable model state', () => {
+  it.each(SITUATIONS)('is safe and terminates: $survivors survivors, $faults', (situation) => {
     const { survivors, faults } = situation;
     const { stateCount, states, violation } = explore(survivors, faults);
     expect(violation).toBeUndefined();

@@ -1,0 +1,75 @@
+import { afterAll, expect, it } from '@jest/globals';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Result } from '../bench/report/results.ts';
+import { runProgram } from '../support/cluster-process.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'atomicraft-bench-'));
+
+afterAll(() => {
+  rmSync(folder, { recursive: true, force: true });
+});
+
+it('measures real servers and writes a flat list of results', async () => {
+  const json = join(folder, 'results.json');
+  const { code, stdout, stderr } = await runProgram('test/bench/main.ts', [
+    '--servers=3',
+    '--port=25200',
+    '--rounds=2',
+    '--slot-seconds=1',
+    '--warm-up-seconds=0',
+    '--in-flight=8',
+    '--operations=cas,get',
+    `--json=${json}`,
+  ]);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  expect(stdout).toContain('| cas       | 8');
+  const written = JSON.parse(readFileSync(json, 'utf8')) as { readonly results: Result[] };
+  expect(written.results).toMatchObject([
+    { system: 'atomicraft', operation: 'cas', inFlight: 8, slots: 2, failures: 0 },
+    { system: 'atomicraft', operation: 'get', inFlight: 8, slots: 2, failures: 0 },
+  ]);
+  for (const { opsPerSecond, p50Us, p99Us, cpuUsPerOp } of written.results) {
+    expect(opsPerSecond).toBeGreaterThan(0);
+    expect(p99Us).toBeGreaterThanOrEqual(p50Us);
+    expect(cpuUsPerOp.client).toBeGreaterThan(0);
+    expect(cpuUsPerOp.all).toBeGreaterThan(cpuUsPerOp.client);
+  }
+});
+
+/** Each mode in its smallest form: what it writes, and a figure that must be there. */
+it.each([
+  [
+    '--restart=1 --counters=1000',
+    { absencesSeconds: [{ system: 'atomicraft', values: [expect.any(Number)] }] },
+  ],
+  ['--memory=1000', { memory: [{ when: 'empty' }, { when: 'written' }, { when: 'restarted' }] }],
+  ['--snapshot=1000', { loopDelays: [{}, {}, {}, { during: 'snapshot' }, { during: 'install' }] }],
+  [
+    '--scale=100,1000',
+    {
+      steps: [
+        { size: 100, ratio: 1 },
+        { size: 1_000, failures: 0 },
+      ],
+    },
+  ],
+  // Each write is an entry; the group has made a few of its own.
+  ['--scale=5000 --of=entries', { steps: [{ logEntries: expect.closeTo(5_000, -2) }] }],
+  ['--scale=1,2 --of=servers', { steps: [{ cpuUsPerOp: { followers: 0 } }, { size: 2 }] }],
+  ['--scale=16 --of=batch', { steps: [{ size: 16, failures: 0 }] }],
+  ['--overload=2 --servers=1', { overloads: [{ failures: 0 }], elections: 0 }],
+])('%s measures real servers as well', async (mode, data) => {
+  const json = join(folder, 'mode.json');
+  const { code, stderr } = await runProgram('test/bench/main.ts', [
+    ...mode.split(' '),
+    '--rounds=1',
+    '--port=25200',
+    '--slot-seconds=1',
+    '--warm-up-seconds=0',
+    `--json=${json}`,
+  ]);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  expect(JSON.parse(readFileSync(json, 'utf8'))).toMatchObject(data);
+});
