@@ -76,8 +76,10 @@ export class Victim implements AsyncDisposable {
       size: 3,
       firstPort,
       nodeFlags: ['--expose-gc', '--inspect=0'],
-      flagsOf: (number) => (number === 0 ? flagsOfFirst(firstPort, ports, cluster.folder) : []),
+      flagsOf: (number) => (number === 0 ? flagsOfFirst(firstPort, ports, tls) : []),
     });
+    const tls = join(cluster.folder, 'tls');
+    await writeCertificate(tls);
     const sent = new Map<Socket, Buffer>();
     const proxy = await TcpProxy.listen(firstPort, () => ports.grpc);
     proxy.onSent = (caller, bytes) => {
@@ -146,10 +148,12 @@ export class Victim implements AsyncDisposable {
   }
 }
 
-function flagsOfFirst(firstPort: number, ports: Ports, folder: string): readonly string[] {
-  const authority = new TestAuthority('fuzz');
-  const tls = join(folder, 'tls');
-  writeTlsFolder(tls, { ...authority.issue({ names: [SERVER_NAME] }), ca: authority.cert });
+async function writeCertificate(tls: string): Promise<void> {
+  const authority = await TestAuthority.create('fuzz');
+  writeTlsFolder(tls, { ...(await authority.issue({ names: [SERVER_NAME] })), ca: authority.cert });
+}
+
+function flagsOfFirst(firstPort: number, ports: Ports, tls: string): readonly string[] {
   return [
     `--port=${String(ports.grpc)}`,
     `--health_port=${String(ports.health)}`,

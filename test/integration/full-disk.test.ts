@@ -50,6 +50,8 @@ async function setUp(leader: number) {
     '--verify',
     '--duration=3600',
     '--in_flight=32',
+    // Enough to fill a segment in seconds, without taking all of the CPU.
+    '--pace_ms=10',
     '--keys=16',
     '--mix=get=1,exchange=1,cas=2',
     '--timeout_ms=10000',

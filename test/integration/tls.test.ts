@@ -19,24 +19,24 @@ const SERVER_NAME = 'server.tls.test';
 const PATIENCE = '--timeout-ms=60000';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-tls-'));
-const authority = new TestAuthority('first');
-const nextAuthority = new TestAuthority('next');
+const authority = await TestAuthority.create('first');
+const nextAuthority = await TestAuthority.create('next');
 const clusters: ClusterProcess[] = [];
 
 /** Gives `who` a certificate, or another one. */
-function certify(
+async function certify(
   who: string,
   names: readonly string[],
   how = { by: authority, ca: authority.cert },
 ) {
   const path = join(folder, who);
-  writeTlsFolder(path, { ...how.by.issue({ names }), ca: how.ca });
+  writeTlsFolder(path, { ...(await how.by.issue({ names })), ca: how.ca });
   return path;
 }
 
-const asServer = certify('server', [SERVER_NAME, '127.0.0.1']);
-const asAdmin = certify('admin', ['ada.tls.test']);
-const asClient = certify('client', ['app.tls.test']);
+const asServer = await certify('server', [SERVER_NAME, '127.0.0.1']);
+const asAdmin = await certify('admin', ['ada.tls.test']);
+const asClient = await certify('client', ['app.tls.test']);
 const FLAGS = [
   `--tls_path=${asServer}`,
   `--tls_peer_names=${SERVER_NAME}`,
@@ -97,7 +97,7 @@ describe('a group with certificates', () => {
     const plain = await cluster.atomic('get', '7', conf);
     expect(plain).toMatchObject({ code: 3, stdout: '' });
     await expect(
-      asPeer(peer, certify('x', [SERVER_NAME], { by: nextAuthority, ca: authority.cert })),
+      asPeer(peer, await certify('x', [SERVER_NAME], { by: nextAuthority, ca: authority.cert })),
     ).resolves.toBe('UNAVAILABLE');
   });
 
@@ -115,9 +115,9 @@ describe('a group with certificates', () => {
       { by: nextAuthority, ca: nextAuthority.cert },
     ];
     for (const how of steps) {
-      certify('server', [SERVER_NAME, '127.0.0.1'], how);
-      certify('admin', ['ada.tls.test'], how);
-      certify('client', ['app.tls.test'], how);
+      await certify('server', [SERVER_NAME, '127.0.0.1'], how);
+      await certify('admin', ['ada.tls.test'], how);
+      await certify('client', ['app.tls.test'], how);
       const shown = new X509Certificate(readFileSync(join(asServer, 'tls.crt'))).fingerprint256;
       for (const { port } of cluster.servers) {
         const isNew = async () => (await fingerprintAt(port)) === shown;
@@ -169,7 +169,7 @@ describe('a server', () => {
     ['a date in the past', [SERVER_NAME], { lifeMs: -1_000 }, 'has expired'],
   ])('does not start with a certificate of %s', async (_what, names, life, reason) => {
     const path = join(folder, 'unfit');
-    writeTlsFolder(path, { ...authority.issue({ names, ...life }), ca: authority.cert });
+    writeTlsFolder(path, { ...(await authority.issue({ names, ...life })), ca: authority.cert });
     const flags = [`--tls_path=${path}`, `--tls_peer_names=${SERVER_NAME}`];
     const data = `--data_path=${join(folder, 'data')}`;
     const { code, stderr } = await runProgram('server/main.ts', ['--port=27650', data, ...flags]);

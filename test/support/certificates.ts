@@ -1,121 +1,121 @@
-import { generateKeyPairSync, privateEncrypt } from 'node:crypto';
+// @peculiar/x509 needs this polyfill to be loaded first.
+import 'reflect-metadata';
+import { createPrivateKey, generateKeyPairSync, KeyObject, webcrypto } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import forge from 'node-forge';
+import {
+  BasicConstraintsExtension,
+  ExtendedKeyUsage,
+  ExtendedKeyUsageExtension,
+  KeyUsageFlags,
+  KeyUsagesExtension,
+  SubjectAlternativeNameExtension,
+  X509Certificate,
+  X509CertificateGenerator,
+  type Extension,
+  type JsonGeneralName,
+} from '@peculiar/x509';
 
 const HOUR_MS = 3_600_000;
+/** Longer than any test run. */
+const DEFAULT_LIFE_MS = 24 * HOUR_MS;
+const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 
-/** Values of subjectAltName by the numbers of RFC 5280. */
-const DNS_NAME = 2;
-const URI = 6;
-const IP_ADDRESS = 7;
+/** A certificate and its PKCS #8 private key, both PEM-encoded. */
+export type Pem = { readonly cert: string; readonly key: string };
 
-/** What stands before a SHA-256 hash that is signed with RSA (RFC 8017, 9.2). */
-const SHA256_INFO = Buffer.from('3031300d060960864801650304020105000420', 'hex');
-
-type Pem = { readonly cert: string; readonly key: string };
-
-type Wishes = {
-  /** DNS names, IP addresses and URIs. */
+export type CertificateRequest = {
+  /** Subject alternative names: DNS names, IP addresses and URIs. */
   readonly names: readonly string[];
-  /** From now on, in ms; negative: it has expired. */
+  /** A distinguished name such as `O=group, CN=user`. Default: `CN=test`. */
+  readonly subject?: string;
+  /** Default: both. */
+  readonly usages?: readonly ('serverAuth' | 'clientAuth')[];
+  /** Time until expiry in ms; negative for an expired certificate. Default: one day. */
   readonly lifeMs?: number;
 };
 
-/** Counts from a number whose first byte is neither zero nor a sign. */
-let lastSerial = 0x10000000;
-
-/** Keys take long to draw, and these certificates need none of their own. */
-let sharedKeys: ReturnType<typeof newKeys> | undefined;
-
-/** An authority that signs certificates for tests, of which nobody else believes anything. */
-export class TestAuthority {
-  /** Its own certificate. */
+/** A certificate authority for tests and for the test cluster. All keys are ECDSA P-256. */
+export class TestAuthority implements Pem {
   readonly cert: string;
-  readonly #key: forge.pki.rsa.PrivateKey;
-  readonly #subject: forge.pki.CertificateField[];
+  readonly key: string;
 
-  constructor(name: string) {
-    const { publicKey, privateKey } = newKeys();
-    this.#key = quickKey(privateKey);
-    this.#subject = [{ name: 'commonName', value: name }];
+  /** Restores an authority that `create` made earlier. */
+  constructor({ cert, key }: Pem) {
+    this.cert = cert;
+    this.key = key;
+  }
+
+  /** Creates a self-signed authority that expires in `lifeMs`. */
+  static async create(commonName: string, lifeMs = DEFAULT_LIFE_MS): Promise<TestAuthority> {
     const extensions = [
-      { name: 'basicConstraints', cA: true, critical: true },
-      { name: 'keyUsage', keyCertSign: true, critical: true },
+      new BasicConstraintsExtension(true, undefined, true),
+      new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
     ];
-    this.cert = this.#sign(publicKey, { subject: this.#subject, extensions, lifeMs: HOUR_MS });
+    return new TestAuthority(await sign({ subject: `CN=${commonName}`, extensions, lifeMs }));
   }
 
-  /** A certificate for both ends of a connection. */
-  issue({ names, lifeMs = HOUR_MS }: Wishes): Pem {
-    sharedKeys ??= newKeys();
-    const { publicKey, privateKey } = sharedKeys;
-    const altNames = names.map((name) => {
-      if (isIP(name) !== 0) return { type: IP_ADDRESS, ip: name };
-      return { type: name.includes(':') ? URI : DNS_NAME, value: name };
-    });
-    const cert = this.#sign(publicKey, {
-      subject: [{ name: 'commonName', value: 'test' }],
-      extensions: [
-        { name: 'extKeyUsage', serverAuth: true, clientAuth: true },
-        ...(names.length === 0 ? [] : [{ name: 'subjectAltName', altNames }]),
-      ],
-      lifeMs,
-    });
-    return { cert, key: privateKey };
-  }
-
-  #sign(
-    publicKey: string,
-    wishes: {
-      readonly subject: forge.pki.CertificateField[];
-      readonly extensions: object[];
-      readonly lifeMs: number;
-    },
-  ): string {
-    const certificate = forge.pki.createCertificate();
-    certificate.publicKey = forge.pki.publicKeyFromPem(publicKey);
-    certificate.serialNumber = (++lastSerial).toString(16);
-    certificate.validity.notBefore = new Date(Date.now() - HOUR_MS);
-    certificate.validity.notAfter = new Date(Date.now() + wishes.lifeMs);
-    certificate.setSubject(wishes.subject);
-    certificate.setIssuer(this.#subject);
-    certificate.setExtensions(wishes.extensions);
-    certificate.sign(this.#key, forge.md.sha256.create());
-    return forge.pki.certificateToPem(certificate);
+  /** Issues a certificate with a new key. */
+  issue({
+    names,
+    subject = 'CN=test',
+    usages = ['serverAuth', 'clientAuth'],
+    lifeMs = DEFAULT_LIFE_MS,
+  }: CertificateRequest): Promise<Pem> {
+    const extensions = [
+      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+      new ExtendedKeyUsageExtension(usages.map((usage) => ExtendedKeyUsage[usage])),
+      ...(names.length === 0 ? [] : [new SubjectAlternativeNameExtension(names.map(generalName))]),
+    ];
+    return sign({ subject, extensions, lifeMs }, this);
   }
 }
 
-/** Writes a folder as --tls_path wants it; what was there before is exchanged. */
+/** Writes a folder for --tls_path, replacing the files that were there. */
 export function writeTlsFolder(folder: string, parts: Pem & { readonly ca: string }): void {
   mkdirSync(folder, { recursive: true });
   const names = { cert: 'tls.crt', key: 'tls.key', ca: 'ca.crt' } as const;
-  // Whoever finds the new certificate finds the new authorities too.
+  // The certificate is written last, so a server that reloads it also finds the new CA.
   for (const part of ['ca', 'key', 'cert'] as const) {
     writeFileSync(join(folder, names[part]), parts[part]);
   }
 }
 
-/** forge signs in JavaScript, a hundred times slower than OpenSSL does. */
-function quickKey(pem: string): forge.pki.rsa.PrivateKey {
-  return Object.assign(forge.pki.privateKeyFromPem(pem), {
-    sign: (digest: forge.md.MessageDigest) => {
-      const hash = Buffer.from(digest.digest().getBytes(), 'latin1');
-      return privateEncrypt(pem, Buffer.concat([SHA256_INFO, hash])).toString('latin1');
-    },
-  });
-}
-
-/** A key that fits no certificate. */
+/** Returns a new PEM-encoded private key, which matches no certificate. */
 export function otherKey(): string {
-  return newKeys().privateKey;
+  return pemOf(generateKeyPairSync('ec', { namedCurve: ALGORITHM.namedCurve }).privateKey);
 }
 
-function newKeys(): { readonly publicKey: string; readonly privateKey: string } {
-  return generateKeyPairSync('rsa', {
-    modulusLength: 2_048,
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+/** Creates a key and its certificate, which is self-signed if there is no issuer. */
+async function sign(
+  fields: { readonly subject: string; readonly extensions: Extension[]; readonly lifeMs: number },
+  issuer?: Pem,
+): Promise<Pem> {
+  const { subject, extensions, lifeMs } = fields;
+  const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+  const certificate = await X509CertificateGenerator.create({
+    subject,
+    issuer: issuer === undefined ? subject : new X509Certificate(issuer.cert).subjectName,
+    publicKey: keys.publicKey,
+    signingKey:
+      issuer === undefined
+        ? keys.privateKey
+        : createPrivateKey(issuer.key).toCryptoKey(ALGORITHM, false, ['sign']),
+    signingAlgorithm: ALGORITHM,
+    notBefore: new Date(Date.now() - HOUR_MS),
+    notAfter: new Date(Date.now() + lifeMs),
+    extensions,
   });
+  // The final newline lets tests concatenate certificates into a bundle.
+  return { cert: `${certificate.toString('pem')}\n`, key: pemOf(KeyObject.from(keys.privateKey)) };
+}
+
+function generalName(value: string): JsonGeneralName {
+  if (isIP(value) !== 0) return { type: 'ip', value };
+  return { type: value.includes(':') ? 'url' : 'dns', value };
+}
+
+function pemOf(privateKey: KeyObject): string {
+  return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
 }

@@ -12,7 +12,6 @@ const PACKAGES = [
   'iproute2=ip',
   'busybox-static=/bin/busybox',
   'curl',
-  'openssl',
   'procps=sysctl',
   'util-linux=nsenter',
 ];

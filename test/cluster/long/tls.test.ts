@@ -10,13 +10,13 @@ const NAMESPACE = 'tls-test';
 const MINUTES = 60_000;
 const MEMBERS = `*.counters-peer.${NAMESPACE}.svc`;
 
-const authority = new TestAuthority('test cluster CA');
+const authority = await TestAuthority.create('test cluster CA');
 const cluster = new ClusterUnderTest(NAMESPACE);
 const operator = new OperatorProcess('tls');
 
 /** Creates or updates a TLS Secret in the format of cert-manager. */
-function applyCertificate(name: string, names: readonly string[]): Promise<void> {
-  const { cert, key } = authority.issue({ names });
+async function applyCertificate(name: string, names: readonly string[]): Promise<void> {
+  const { cert, key } = await authority.issue({ names });
   return apply({
     apiVersion: 'v1',
     kind: 'Secret',

@@ -11,7 +11,7 @@ const CLUSTER = { namespace: 'demo', name: 'c' };
 const MEMBERS = '*.c-peer.demo.svc';
 const MINUTE_MS = 60_000;
 
-const ca = new TestAuthority('of the cluster');
+const ca = await TestAuthority.create('of the cluster');
 
 let certificate: ClusterCertificate;
 let secret: SecretObject | undefined;
@@ -41,7 +41,7 @@ const replicas = {
 };
 
 /** Puts a certificate into the Secret and returns its fingerprint. */
-function certify(names: readonly string[], lifeMs = MINUTE_MS): string {
+async function certify(names: readonly string[], lifeMs = MINUTE_MS): Promise<string> {
   const { cert, key } = ca.issue({ names, lifeMs });
   const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca.cert };
   const data = Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));
@@ -66,25 +66,25 @@ async function check(...pods: readonly PodObject[]): Promise<string | undefined>
 
 describe('the certificate of the members', () => {
   it('is read once a minute while it is valid', async () => {
-    shown = certify([MEMBERS]);
+    shown = await certify([MEMBERS]);
     for (; nowMs < 10 * MINUTE_MS; nowMs += 5_000) await check(pod(0, 'require'));
     expect(reads).toBe(10);
   });
 
   it.each([
-    ['there is no Secret', () => undefined, 'SecretMissing'],
+    ['there is no Secret', () => Promise.resolve(''), 'SecretMissing'],
     ['it is for another name', () => certify(['*.other-peer.demo.svc']), 'CertificateInvalid'],
     ['it has expired', () => certify([MEMBERS], -1), 'CertificateInvalid'],
     ['it is valid, and some members have none', () => certify([MEMBERS]), 'Switching'],
   ])('is checked: %s', async (_, prepare, reason) => {
-    prepare();
+    await prepare();
     expect(await check(pod(0, 'none'), pod(1, 'prefer'))).toBe(reason);
   });
 
   it('is compared with the certificates that members present', async () => {
-    shown = certify([MEMBERS]);
+    shown = await certify([MEMBERS]);
     expect(await check(pod(0, 'require'))).toBe('CertificateActive');
-    const next = certify([MEMBERS]);
+    const next = await certify([MEMBERS]);
     nowMs += MINUTE_MS;
     expect(await check(pod(0, 'require'))).toBe('Renewing');
     shown = next;
@@ -93,7 +93,7 @@ describe('the certificate of the members', () => {
   });
 
   it('stays in use when the Secret is deleted', async () => {
-    certify([MEMBERS]);
+    await certify([MEMBERS]);
     await check(pod(0, 'require'));
     const before = certificate.current();
     secret = undefined;
@@ -106,7 +106,7 @@ describe('the certificate of the members', () => {
     const pods = [pod(0, 'none'), pod(1, 'prefer'), pod(2, 'require')];
     await check(...pods);
     expect([...called]).toEqual(['2']);
-    certify([MEMBERS]);
+    await certify([MEMBERS]);
     nowMs += MINUTE_MS;
     await check(...pods);
     expect([...called]).toEqual(['1', '2']);

@@ -29,7 +29,8 @@ const RULES = {
   clients: new NameRule('app-*'),
 };
 
-const authority = new TestAuthority('of the cluster');
+const authority = await TestAuthority.create('of the cluster');
+const otherAuthority = await TestAuthority.create('of others');
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-tls-'));
 const open: GrpcPort[] = [];
 let logger = new RecordingLogger();
@@ -48,9 +49,12 @@ afterAll(() => {
 type Wishes = { readonly lifeMs?: number; readonly signer?: TestAuthority };
 
 /** A folder whose certificate has these names. */
-function folderOf(names: readonly string[], { lifeMs, signer = authority }: Wishes = {}): string {
+async function folderOf(
+  names: readonly string[],
+  { lifeMs, signer = authority }: Wishes = {},
+): Promise<string> {
   const folder = join(root, String(folders++));
-  const issued = signer.issue({ names, ...(lifeMs !== undefined && { lifeMs }) });
+  const issued = await signer.issue({ names, ...(lifeMs !== undefined && { lifeMs }) });
   writeTlsFolder(folder, { ...issued, ca: authority.cert });
   return folder;
 }
@@ -104,8 +108,8 @@ describe('a port with TLS', () => {
     ['a server of another cluster', ['*.d-peer.demo.svc'], [DENIED, DENIED, DENIED]],
     ['somebody without names', [], [DENIED, DENIED, DENIED]],
   ])('serves %s what is for them', async (_who, names, expected) => {
-    const port = await serve(folderOf([PEERS]));
-    expect(await answers(port, shown(folderOf(names)))).toEqual(expected);
+    const port = await serve(await folderOf([PEERS]));
+    expect(await answers(port, shown(await folderOf(names)))).toEqual(expected);
   });
 
   it('fails calls in prefer mode, without a crash, when a server resets every connection', async () => {
@@ -116,25 +120,25 @@ describe('a port with TLS', () => {
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    expect(await answers(port, shown(folderOf(['app-1']), PEERS, 'prefer'))).toEqual(NOBODY);
+    expect(await answers(port, shown(await folderOf(['app-1']), PEERS, 'prefer'))).toEqual(NOBODY);
     server.close();
     await once(server, 'close');
   });
 
   it('keeps room for servers when clients leave none', async () => {
-    const port = await serve(folderOf([PEERS]), 'require', { connectionsMax: 12 });
-    const app = shown(folderOf(['app-1']));
+    const port = await serve(await folderOf([PEERS]), 'require', { connectionsMax: 12 });
+    const app = shown(await folderOf(['app-1']));
     using clients = new DisposableStack();
     for (let count = 0; count < 10; count++) {
       await clients.use(new EchoClient(port, app)).ask('client');
     }
     expect(await answers(port, app)).toEqual(NOBODY);
-    expect(await answers(port, shown(folderOf([PEERS])))).toEqual(EVERYTHING);
+    expect(await answers(port, shown(await folderOf([PEERS])))).toEqual(EVERYTHING);
   });
 
   it('takes up no session again: who comes anew is judged anew', async () => {
-    const port = await serve(folderOf([PEERS]));
-    const { cert, key } = authority.issue({ names: [PEERS] });
+    const port = await serve(await folderOf([PEERS]));
+    const { cert, key } = await authority.issue({ names: [PEERS] });
     const hello = async (session?: Buffer) => {
       const socket = connectTls({
         port,
@@ -157,30 +161,34 @@ describe('a port with TLS', () => {
   });
 
   it.each([
-    ['another authority', { signer: new TestAuthority('of others') }],
+    ['another authority', { signer: otherAuthority }],
     ['a time that is over', { lifeMs: -1_000 }],
   ])('hangs up on a certificate of %s, and says so in the log', async (_what, wishes) => {
-    const port = await serve(folderOf([PEERS]));
-    expect(await answers(port, shown(folderOf([PEERS], wishes)))).toEqual(NOBODY);
+    const port = await serve(await folderOf([PEERS]));
+    expect(await answers(port, shown(await folderOf([PEERS], wishes)))).toEqual(NOBODY);
     expect(logger.lines).toContainEqual(expect.stringContaining('not believed'));
   });
 
   it('hangs up on those without TLS, and says so in the log', async () => {
-    const port = await serve(folderOf([PEERS]));
+    const port = await serve(await folderOf([PEERS]));
     expect(await answers(port, credentials.createInsecure())).toEqual(NOBODY);
     expect(logger.lines).toContainEqual(expect.stringContaining('speaks without TLS'));
   });
 
   it.each(['prefer', 'require'] as const)('hangs up on silence (%s)', async (mode) => {
-    const port = await serve(folderOf([PEERS]), mode, { handshakeTimeoutMs: 50 });
+    const port = await serve(await folderOf([PEERS]), mode, { handshakeTimeoutMs: 50 });
     const socket: Socket = connect({ port, host: '127.0.0.1' });
     socket.on('error', () => undefined).resume();
     await once(socket, 'close');
   });
 
   it('takes both while a cluster changes over, and still asks for names', async () => {
-    const port = await serve(folderOf([PEERS]), 'prefer');
-    expect(await answers(port, shown(folderOf(['app-1'])))).toEqual([DENIED, DENIED, 'served']);
+    const port = await serve(await folderOf([PEERS]), 'prefer');
+    expect(await answers(port, shown(await folderOf(['app-1'])))).toEqual([
+      DENIED,
+      DENIED,
+      'served',
+    ]);
     expect(logger.lines).toEqual([]);
     expect(await answers(port, credentials.createInsecure())).toEqual(EVERYTHING);
     expect(logger.lines).toContainEqual(expect.stringContaining('a connection without TLS'));
@@ -189,17 +197,17 @@ describe('a port with TLS', () => {
 
 describe('credentials for channels', () => {
   it('believe a server by the names of its cluster, or by the host that is called', async () => {
-    const port = await serve(folderOf([PEERS, '127.0.0.1']));
-    const own = folderOf([PEERS]);
+    const port = await serve(await folderOf([PEERS, '127.0.0.1']));
+    const own = await folderOf([PEERS]);
     expect(await answers(port, shown(own))).toEqual(EVERYTHING);
     expect(await answers(port, shown(own, ''))).toEqual(EVERYTHING);
     expect(await answers(port, shown(own, '*.d-peer.demo.svc'))).toEqual(NOBODY);
-    const elsewhere = await serve(folderOf([PEERS]));
+    const elsewhere = await serve(await folderOf([PEERS]));
     expect(await answers(elsewhere, shown(own, ''))).toEqual(NOBODY);
   });
 
   it('tell nothing to a server that is none of the cluster', async () => {
-    const { cert, key } = authority.issue({ names: ['*.d-peer.demo.svc'] });
+    const { cert, key } = await authority.issue({ names: ['*.d-peer.demo.svc'] });
     const told: Buffer[] = [];
     const other = createServer({ cert, key, ALPNProtocols: ['h2'] }, (socket) => {
       socket.on('data', (bytes: Buffer) => told.push(bytes)).on('error', () => undefined);
@@ -208,7 +216,7 @@ describe('credentials for channels', () => {
     await once(other, 'listening');
     const address = other.address();
     const port = typeof address === 'object' ? (address?.port ?? 0) : 0;
-    expect(await answers(port, shown(folderOf([PEERS])))).toEqual(NOBODY);
+    expect(await answers(port, shown(await folderOf([PEERS])))).toEqual(NOBODY);
     expect(told).toEqual([]);
     other.close();
   });
@@ -218,7 +226,7 @@ describe('credentials for channels', () => {
     open.push(port);
     for (const plane of ['peer', 'admin', 'client']) addEcho(port, plane);
     const number = await port.listen('127.0.0.1', 0);
-    const own = folderOf([PEERS]);
+    const own = await folderOf([PEERS]);
     expect(await answers(number, shown(own))).toEqual(NOBODY);
     expect(await answers(number, shown(own, PEERS, 'prefer'))).toEqual(EVERYTHING);
   });
@@ -226,30 +234,30 @@ describe('credentials for channels', () => {
 
 describe('certificates that are exchanged', () => {
   it('are shown and believed from the next connection on; the others go on', async () => {
-    const server = folderOf([PEERS]);
+    const server = await folderOf([PEERS]);
     const port = await serve(server);
-    const client = folderOf([PEERS]);
+    const client = await folderOf([PEERS]);
     const credentialsOfClient = shown(client);
     using before = new EchoClient(port, credentialsOfClient);
     await before.ask('peer');
-    const next = new TestAuthority('the next one');
-    const exchange = (folder: string): void => {
-      writeTlsFolder(folder, { ...next.issue({ names: [PEERS] }), ca: next.cert });
+    const next = await TestAuthority.create('the next one');
+    const exchange = async (folder: string): Promise<void> => {
+      writeTlsFolder(folder, { ...(await next.issue({ names: [PEERS] })), ca: next.cert });
     };
-    exchange(server);
+    await exchange(server);
     now += 1_000;
     expect(await answers(port, credentialsOfClient)).toEqual(NOBODY);
     expect(await before.ask('peer')).toHaveLength(1);
-    exchange(client);
+    await exchange(client);
     now += 1_000;
     expect(await answers(port, credentialsOfClient)).toEqual(EVERYTHING);
     expect(await before.ask('peer')).toHaveLength(1);
   });
 
   it('stay in force while the new ones cannot be used', async () => {
-    const folder = folderOf([PEERS]);
+    const folder = await folderOf([PEERS]);
     const port = await serve(folder);
-    const client = shown(folderOf([PEERS]));
+    const client = shown(await folderOf([PEERS]));
     writeFileSync(join(folder, 'tls.key'), otherKey());
     now += 1_000;
     expect(await answers(port, client)).toEqual(EVERYTHING);
@@ -269,8 +277,8 @@ describe('a folder of certificates', () => {
       '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----',
       'it has a damaged certificate',
     ],
-  ])('is refused when %s is wrong (%#)', (name, text, reason) => {
-    const folder = folderOf([PEERS]);
+  ])('is refused when %s is wrong (%#)', async (name, text, reason) => {
+    const folder = await folderOf([PEERS]);
     const path = join(folder, name);
     if (text === undefined) rmSync(path);
     else writeFileSync(path, text);

@@ -9,7 +9,8 @@ import { TestAuthority, writeTlsFolder } from '../../../../support/certificates.
 import { heartbeat, TransportHost, until } from '../../../../support/transport-host.ts';
 
 const PEERS = '*.c-peer.demo.svc';
-const authority = new TestAuthority('of the cluster');
+const authority = await TestAuthority.create('of the cluster');
+const otherAuthority = await TestAuthority.create('other CA');
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-peers-'));
 let folders = 0;
 
@@ -18,15 +19,15 @@ afterAll(() => {
 });
 
 /** TLS of a server whose certificate has `name`. */
-function tlsOf(
+async function tlsOf(
   name: string,
   {
     mode = 'require',
     signer = authority,
   }: { mode?: ServerTls['mode']; signer?: TestAuthority } = {},
-): ServerTls {
+): Promise<ServerTls> {
   const folder = join(root, String(folders++));
-  writeTlsFolder(folder, { ...signer.issue({ names: [name] }), ca: authority.cert });
+  writeTlsFolder(folder, { ...(await signer.issue({ names: [name] })), ca: authority.cert });
   const none = new NameRule('');
   const rules = { peers: new NameRule(PEERS), admins: none, clients: none };
   return { mode, rules, identity: tlsFromFolder(folder, { now: () => 0 }) };
@@ -42,18 +43,18 @@ async function talk(a: TransportHost, b: TransportHost, isDone: () => boolean): 
 
 describe('NetworkTransport with TLS', () => {
   it('talks to servers of the cluster, over encrypted connections', async () => {
-    await using a = await TransportHost.start({ port: 21110, tls: tlsOf(PEERS) });
-    await using b = await TransportHost.start({ port: 21111, tls: tlsOf(PEERS) });
+    await using a = await TransportHost.start({ port: 21110, tls: await tlsOf(PEERS) });
+    await using b = await TransportHost.start({ port: 21111, tls: await tlsOf(PEERS) });
     await talk(a, b, () => b.receiver.messages.length > 0);
     await talk(b, a, () => a.receiver.messages.length > 0);
   });
 
   it.each([
     ['with the certificate of a client', { name: 'app-1' }, /does not match --tls_peer_names/],
-    ['of another authority', { name: PEERS, signer: new TestAuthority('x') }, /not believed/],
+    ['of another authority', { name: PEERS, signer: otherAuthority }, /not believed/],
   ])('takes nothing from a server %s, and says why', async (_who, { name, ...wishes }, why) => {
-    await using a = await TransportHost.start({ port: 21112, tls: tlsOf(name, wishes) });
-    await using b = await TransportHost.start({ port: 21113, tls: tlsOf(PEERS) });
+    await using a = await TransportHost.start({ port: 21112, tls: await tlsOf(name, wishes) });
+    await using b = await TransportHost.start({ port: 21113, tls: await tlsOf(PEERS) });
     await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
     await until(() => b.logger.lines.some((line) => why.test(line)), 'the refusal is logged');
     expect(b.receiver.messages).toEqual([]);
@@ -62,7 +63,7 @@ describe('NetworkTransport with TLS', () => {
 
   it('takes nothing from a server without TLS', async () => {
     await using a = await TransportHost.start({ port: 21114 });
-    await using b = await TransportHost.start({ port: 21115, tls: tlsOf(PEERS) });
+    await using b = await TransportHost.start({ port: 21115, tls: await tlsOf(PEERS) });
     await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
     expect(b.receiver.messages).toEqual([]);
   });
@@ -71,7 +72,7 @@ describe('NetworkTransport with TLS', () => {
     await using plain = await TransportHost.start({ port: 21116 });
     await using both = await TransportHost.start({
       port: 21117,
-      tls: tlsOf(PEERS, { mode: 'prefer' }),
+      tls: await tlsOf(PEERS, { mode: 'prefer' }),
     });
     await talk(plain, both, () => both.receiver.messages.length > 0);
     await talk(both, plain, () => plain.receiver.messages.length > 0);
