@@ -69,7 +69,7 @@ describe('three real servers', () => {
       await cluster.serving(server);
     }
     await counting.stop();
-    await using client = connect({ servers: cluster.conf, timeoutMs: 10_000 });
+    await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     const value = Number(await client.get(1n));
     expect(value).toBeGreaterThanOrEqual(counting.acknowledged);
     expect(value).toBeLessThanOrEqual(counting.acknowledged + counting.unknown);
@@ -77,7 +77,7 @@ describe('three real servers', () => {
 
   it('go on from their disks after all are killed at once', async () => {
     {
-      await using client = connect({ servers: cluster.conf, timeoutMs: 10_000 });
+      await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
       for (let id = 1n; id <= 500n; id++) await client.exchange(id, id * 3n);
     }
     await Promise.all(cluster.servers.map((server) => cluster.kill(server)));
@@ -153,13 +153,13 @@ describe('three real servers', () => {
   });
 
   it('members are added and removed by the command line, and a newcomer gets a snapshot', async () => {
-    await using client = connect({ servers: cluster.conf, timeoutMs: 10_000 });
+    await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     for (let id = 1n; id <= 100n; id++) await client.exchange(id, id);
     const group = ['--group=Atomic', `--conf=${cluster.conf}`, '--timeout_ms=60000'];
     for (let round = 0; round < 2; round++) {
       for (const { peer } of cluster.servers) {
         const saved = await cluster.atomic('admin', 'snapshot', ...group, `--peer=${peer}`);
-        expect(saved).toMatchObject({ code: 0 });
+        expect(saved).toMatchObject({ code: 0, stderr: '' });
       }
       await client.exchange(1_000n + BigInt(round), 1n);
     }

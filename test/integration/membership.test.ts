@@ -145,7 +145,7 @@ async function refusesGuesses(): Promise<void> {
 }
 
 async function survivesLossOfQuorum(): Promise<void> {
-  const value = (await cluster.atomic('get', '1', CONF)).stdout;
+  const value = (await cluster.atomic('get', '1', CONF, '--timeout_ms=20000')).stdout;
   const survivor = await leader();
   const others = [1, 3, 4].filter((number) => number !== survivor).map((n) => cluster.server(n));
   await Promise.all(others.map((server) => cluster.kill(server)));

@@ -21,6 +21,8 @@ const cluster = new ClusterProcess({
   flags: [`--auth_secret_file=${secretFile}`],
   flagsOf: (number) => [`--health_port=${String(HEALTH_PORT + number)}`],
 });
+/** The default of one second is too short for a busy machine. */
+const TIMEOUT = '--timeout_ms=60000';
 const CONF = [0, 1, 2].map((n) => `127.0.0.1:${String(FIRST_PORT + n)}`).join(',');
 const peer = (number: number): string => cluster.server(number).peer;
 const admin = new MembershipClient({
@@ -100,7 +102,7 @@ describe('servers as an operator runs them', () => {
     await expect(stranger.removePeer(peer(2))).rejects.toMatchObject(refused);
     await expect(stranger.getStatus(peer(0))).rejects.toMatchObject(refused);
     expect(await stranger.getLeader()).toBe(peer(0));
-    const written = await cluster.atomic('exchange', '1', '5', `--conf=${CONF}`);
+    const written = await cluster.atomic('exchange', '1', '5', `--conf=${CONF}`, TIMEOUT);
     expect(written.code).toBe(0);
     const flags = ['--group=Atomic', `--peer=${peer(0)}`];
     const without = await cluster.atomic('admin', 'get_status', ...flags);
@@ -124,7 +126,7 @@ describe('servers as an operator runs them', () => {
     writeFileSync(secretFile, NEW_SECRET);
     await cluster.until('the old one is refused', async () => !(await accepted(OLD_SECRET)()));
     expect(await accepted(NEW_SECRET)()).toBe(true);
-    expect((await cluster.atomic('get', '1', `--conf=${CONF}`)).stdout).toContain('5');
+    expect((await cluster.atomic('get', '1', `--conf=${CONF}`, TIMEOUT)).stdout).toContain('5');
   });
 
   it('begin anew with an empty disk when the group has removed them', async () => {

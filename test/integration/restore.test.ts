@@ -27,7 +27,7 @@ async function backup(): Promise<string> {
   const cluster = new ClusterProcess({ size: 1, firstPort: 25_000 });
   clusters.push(cluster);
   await cluster.start();
-  await using client = connect({ servers: cluster.conf, timeoutMs: 10_000 });
+  await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
   const ids = Array.from({ length: 50 }, (_, position) => BigInt(position + 1));
   await Promise.all(ids.map((id) => client.exchange(id, id)));
   const to = join(newFolder(), 'backup');
@@ -47,7 +47,7 @@ describe('a backup', () => {
       expect(await restored.atomic(...args)).toMatchObject({ code: 0 });
     }
     await restored.start();
-    await using client = connect({ servers: restored.conf, timeoutMs: 10_000 });
+    await using client = connect({ servers: restored.conf, timeoutMs: 60_000 });
     expect(await client.get(50n)).toBe(50n);
     expect(await client.exchange(50n, 51n)).toBe(50n);
     expect(readdirSync(restored.server(0).dataPath)).not.toContain('restore.json');

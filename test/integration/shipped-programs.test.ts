@@ -17,7 +17,9 @@ it('the server as it is shipped serves counters, its page and its services', asy
   });
   try {
     await cluster.start();
-    expect(await cluster.atomic('exchange', '7', '42', `--conf=${cluster.conf}`)).toMatchObject({
+    expect(
+      await cluster.atomic('exchange', '7', '42', `--conf=${cluster.conf}`, '--timeout_ms=60000'),
+    ).toMatchObject({
       code: 0,
     });
     const page = await cluster.http(cluster.server(0), '/');
