@@ -42,7 +42,7 @@ const replicas = {
 
 /** Puts a certificate into the Secret and returns its fingerprint. */
 async function certify(names: readonly string[], lifeMs = MINUTE_MS): Promise<string> {
-  const { cert, key } = ca.issue({ names, lifeMs });
+  const { cert, key } = await ca.issue({ names, lifeMs });
   const texts = { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca.cert };
   const data = Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));
   secret = { metadata: { ...CLUSTER, name: 'members' }, data };
