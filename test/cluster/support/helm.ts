@@ -13,5 +13,5 @@ export function helm(...args: readonly string[]): Promise<string> {
 
 /** Removes blank lines at the end of each YAML document, which differ between Helm versions. */
 export function trimDocuments(manifests: string): string {
-  return manifests.replaceAll(/\n+---\n/g, '\n---\n').trim();
+  return manifests.replaceAll(/\s*\n---\n/g, '\n---\n').trim();
 }
