@@ -157,7 +157,7 @@ describe('a rolling update', () => {
         '-o=jsonpath={.items[*].spec.containers[0].image}',
       );
       expect(images).not.toContain('does-not-exist');
-      await cluster.patch({ version: 'test' });
+      await cluster.patch({ version: 'test-next' });
       await cluster.conditionIs('Stalled', 'False/Progressing');
       await cluster.ready(3);
     },
