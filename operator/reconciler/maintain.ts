@@ -6,7 +6,7 @@ import {
 } from '../controller/kubernetes-object.ts';
 import { ANNOTATIONS, claimName, podName } from '../resources/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
-import type { WriteAttempts } from '../cluster/objects/attempts.ts';
+import type { WriteAttempts } from '../cluster/objects/write-attempts.ts';
 import type { ClusterStores } from './cluster-stores.ts';
 import type { ClusterObjects } from '../observation/kubernetes-objects.ts';
 import type { Observed } from '../observation/observed.ts';

@@ -19,7 +19,7 @@ import {
   WriteAttempts,
   withWriteFailures,
   type WriteFailures,
-} from '../cluster/objects/attempts.ts';
+} from '../cluster/objects/write-attempts.ts';
 import { AuthSecret } from '../cluster/objects/auth-secret.ts';
 import { ClusterCertificate } from './cluster-certificate.ts';
 import type { ClusterStores } from './cluster-stores.ts';

@@ -2,7 +2,7 @@ import { conditionOf } from '../../api/condition.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import { SERVICE_MONITORS } from '../../resources/resource-types.ts';
 import { serviceMonitor } from '../../resources/service-monitor.ts';
-import type { WriteAttempts } from './attempts.ts';
+import type { WriteAttempts } from './write-attempts.ts';
 import type { Monitored, Observed } from '../../observation/observed.ts';
 import {
   ForeignObject,
