@@ -69,7 +69,7 @@ function candidate(
       end(error instanceof LeadershipLost ? 'lost' : String(error));
     },
   );
-  return { state, stop, finish, running, told: reported, logger };
+  return { state, stop, finish, running, reported, logger };
 }
 
 describe('LeaderElection', () => {
@@ -86,7 +86,7 @@ describe('LeaderElection', () => {
       acquireTime: '2026-01-01T00:00:00.000000Z',
       renewTime: '2026-01-01T00:01:00.000000Z',
     });
-    expect([a.told, b.told]).toEqual([[false, true], [false]]);
+    expect([a.reported, b.reported]).toEqual([[false, true], [false]]);
   });
 
   it('lets the other take over at once when the Lease is released', async () => {
@@ -265,7 +265,7 @@ describe('the leader', () => {
     expect(a.state.lost).toBe(false);
     await clock.advance(1);
     expect(a.state).toEqual({ leads: false, lost: true, ended: 'lost' });
-    expect([a.told.at(-1), spec()?.holderIdentity, clock.pending]).toEqual([false, 'a', 0]);
+    expect([a.reported.at(-1), spec()?.holderIdentity, clock.pending]).toEqual([false, 'a', 0]);
   });
 
   it('stops leading before the next candidate can start', async () => {
