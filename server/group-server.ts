@@ -77,7 +77,7 @@ export async function startGroup(
     group: group.name,
     peer: options.peer,
     clusterId: options.clusterId,
-    drawIncarnation: randomUUID,
+    generateIncarnation: randomUUID,
     segmentBytesMax: options.raftMaxSegmentSize,
     sync: options.raftSync,
     acceptLostVote: options.acceptLostVote,

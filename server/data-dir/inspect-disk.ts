@@ -51,7 +51,7 @@ export async function inspectDataPath(
  */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
   const content = await readDisk(nodeFileSystem, directory);
-  const { status, damage: corruption } = await inspectedDisk(content);
+  const { status, corruption } = await inspectedDisk(content);
   const facts = { version: packageVersion(), corruption, verified: true, stateHash: undefined };
   const { group, peer } = content.identity;
   const replica = { ...replicaToWire(status, facts), peerId: peer, state: 'INSPECT' };

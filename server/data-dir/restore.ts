@@ -163,7 +163,7 @@ async function writeInitialState(
     group: name,
     peer: options.peer,
     clusterId: options.clusterId,
-    drawIncarnation: randomUUID,
+    generateIncarnation: randomUUID,
   });
   const { lastIncludedIndex, lastIncludedTerm } = request;
   const meta = {

@@ -201,7 +201,7 @@ function addCounts(registry: Registry, measure: Measure): void {
     collect: () => {
       rejected.reset();
       for (const { group, status } of measure()) {
-        for (const [reason, count] of Object.entries(status.refusedMessages)) {
+        for (const [reason, count] of Object.entries(status.rejectedMessages)) {
           rejected.inc({ group, reason }, count);
         }
       }

@@ -111,7 +111,7 @@ export async function startNode<Context = unknown>(
       dataPath: resolve(dataPath),
       group,
       peer,
-      drawIncarnation: randomUUID,
+      generateIncarnation: randomUUID,
       lock: lockDirectory,
     });
     await node.init({

@@ -19,7 +19,7 @@ async function diskWith(identity: { clusterId: string; joined: boolean }): Promi
     dataPath: '/data',
     group: 'Test',
     peer: peer('a'),
-    drawIncarnation: () => 'disk of a',
+    generateIncarnation: () => 'disk of a',
     segmentBytesMax: 4_096,
   });
   const lineage = firstLineage('Test', new Set([peer('a')]));

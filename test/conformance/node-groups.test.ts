@@ -28,7 +28,7 @@ async function start(group: string, letter: string): Promise<Member> {
     dataPath: '/data',
     group,
     peer: peer(letter),
-    drawIncarnation: () => `${group} ${letter}`,
+    generateIncarnation: () => `${group} ${letter}`,
     segmentBytesMax: 4_096,
   });
   await node.init({
@@ -91,6 +91,6 @@ describe('several groups', () => {
     await clock.advance(3_000);
     expect(survivor.node.isLeader()).toBe(true);
     expect(leader.isLeader()).toBe(true);
-    expect(survivor.node.status().refusedMessages['lineageMismatch']).toBeGreaterThan(0);
+    expect(survivor.node.status().rejectedMessages['lineageMismatch']).toBeGreaterThan(0);
   });
 });

@@ -201,7 +201,7 @@ function openOther(disk = new SimulatedDisk()): Promise<Storage> {
     dataPath: '/data',
     group: 'Test',
     peer: peer('a'),
-    drawIncarnation: () => 'other',
+    generateIncarnation: () => 'other',
     segmentBytesMax: 4_096,
   });
 }
@@ -215,9 +215,9 @@ function withoutSpace(log: Storage['log']): Storage['log'] {
     truncatePrefix: (firstKept) => log.truncatePrefix(firstKept),
     reset: (next) => log.reset(next),
     hasSpace: () => false,
-    lookForSpace: () => undefined,
-    noteDurable: () => {
-      log.noteDurable();
+    checkSpace: () => undefined,
+    updateDurableMark: () => {
+      log.updateDurableMark();
     },
     durableIndex: () => log.durableIndex(),
     close: () => log.close(),

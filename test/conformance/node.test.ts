@@ -190,7 +190,7 @@ describe('membership', () => {
     await nodes.clock.advance(3_000);
     expect(fresh.node.status().identity.joined).toBe(false);
     expect(fresh.node.status().lastIndex).toBe(0);
-    expect(fresh.node.status().refusedMessages['incarnationMismatch']).toBeGreaterThan(0);
+    expect(fresh.node.status().rejectedMessages['incarnationMismatch']).toBeGreaterThan(0);
     await nodes.during(leader.node.removePeer(peer(wiped)));
     await nodes.during(leader.node.addPeer(peer(wiped)));
     await nodes.clock.advance(500);

@@ -31,7 +31,7 @@ function ourFile(disk: SimulatedDisk, path: string, right: DiskContent): Decoder
     inputs: mutated([contents]),
     decode: async (bytes) => {
       const found = await readWith(disk, path, bytes);
-      if (found.damage !== '' || hasGap(found)) throw new RaftError('EIO', found.damage);
+      if (found.corruption !== '' || hasGap(found)) throw new RaftError('EIO', found.corruption);
       if (!isDeepStrictEqual(found, right)) throw new Error('it gives a wrong state');
     },
     refusal: RaftError,
@@ -52,7 +52,7 @@ function braftFile(disk: SimulatedDisk, path: string): Decoder {
     decode: async (bytes) => {
       const length = Buffer.alloc(LENGTH_BYTES);
       length.writeUInt32BE(bytes.length);
-      const { damage } = await readWith(disk, path, Buffer.concat([length, bytes]));
+      const { corruption: damage } = await readWith(disk, path, Buffer.concat([length, bytes]));
       if (damage !== '') throw new RaftError('EIO', damage);
     },
     refusal: RaftError,

@@ -17,7 +17,7 @@ const OWNER = {
   peer: peer('a'),
   clusterId: '',
   hasData: true,
-  drawIncarnation: () => 'another',
+  generateIncarnation: () => 'another',
 };
 
 /** The valid safety copy manifest, of which an earlier start has brought the log back already. */

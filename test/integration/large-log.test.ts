@@ -40,8 +40,13 @@ function counting(count: number, id: LogEntry['id']): LogEntry {
 /** Appends to the log of a server that is stopped, as if its group had worked for a while. */
 async function fill({ dataPath, peer }: ServerProcess): Promise<void> {
   const group = 'Atomic';
-  const drawIncarnation = randomUUID;
-  const storage = await openStorage(nodeFileSystem, { dataPath, group, peer, drawIncarnation });
+  const generateIncarnation = randomUUID;
+  const storage = await openStorage(nodeFileSystem, {
+    dataPath,
+    group,
+    peer,
+    generateIncarnation: generateIncarnation,
+  });
   const { lastIndex, termRuns } = storage.log.recovered;
   const term = termRuns.at(-1)?.term ?? Term(1);
   for (let from = 0; from < ENTRIES; from += ENTRIES_PER_WRITE) {

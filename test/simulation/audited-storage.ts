@@ -70,11 +70,11 @@ function auditedLog(log: LogStorage, { peer, standing, jury }: Owner): LogStorag
       return log.reset(next);
     },
     hasSpace: () => log.hasSpace(),
-    lookForSpace: () => {
-      log.lookForSpace();
+    checkSpace: () => {
+      log.checkSpace();
     },
-    noteDurable: () => {
-      log.noteDurable();
+    updateDurableMark: () => {
+      log.updateDurableMark();
     },
     durableIndex: () => log.durableIndex(),
     close: () => log.close(),

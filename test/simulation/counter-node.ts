@@ -168,7 +168,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
       dataPath: DATA_PATH,
       group: GROUP,
       peer,
-      drawIncarnation: () => `disk-${server.number}-${server.starts}`,
+      generateIncarnation: () => `disk-${server.number}-${server.starts}`,
       segmentBytesMax: settings.segmentBytesMax,
     });
   const storage = await (bug.storage?.(open, disk) ?? open());

@@ -31,7 +31,7 @@ async function open(disk: SimulatedDisk): Promise<Identity> {
     group,
     peer,
     clusterId: '',
-    drawIncarnation: () => 'disk-1',
+    generateIncarnation: () => 'disk-1',
     hasData: false,
   });
   return opened.current();
@@ -46,7 +46,7 @@ async function written(): Promise<SimulatedDisk> {
     group,
     peer,
     clusterId,
-    drawIncarnation: () => 'disk-1',
+    generateIncarnation: () => 'disk-1',
     hasData: false,
   });
   await storage.update({ lineage, bound: true, joined: true });
@@ -72,7 +72,7 @@ describe('the identity of a disk', () => {
       group,
       peer: own,
       clusterId: '',
-      drawIncarnation: () => 'x',
+      generateIncarnation: () => 'x',
       hasData: false,
     });
     const goal = { voters: [peer('a'), peer('b')], term: Term(7) };
@@ -127,7 +127,7 @@ describe('the identity of a disk', () => {
       group,
       peer,
       clusterId,
-      drawIncarnation: () => 'disk-2',
+      generateIncarnation: () => 'disk-2',
       hasData: true,
       ...change,
     });

@@ -100,7 +100,7 @@ it('a full disk is told as such, and noticed again once there is room', async ()
   await expect(fill()).rejects.toMatchObject({ code: 'ENOSPC' });
   expect(log.hasSpace()).toBe(false);
   disk.capacityBytes = 1_000_000;
-  log.lookForSpace();
+  log.checkSpace();
   while (!log.hasSpace()) await new Promise(setImmediate);
   expect(await boundsAfter(log)).toEqual([1, acknowledged]);
 });

@@ -40,7 +40,7 @@ const open = (disk: SimulatedDisk): Promise<OpenStorage> =>
     group: 'Atomic',
     peer: peer('a'),
     clusterId: 'cluster',
-    drawIncarnation: () => 'disk',
+    generateIncarnation: () => 'disk',
     segmentBytesMax: 300,
   });
 
@@ -114,7 +114,7 @@ describe('reading the disk of a member', () => {
       for (let flip = 0; flip < FLIPS; flip++) {
         const copy = disk.durableCopy();
         copy.flipBit(path, Math.floor(prng.next() * bits));
-        const { damage } = await readDisk(copy, '/data');
+        const { corruption: damage } = await readDisk(copy, '/data');
         const refusal = await refusalOf(copy);
         expect(damage).toBe(refusal);
         if (refusal !== '') refused++;
@@ -129,7 +129,7 @@ describe('reading the disk of a member', () => {
     const first = Number(/log_(\d{20})/.exec(damaged)?.[1]);
     const copy = disk.durableCopy();
     copy.flipBit(damaged, 8 * 30);
-    const { damage, log, identity, hardState } = await readDisk(copy, '/data');
+    const { corruption: damage, log, identity, hardState } = await readDisk(copy, '/data');
     expect(damage).toContain(`${damaged} is corrupt at offset 0: the payload checksum`);
     expect(log.lastIndex).toBe(first - 1);
     expect({ identity, hardState }).toEqual({
@@ -141,7 +141,7 @@ describe('reading the disk of a member', () => {
   it('tells how far a log goes whose meta is missing', async () => {
     const copy = disk.durableCopy();
     await copy.remove('/data/log/log_meta');
-    const { damage, log } = await readDisk(copy, '/data');
+    const { corruption: damage, log } = await readDisk(copy, '/data');
     expect(damage).toContain('/data/log/log_meta is missing although the log was in use');
     expect(log.lastIndex).toBe(LAST);
   });
@@ -151,7 +151,7 @@ describe('reading the disk of a member', () => {
     async (path) => {
       const copy = disk.durableCopy();
       await copy.remove(path);
-      const { damage } = await readDisk(copy, '/data');
+      const { corruption: damage } = await readDisk(copy, '/data');
       expect(damage).toContain(path);
       expect(damage).toBe(await refusalOf(copy));
     },
@@ -161,7 +161,7 @@ describe('reading the disk of a member', () => {
     const copy = disk.durableCopy();
     const path = disk.paths().find((one) => one.endsWith('/data')) ?? '';
     copy.flipBit(path, 8 * 100);
-    const { damage, snapshot } = await readDisk(copy, '/data');
+    const { corruption: damage, snapshot } = await readDisk(copy, '/data');
     expect(damage).toContain(`${path} is corrupt: its checksum does not match`);
     expect(snapshot).toEqual(whole.snapshot);
   });
@@ -169,14 +169,14 @@ describe('reading the disk of a member', () => {
   it('goes on without an identity that cannot be read', async () => {
     const copy = disk.durableCopy();
     copy.flipBit('/data/identity.json', 8 * 40);
-    const { damage, identity, log } = await readDisk(copy, '/data');
+    const { corruption: damage, identity, log } = await readDisk(copy, '/data');
     expect(damage).toContain('/data/identity.json is corrupt');
     expect(identity).toMatchObject({ group: '', peer: '', incarnation: '', joined: true });
     expect(log).toEqual(whole.log);
   });
 
   it('finds nothing wrong with a disk that nobody has used', async () => {
-    const { damage, log, hardState } = await readDisk(new SimulatedDisk(), '/data');
+    const { corruption: damage, log, hardState } = await readDisk(new SimulatedDisk(), '/data');
     expect(damage).toBe('');
     expect([log.lastIndex, hardState.term]).toEqual([0, 1]);
   });
@@ -197,7 +197,7 @@ describe('reading the disk of a member', () => {
     for (const file of files) {
       braft.plant(`/data/${file}`, readFileSync(`test/fixtures/braft-data/log-only/${file}`));
     }
-    const { damage, identity, log } = await readDisk(braft, '/data');
+    const { corruption: damage, identity, log } = await readDisk(braft, '/data');
     expect(damage).toBe('');
     expect(identity).toMatchObject({ incarnation: '', joined: true });
     expect(log.configurations[0]?.configuration.voters.size).toBe(3);

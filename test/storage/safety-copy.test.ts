@@ -16,7 +16,7 @@ const open = (disk: SimulatedDisk): Promise<OpenStorage> =>
     dataPath: '/data',
     group: 'Test',
     peer: peer('a'),
-    drawIncarnation: () => 'disk',
+    generateIncarnation: () => 'disk',
     segmentBytesMax: 1_024,
   });
 

@@ -219,7 +219,7 @@ function open(disk: SimulatedDisk): Promise<OpenStorage> {
     dataPath: '/data',
     group: 'Atomic',
     peer: '127.0.0.1:8300:0:0',
-    drawIncarnation: () => 'disk',
+    generateIncarnation: () => 'disk',
   });
 }
 

@@ -36,7 +36,7 @@ export function openMemberStorage(fileSystem: FileSystem, dataPath: string): Pro
     group: GROUP,
     peer: SELF,
     segmentBytesMax: 600,
-    drawIncarnation: () => 'disk',
+    generateIncarnation: () => 'disk',
   });
 }
 

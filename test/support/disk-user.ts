@@ -80,7 +80,7 @@ export class DiskUser {
       group: 'Test',
       peer: peer('a'),
       segmentBytesMax: 300,
-      drawIncarnation: () => incarnation,
+      generateIncarnation: () => incarnation,
     });
     const { hardState, log } = await recover({
       group: 'Test',

@@ -69,5 +69,5 @@ export const LEADER_STATUS: NodeStatus = {
   timers: { electionMs: undefined, voteMs: undefined, stepDownMs: 3, snapshotMs: 4 },
   electionTimeoutMs: 1_000,
   lastLeaderContactMs: undefined,
-  refusedMessages: {},
+  rejectedMessages: {},
 };

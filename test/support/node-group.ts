@@ -56,7 +56,7 @@ export class NodeGroup {
       dataPath: '/data',
       group: 'Test',
       peer: peer(letter),
-      drawIncarnation: () => `${letter}-${String(Math.random())}`,
+      generateIncarnation: () => `${letter}-${String(Math.random())}`,
       segmentBytesMax: 4_096,
       acceptLostVote: options.acceptLostVote ?? false,
     });

@@ -27,50 +27,50 @@ export async function bootstrap<Context>(
   const isMember = disk.joined && voters.has(id);
   if (!isMember || disk.clusterId !== clusterId) {
     checkEmpty(engine, disk, clusterId);
-    await found(engine, disk, clusterId);
+    await createGroup(engine, disk, clusterId);
   }
   // Do not wait in a larger group, where a commit depends on the other voters.
   if (voters.size <= 1) await engine.committedAsVoter();
 }
 
-async function found<Context>(
+async function createGroup<Context>(
   engine: NodeEngine<Context>,
   { group }: Identity,
   clusterId: string,
 ): Promise<void> {
   const { id } = engine.state.options;
   const voters = new Set([id]);
-  const founder = { clusterId, lineage: firstLineage(group, voters), joined: true };
-  let answered: Promise<unknown> = Promise.resolve();
-  await engine.messages.changeIdentity(founder, () => {
+  const initialIdentity = { clusterId, lineage: firstLineage(group, voters), joined: true };
+  let completed: Promise<unknown> = Promise.resolve();
+  await engine.messages.changeIdentity(initialIdentity, () => {
     const { requests, driver } = engine;
     const reset = requests.open();
     const campaign = requests.open();
-    answered = Promise.all([reset.promise, campaign.promise]);
+    completed = Promise.all([reset.promise, campaign.promise]);
     const now = engine.now();
     const { electionTimeoutMs } = engine.state.timing;
     const term = Term(engine.state.hardState.term + 1);
-    driver.submit({ type: 'resetPeers', now, requestId: reset.ticket, voters, term });
+    driver.submit({ type: 'resetPeers', now, requestId: reset.requestId, voters, term });
     // The only voter need not wait for an election timeout.
-    driver.submit({ type: 'campaign', now, requestId: campaign.ticket, electionTimeoutMs });
+    driver.submit({ type: 'campaign', now, requestId: campaign.requestId, electionTimeoutMs });
   });
-  await answered;
+  await completed;
 }
 
 /** @throws RaftError unless the disk is empty or holds an interrupted bootstrap of this cluster. */
 function checkEmpty<Context>(
   engine: NodeEngine<Context>,
   { group, clusterId, lineage, joined }: Identity,
-  asked: string,
+  requestedClusterId: string,
 ): void {
   const { id } = engine.state.options;
   const advice = 'use an empty disk, or pass the cluster that this disk belongs to';
-  if (clusterId !== '' && clusterId !== asked) {
-    const text = `this disk belongs to cluster ${clusterId}, not ${asked}; ${advice}`;
+  if (clusterId !== '' && clusterId !== requestedClusterId) {
+    const text = `this disk belongs to cluster ${clusterId}, not ${requestedClusterId}; ${advice}`;
     throw new RaftError('EEXIST', text);
   }
   const interrupted =
-    joined && clusterId === asked && lineage === firstLineage(group, new Set([id]));
+    joined && clusterId === requestedClusterId && lineage === firstLineage(group, new Set([id]));
   const unused = !joined && lineage === undefined;
   const { log, snapshot, configurations } = engine.state;
   if ((!unused && !interrupted) || log.lastId().index > 0 || snapshot !== undefined) {

@@ -11,28 +11,28 @@ export type Clock = {
 };
 
 /** The callbacks that are due in the same millisecond and share one timer. */
-type Appointment = {
+type SharedTimer = {
   readonly callbacks: Set<{ readonly run: () => void }>;
   readonly timer: NodeJS.Timeout;
 };
 
-const appointments = new Map<number, Appointment>();
+const sharedTimers = new Map<number, SharedTimer>();
 
-function appointmentAt(dueAt: number, delayMs: number): Appointment {
-  const known = appointments.get(dueAt);
+function sharedTimerAt(dueAt: number, delayMs: number): SharedTimer {
+  const known = sharedTimers.get(dueAt);
   if (known !== undefined) return known;
-  const callbacks: Appointment['callbacks'] = new Set();
+  const callbacks: SharedTimer['callbacks'] = new Set();
   const timer = setTimeout(() => {
-    appointments.delete(dueAt);
-    for (const own of callbacks) {
-      callbacks.delete(own);
-      own.run();
+    sharedTimers.delete(dueAt);
+    for (const entry of callbacks) {
+      callbacks.delete(entry);
+      entry.run();
     }
   }, Math.ceil(delayMs));
   timer.unref();
-  const appointment = { callbacks, timer };
-  appointments.set(dueAt, appointment);
-  return appointment;
+  const shared = { callbacks, timer };
+  sharedTimers.set(dueAt, shared);
+  return shared;
 }
 
 /**
@@ -43,13 +43,13 @@ export const systemClock: Clock = {
   now: () => MonotonicMs(performance.now()),
   after(delayMs, callback) {
     const dueAt = Math.ceil(performance.now() + delayMs);
-    const { callbacks, timer } = appointmentAt(dueAt, delayMs);
-    const own = { run: callback };
-    callbacks.add(own);
+    const { callbacks, timer } = sharedTimerAt(dueAt, delayMs);
+    const entry = { run: callback };
+    callbacks.add(entry);
     return () => {
-      if (!callbacks.delete(own) || callbacks.size > 0) return;
+      if (!callbacks.delete(entry) || callbacks.size > 0) return;
       clearTimeout(timer);
-      if (appointments.get(dueAt)?.callbacks === callbacks) appointments.delete(dueAt);
+      if (sharedTimers.get(dueAt)?.callbacks === callbacks) sharedTimers.delete(dueAt);
     };
   },
   afterPendingInput(callback) {

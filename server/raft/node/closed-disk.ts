@@ -3,7 +3,7 @@ import { RaftError } from '../../../proto/model/error.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 
 /** Why a healthy node is isolated from its peers and serves no requests. */
-export type Closure =
+export type ClosedReason =
   /** A planned reset started a new lineage without this disk. */
   | { readonly type: 'superseded'; readonly by: Lineage }
   /** A reset is prepared, and the disk must stay as the plan observed it until the commit. */
@@ -12,7 +12,11 @@ export type Closure =
   | { readonly type: 'closed'; readonly planHash: string };
 
 /** Returns why the disk is closed, or undefined if it is open. */
-export function closureOf({ supersededBy, prepared, reset }: Identity): Closure | undefined {
+export function closedReasonOf({
+  supersededBy,
+  prepared,
+  reset,
+}: Identity): ClosedReason | undefined {
   if (supersededBy !== undefined) return { type: 'superseded', by: supersededBy };
   if (prepared !== undefined) return { type: 'prepared', planHash: prepared.planHash };
   const { planHash = '', phase } = reset?.planned ?? {};
@@ -20,18 +24,18 @@ export function closureOf({ supersededBy, prepared, reset }: Identity): Closure 
 }
 
 /** Returns the error with which a closed disk rejects requests. */
-export function closedError(closure: Closure): RaftError {
-  switch (closure.type) {
+export function closedError(reason: ClosedReason): RaftError {
+  switch (reason.type) {
     case 'superseded': {
-      const text = `this disk is superseded: the group continued as lineage ${closure.by} without it`;
+      const text = `this disk is superseded: the group continued as lineage ${reason.by} without it`;
       return new RaftError('EPERM', `${text}; its data is kept but not served`);
     }
     case 'prepared': {
-      const text = `a reset of plan ${closure.planHash} is prepared on this member`;
+      const text = `a reset of plan ${reason.planHash} is prepared on this member`;
       return new RaftError('EBUSY', `${text}: commit or undo it first`);
     }
     case 'closed': {
-      const text = `the reset of plan ${closure.planHash} is being rolled back on this member`;
+      const text = `the reset of plan ${reason.planHash} is being rolled back on this member`;
       return new RaftError('EBUSY', `${text}: undo it to restore the previous lineage`);
     }
   }

@@ -8,13 +8,13 @@ import type { Clock } from './clock.ts';
 import type { PendingRequests } from './pending.ts';
 import type { PersistQueue } from './persist-queue.ts';
 
-const LOOK_EVERY_MS = 2_000;
+const CHECK_INTERVAL_MS = 2_000;
 /** Failed checks before a transfer. By then the followers have reported their own free space. */
-const LOOKS_BEFORE_LEAVING = 3;
+const FAILED_CHECKS_MAX = 3;
 
-export type DiskSpacePorts = {
+export type DiskSpaceDependencies = {
   readonly clock: Clock;
-  readonly log: Pick<LogStorage, 'hasSpace' | 'lookForSpace' | 'noteDurable'>;
+  readonly log: Pick<LogStorage, 'hasSpace' | 'checkSpace' | 'updateDurableMark'>;
   readonly persist: Pick<PersistQueue, 'isFarBehind'>;
   readonly state: RaftState;
   readonly requests: Pick<PendingRequests, 'open'>;
@@ -27,19 +27,19 @@ export type DiskSpacePorts = {
  * group rejects writes and continues to serve reads.
  */
 export class DiskSpace {
-  readonly #ports: DiskSpacePorts;
-  #badLooks = 0;
+  readonly #deps: DiskSpaceDependencies;
+  #failedChecks = 0;
   #durableIndex = 0;
   #stopped = false;
   #cancel: () => void = () => undefined;
 
-  constructor(ports: DiskSpacePorts) {
-    this.#ports = ports;
+  constructor(deps: DiskSpaceDependencies) {
+    this.#deps = deps;
   }
 
   start(): void {
     // Report no free space until the first check has confirmed some.
-    this.#ports.submit({ type: 'setSpace', hasSpace: false });
+    this.#deps.submit({ type: 'setSpace', hasSpace: false });
     this.#arm();
   }
 
@@ -50,33 +50,33 @@ export class DiskSpace {
 
   #arm(): void {
     if (this.#stopped) return;
-    this.#cancel = this.#ports.clock.after(LOOK_EVERY_MS, () => {
-      this.#look();
+    this.#cancel = this.#deps.clock.after(CHECK_INTERVAL_MS, () => {
+      this.#check();
       this.#arm();
     });
   }
 
-  #look(): void {
-    const { log, persist, state, submit } = this.#ports;
-    log.noteDurable();
-    log.lookForSpace();
+  #check(): void {
+    const { log, persist, state, submit } = this.#deps;
+    log.updateDurableMark();
+    log.checkSpace();
     const hasSpace = log.hasSpace();
     if (hasSpace !== state.hasSpace) submit({ type: 'setSpace', hasSpace });
     const isStuck = persist.isFarBehind() && state.durableIndex === this.#durableIndex;
     this.#durableIndex = state.durableIndex;
-    this.#badLooks = hasSpace && !isStuck ? 0 : this.#badLooks + 1;
-    if (this.#badLooks >= LOOKS_BEFORE_LEAVING) this.#handOver();
+    this.#failedChecks = hasSpace && !isStuck ? 0 : this.#failedChecks + 1;
+    if (this.#failedChecks >= FAILED_CHECKS_MAX) this.#transferLeadership();
   }
 
-  #handOver(): void {
-    const { state, clock, requests, submit } = this.#ports;
-    const heir = followersOf(state).members.find((member) => canTakeOver(state, member));
-    if (heir === undefined) return;
-    const { ticket, promise } = requests.open<unknown>();
+  #transferLeadership(): void {
+    const { state, clock, requests, submit } = this.#deps;
+    const transferee = followersOf(state).members.find((member) => canTakeOver(state, member));
+    if (transferee === undefined) return;
+    const { requestId, promise } = requests.open<unknown>();
     promise.catch(() => {
       // The transfer was rejected; the next check retries it.
     });
-    submit({ type: 'transferLeadership', now: clock.now(), requestId: ticket, target: heir.peer });
+    submit({ type: 'transferLeadership', now: clock.now(), requestId, target: transferee.peer });
   }
 }
 
@@ -85,7 +85,7 @@ function canTakeOver(
   state: RaftState,
   { peer, hasSpace, matchIndex, lastContact }: Progress,
 ): boolean {
-  const answers = state.now - lastContact < state.timing.electionTimeoutMs;
-  const isWhole = matchIndex === state.log.lastIndex();
-  return hasSpace && answers && isWhole && isVoter(configurationOfState(state), peer);
+  const isResponsive = state.now - lastContact < state.timing.electionTimeoutMs;
+  const isCaughtUp = matchIndex === state.log.lastIndex();
+  return hasSpace && isResponsive && isCaughtUp && isVoter(configurationOfState(state), peer);
 }

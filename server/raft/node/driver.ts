@@ -10,14 +10,14 @@ import { Fifo } from './fifo.ts';
 /** How many ticks fit into one heartbeat interval. */
 const TICKS_PER_HEARTBEAT = 4;
 
-export type DriverPorts = {
+export type DriverDependencies = {
   readonly state: RaftState;
   readonly step: typeof step;
   readonly clock: Clock;
   /** Executes every effect except `send`, in order. Must not block or throw. */
-  readonly carryOut: (effect: Exclude<Effect, { type: 'send' }>) => void;
+  readonly execute: (effect: Exclude<Effect, { type: 'send' }>) => void;
   /** Sends the messages of one turn in order. If `immediately` is set, flushes before returning. */
-  readonly send: (messages: readonly Message[], atOnce: boolean) => void;
+  readonly send: (messages: readonly Message[], immediately: boolean) => void;
   /** Called if the core throws, which indicates a bug. The node must stop. */
   readonly onFault: (error: unknown) => void;
 };
@@ -28,15 +28,15 @@ export type DriverPorts = {
  * re-entered.
  */
 export class Driver {
-  readonly #ports: DriverPorts;
+  readonly #deps: DriverDependencies;
   readonly #inbox = new Fifo<Event>();
   #outgoing: Message[] = [];
-  #turning = false;
+  #running = false;
   #stopped = false;
   #cancelTick: () => void = () => undefined;
 
-  constructor(ports: DriverPorts) {
-    this.#ports = ports;
+  constructor(deps: DriverDependencies) {
+    this.#deps = deps;
   }
 
   /** Starts the tick timer. */
@@ -48,14 +48,14 @@ export class Driver {
   submit(event: Event): void {
     if (this.#stopped) return;
     this.#inbox.push(event);
-    if (!this.#turning) this.#turn();
+    if (!this.#running) this.#drain();
   }
 
   /** Sends messages that were waiting for a write to become durable. */
   sendNow(messages: readonly Message[]): void {
     if (this.#stopped || messages.length === 0) return;
-    if (this.#turning) this.#outgoing.push(...messages);
-    else this.#ports.send(messages, false);
+    if (this.#running) this.#outgoing.push(...messages);
+    else this.#deps.send(messages, false);
   }
 
   /** Stops accepting events and drops queued ones. `last` is still handled. */
@@ -65,11 +65,11 @@ export class Driver {
     this.#cancelTick();
     this.#inbox.clear();
     if (last !== undefined) this.#inbox.push(last);
-    if (!this.#turning) this.#turn();
+    if (!this.#running) this.#drain();
   }
 
-  #turn(): void {
-    this.#turning = true;
+  #drain(): void {
+    this.#running = true;
     try {
       for (let event = this.#inbox.take(); event !== undefined; event = this.#inbox.take()) {
         this.#handle(event);
@@ -78,14 +78,14 @@ export class Driver {
     } catch (error) {
       // The state may be inconsistent, so stop without a final `resign` event.
       this.stop();
-      this.#ports.onFault(error);
+      this.#deps.onFault(error);
     } finally {
-      this.#turning = false;
+      this.#running = false;
     }
   }
 
   #handle(event: Event): void {
-    const { state, step: stepCore, carryOut } = this.#ports;
+    const { state, step: stepCore, execute } = this.#deps;
     const effects = stepCore(state, event);
     for (const effect of effects) {
       if (effect.type === 'send') this.#outgoing.push(effect.message);
@@ -93,22 +93,22 @@ export class Driver {
     // Send appends before the local write starts, so that both disks work in parallel.
     if (effects.some(({ type }) => type === 'persist')) this.#sendOutgoing(true);
     for (const effect of effects) {
-      if (effect.type !== 'send') carryOut(effect);
+      if (effect.type !== 'send') execute(effect);
     }
     // Reschedule: a tick planned with a longer timeout would come too late.
     if (event.type === 'setTiming') this.#scheduleTick();
   }
 
-  #sendOutgoing(atOnce: boolean): void {
+  #sendOutgoing(immediately: boolean): void {
     const messages = this.#outgoing;
     if (messages.length === 0) return;
     this.#outgoing = [];
-    this.#ports.send(messages, atOnce);
+    this.#deps.send(messages, immediately);
   }
 
   #scheduleTick(): void {
     if (this.#stopped) return;
-    const { clock, state } = this.#ports;
+    const { clock, state } = this.#deps;
     this.#cancelTick();
     const interval = Math.max(1, heartbeatIntervalMs(state) / TICKS_PER_HEARTBEAT);
     const now = clock.now();

@@ -22,7 +22,7 @@ const READ_BYTES_MAX = 1_048_576;
 
 type DataEntry = Extract<LogEntry, { kind: 'data' }>;
 
-export type FsmPorts<Context> = {
+export type FsmDependencies<Context> = {
   readonly stateMachine: StateMachine<Context>;
   readonly pending: PendingTasks<Context>;
   readonly clock: Clock;
@@ -40,9 +40,9 @@ export type FsmPorts<Context> = {
  * events (braft FSMCaller).
  */
 export class FsmCaller<Context> {
-  readonly #ports: FsmPorts<Context>;
+  readonly #deps: FsmDependencies<Context>;
   readonly #tasks = new Fifo<() => unknown>();
-  readonly #contextAt = (id: LogId): Context | undefined => this.#ports.pending.contextAt(id);
+  readonly #contextAt = (id: LogId): Context | undefined => this.#deps.pending.contextAt(id);
   /** The commit at the tail of the queue, if any. A later commit is merged into it. */
   #lastCommit: { to: LogIndex } | undefined;
   #busy = false;
@@ -57,8 +57,8 @@ export class FsmCaller<Context> {
   #leaderStart: { readonly index: LogIndex; readonly term: Term } | undefined;
   #activity: 'idle' | 'applying' | 'saving' | 'loading' = 'idle';
 
-  constructor(ports: FsmPorts<Context>, applied: LogIndex) {
-    this.#ports = ports;
+  constructor(deps: FsmDependencies<Context>, applied: LogIndex) {
+    this.#deps = deps;
     this.#applied = applied;
   }
 
@@ -95,16 +95,16 @@ export class FsmCaller<Context> {
   leaderStop(reason: RaftError): void {
     this.enqueue(() => {
       this.#leaderStart = undefined;
-      return this.#ports.stateMachine.onLeaderStop?.(reason);
+      return this.#deps.stateMachine.onLeaderStop?.(reason);
     });
   }
 
   startFollowing(context: LeaderChangeContext): void {
-    this.enqueue(() => this.#ports.stateMachine.onStartFollowing?.(context));
+    this.enqueue(() => this.#deps.stateMachine.onStartFollowing?.(context));
   }
 
   stopFollowing(context: LeaderChangeContext): void {
-    this.enqueue(() => this.#ports.stateMachine.onStopFollowing?.(context));
+    this.enqueue(() => this.#deps.stateMachine.onStopFollowing?.(context));
   }
 
   /** Queues loading a snapshot into the state machine and resolves when it is loaded. */
@@ -129,15 +129,15 @@ export class FsmCaller<Context> {
    * Queues `run` and passes it the applied index. The queue resumes when `run` calls `captured`,
    * after the state machine has captured the state that it will write.
    */
-  save(run: (applied: LogIndex, fixed: () => void) => Promise<void>): Promise<void> {
+  save(run: (applied: LogIndex, captured: () => void) => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#push(() => {
         if (this.#error !== undefined) {
           reject(this.#error.error);
           return;
         }
-        return new Promise<void>((fixed) => {
-          run(this.#applied, fixed).then(resolve, reject).finally(fixed);
+        return new Promise<void>((captured) => {
+          run(this.#applied, captured).then(resolve, reject).finally(captured);
         });
       });
       this.#run();
@@ -148,7 +148,7 @@ export class FsmCaller<Context> {
   fail(error: NodeError): void {
     if (this.#error !== undefined) return;
     this.#error = error;
-    const notify = (): CallbackResult => this.#ports.stateMachine.onError?.(error);
+    const notify = (): CallbackResult => this.#deps.stateMachine.onError?.(error);
     const running = this.#runningCallback;
     this.#track(running === undefined ? notify() : running.then(notify));
   }
@@ -160,7 +160,7 @@ export class FsmCaller<Context> {
         try {
           // onError is not queued, so it may still be running.
           if (this.#runningCallback !== undefined) await this.#runningCallback;
-          await this.#ports.stateMachine.onShutdown?.();
+          await this.#deps.stateMachine.onShutdown?.();
         } finally {
           resolve();
         }
@@ -245,7 +245,7 @@ export class FsmCaller<Context> {
     while (more) {
       // Yield, so that a long backlog does not delay heartbeats.
       await new Promise<void>((resolve) => {
-        this.#ports.clock.afterPendingInput(resolve);
+        this.#deps.clock.afterPendingInput(resolve);
       });
       more = await this.#applyNext(committed);
     }
@@ -256,7 +256,7 @@ export class FsmCaller<Context> {
   #applyNext(committed: LogIndex): boolean | Promise<boolean> {
     if (this.#applied >= committed || this.#error !== undefined) return false;
     const to = LogIndex(Math.min(committed, this.#applied + APPLY_ENTRIES_MAX));
-    const entries = this.#ports.entries(next(this.#applied), { to, bytesMax: READ_BYTES_MAX });
+    const entries = this.#deps.entries(next(this.#applied), { to, bytesMax: READ_BYTES_MAX });
     if (entries instanceof Promise) return this.#applyRead(entries);
     const applying = runSteps(this.#applyEntries(entries));
     if (applying !== undefined) return applying.then(() => this.#applied < committed);
@@ -274,7 +274,7 @@ export class FsmCaller<Context> {
     } catch (error) {
       // A snapshot that is queued for loading has replaced this part of the log.
       if (this.#applied < this.#loadingTo) return false;
-      this.#ports.onError({ type: 'log', error: asRaftError(error) });
+      this.#deps.onError({ type: 'log', error: asRaftError(error) });
       return false;
     }
     await runSteps(this.#applyEntries(entries));
@@ -292,14 +292,14 @@ export class FsmCaller<Context> {
       if (!(yield* this.#applyRun(run))) return;
       run = [];
       this.#applied = entry.id.index;
-      this.#ports.pending.applied(entry.id);
+      this.#deps.pending.applied(entry.id);
       if (entry.kind === 'configuration') {
         yield this.#announceConfiguration(entry.configuration.configuration, entry.id.index);
       }
-      this.#ports.onApplied(this.#applied);
+      this.#deps.onApplied(this.#applied);
       yield this.#track(this.#announceLeader());
     }
-    if ((yield* this.#applyRun(run)) && run.length > 0) this.#ports.onApplied(this.#applied);
+    if ((yield* this.#applyRun(run)) && run.length > 0) this.#deps.onApplied(this.#applied);
   }
 
   /** Passes consecutive data entries to onApply. Returns false if the node has failed. */
@@ -307,7 +307,7 @@ export class FsmCaller<Context> {
     if (this.#hasFailed()) return false;
     const last = run.at(-1);
     if (last === undefined) return true;
-    const { pending, stateMachine } = this.#ports;
+    const { pending, stateMachine } = this.#deps;
     const iterator = new EntryIterator(run, this.#contextAt);
     yield this.#track(stateMachine.onApply(iterator));
     if (iterator.valid())
@@ -320,7 +320,7 @@ export class FsmCaller<Context> {
     const text = `the state machine failed at index ${String(rollback.first)}: ${rollback.reason}`;
     const error = new RaftError('ESTATEMACHINE', text, { outcome: 'unknown' });
     for (const { id } of run) pending.failAt(id.index, error);
-    this.#ports.onError({ type: 'stateMachine', error });
+    this.#deps.onError({ type: 'stateMachine', error });
     return false;
   }
 
@@ -330,14 +330,14 @@ export class FsmCaller<Context> {
 
   #announceConfiguration(configuration: Configuration, index: LogIndex): CallbackResult {
     if (configuration.outgoing !== undefined || this.#hasFailed()) return undefined;
-    return this.#track(this.#ports.stateMachine.onConfigurationCommitted?.(configuration, index));
+    return this.#track(this.#deps.stateMachine.onConfigurationCommitted?.(configuration, index));
   }
 
   #announceLeader(): CallbackResult {
     const start = this.#leaderStart;
     if (start === undefined || this.#applied < start.index || this.#hasFailed()) return undefined;
     this.#leaderStart = undefined;
-    return this.#ports.stateMachine.onLeaderStart?.(start.term);
+    return this.#deps.stateMachine.onLeaderStart?.(start.term);
   }
 
   async #loadFrom(reader: SnapshotReader): Promise<void> {
@@ -345,7 +345,7 @@ export class FsmCaller<Context> {
     const { index } = lastIncluded;
     // An earlier queued load has already opened and loaded this snapshot.
     if (this.#loaded === index) return;
-    const { stateMachine, pending } = this.#ports;
+    const { stateMachine, pending } = this.#deps;
     if (stateMachine.onSnapshotLoad === undefined) {
       throw new RaftError('ESTATEMACHINE', 'the state machine cannot load snapshots');
     }
@@ -356,13 +356,13 @@ export class FsmCaller<Context> {
     const lost = 'a snapshot replaced the state before the result of this task was known';
     pending.failUpTo(index, new RaftError('EPERM', lost, { outcome: 'unknown' }));
     await this.#announceConfiguration(record.configuration, configurationIndex);
-    this.#ports.onApplied(index);
+    this.#deps.onApplied(index);
   }
 
   #stateMachineFailed(error: unknown): void {
     const cause = asRaftError(error);
     const text = `the state machine threw: ${cause.message}`;
     const failure = new RaftError('ESTATEMACHINE', text, { cause: error, outcome: 'unknown' });
-    this.#ports.onError({ type: 'stateMachine', error: failure });
+    this.#deps.onError({ type: 'stateMachine', error: failure });
   }
 }

@@ -13,7 +13,7 @@ import { nodeStatus } from './node-view.ts';
 export type InspectedDisk = {
   readonly status: NodeStatus;
   /** Why a node could not start on the disk. Empty if no problem was found. */
-  readonly damage: string;
+  readonly corruption: string;
 };
 
 /**
@@ -24,7 +24,7 @@ export type InspectedDisk = {
 export async function inspectedDisk(content: DiskContent): Promise<InspectedDisk> {
   const { identity } = content;
   const peer = peerOf(identity.peer);
-  const { recovered, damage } = await startFrom(content, peer);
+  const { recovered, corruption } = await startFrom(content, peer);
   const { incarnation } = identity;
   const state = createState(coreOptionsOf({ seed: 0 }, { peer, incarnation }), recovered);
   const status = nodeStatus(state, {
@@ -35,17 +35,17 @@ export async function inspectedDisk(content: DiskContent): Promise<InspectedDisk
     applyingIndex: 0,
     pendingIndex: 0,
     pendingTasks: 0,
-    refusedMessages: {},
+    rejectedMessages: {},
     snapshotActivity: 'idle',
     snapshotTimerMs: undefined,
   });
-  return { status, damage: content.damage === '' ? damage : content.damage };
+  return { status, corruption: content.corruption === '' ? corruption : content.corruption };
 }
 
 async function startFrom(
   { identity, log, hardState, snapshot }: DiskContent,
   peer: PeerId,
-): Promise<{ readonly recovered: Recovered; readonly damage: string }> {
+): Promise<{ readonly recovered: Recovered; readonly corruption: string }> {
   const startWith = (recoveredLog: RecoveredLog): Promise<Recovered> =>
     recover({
       group: identity.group,
@@ -54,15 +54,15 @@ async function startFrom(
         clock: { now: () => MonotonicMs(0) },
         initialVoters: new Set<PeerId>(),
         storage: {
-          log: { recovered: recoveredLog, reset: nothing },
-          meta: { recovered: hardState, save: nothing },
+          log: { recovered: recoveredLog, reset: skipWrite },
+          meta: { recovered: hardState, save: skipWrite },
           snapshots: { recovered: snapshot },
-          identity: { current: () => identity, update: nothing },
+          identity: { current: () => identity, update: skipWrite },
         },
       },
     });
   try {
-    return { recovered: await startWith(log), damage: '' };
+    return { recovered: await startWith(log), corruption: '' };
   } catch (error) {
     const { code, message } = asRaftError(error);
     if (code !== 'EIO') throw error;
@@ -70,12 +70,12 @@ async function startFrom(
     const lastIndex = snapshot?.lastIncluded.index ?? LogIndex(0);
     const none = { firstIndex: LogIndex(lastIndex + 1), lastIndex };
     const recovered = await startWith({ ...none, termRuns: [], configurations: [] });
-    return { recovered, damage: message };
+    return { recovered, corruption: message };
   }
 }
 
 /** Replaces the writes that startup would perform. */
-const nothing = (): Promise<void> => Promise.resolve();
+const skipWrite = (): Promise<void> => Promise.resolve();
 
 function peerOf(text: string): PeerId {
   const parsed = parsePeerId(text);

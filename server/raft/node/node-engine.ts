@@ -13,12 +13,12 @@ import { step } from '../core/step.ts';
 import { asRaftError, RaftError, type RaftErrorCode } from '../../../proto/model/error.ts';
 import type { LogRange } from '../storage/log/log-storage.ts';
 import type { PeerAnnouncement } from '../transport/transport.ts';
-import { closedError, closureOf } from './closed-disk.ts';
+import { closedError, closedReasonOf } from './closed-disk.ts';
 import { coreOptionsOf, resolveLimits, type Limits } from './defaults.ts';
 import { DiskSpace } from './disk-space.ts';
 import { Driver } from './driver.ts';
 import { FsmCaller } from './fsm-caller.ts';
-import { forgetOldPromise } from './follower-lease.ts';
+import { shortenPersistedLease } from './follower-lease.ts';
 import type { NodeOptions } from './node-options.ts';
 import { PeerMessages } from './peer-messages.ts';
 import { PendingRequests, PendingTasks } from './pending.ts';
@@ -38,7 +38,7 @@ export class NodeEngine<Context> {
   readonly persist: PersistQueue;
   readonly fsm: FsmCaller<Context>;
   readonly pending: PendingTasks<Context>;
-  readonly requests = new PendingRequests(() => this.newTicket());
+  readonly requests = new PendingRequests(() => this.newRequestId());
   readonly reads: ReadRequests;
   readonly snapshots: SnapshotExecutor<Context>;
   readonly snapshotSchedule: SnapshotSchedule;
@@ -47,8 +47,8 @@ export class NodeEngine<Context> {
   readonly limits: Limits;
   readonly #options: NodeOptions<Context>;
   readonly #group: string;
-  #tickets = 0;
-  #becomingVoter: { readonly ticket: RequestId; readonly promise: Promise<unknown> } | undefined;
+  #lastRequestId = 0;
+  #becomingVoter: { readonly requestId: RequestId; readonly promise: Promise<unknown> } | undefined;
   #failure: NodeError | undefined;
   #endWaitForDisk: (() => void) | undefined;
   #stopping = false;
@@ -72,11 +72,11 @@ export class NodeEngine<Context> {
       state: this.state,
       step: options.step ?? step,
       clock,
-      carryOut: (effect) => {
-        this.#carryOut(effect);
+      execute: (effect) => {
+        this.#execute(effect);
       },
-      send: (messages, atOnce) => {
-        this.messages.send(messages, atOnce);
+      send: (messages, immediately) => {
+        this.messages.send(messages, immediately);
       },
       onFault: (error) => {
         this.fail({ type: 'log', error: asRaftError(error) });
@@ -113,7 +113,7 @@ export class NodeEngine<Context> {
     );
     this.reads = new ReadRequests({
       now: () => clock.now(),
-      newTicket: () => this.newTicket(),
+      newRequestId: () => this.newRequestId(),
       submit: (event) => {
         this.driver.submit(event);
       },
@@ -127,7 +127,7 @@ export class NodeEngine<Context> {
 
   /** Starts the timers, unless the disk is superseded or being rolled back. */
   start(): void {
-    if (this.#isShut()) {
+    if (this.#isClosedUntilRestart()) {
       this.close();
       return;
     }
@@ -141,8 +141,8 @@ export class NodeEngine<Context> {
     return this.#options.clock.now();
   }
 
-  newTicket(): RequestId {
-    return ++this.#tickets;
+  newRequestId(): RequestId {
+    return ++this.#lastRequestId;
   }
 
   failure(): NodeError | undefined {
@@ -154,21 +154,21 @@ export class NodeEngine<Context> {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: false });
     this.snapshotSchedule.stop();
     this.#space.stop();
-    const closure = closureOf(this.#options.storage.identity.current());
-    if (closure === undefined) return;
-    const { code, message } = closedError(closure);
-    this.#answerEverything(message, code);
+    const closedReason = closedReasonOf(this.#options.storage.identity.current());
+    if (closedReason === undefined) return;
+    const { code, message } = closedError(closedReason);
+    this.#failPending(message, code);
   }
 
   /** The error for requests while the disk is closed, or undefined if it is open. */
   closedError(): RaftError | undefined {
-    const closure = closureOf(this.#options.storage.identity.current());
-    return closure === undefined ? undefined : closedError(closure);
+    const closedReason = closedReasonOf(this.#options.storage.identity.current());
+    return closedReason === undefined ? undefined : closedError(closedReason);
   }
 
-  #isShut(): boolean {
-    const closure = closureOf(this.#options.storage.identity.current());
-    return closure !== undefined && closure.type !== 'prepared';
+  #isClosedUntilRestart(): boolean {
+    const closedReason = closedReasonOf(this.#options.storage.identity.current());
+    return closedReason !== undefined && closedReason.type !== 'prepared';
   }
 
   /** Resolves once a committed configuration of the log has this node as a voter. */
@@ -195,13 +195,13 @@ export class NodeEngine<Context> {
   #committed(index: LogIndex): void {
     this.fsm.commit(index);
     if (this.#becomingVoter === undefined || !this.#isCommittedVoter()) return;
-    this.requests.resolve(this.#becomingVoter.ticket, undefined);
+    this.requests.resolve(this.#becomingVoter.requestId, undefined);
     this.#becomingVoter = undefined;
   }
 
   /** Records the incarnation and supported formats that a peer sent in its handshake. */
   announced(peer: PeerId, { incarnation, formatVersionMax }: PeerAnnouncement): void {
-    this.messages.hear(peer, incarnation);
+    this.messages.recordIncarnation(peer, incarnation);
     if (!this.messages.mayRemember(this.state.announcedFormats, peer)) return;
     this.driver.submit({ type: 'peerAnnounced', peer, incarnation, formatVersionMax });
   }
@@ -218,7 +218,7 @@ export class NodeEngine<Context> {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
     this.snapshotSchedule.stop();
     this.#space.stop();
-    this.#answerEverything(`the node failed: ${error.error.message}`, 'EBADNODE');
+    this.#failPending(`the node failed: ${error.error.message}`, 'EBADNODE');
     this.fsm.fail(error);
   }
 
@@ -228,7 +228,7 @@ export class NodeEngine<Context> {
     this.#stopping = true;
     this.snapshotSchedule.stop();
     this.#space.stop();
-    this.#answerEverything('Node is down', 'EPERM');
+    this.#failPending('Node is down', 'EPERM');
     await this.persist.drain();
     await this.snapshots.stop();
     const last = this.fsm.shutdown();
@@ -238,11 +238,11 @@ export class NodeEngine<Context> {
     await this.persist.drain();
     const { identity } = this.#options.storage;
     const ranMs = this.now() - (this.#startedAt ?? this.now());
-    await forgetOldPromise(this.state.options, identity, ranMs);
+    await shortenPersistedLease(this.state.options, identity, ranMs);
   }
 
   /** Saves a scheduled snapshot. Failures are at most logged, because the schedule retries. */
-  saveSnapshotQuietly(): void {
+  saveScheduledSnapshot(): void {
     // A closed disk must stay as the recovery plan observed it.
     if (this.closedError() !== undefined) return;
     this.snapshots.save().catch((error: unknown) => {
@@ -283,7 +283,7 @@ export class NodeEngine<Context> {
       snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
       canSave: () => this.snapshots.activity() === 'idle',
       save: () => {
-        this.saveSnapshotQuietly();
+        this.saveScheduledSnapshot();
       },
     });
   }
@@ -342,7 +342,7 @@ export class NodeEngine<Context> {
     return this.#options.storage.log.read({ ...limits, from, to });
   }
 
-  #carryOut(effect: Exclude<Effect, { type: 'send' }>): void {
+  #execute(effect: Exclude<Effect, { type: 'send' }>): void {
     switch (effect.type) {
       case 'persist':
       case 'install':
@@ -358,15 +358,15 @@ export class NodeEngine<Context> {
       case 'readReady':
         return this.reads.ready(effect.requestId, effect);
       case 'rejected':
-        return this.#refuseTicket(effect.requestId, effect.rejection);
+        return this.#rejectRequest(effect.requestId, effect.rejection);
       case 'done':
         return this.requests.resolve(effect.requestId, effect);
       default:
-        return this.#carryOutOthers(effect);
+        return this.#executeOther(effect);
     }
   }
 
-  #carryOutOthers(
+  #executeOther(
     effect: Extract<
       Effect,
       {
@@ -429,10 +429,10 @@ export class NodeEngine<Context> {
       });
   }
 
-  #refuseTicket(ticket: RequestId, refusal: Rejection): void {
-    const error = RaftError.from(refusal);
-    if (this.pending.refuse(ticket, error) || this.reads.refuse(ticket, error)) return;
-    this.requests.refuse(ticket, error);
+  #rejectRequest(requestId: RequestId, rejection: Rejection): void {
+    const error = RaftError.from(rejection);
+    if (this.pending.reject(requestId, error) || this.reads.reject(requestId, error)) return;
+    this.requests.reject(requestId, error);
   }
 
   #roleChanged(change: RoleChanged): void {
@@ -447,8 +447,8 @@ export class NodeEngine<Context> {
     });
     const ledBefore = previousRole === 'leader';
     if (ledBefore && role !== 'leader') this.fsm.leaderStop(reason);
-    const inOffice = role === 'leader' || role === 'transferring';
-    if ((ledBefore || previousRole === 'transferring') && !inOffice) this.#leadershipLost();
+    const isLeading = role === 'leader' || role === 'transferring';
+    if ((ledBefore || previousRole === 'transferring') && !isLeading) this.#leadershipLost();
     if (previousLeader !== leader) {
       const follows = (peer: PeerId | undefined): peer is PeerId =>
         peer !== undefined && peer !== id;
@@ -483,10 +483,10 @@ export class NodeEngine<Context> {
     });
   }
 
-  #answerEverything(text: string, code: RaftErrorCode): void {
+  #failPending(text: string, code: RaftErrorCode): void {
     this.pending.failAll((outcome) => new RaftError(code, text, { outcome }));
-    const refused = new RaftError(code, text);
-    this.reads.failAll(refused);
+    const error = new RaftError(code, text);
+    this.reads.failAll(error);
     this.requests.failAll(new RaftError(code, text, { outcome: 'unknown' }));
   }
 }

@@ -8,7 +8,7 @@ import type { Clock } from './clock.ts';
 import { FORMAT_VERSION_MAX } from './defaults.ts';
 import type { NodeOptions, NodeStorage } from './node-options.ts';
 import { firstLineage } from './lineage.ts';
-import { loyaltyToKeep, type LoyaltyOptions } from './follower-lease.ts';
+import { leaseToPersist, type FollowerLeaseOptions } from './follower-lease.ts';
 
 /** The parts of the storage that startup uses. */
 type StartStorage = Pick<NodeStorage, 'meta' | 'identity'> & {
@@ -21,7 +21,7 @@ type Start = {
   readonly group: string;
   readonly peer: PeerId;
   readonly options: Pick<NodeOptions<unknown>, 'initialVoters' | 'initialState'> &
-    LoyaltyOptions & {
+    FollowerLeaseOptions & {
       readonly clock: Pick<Clock, 'now'>;
       readonly storage: StartStorage;
     };
@@ -42,12 +42,12 @@ export async function recover(start: Start): Promise<Recovered> {
   }
   checkFormat(storage);
   const snapshot = storage.snapshots?.recovered;
-  const log = await agreeingLog(storage);
-  const hardState = await settleTerm(storage);
+  const log = await reconcileLog(storage);
+  const hardState = await recoverTerm(storage);
   const empty = log.lastIndex === 0 && snapshot === undefined;
   // A disk that was never used has granted no follower lease.
   const isUsed = !empty || hardState.term > 1 || hardState.votedFor !== undefined;
-  await settleIdentity(start, empty);
+  await initializeIdentity(start, empty);
   const { joined, reset, followerLeaseMs } = storage.identity.current();
   return {
     now: options.clock.now(),
@@ -76,7 +76,7 @@ function checkFormat({ log, snapshots }: StartStorage): void {
 }
 
 /** Raises the term to that of the last reset, in case of a crash between writing the two files. */
-async function settleTerm({ meta, identity }: StartStorage): Promise<HardState> {
+async function recoverTerm({ meta, identity }: StartStorage): Promise<HardState> {
   const { reset } = identity.current();
   if (reset === undefined || reset.term <= meta.recovered.term) return meta.recovered;
   const raised = { term: reset.term, votedFor: undefined, votedIncarnation: undefined };
@@ -87,7 +87,7 @@ async function settleTerm({ meta, identity }: StartStorage): Promise<HardState> 
 /**
  * Returns the log, after resetting it if a crash left it behind or in conflict with the snapshot.
  */
-async function agreeingLog({ log, snapshots }: StartStorage): Promise<Recovered['log']> {
+async function reconcileLog({ log, snapshots }: StartStorage): Promise<Recovered['log']> {
   const { recovered } = log;
   const last = snapshots?.recovered?.lastIncluded;
   if (last === undefined) {
@@ -112,7 +112,7 @@ async function agreeingLog({ log, snapshots }: StartStorage): Promise<Recovered[
  * Persists whether an unused disk votes from the start or waits to be added, and the length of its
  * follower lease.
  */
-async function settleIdentity(start: Start, empty: boolean): Promise<void> {
+async function initializeIdentity(start: Start, empty: boolean): Promise<void> {
   const { group, peer, options } = start;
   const { identity } = options.storage;
   const { joined, lineage } = identity.current();
@@ -120,12 +120,12 @@ async function settleIdentity(start: Start, empty: boolean): Promise<void> {
   const joins = joined || (empty && options.initialState === 'new' && named);
   const voters = latestVoters(options);
   const first = joins && lineage === undefined && voters.size > 0;
-  const followerLeaseMs = loyaltyToKeep(options, identity);
-  const isLoyal = followerLeaseMs === (identity.current().followerLeaseMs ?? 0);
-  if (joins === joined && !first && isLoyal) return;
+  const followerLeaseMs = leaseToPersist(options, identity);
+  const isLeaseSaved = followerLeaseMs === (identity.current().followerLeaseMs ?? 0);
+  if (joins === joined && !first && isLeaseSaved) return;
   await identity.update({
     joined: joins,
-    ...(!isLoyal && { followerLeaseMs }),
+    ...(!isLeaseSaved && { followerLeaseMs }),
     ...(first && { lineage: firstLineage(group, voters) }),
   });
 }

@@ -101,5 +101,5 @@ export type NodeStatus = {
   /** On a follower, milliseconds since the last message from the leader. */
   readonly lastLeaderContactMs: number | undefined;
   /** The number of rejected peer messages since startup, by reason. */
-  readonly refusedMessages: Readonly<Record<string, number>>;
+  readonly rejectedMessages: Readonly<Record<string, number>>;
 };

@@ -20,7 +20,7 @@ export type NodeFacts = Pick<
   | 'pendingTasks'
   | 'diskIndex'
   | 'snapshotActivity'
-  | 'refusedMessages'
+  | 'rejectedMessages'
 > & {
   /** Overrides the role while the node is starting, stopping or failed. */
   readonly lifecycle:
@@ -85,7 +85,7 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     timers: timersOf(state, facts),
     electionTimeoutMs: state.timing.electionTimeoutMs,
     lastLeaderContactMs: isFollower ? Math.max(0, now - state.lastLeaderContact) : undefined,
-    refusedMessages: facts.refusedMessages,
+    rejectedMessages: facts.rejectedMessages,
   };
 }
 

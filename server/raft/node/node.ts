@@ -13,7 +13,7 @@ import type { NodeOptions, Task } from './node-options.ts';
 import { recover } from './node-start.ts';
 import type { LeaderLeaseStatus, NodeState, NodeStatus } from './node-status.ts';
 import { leaseStatus, nodeState, nodeStatus, type NodeFacts } from './node-view.ts';
-import { closureOf, readOnlyError } from './closed-disk.ts';
+import { closedReasonOf, readOnlyError } from './closed-disk.ts';
 import { closeReset, reopenReset } from './planned-reset-end.ts';
 import { commitReset, prepareReset, undoReset } from './planned-reset.ts';
 import { ResetPreparation } from './reset-preparation.ts';
@@ -109,7 +109,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   leaderLeaseStatus(): LeaderLeaseStatus {
-    const engine = this.#running();
+    const engine = this.#runningEngine();
     return leaseStatus(engine.state, engine.now());
   }
 
@@ -127,28 +127,28 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   apply(task: Task<Context>): Promise<LogId> {
     const engine = this.#engine;
     if (engine === undefined || this.#lifecycle !== 'active') return rejectDown();
-    const refusal = this.#refusalFor(engine, task);
-    if (refusal !== undefined) return Promise.reject(refusal);
-    const ticket = engine.newTicket();
+    const rejection = this.#rejectionFor(engine, task);
+    if (rejection !== undefined) return Promise.reject(rejection);
+    const requestId = engine.newRequestId();
     const { data, context, expectedTerm } = task;
     if (this.#proposals.length === 0) this.#flushSoon(engine);
     const expected = expectedTerm === undefined ? {} : { expectedTerm: Term(expectedTerm) };
-    this.#proposals.push({ requestId: ticket, data, ...expected });
+    this.#proposals.push({ requestId, data, ...expected });
     return new Promise((resolve, reject) => {
-      engine.pending.add(ticket, { context, bytes: data.length, resolve, reject });
+      engine.pending.add(requestId, { context, bytes: data.length, resolve, reject });
     });
   }
 
   readIndex(options: { readonly consistency?: ReadConsistency } = {}): Promise<LogIndex> {
     const engine = this.#engine;
     if (engine === undefined || this.#lifecycle !== 'active') return rejectDown();
-    const refusal = refusalOf(engine);
-    if (refusal !== undefined) return Promise.reject(refusal);
+    const rejection = unavailableError(engine);
+    if (rejection !== undefined) return Promise.reject(rejection);
     return engine.reads.read(options.consistency ?? 'linearizable');
   }
 
   listPeers(): readonly PeerId[] {
-    const engine = this.#running();
+    const engine = this.#runningEngine();
     if (this.state() !== 'leader') {
       throw new RaftError('EPERM', 'Not leader', { leader: engine.state.leader });
     }
@@ -184,62 +184,62 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   async resetPeers(voters: ReadonlySet<PeerId>): Promise<void> {
-    await resetPeers(this.#whole(), this.#optionsOf().storage.identity, voters);
+    await resetPeers(this.#healthyEngine(), this.#optionsOf().storage.identity, voters);
   }
 
   async prepareReset(plan: ResetPlan): Promise<void> {
-    const engine = this.#whole();
+    const engine = this.#healthyEngine();
     const { storage } = this.#optionsOf();
     await this.#preparation.run(plan.planHash, () => prepareReset(engine, storage, plan));
   }
 
   async commitReset(planHash: string): Promise<void> {
     await this.#preparation.ended();
-    await commitReset(this.#whole(), this.#optionsOf().storage.identity, planHash);
+    await commitReset(this.#healthyEngine(), this.#optionsOf().storage.identity, planHash);
   }
 
   async reopenReset(planHash: string): Promise<void> {
-    await reopenReset(this.#whole(), this.#optionsOf().storage.identity, planHash);
+    await reopenReset(this.#healthyEngine(), this.#optionsOf().storage.identity, planHash);
   }
 
   async closeReset(planHash: string): Promise<void> {
-    await closeReset(this.#whole(), this.#optionsOf().storage.identity, planHash);
+    await closeReset(this.#healthyEngine(), this.#optionsOf().storage.identity, planHash);
   }
 
   async undoReset(planHash: string): Promise<'undone' | 'atRestart'> {
     await this.#preparation.ended();
-    return undoReset(this.#whole(), this.#optionsOf().storage, planHash);
+    return undoReset(this.#healthyEngine(), this.#optionsOf().storage, planHash);
   }
 
   async verifyDisk(): Promise<string> {
-    const { state } = this.#running();
+    const { state } = this.#runningEngine();
     const { storage } = this.#optionsOf();
     return verifyDisk(storage, { first: state.log.firstIndex(), last: state.durableIndex });
   }
 
   async bootstrap(clusterId: string): Promise<void> {
     const { identity } = this.#optionsOf().storage;
-    await bootstrap(this.#working(), { clusterId, identity });
+    await bootstrap(this.#servingEngine(), { clusterId, identity });
   }
 
   async snapshot(): Promise<void> {
-    await this.#working().snapshots.save();
+    await this.#servingEngine().snapshots.save();
   }
 
   async vote(electionTimeoutMs: number): Promise<void> {
-    const engine = this.#working();
-    const { ticket, promise } = engine.requests.open<unknown>();
+    const engine = this.#servingEngine();
+    const { requestId, promise } = engine.requests.open<unknown>();
     engine.driver.submit({
       type: 'campaign',
       now: engine.now(),
-      requestId: ticket,
+      requestId,
       electionTimeoutMs,
     });
     await promise;
   }
 
   async resetElectionTimeoutMs(electionTimeoutMs: number, clockDriftMaxMs?: number): Promise<void> {
-    const engine = this.#working();
+    const engine = this.#servingEngine();
     const { timing } = engine.state;
     const sum = timing.electionTimeoutMs + timing.clockDriftMaxMs;
     const drift = clockDriftMaxMs ?? sum - electionTimeoutMs;
@@ -253,20 +253,20 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   async transferLeadershipTo(target: PeerId | 'any'): Promise<void> {
-    const engine = this.#working();
-    const { ticket, promise } = engine.requests.open<unknown>();
+    const engine = this.#servingEngine();
+    const { requestId, promise } = engine.requests.open<unknown>();
     const to = target === 'any' ? undefined : target;
     engine.driver.submit({
       type: 'transferLeadership',
       now: engine.now(),
-      requestId: ticket,
+      requestId,
       target: to,
     });
     await promise;
   }
 
   async readCommittedUserLog(index: number): Promise<{ index: LogIndex; data: Uint8Array }> {
-    const engine = this.#running();
+    const engine = this.#runningEngine();
     if (!Number.isSafeInteger(index) || index <= 0) {
       throw new RaftError('EINVAL', 'the index must be a positive integer');
     }
@@ -286,7 +286,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   status(): NodeStatus {
-    const engine = this.#running();
+    const engine = this.#runningEngine();
     const { storage } = this.#optionsOf();
     return nodeStatus(engine.state, {
       lifecycle: this.#effectiveLifecycle(engine),
@@ -298,7 +298,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       diskIndex: storage.log.durableIndex(),
       snapshotActivity: engine.snapshots.activity(),
       snapshotTimerMs: engine.snapshotSchedule.remainingMs(),
-      refusedMessages: engine.messages.refusals,
+      rejectedMessages: engine.messages.rejections,
     });
   }
 
@@ -344,8 +344,8 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   #receiver(engine: NodeEngine<Context>): Receiver {
     return {
       receive: (message) => engine.messages.receive(message),
-      refused: (refusal) => {
-        engine.messages.refused(refusal);
+      refused: (rejection) => {
+        engine.messages.handleRejection(rejection);
       },
       unreachable: (peer) => {
         engine.driver.submit({ type: 'peerUnreachable', peer });
@@ -362,14 +362,14 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   async #change(change: MembershipChange): Promise<MembershipResult> {
-    const engine = this.#working();
+    const engine = this.#servingEngine();
     const readOnly = readOnlyError(this.#optionsOf().storage.identity.current());
     if (readOnly !== undefined) throw readOnly;
-    const { ticket, promise } = engine.requests.open<Partial<MembershipResult>>();
+    const { requestId, promise } = engine.requests.open<Partial<MembershipResult>>();
     engine.driver.submit({
       type: 'changeMembership',
       now: engine.now(),
-      requestId: ticket,
+      requestId,
       change,
     });
     const { oldVoters = [], newVoters = [] } = await promise;
@@ -377,7 +377,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   async #setReadonly(readonly: boolean): Promise<void> {
-    const engine = this.#working();
+    const engine = this.#servingEngine();
     engine.driver.submit({ type: 'setReadonly', now: engine.now(), readonly });
     await Promise.resolve();
   }
@@ -404,8 +404,8 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       const full = this.#spaceError();
       if (full === undefined) this.#flushProposals();
       else
-        for (const { requestId: ticket } of this.#proposals.splice(0))
-          engine.pending.refuse(ticket, full);
+        for (const { requestId } of this.#proposals.splice(0))
+          engine.pending.reject(requestId, full);
     });
   }
 
@@ -414,8 +414,9 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return new RaftError('ENOSPC', 'the disk is almost full; free some space to resume writes');
   }
 
-  #refusalFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
-    const closed = refusalOf(engine) ?? readOnlyError(this.#optionsOf().storage.identity.current());
+  #rejectionFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
+    const closed =
+      unavailableError(engine) ?? readOnlyError(this.#optionsOf().storage.identity.current());
     if (closed !== undefined) return closed;
     const full = this.#spaceError();
     if (full !== undefined) return full;
@@ -426,11 +427,13 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   #effectiveLifecycle(engine: NodeEngine<Context>): NodeFacts['lifecycle'] {
     if (this.#lifecycle === 'shutting' || this.#lifecycle === 'shutdown') return this.#lifecycle;
     if (engine.failure() !== undefined) return 'error';
-    const closure = closureOf(this.#optionsOf().storage.identity.current());
-    return closure === undefined || closure.type === 'prepared' ? 'active' : closure.type;
+    const closedReason = closedReasonOf(this.#optionsOf().storage.identity.current());
+    return closedReason === undefined || closedReason.type === 'prepared'
+      ? 'active'
+      : closedReason.type;
   }
 
-  #running(): NodeEngine<Context> {
+  #runningEngine(): NodeEngine<Context> {
     if (this.#engine !== undefined && this.#lifecycle === 'active') return this.#engine;
     throw new RaftError('EPERM', 'Node is down');
   }
@@ -440,10 +443,10 @@ export class Node<Context = unknown> implements NodeApi<Context> {
    *
    * @throws RaftError if the node has failed or its disk is closed.
    */
-  #working(): NodeEngine<Context> {
-    const engine = this.#running();
-    const refusal = refusalOf(engine);
-    if (refusal !== undefined) throw refusal;
+  #servingEngine(): NodeEngine<Context> {
+    const engine = this.#runningEngine();
+    const rejection = unavailableError(engine);
+    if (rejection !== undefined) throw rejection;
     return engine;
   }
 
@@ -452,8 +455,8 @@ export class Node<Context = unknown> implements NodeApi<Context> {
    *
    * @throws RaftError EPERM if the node has failed.
    */
-  #whole(): NodeEngine<Context> {
-    const engine = this.#running();
+  #healthyEngine(): NodeEngine<Context> {
+    const engine = this.#runningEngine();
     const failure = engine.failure();
     if (failure !== undefined) throw failedError(failure);
     return engine;
@@ -474,7 +477,7 @@ async function loadNewest<Context>(
   await engine.fsm.load(meta, async () => storage.snapshots?.open());
 }
 
-function refusalOf<Context>(engine: NodeEngine<Context>): RaftError | undefined {
+function unavailableError<Context>(engine: NodeEngine<Context>): RaftError | undefined {
   const failure = engine.failure();
   return failure === undefined ? engine.closedError() : failedError(failure);
 }

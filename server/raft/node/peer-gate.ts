@@ -3,7 +3,7 @@ import { supersedes } from '../../../proto/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 import type { AddressedMessage, ReceiveRefusal } from '../transport/transport.ts';
-import { closureOf } from './closed-disk.ts';
+import { closedReasonOf } from './closed-disk.ts';
 
 /** Identity fields that must be durable before the core may handle a message. */
 export type IdentityChange = Partial<
@@ -14,7 +14,7 @@ export type IdentityChange = Partial<
 >;
 
 export type GateVerdict =
-  | { readonly type: 'refuse'; readonly reason: ReceiveRefusal }
+  | { readonly type: 'reject'; readonly reason: ReceiveRefusal }
   /** Rejects the message, and closes this disk because the sender's lineage supersedes ours. */
   | { readonly type: 'supersede'; readonly by: Lineage }
   | { readonly type: 'pass' }
@@ -28,29 +28,29 @@ export type GateVerdict =
 export function checkMessage(identity: Identity, addressed: AddressedMessage): GateVerdict {
   const { message } = addressed;
   const { toIncarnation } = message;
-  const closure = closureOf(identity);
+  const closedReason = closedReasonOf(identity);
   // A closed disk must stay as the recovery plan observed it.
-  if (closure !== undefined) {
-    return refuse(closure.type === 'superseded' ? 'superseded' : 'notActive');
+  if (closedReason !== undefined) {
+    return reject(closedReason.type === 'superseded' ? 'superseded' : 'notActive');
   }
   if (identity.clusterId !== '' && addressed.clusterId !== '') {
-    if (identity.clusterId !== addressed.clusterId) return refuse('clusterMismatch');
+    if (identity.clusterId !== addressed.clusterId) return reject('clusterMismatch');
   }
   if (toIncarnation === undefined ? identity.bound : toIncarnation !== identity.incarnation) {
-    return refuse('incarnationMismatch');
+    return reject('incarnationMismatch');
   }
   return (
-    otherHistory(identity.lineage, addressed.lineage) ??
+    checkLineage(identity.lineage, addressed.lineage) ??
     (isFromLeader(message) ? adopt(identity, addressed) : { type: 'pass' })
   );
 }
 
-function otherHistory(
+function checkLineage(
   own: Lineage | undefined,
   theirs: Lineage | undefined,
 ): GateVerdict | undefined {
   if (own === undefined || theirs === undefined || own === theirs) return undefined;
-  return supersedes(theirs, own) ? { type: 'supersede', by: theirs } : refuse('lineageMismatch');
+  return supersedes(theirs, own) ? { type: 'supersede', by: theirs } : reject('lineageMismatch');
 }
 
 /** Adopts the lineage and cluster of the first leader that contacts this disk. */
@@ -74,6 +74,6 @@ function isFromLeader({ type }: Message): boolean {
   );
 }
 
-function refuse(reason: ReceiveRefusal): GateVerdict {
-  return { type: 'refuse', reason };
+function reject(reason: ReceiveRefusal): GateVerdict {
+  return { type: 'reject', reason };
 }

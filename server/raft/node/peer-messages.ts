@@ -9,7 +9,7 @@ import type {
   Refusal,
   Transport,
 } from '../transport/transport.ts';
-import { closureOf } from './closed-disk.ts';
+import { closedReasonOf } from './closed-disk.ts';
 import type { Logger } from './logger.ts';
 import { checkMessage, type IdentityChange } from './peer-gate.ts';
 
@@ -19,7 +19,7 @@ const HELD_MESSAGES_MAX = 10_000;
 /** The maximum number of peers whose incarnation and formats are cached. Members are exempt. */
 const PEERS_REMEMBERED_MAX = 1_000;
 
-export type PeerMessagesPorts = {
+export type PeerMessagesDependencies = {
   readonly group: string;
   readonly identity: IdentityStorage;
   readonly transport: Pick<Transport, 'send'>;
@@ -35,7 +35,7 @@ export type PeerMessagesPorts = {
 
 /** Validates incoming peer messages against the disk's identity and adds it to outgoing ones. */
 export class PeerMessages {
-  readonly refusals: Record<ReceiveRefusal, number> = {
+  readonly rejections: Record<ReceiveRefusal, number> = {
     unknownGroup: 0,
     clusterMismatch: 0,
     lineageMismatch: 0,
@@ -43,64 +43,64 @@ export class PeerMessages {
     notActive: 0,
     superseded: 0,
   };
-  readonly #ports: PeerMessagesPorts;
+  readonly #deps: PeerMessagesDependencies;
   /** The incarnation in each peer's latest message. */
-  readonly #heard = new Map<PeerId, Incarnation>();
+  readonly #incarnations = new Map<PeerId, Incarnation>();
   #held: AddressedMessage[] | undefined;
 
-  constructor(ports: PeerMessagesPorts) {
-    this.#ports = ports;
+  constructor(deps: PeerMessagesDependencies) {
+    this.#deps = deps;
   }
 
   /** Accepts a message from the transport, or returns why it is rejected. */
   receive(addressed: AddressedMessage): Refusal | undefined {
-    if (!this.#ports.isActive()) return this.#refuse('notActive');
+    if (!this.#deps.isActive()) return this.#reject('notActive');
     if (this.#held !== undefined) {
       // An identity change is being synced. Buffer the message to preserve the order.
       if (this.#held.length < HELD_MESSAGES_MAX) this.#held.push(addressed);
       return undefined;
     }
-    const verdict = checkMessage(this.#ports.identity.current(), addressed);
-    if (verdict.type === 'refuse') return this.#refuse(verdict.reason);
+    const verdict = checkMessage(this.#deps.identity.current(), addressed);
+    if (verdict.type === 'reject') return this.#reject(verdict.reason);
     if (verdict.type === 'supersede') {
       this.#supersede(verdict.by);
-      return this.#refuse('lineageMismatch');
+      return this.#reject('lineageMismatch');
     }
     const { message } = addressed;
-    this.hear(message.from, message.fromIncarnation);
+    this.recordIncarnation(message.from, message.fromIncarnation);
     if (verdict.type === 'pass') {
-      this.#ports.deliver(message);
+      this.#deps.deliver(message);
       return undefined;
     }
     // `changeIdentity` has already reported a failure to the node.
     void this.changeIdentity(verdict.change, () => {
-      this.#ports.deliver(message);
+      this.#deps.deliver(message);
     }).catch(() => undefined);
     return undefined;
   }
 
   /** Handles a peer's rejection, which may reveal that its lineage supersedes ours. */
-  refused({ lineage }: Refusal): void {
-    if (lineage === undefined || !this.#ports.isActive()) return;
-    const own = this.#ports.identity.current();
-    if (closureOf(own) !== undefined || own.lineage === undefined) return;
+  handleRejection({ lineage }: Refusal): void {
+    if (lineage === undefined || !this.#deps.isActive()) return;
+    const own = this.#deps.identity.current();
+    if (closedReasonOf(own) !== undefined || own.lineage === undefined) return;
     if (supersedes(lineage, own.lineage)) this.#supersede(lineage);
   }
 
   /** Records a peer's incarnation. */
-  hear(peer: PeerId, incarnation: Incarnation): void {
-    if (this.mayRemember(this.#heard, peer)) this.#heard.set(peer, incarnation);
+  recordIncarnation(peer: PeerId, incarnation: Incarnation): void {
+    if (this.mayRemember(this.#incarnations, peer)) this.#incarnations.set(peer, incarnation);
   }
 
   /** Bounds a cache of peers. Non-members can use any name and must not crowd out members. */
   mayRemember(peers: ReadonlyMap<PeerId, unknown>, peer: PeerId): boolean {
-    return peers.size < PEERS_REMEMBERED_MAX || peers.has(peer) || this.#ports.isMember(peer);
+    return peers.size < PEERS_REMEMBERED_MAX || peers.has(peer) || this.#deps.isMember(peer);
   }
 
-  send(messages: readonly Message[], atOnce: boolean): void {
-    const { group, identity, transport } = this.#ports;
+  send(messages: readonly Message[], immediately: boolean): void {
+    const { group, identity, transport } = this.#deps;
     const disk = identity.current();
-    if (closureOf(disk) !== undefined) return;
+    if (closedReasonOf(disk) !== undefined) return;
     const { clusterId, lineage } = disk;
     transport.send(
       messages.map((message) => ({
@@ -109,7 +109,7 @@ export class PeerMessages {
         lineage,
         message: this.#addressed(message),
       })),
-      atOnce,
+      immediately,
     );
   }
 
@@ -127,11 +127,11 @@ export class PeerMessages {
     }
     this.#held = [];
     try {
-      await this.#ports.identity.update(change);
+      await this.#deps.identity.update(change);
       then();
       this.#releaseHeld();
     } catch (error) {
-      this.#ports.onFailure(error);
+      this.#deps.onFailure(error);
       throw error;
     }
   }
@@ -143,10 +143,10 @@ export class PeerMessages {
 
   /** Durably marks the disk as superseded, so that it cannot rejoin its old group after a crash. */
   #supersede(by: Lineage): void {
-    this.#ports.logger.warn('this disk is superseded and no longer serves requests', { by });
+    this.#deps.logger.warn('this disk is superseded and no longer serves requests', { by });
     // Messages are blocked at once, and the node closes when the change is durable. If another
     // change is in progress, the next message from that lineage retries this one.
-    this.changeIdentity({ supersededBy: by }, this.#ports.close).catch(() => undefined);
+    this.changeIdentity({ supersededBy: by }, this.#deps.close).catch(() => undefined);
   }
 
   #releaseHeld(): void {
@@ -155,12 +155,12 @@ export class PeerMessages {
     for (const addressed of held) this.receive(addressed);
   }
 
-  #refuse(reason: ReceiveRefusal): Refusal {
-    this.refusals[reason]++;
+  #reject(reason: ReceiveRefusal): Refusal {
+    this.rejections[reason]++;
     // Report only our own lineage. The lineage that superseded this disk may have been rolled back
     // since, and reporting it would close valid members.
     if (reason !== 'lineageMismatch') return { reason };
-    return { reason, lineage: this.#ports.identity.current().lineage };
+    return { reason, lineage: this.#deps.identity.current().lineage };
   }
 
   /**
@@ -170,6 +170,6 @@ export class PeerMessages {
    */
   #addressed(message: Message): Message {
     if (message.toIncarnation !== undefined) return message;
-    return { ...message, toIncarnation: this.#heard.get(message.to) };
+    return { ...message, toIncarnation: this.#incarnations.get(message.to) };
   }
 }

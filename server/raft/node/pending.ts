@@ -16,7 +16,7 @@ type ProposedTask<Context> = PendingTask<Context> & { readonly id: LogId };
  * index, then by index. Every task is settled exactly once.
  */
 export class PendingTasks<Context> {
-  readonly #byTicket = new Map<RequestId, PendingTask<Context>>();
+  readonly #byRequestId = new Map<RequestId, PendingTask<Context>>();
   readonly #byIndex = new Map<number, ProposedTask<Context>>();
   readonly #limits: { readonly tasksMax: number; readonly bytesMax: number };
   #bytes = 0;
@@ -26,7 +26,7 @@ export class PendingTasks<Context> {
   }
 
   size(): number {
-    return this.#byTicket.size + this.#byIndex.size;
+    return this.#byRequestId.size + this.#byIndex.size;
   }
 
   /** The index of the oldest task that has not been applied, or 0. */
@@ -40,23 +40,23 @@ export class PendingTasks<Context> {
     return this.size() >= this.#limits.tasksMax || this.#bytes + bytes > this.#limits.bytesMax;
   }
 
-  add(ticket: RequestId, task: PendingTask<Context>): void {
-    this.#byTicket.set(ticket, task);
+  add(requestId: RequestId, task: PendingTask<Context>): void {
+    this.#byRequestId.set(requestId, task);
     this.#bytes += task.bytes;
   }
 
-  proposed(ticket: RequestId, id: LogId): void {
-    const task = this.#byTicket.get(ticket);
+  proposed(requestId: RequestId, id: LogId): void {
+    const task = this.#byRequestId.get(requestId);
     if (task === undefined) return;
-    this.#byTicket.delete(ticket);
+    this.#byRequestId.delete(requestId);
     this.#byIndex.set(id.index, { ...task, id });
   }
 
   /** Rejects a task that has no index yet. Returns false if the request is not such a task. */
-  refuse(ticket: RequestId, error: RaftError): boolean {
-    const task = this.#byTicket.get(ticket);
+  reject(requestId: RequestId, error: RaftError): boolean {
+    const task = this.#byRequestId.get(requestId);
     if (task === undefined) return false;
-    this.#byTicket.delete(ticket);
+    this.#byRequestId.delete(requestId);
     this.#bytes -= task.bytes;
     task.reject(error);
     return true;
@@ -94,7 +94,8 @@ export class PendingTasks<Context> {
 
   /** Rejects all tasks when the node stops. */
   failAll(errorOf: (outcome: 'notProposed' | 'unknown') => RaftError): void {
-    for (const ticket of [...this.#byTicket.keys()]) this.refuse(ticket, errorOf('notProposed'));
+    for (const requestId of [...this.#byRequestId.keys()])
+      this.reject(requestId, errorOf('notProposed'));
     for (const index of [...this.#byIndex.keys()]) this.#take(index)?.reject(errorOf('unknown'));
   }
 
@@ -118,42 +119,42 @@ export class PendingRequests {
     RequestId,
     { readonly resolve: (value: unknown) => void; readonly reject: (error: RaftError) => void }
   >();
-  readonly #newTicket: () => RequestId;
+  readonly #newRequestId: () => RequestId;
   #closed: RaftError | undefined;
 
-  constructor(newTicket: () => RequestId) {
-    this.#newTicket = newTicket;
+  constructor(newRequestId: () => RequestId) {
+    this.#newRequestId = newRequestId;
   }
 
   /** Registers a request. The promise settles when the core responds to its ID. */
-  open<Answer>(): { readonly ticket: RequestId; readonly promise: Promise<Answer> } {
-    const ticket = this.#newTicket();
-    const promise = new Promise<Answer>((resolve, reject) => {
+  open<Result>(): { readonly requestId: RequestId; readonly promise: Promise<Result> } {
+    const requestId = this.#newRequestId();
+    const promise = new Promise<Result>((resolve, reject) => {
       if (this.#closed !== undefined) {
         reject(this.#closed);
         return;
       }
       // The effect for this request ID carries the result type that the caller declared.
-      this.#requests.set(ticket, { resolve: resolve as (value: unknown) => void, reject });
+      this.#requests.set(requestId, { resolve: resolve as (value: unknown) => void, reject });
     });
-    return { ticket, promise };
+    return { requestId, promise };
   }
 
-  resolve(ticket: RequestId, answer: unknown): void {
-    const request = this.#requests.get(ticket);
-    this.#requests.delete(ticket);
-    request?.resolve(answer);
+  resolve(requestId: RequestId, result: unknown): void {
+    const request = this.#requests.get(requestId);
+    this.#requests.delete(requestId);
+    request?.resolve(result);
   }
 
-  refuse(ticket: RequestId, error: RaftError): void {
-    const request = this.#requests.get(ticket);
-    this.#requests.delete(ticket);
+  reject(requestId: RequestId, error: RaftError): void {
+    const request = this.#requests.get(requestId);
+    this.#requests.delete(requestId);
     request?.reject(error);
   }
 
   /** Rejects all pending and future requests when the node stops. */
   failAll(error: RaftError): void {
     this.#closed ??= error;
-    for (const ticket of [...this.#requests.keys()]) this.refuse(ticket, error);
+    for (const requestId of [...this.#requests.keys()]) this.reject(requestId, error);
   }
 }

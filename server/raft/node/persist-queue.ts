@@ -17,7 +17,7 @@ type Write = Extract<Effect, { type: 'persist' | 'install' }>;
 /** What the durable state covers once a write and all before it are on disk. */
 export type Durable = { readonly lastLog: LogId; readonly hardState: HardState };
 
-export type PersistPorts = {
+export type PersistDependencies = {
   readonly log: LogStorage;
   readonly meta: MetaStorage;
   readonly snapshots: SnapshotStorage | undefined;
@@ -35,14 +35,14 @@ export type PersistPorts = {
  * all later writes wait for it.
  */
 export class PersistQueue {
-  readonly #ports: PersistPorts;
+  readonly #deps: PersistDependencies;
   #tail: Promise<void> = Promise.resolve();
   #barriers = 0;
   #backlogBytes = 0;
   #failed = false;
 
-  constructor(ports: PersistPorts) {
-    this.#ports = ports;
+  constructor(deps: PersistDependencies) {
+    this.#deps = deps;
   }
 
   /** Whether the unsynced backlog is so large that new proposals should wait. */
@@ -53,7 +53,7 @@ export class PersistQueue {
   push(write: Write, durable: Durable): void {
     if (this.#failed) return;
     const previous = this.#tail;
-    const lineage = this.#ports.lineage();
+    const lineage = this.#deps.lineage();
     const isBarrier = write.type === 'install' || write.hardState !== undefined;
     const bytes = bytesOf(write);
     this.#backlogBytes += bytes;
@@ -69,8 +69,8 @@ export class PersistQueue {
         this.#backlogBytes -= bytes;
         if (this.#failed) return;
         // Drop votes and acknowledgements that belong to a lineage that was reset meanwhile.
-        const isOurs = this.#ports.lineage() === lineage;
-        this.#ports.onDurable(durable, isOurs ? write.thenSend : []);
+        const isSameLineage = this.#deps.lineage() === lineage;
+        this.#deps.onDurable(durable, isSameLineage ? write.thenSend : []);
       },
       (error: unknown) => {
         this.#fail(error, isBarrier && write.type === 'persist' ? 'stable' : 'log');
@@ -81,7 +81,7 @@ export class PersistQueue {
   /** Deletes the entries before `firstKept`, after all queued writes. */
   compact(firstKept: LogIndex): void {
     this.#tail = this.#tail
-      .then(() => (this.#failed ? undefined : this.#ports.log.truncatePrefix(firstKept)))
+      .then(() => (this.#failed ? undefined : this.#deps.log.truncatePrefix(firstKept)))
       .catch((error: unknown) => {
         this.#fail(error, 'log');
       });
@@ -94,13 +94,13 @@ export class PersistQueue {
 
   async #perform(write: Write): Promise<void> {
     if (this.#failed) return;
-    if (write.hardState !== undefined) await this.#ports.meta.save(write.hardState);
+    if (write.hardState !== undefined) await this.#deps.meta.save(write.hardState);
     if (write.type === 'install') await this.#install(write);
     else await this.#append(write);
   }
 
   async #install({ meta, resetLog }: Extract<Write, { type: 'install' }>): Promise<void> {
-    const { snapshots, log } = this.#ports;
+    const { snapshots, log } = this.#deps;
     if (snapshots === undefined)
       throw new RaftError('EINVAL', 'cannot install a snapshot: this node has no snapshot storage');
     // Commit the snapshot first. After a crash between the two steps, startup discards the log.
@@ -110,13 +110,13 @@ export class PersistQueue {
   }
 
   #append(write: Write): Promise<void> {
-    return write.type === 'persist' ? this.#ports.log.write(write.write) : Promise.resolve();
+    return write.type === 'persist' ? this.#deps.log.write(write.write) : Promise.resolve();
   }
 
   #fail(error: unknown, type: NodeError['type']): void {
     if (this.#failed) return;
     this.#failed = true;
-    this.#ports.onFailure({ type, error: asRaftError(error) });
+    this.#deps.onFailure({ type, error: asRaftError(error) });
   }
 }
 

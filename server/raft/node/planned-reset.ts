@@ -8,7 +8,7 @@ import {
 } from '../../../proto/model/lineage-path.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Identity, IdentityStorage } from '../storage/meta/identity-storage.ts';
-import { closedError, closureOf } from './closed-disk.ts';
+import { closedError, closedReasonOf } from './closed-disk.ts';
 import type { ResetPlan } from './node-api.ts';
 import type { NodeEngine } from './node-engine.ts';
 import type { NodeStorage } from './node-options.ts';
@@ -35,13 +35,13 @@ export async function prepareReset<Context>(
   const { planHash, lineage, voters, term, lastLog } = plan;
   if (isCommitted(disk, planHash)) return;
   if (disk.prepared?.planHash !== planHash) {
-    requireFit(plan, disk, engine.state);
-    await requireSound(storage, engine.state);
+    checkPreconditions(plan, disk, engine.state);
+    await checkDiskIntact(storage, engine.state);
     // A snapshot from a leader of the old lineage would replace the log.
     engine.snapshots.abandonDownload();
     await dropSafetyCopy?.(planHash);
     // Check again: the state may have changed during the awaits above.
-    requireFit(plan, identity.current(), engine.state);
+    checkPreconditions(plan, identity.current(), engine.state);
     const prepared = { planHash, lineage, voters: [...voters], term, lastLog };
     await engine.messages.changeIdentity({ prepared }, () => undefined);
   }
@@ -73,18 +73,18 @@ export async function commitReset<Context>(
   const { lineage, voters, term, lastLog } = prepared;
   const planned = { planHash, from, lastLog, phase: 'committed' as const };
   const reset = { voters, term, planned };
-  let answered: Promise<unknown> = Promise.resolve();
+  let completed: Promise<unknown> = Promise.resolve();
   await engine.messages.changeIdentity(
     { lineage, joined: true, reset, prepared: undefined },
     () => {
-      const { ticket, promise } = engine.requests.open<unknown>();
-      answered = promise;
+      const { requestId, promise } = engine.requests.open<unknown>();
+      completed = promise;
       const now = engine.now();
       const goal = { voters: new Set(voters), term, lastLog };
-      engine.driver.submit({ type: 'resetPeers', now, requestId: ticket, ...goal });
+      engine.driver.submit({ type: 'resetPeers', now, requestId, ...goal });
     },
   );
-  await answered;
+  await completed;
 }
 
 /**
@@ -109,7 +109,7 @@ export async function undoReset<Context>(
   }
   const { supersededBy, lineage } = disk;
   if (supersededBy !== undefined && lineage !== undefined) {
-    if (supersededBy !== afterPlan(lineage, planHash)) throw otherPlan(supersededBy, planHash);
+    if (supersededBy !== afterPlan(lineage, planHash)) throw otherPlanError(supersededBy, planHash);
     await engine.messages.changeIdentity({ supersededBy: undefined }, () => undefined);
     return 'atRestart';
   }
@@ -144,8 +144,8 @@ async function undoCommitted<Context>(
   }
   // Update the core first, so that it cannot win an election in the abandoned lineage. A crash
   // before the identity is saved leaves a committed reset, which can be undone again.
-  const { ticket, promise } = engine.requests.open<unknown>();
-  engine.driver.submit({ type: 'undoReset', now: engine.now(), requestId: ticket });
+  const { requestId, promise } = engine.requests.open<unknown>();
+  engine.driver.submit({ type: 'undoReset', now: engine.now(), requestId });
   const saved = engine.messages.changeIdentity(
     { lineage: from, reset: undefined },
     () => undefined,
@@ -154,7 +154,7 @@ async function undoCommitted<Context>(
   return 'undone';
 }
 
-function otherPlan(supersededBy: Lineage, planHash: string): RaftError {
+function otherPlanError(supersededBy: Lineage, planHash: string): RaftError {
   const text = `this disk is superseded by lineage ${supersededBy}, which plan ${planHash} did not create`;
   return new RaftError('EPERM', `${text}: it remains superseded`);
 }
@@ -163,20 +163,25 @@ function isCommitted({ reset }: Identity, planHash: string): boolean {
   return reset?.planned?.planHash === planHash;
 }
 
-function requireFit(plan: ResetPlan, disk: Identity, state: RaftState): void {
-  const refusal =
-    unsoundness(plan, disk, state) ?? staleness(plan, disk, state) ?? untimeliness(disk, state);
-  if (refusal !== undefined) throw refusal;
+function checkPreconditions(plan: ResetPlan, disk: Identity, state: RaftState): void {
+  const rejection =
+    invalidPlanError(plan, disk, state) ??
+    stalePlanError(plan, disk, state) ??
+    wrongStateError(disk, state);
+  if (rejection !== undefined) throw rejection;
 }
 
 /** Verifies the disk again, because it may have become corrupt since the plan was created. */
-async function requireSound(storage: NodeStorage, { log, durableIndex }: RaftState): Promise<void> {
-  const damage = await verifyDisk(storage, { first: log.firstIndex(), last: durableIndex });
-  if (damage === '') return;
-  throw new RaftError('EIO', `this disk is corrupt: ${damage}; nothing was changed`);
+async function checkDiskIntact(
+  storage: NodeStorage,
+  { log, durableIndex }: RaftState,
+): Promise<void> {
+  const corruption = await verifyDisk(storage, { first: log.firstIndex(), last: durableIndex });
+  if (corruption === '') return;
+  throw new RaftError('EIO', `this disk is corrupt: ${corruption}; nothing was changed`);
 }
 
-function unsoundness(
+function invalidPlanError(
   { planHash, lineage, voters, lastLog }: ResetPlan,
   disk: Identity,
   { options, configurations, log }: RaftState,
@@ -200,7 +205,7 @@ function unsoundness(
   return invalid('these are already the voters: no reset is needed');
 }
 
-function staleness(
+function stalePlanError(
   { expected, term }: ResetPlan,
   { incarnation, lineage }: Identity,
   { log, hardState }: RaftState,
@@ -223,9 +228,9 @@ function staleness(
   return stale(`this disk is in term ${String(hardState.term)}, not below ${String(term)}`);
 }
 
-function untimeliness(disk: Identity, { leader, options, configurations }: RaftState) {
-  const closure = closureOf(disk);
-  if (closure !== undefined) return closedError(closure);
+function wrongStateError(disk: Identity, { leader, options, configurations }: RaftState) {
+  const closedReason = closedReasonOf(disk);
+  if (closedReason !== undefined) return closedError(closedReason);
   if (disk.reset?.planned?.phase === 'committed') {
     return new RaftError(
       'EBUSY',

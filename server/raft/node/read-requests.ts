@@ -9,9 +9,9 @@ type Waiter = {
 type Batch = { readonly consistency: ReadConsistency; readonly waiters: Waiter[] };
 type Ready = { readonly index: LogIndex; readonly byLease: boolean; readonly batch: Batch };
 
-export type ReadPorts = {
+export type ReadDependencies = {
   readonly now: () => MonotonicMs;
-  readonly newTicket: () => RequestId;
+  readonly newRequestId: () => RequestId;
   readonly submit: (event: Event) => void;
   readonly appliedIndex: () => LogIndex;
   readonly isLeaseValid: () => boolean;
@@ -22,13 +22,13 @@ export type ReadPorts = {
  * read event. Each resolves when the state machine has applied its read index.
  */
 export class ReadRequests {
-  readonly #ports: ReadPorts;
+  readonly #deps: ReadDependencies;
   readonly #gathering = new Map<ReadConsistency, Batch>();
-  readonly #asked = new Map<RequestId, Batch>();
+  readonly #submitted = new Map<RequestId, Batch>();
   #ready: Ready[] = [];
 
-  constructor(ports: ReadPorts) {
-    this.#ports = ports;
+  constructor(deps: ReadDependencies) {
+    this.#deps = deps;
   }
 
   read(consistency: ReadConsistency): Promise<LogIndex> {
@@ -38,31 +38,34 @@ export class ReadRequests {
     });
   }
 
-  ready(ticket: RequestId, answer: { readonly index: LogIndex; readonly byLease: boolean }): void {
-    const batch = this.#asked.get(ticket);
-    this.#asked.delete(ticket);
+  ready(
+    requestId: RequestId,
+    result: { readonly index: LogIndex; readonly byLease: boolean },
+  ): void {
+    const batch = this.#submitted.get(requestId);
+    this.#submitted.delete(requestId);
     if (batch === undefined) return;
-    this.#ready.push({ ...answer, batch });
+    this.#ready.push({ ...result, batch });
     this.applied();
   }
 
   /** Resolves the reads that the applied index now covers. */
   applied(): void {
     if (this.#ready.length === 0) return;
-    const applied = this.#ports.appliedIndex();
+    const applied = this.#deps.appliedIndex();
     const due = this.#ready.filter(({ index }) => index <= applied);
     if (due.length === 0) return;
     this.#ready = this.#ready.filter(({ index }) => index > applied);
     for (const { index, byLease, batch } of due) {
       // If the lease expired while entries were applied, confirm leadership with a quorum instead.
-      if (byLease && !this.#ports.isLeaseValid()) this.#ask(batch, 'linearizable');
+      if (byLease && !this.#deps.isLeaseValid()) this.#submit(batch, 'linearizable');
       else for (const { resolve } of batch.waiters) resolve(index);
     }
   }
 
-  refuse(ticket: RequestId, error: RaftError): boolean {
-    const batch = this.#asked.get(ticket);
-    this.#asked.delete(ticket);
+  reject(requestId: RequestId, error: RaftError): boolean {
+    const batch = this.#submitted.get(requestId);
+    this.#submitted.delete(requestId);
     for (const { reject } of batch?.waiters ?? []) reject(error);
     return batch !== undefined;
   }
@@ -78,9 +81,9 @@ export class ReadRequests {
   }
 
   failAll(error: RaftError): void {
-    const batches = [...this.#asked.values(), ...this.#gathering.values()];
+    const batches = [...this.#submitted.values(), ...this.#gathering.values()];
     for (const { batch } of this.#ready) batches.push(batch);
-    this.#asked.clear();
+    this.#submitted.clear();
     this.#gathering.clear();
     this.#ready = [];
     for (const { waiters } of batches) for (const { reject } of waiters) reject(error);
@@ -92,14 +95,14 @@ export class ReadRequests {
     queueMicrotask(() => {
       if (this.#gathering.get(consistency) !== batch) return;
       this.#gathering.delete(consistency);
-      this.#ask(batch, consistency);
+      this.#submit(batch, consistency);
     });
     return batch;
   }
 
-  #ask(batch: Batch, consistency: ReadConsistency): void {
-    const ticket = this.#ports.newTicket();
-    this.#asked.set(ticket, batch);
-    this.#ports.submit({ type: 'read', now: this.#ports.now(), requestId: ticket, consistency });
+  #submit(batch: Batch, consistency: ReadConsistency): void {
+    const requestId = this.#deps.newRequestId();
+    this.#submitted.set(requestId, batch);
+    this.#deps.submit({ type: 'read', now: this.#deps.now(), requestId, consistency });
   }
 }

@@ -3,7 +3,7 @@ import { peersText } from '../../../proto/model/peer-id.ts';
 import type { RaftState } from '../core/state.ts';
 import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import { beganWithReset, lineageAfterReset } from './lineage.ts';
-import { closedError, closureOf, readOnlyError } from './closed-disk.ts';
+import { closedError, closedReasonOf, readOnlyError } from './closed-disk.ts';
 import type { NodeEngine } from './node-engine.ts';
 
 /**
@@ -20,34 +20,34 @@ export async function resetPeers<Context>(
 ): Promise<void> {
   const { state, requests, driver } = engine;
   const disk = identity.current();
-  const closure = closureOf(disk);
-  if (closure !== undefined) throw closedError(closure);
+  const closedReason = closedReasonOf(disk);
+  if (closedReason !== undefined) throw closedError(closedReason);
   const readOnly = readOnlyError(disk);
   if (readOnly !== undefined) throw readOnly;
   const { lineage, joined, reset } = disk;
   // The other survivors were reset first, and their leader has already adopted this empty disk.
   if (isEmpty(state) && lineage !== undefined && beganWithReset(lineage, voters)) return;
   const term = firstTermAfter(state.hardState.term, lineage);
-  let answered: Promise<unknown> = Promise.resolve();
+  let completed: Promise<unknown> = Promise.resolve();
   const submit = (): void => {
-    const { ticket, promise } = requests.open<unknown>();
-    answered = promise;
-    driver.submit({ type: 'resetPeers', now: engine.now(), requestId: ticket, voters, term });
+    const { requestId, promise } = requests.open<unknown>();
+    completed = promise;
+    driver.submit({ type: 'resetPeers', now: engine.now(), requestId, voters, term });
   };
   const resets = willReset(state, voters);
   if (resets) {
     // A snapshot from a leader of the old lineage would replace the log.
     engine.snapshots.abandonDownload();
-    const history = { lineage: lineageAfterReset(lineage, voters), joined: true };
+    const newIdentity = { lineage: lineageAfterReset(lineage, voters), joined: true };
     await engine.messages.changeIdentity(
-      { ...history, reset: { voters: [...voters], term } },
+      { ...newIdentity, reset: { voters: [...voters], term } },
       submit,
     );
   } else {
     submit();
   }
   try {
-    await answered;
+    await completed;
   } catch (error) {
     // The core rejected the reset, so restore the previous identity.
     if (resets && engine.failure() === undefined) {
@@ -58,7 +58,7 @@ export async function resetPeers<Context>(
 }
 
 /** More terms than the old lineage can use up before an administrator has reset every survivor. */
-const TERMS_OF_A_HISTORY = 1_000_000;
+const TERMS_PER_LINEAGE = 1_000_000;
 
 /**
  * Returns the first term of the new lineage. Survivors are reset one at a time, and the old lineage
@@ -68,7 +68,7 @@ const TERMS_OF_A_HISTORY = 1_000_000;
  */
 function firstTermAfter(term: Term, lineage: Lineage | undefined): Term {
   if (lineage === undefined) return Term(term + 1);
-  return Term((Math.floor(term / TERMS_OF_A_HISTORY) + 1) * TERMS_OF_A_HISTORY);
+  return Term((Math.floor(term / TERMS_PER_LINEAGE) + 1) * TERMS_PER_LINEAGE);
 }
 
 function isEmpty({ configurations, log }: RaftState): boolean {

@@ -21,7 +21,7 @@ export type CopySnapshot = (copy: {
   readonly signal: AbortSignal;
 }) => Promise<void>;
 
-export type SnapshotPorts<Context> = {
+export type SnapshotDependencies<Context> = {
   readonly snapshots: SnapshotStorage | undefined;
   readonly stateMachine: StateMachine<Context>;
   readonly fsm: FsmCaller<Context>;
@@ -52,7 +52,7 @@ type SnapshotActivity = NodeStatus['snapshotActivity'];
 
 /** Saves, offers and fetches snapshots (braft SnapshotExecutor). */
 export class SnapshotExecutor<Context> {
-  readonly #ports: SnapshotPorts<Context>;
+  readonly #deps: SnapshotDependencies<Context>;
   readonly #offers: SnapshotOffers;
   #last: SnapshotMeta['lastIncluded'] | undefined;
   #activity: SnapshotActivity = 'idle';
@@ -62,10 +62,10 @@ export class SnapshotExecutor<Context> {
   #saving: Promise<void> = Promise.resolve();
   #stopped = false;
 
-  constructor(ports: SnapshotPorts<Context>) {
-    this.#ports = ports;
-    this.#offers = new SnapshotOffers(ports.clock, ports.newCopyId);
-    this.#last = ports.snapshots?.recovered?.lastIncluded;
+  constructor(deps: SnapshotDependencies<Context>) {
+    this.#deps = deps;
+    this.#offers = new SnapshotOffers(deps.clock, deps.newCopyId);
+    this.#last = deps.snapshots?.recovered?.lastIncluded;
   }
 
   activity(): SnapshotActivity {
@@ -80,11 +80,11 @@ export class SnapshotExecutor<Context> {
    * loading; or the error from the state machine or the disk.
    */
   async save(): Promise<void> {
-    const { fsm } = this.#ports;
+    const { fsm } = this.#deps;
     const snapshots = this.#storageToSaveTo();
     if (fsm.appliedIndex() <= (this.#last?.index ?? 0)) return;
     this.#activity = 'saving';
-    const saving = fsm.save((applied, fixed) => this.#saveAt(snapshots, applied, fixed));
+    const saving = fsm.save((applied, captured) => this.#saveAt(snapshots, applied, captured));
     this.#saving = saving.catch(() => undefined);
     try {
       await saving;
@@ -103,9 +103,9 @@ export class SnapshotExecutor<Context> {
     message: Omit<InstallSnapshotRequest, 'meta' | 'copyId' | 'type'>,
     send: (request: InstallSnapshotRequest) => void,
   ): Promise<void> {
-    const reader = this.#stopped ? undefined : await this.#ports.snapshots?.open();
+    const reader = this.#stopped ? undefined : await this.#deps.snapshots?.open();
     if (reader === undefined) {
-      this.#ports.submit({ type: 'snapshotSendFailed', peer: message.to });
+      this.#deps.submit({ type: 'snapshotSendFailed', peer: message.to });
       return;
     }
     const copyId = await this.#offers.add(message.to, reader);
@@ -119,7 +119,7 @@ export class SnapshotExecutor<Context> {
 
   /** Downloads an offered snapshot and reports the result to the core. */
   download(offer: SnapshotOffer): Promise<void> {
-    const { snapshots, submit } = this.#ports;
+    const { snapshots, submit } = this.#deps;
     this.#download?.controller.abort();
     const controller = new AbortController();
     const download = { offer, controller };
@@ -130,7 +130,7 @@ export class SnapshotExecutor<Context> {
     }
     const { signal } = controller;
     // Wait for the previous download and its installation, which use the same directory.
-    this.#fetching = Promise.all([this.#fetching, this.#ports.drained()])
+    this.#fetching = Promise.all([this.#fetching, this.#deps.drained()])
       .then(() => this.#fetch(snapshots, offer, signal))
       .finally(() => {
         if (this.#download === download) this.#download = undefined;
@@ -143,12 +143,12 @@ export class SnapshotExecutor<Context> {
     if (this.#download === undefined) return;
     const { offer, controller } = this.#download;
     controller.abort();
-    this.#ports.submit(failedDownload(offer));
+    this.#deps.submit(failedDownload(offer));
   }
 
   /** Loads an installed snapshot into the state machine, once it is durable. */
   async load(meta: SnapshotMeta, durable: Promise<unknown>): Promise<void> {
-    const { snapshots, fsm } = this.#ports;
+    const { snapshots, fsm } = this.#deps;
     this.#last = meta.lastIncluded;
     this.#activity = 'loading';
     try {
@@ -171,7 +171,7 @@ export class SnapshotExecutor<Context> {
   }
 
   #storageToSaveTo(): SnapshotStorage {
-    const { snapshots, stateMachine } = this.#ports;
+    const { snapshots, stateMachine } = this.#deps;
     if (snapshots === undefined || stateMachine.onSnapshotSave === undefined) {
       throw new RaftError('EINVAL', 'Snapshot is not supported');
     }
@@ -182,7 +182,7 @@ export class SnapshotExecutor<Context> {
   }
 
   #reportUnlessStopped(error: RaftError): void {
-    if (!this.#stopped) this.#ports.onError({ type: 'snapshot', error });
+    if (!this.#stopped) this.#deps.onError({ type: 'snapshot', error });
   }
 
   /** Resolves when the download and the save in progress have succeeded or failed. */
@@ -190,29 +190,35 @@ export class SnapshotExecutor<Context> {
     await Promise.all([this.#fetching, this.#saving]);
   }
 
-  async #saveAt(snapshots: SnapshotStorage, applied: LogIndex, fixed: () => void): Promise<void> {
-    const { stateMachine, termAt, configurationAt, submit } = this.#ports;
+  async #saveAt(
+    snapshots: SnapshotStorage,
+    applied: LogIndex,
+    captured: () => void,
+  ): Promise<void> {
+    const { stateMachine, termAt, configurationAt, submit } = this.#deps;
     const term = termAt(applied);
     if (term === undefined) throw new RaftError('ESTALE', 'the log moved past the snapshot');
     const { index: configurationIndex, ...indexed } = configurationAt(applied);
     const configuration: ConfigurationRecord = indexed;
     const lastIncluded = { index: applied, term };
     const meta = { lastIncluded, configuration, configurationIndex };
-    const own: { failure?: { readonly error: unknown } } = {};
+    const callback: { failure?: { readonly error: unknown } } = {};
     const save = snapshots.save(meta, async (writer) => {
       try {
         const written = stateMachine.onSnapshotSave?.(writer);
         // The state machine has captured its state, so applying may resume.
-        fixed();
+        captured();
         await written;
       } catch (error) {
-        own.failure = { error };
+        callback.failure = { error };
         throw error;
       }
     });
     // The storage wraps errors. Report a state machine's error as such, not as a disk error.
     await save.catch((error: unknown) => {
-      throw own.failure === undefined ? asRaftError(error) : stateMachineError(own.failure.error);
+      throw callback.failure === undefined
+        ? asRaftError(error)
+        : stateMachineError(callback.failure.error);
     });
     this.#last = lastIncluded;
     submit({ type: 'snapshotSaved', meta });
@@ -225,7 +231,7 @@ export class SnapshotExecutor<Context> {
   ): Promise<void> {
     const aborted = (): boolean => signal.aborted;
     if (aborted()) return;
-    const { submit, clock, logger, openCopy, copySnapshot } = this.#ports;
+    const { submit, clock, logger, openCopy, copySnapshot } = this.#deps;
     const { meta, from: peer, copyId } = offer;
     if (this.#activity === 'idle') this.#activity = 'downloading';
     const client = openCopy({ peer, copyId });

@@ -35,7 +35,7 @@ export class SnapshotOffers {
     for (const id of older.slice(0, 1 - OFFERS_PER_PEER_MAX)) await this.#withdraw(id);
     const offer: Offer = { to, reader, fetchedBy: undefined, cancelExpiry: () => undefined };
     this.#offers.set(copyId, offer);
-    this.#prolong(copyId, offer);
+    this.#extend(copyId, offer);
     return copyId;
   }
 
@@ -43,7 +43,7 @@ export class SnapshotOffers {
   source(copyId: string, fetcher: string): SnapshotCopySource | undefined {
     const offer = this.#offers.get(copyId);
     if (offer === undefined || (offer.fetchedBy ??= fetcher) !== fetcher) return undefined;
-    this.#prolong(copyId, offer);
+    this.#extend(copyId, offer);
     const { reader } = offer;
     return {
       files: reader.files,
@@ -55,7 +55,7 @@ export class SnapshotOffers {
     await Promise.all([...this.#offers.keys()].map((copyId) => this.#withdraw(copyId)));
   }
 
-  #prolong(copyId: string, offer: Offer): void {
+  #extend(copyId: string, offer: Offer): void {
     offer.cancelExpiry();
     offer.cancelExpiry = this.#clock.after(LIFETIME_MS, () => {
       void this.#withdraw(copyId);

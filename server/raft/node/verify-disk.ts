@@ -5,7 +5,7 @@ import type { SnapshotFile, SnapshotReader } from '../storage/snapshot/snapshot-
 import type { NodeStorage } from './node-options.ts';
 
 /** The amount verified between two yields to the event loop. */
-const PIECE_BYTES = 1_048_576;
+const CHUNK_BYTES = 1_048_576;
 
 /**
  * Verifies the log entries `first`..`last` and the newest snapshot of a running node, without
@@ -27,7 +27,7 @@ export async function verifyDisk(
 async function verifyLog(log: NodeStorage['log'], first: LogIndex, last: LogIndex): Promise<void> {
   let from = first;
   while (from <= last) {
-    const entries = await log.read({ from, to: last, bytesMax: PIECE_BYTES });
+    const entries = await log.read({ from, to: last, bytesMax: CHUNK_BYTES });
     const end = entries?.at(-1);
     // The entries were compacted meanwhile.
     if (end === undefined) return;
@@ -38,8 +38,8 @@ async function verifyLog(log: NodeStorage['log'], first: LogIndex, last: LogInde
 async function verifySnapshot(reader: SnapshotReader): Promise<string> {
   try {
     for (const file of reader.files) {
-      const damage = await verifyFile(reader, file);
-      if (damage !== '') return damage;
+      const corruption = await verifyFile(reader, file);
+      if (corruption !== '') return corruption;
     }
     return '';
   } finally {
@@ -53,10 +53,10 @@ async function verifyFile(reader: SnapshotReader, file: SnapshotFile): Promise<s
   let found = 0;
   let sum = 0;
   for (;;) {
-    const piece = await reader.read(name, found, PIECE_BYTES);
-    if (piece.length === 0) break;
-    sum = crc32c(piece, sum);
-    found += piece.length;
+    const chunk = await reader.read(name, found, CHUNK_BYTES);
+    if (chunk.length === 0) break;
+    sum = crc32c(chunk, sum);
+    found += chunk.length;
   }
   if (found !== size) return `${path}: its size is ${String(found)}, not ${String(size)}`;
   return checksum === '' || checksumText(sum) === checksum

@@ -13,5 +13,5 @@ export type DiskContent = {
   readonly log: RecoveredLog;
   readonly snapshot: SnapshotMeta | undefined;
   /** Describes the first problem that prevents a server from starting. Empty if there is none. */
-  readonly damage: string;
+  readonly corruption: string;
 };

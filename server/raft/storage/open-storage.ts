@@ -18,7 +18,7 @@ export type StorageOptions = {
   readonly peer: string;
   /** If empty, the cluster ID is adopted from the first leader. */
   readonly clusterId?: string;
-  readonly drawIncarnation: () => string;
+  readonly generateIncarnation: () => string;
   /** The size at which a log segment is closed. Default: 8 MiB. */
   readonly segmentBytesMax?: number;
   /** Whether log writes are synced. Default: true. */
@@ -68,8 +68,8 @@ export async function openStorage(
     opened = log;
     const snapshots = await SnapshotDirectory.open(fileSystem, `${dataPath}/snapshot`);
     const { lastLogTerm, hasData } = entriesOf(log, snapshots);
-    const history = { lastLogTerm, mayHaveVoted: isMember || hasData, acceptLostVote };
-    const meta = await openRaftMeta(fileSystem, `${dataPath}/raft_meta`, history);
+    const evidence = { lastLogTerm, mayHaveVoted: isMember || hasData, acceptLostVote };
+    const meta = await openRaftMeta(fileSystem, `${dataPath}/raft_meta`, evidence);
     const identity = known ?? (await identify(hasData));
     const close = async (): Promise<void> => {
       await log.close();
@@ -115,9 +115,9 @@ function identifier(
   fileSystem: FileSystem,
   options: StorageOptions,
 ): (hasData: boolean) => Promise<IdentityStorage> {
-  const { dataPath, group, peer, clusterId = '', drawIncarnation } = options;
+  const { dataPath, group, peer, clusterId = '', generateIncarnation } = options;
   return (hasData) =>
-    openIdentity(fileSystem, dataPath, { group, peer, clusterId, drawIncarnation, hasData });
+    openIdentity(fileSystem, dataPath, { group, peer, clusterId, generateIncarnation, hasData });
 }
 
 function openLog(

@@ -8,7 +8,7 @@ import { readRaftMeta } from './meta/raft-meta-file.ts';
 import { rejectJournaledLog } from './legacy-journal.ts';
 import { readSnapshot } from './snapshot/content.ts';
 
-const NOBODY = { group: '', peer: '', clusterId: '', drawIncarnation: () => '' };
+const UNKNOWN_MEMBER = { group: '', peer: '', clusterId: '', generateIncarnation: () => '' };
 
 /**
  * Reads a member's data directory and verifies every checksum, without modifying anything. No
@@ -17,33 +17,38 @@ const NOBODY = { group: '', peer: '', clusterId: '', drawIncarnation: () => '' }
  * @throws RaftError EINVAL if a newer version wrote the directory.
  */
 export async function readDisk(fileSystem: FileSystem, dataPath: string): Promise<DiskContent> {
-  const damages: string[] = [];
-  const unlessDamaged = async <T>(read: Promise<T>): Promise<T | undefined> => {
+  const problems: string[] = [];
+  const unlessCorrupt = async <T>(read: Promise<T>): Promise<T | undefined> => {
     try {
       return await read;
     } catch (error) {
       const { code, message } = asRaftError(error);
       if (code === 'EINVAL') throw error;
-      damages.push(message);
+      problems.push(message);
       return undefined;
     }
   };
   // Read in the order that a server uses, so that the first problem is the one it would report.
-  await unlessDamaged(rejectJournaledLog(fileSystem, dataPath));
-  const identity = await unlessDamaged(readIdentity(fileSystem, dataPath));
+  await unlessCorrupt(rejectJournaledLog(fileSystem, dataPath));
+  const identity = await unlessCorrupt(readIdentity(fileSystem, dataPath));
   const isMember = identity?.joined === true;
-  const { log, damage: ofLog } = await readLog(fileSystem, `${dataPath}/log`, isMember);
-  const { meta, damage: ofSnapshot } = await readSnapshot(fileSystem, `${dataPath}/snapshot`);
-  damages.push(ofLog, ofSnapshot);
+  const { log, corruption: logProblem } = await readLog(fileSystem, `${dataPath}/log`, isMember);
+  const { meta, corruption: snapshotProblem } = await readSnapshot(
+    fileSystem,
+    `${dataPath}/snapshot`,
+  );
+  problems.push(logProblem, snapshotProblem);
   const lastTerm = log.termRuns.at(-1)?.term ?? meta?.lastIncluded.term ?? Term(0);
   const mayHaveVoted = isMember || lastTerm > 0;
-  const history = { lastLogTerm: lastTerm, mayHaveVoted, acceptLostVote: false };
-  const hardState = await unlessDamaged(readRaftMeta(fileSystem, `${dataPath}/raft_meta`, history));
+  const evidence = { lastLogTerm: lastTerm, mayHaveVoted, acceptLostVote: false };
+  const hardState = await unlessCorrupt(
+    readRaftMeta(fileSystem, `${dataPath}/raft_meta`, evidence),
+  );
   return {
-    identity: identity ?? firstIdentity({ ...NOBODY, hasData: lastTerm > 0 }),
+    identity: identity ?? firstIdentity({ ...UNKNOWN_MEMBER, hasData: lastTerm > 0 }),
     log,
     snapshot: meta,
     hardState: hardState ?? { term: lastTerm, votedFor: undefined, votedIncarnation: undefined },
-    damage: damages.find((one) => one !== '') ?? '',
+    corruption: problems.find((one) => one !== '') ?? '',
   };
 }

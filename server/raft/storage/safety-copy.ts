@@ -30,7 +30,7 @@ export async function makeSafetyCopy(
 ): Promise<void> {
   const all = `${dataPath}/${FOLDER}`;
   const folder = `${all}/${planHash}`;
-  if (await isWhole(fileSystem, folder)) {
+  if (await isComplete(fileSystem, folder)) {
     try {
       // An earlier attempt may have crashed before its directory entries were durable.
       await fileSystem.syncDirectory(folder);
@@ -88,7 +88,7 @@ export async function removeSafetyCopy(
  * Whether the manifest and everything it lists exist. A crash during a rollback can leave the
  * manifest behind, and the same plan may then be prepared again.
  */
-async function isWhole(fileSystem: FileSystem, folder: string): Promise<boolean> {
+async function isComplete(fileSystem: FileSystem, folder: string): Promise<boolean> {
   if ((await fileSystem.stat(`${folder}/${COMPLETE}`)) === undefined) return false;
   for (const name of await copiedNames(fileSystem, folder)) {
     if ((await fileSystem.stat(`${folder}/${String(name)}`)) === undefined) return false;
@@ -105,12 +105,12 @@ async function isWhole(fileSystem: FileSystem, folder: string): Promise<boolean>
 export async function restoreSafetyCopy(
   fileSystem: FileSystem,
   dataPath: string,
-  tools: {
+  options: {
     readonly planHash: string;
     readonly identify: (directory: string) => Promise<IdentityStorage>;
   },
 ): Promise<void> {
-  const { planHash, identify } = tools;
+  const { planHash, identify } = options;
   const folder = `${dataPath}/${FOLDER}/${planHash}`;
   await copiedNames(fileSystem, folder);
   try {

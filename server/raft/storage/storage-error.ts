@@ -17,6 +17,6 @@ export function storageError(what: string, cause: unknown): RaftError {
 export const REPLACE_MEMBER = 'remove this member from the group, wipe its disk and add it again';
 
 /** Returns the EIO error for a corrupt file, including the remedy. */
-export function damagedFile(path: string, problem: string, cause?: unknown): RaftError {
+export function corruptFile(path: string, problem: string, cause?: unknown): RaftError {
   return new RaftError('EIO', `${path} is corrupt: ${problem}; ${REPLACE_MEMBER}`, { cause });
 }

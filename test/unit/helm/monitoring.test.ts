@@ -42,9 +42,9 @@ const TARGET_LABELS = ['namespace', 'atomicraft_dev_cluster', 'pod'];
 async function serverText(): Promise<string> {
   const groups = [{ name: 'Atomic', dataPath: tmpdir() }];
   const measured = { group: 'Atomic', appliedOperations: 1, counters: 1 };
-  const refusedMessages = { lineageMismatch: 1 };
+  const rejectedMessages = { lineageMismatch: 1 };
   const metrics = createServerMetrics('1.0.0', groups, () => [
-    { ...measured, status: { ...LEADER_STATUS, refusedMessages } },
+    { ...measured, status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages } },
   ]);
   metrics.recordWrite('Atomic', 1);
   metrics.recordRead('Atomic', 1);

@@ -7,7 +7,7 @@ import { storageError } from '../storage-error.ts';
 const BUSY = 5;
 const NOT_A_DATABASE = 26;
 /** How long to wait for the lock: `lockHolder` briefly takes a shared lock on the same file. */
-const PATIENCE_MS = 200;
+const LOCK_TIMEOUT_MS = 200;
 
 /**
  * Locks a data directory against a second server. Takes an exclusive kernel lock on the file `lock`
@@ -22,9 +22,9 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
   const pidPath = pidPathIn(directory);
   let lock: DatabaseSync;
   try {
-    lock = await take(path);
+    lock = await acquire(path);
   } catch (error) {
-    if (hasResult(error, BUSY)) throw inUse(directory, await nameHolder(directory));
+    if (hasResult(error, BUSY)) throw inUse(directory, await describeHolder(directory));
     // SQLite's error gives no cause. If the directory is not writable, report that instead.
     const reason: unknown = await access(directory, constants.W_OK).then(
       () => error,
@@ -56,13 +56,13 @@ export async function lockHolder(directory: string): Promise<string | undefined>
     }
   } catch (error) {
     // Any other error means that the lock file is missing or has the old format: not locked.
-    if (hasResult(error, BUSY)) return nameHolder(directory);
+    if (hasResult(error, BUSY)) return describeHolder(directory);
   }
   return undefined;
 }
 
 /** Opens the lock file exclusively. Throws SQLite's error on failure. */
-async function take(path: string): Promise<DatabaseSync> {
+async function acquire(path: string): Promise<DatabaseSync> {
   try {
     return await openExclusively(path);
   } catch (error) {
@@ -76,7 +76,7 @@ async function take(path: string): Promise<DatabaseSync> {
 async function openExclusively(path: string): Promise<DatabaseSync> {
   // Imported lazily: an old Node lacks this module and must reach the version check first.
   const { DatabaseSync } = await import('node:sqlite');
-  const lock = new DatabaseSync(path, { timeout: PATIENCE_MS });
+  const lock = new DatabaseSync(path, { timeout: LOCK_TIMEOUT_MS });
   try {
     lock.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE');
     return lock;
@@ -91,7 +91,7 @@ function inUse(directory: string, holder: string): RaftError {
   return new RaftError('EBUSY', `${text}; stop that server or use another directory`);
 }
 
-async function nameHolder(directory: string): Promise<string> {
+async function describeHolder(directory: string): Promise<string> {
   const pid = (await readFile(pidPathIn(directory), 'utf8').catch(() => '')).trim();
   return pid === '' ? 'another process' : `process ${pid}`;
 }

@@ -6,7 +6,7 @@ import type { FileHandle } from './file-system.ts';
  */
 const CHUNK = new Uint8Array(65_536);
 /** Bytes written between two syncs. The event loop is blocked for this long. */
-const TURN_BYTES = 1_048_576;
+const SYNC_INTERVAL_BYTES = 1_048_576;
 
 /**
  * Fills the first `bytes` of a new file with zeros, so that later writes allocate no blocks. The
@@ -15,7 +15,7 @@ const TURN_BYTES = 1_048_576;
  */
 export async function fillWithZeros(file: FileHandle, bytes: number): Promise<void> {
   for (let at = 0; at < bytes; at += CHUNK.length) {
-    if (at > 0 && at % TURN_BYTES === 0) await file.sync();
+    if (at > 0 && at % SYNC_INTERVAL_BYTES === 0) await file.sync();
     file.writeNow(CHUNK.subarray(0, Math.min(CHUNK.length, bytes - at)), at);
   }
 }

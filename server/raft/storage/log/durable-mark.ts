@@ -46,7 +46,7 @@ export class DurableMark {
    * Writes the mark without a sync. It survives a process crash, but a power failure may restore an
    * older mark. Requires an earlier `save`.
    */
-  note(index: LogIndex): void {
+  update(index: LogIndex): void {
     if (index === this.#index) return;
     assert(this.#file !== undefined, 'cannot update the durable mark before it has been saved');
     this.#file.writeNow(slotOf(index), this.#nextSlot * SLOT_BYTES);

@@ -4,7 +4,7 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
 import { parseSegmentName } from './segment.ts';
-import { damagedFile } from '../storage-error.ts';
+import { corruptFile } from '../storage-error.ts';
 
 /** A segment file and the index range in its name. */
 export type SegmentName = {
@@ -52,7 +52,7 @@ function firstIndexFrom(path: string, { firstLogIndex }: LogPBMeta): LogIndex {
     // A missing field becomes NaN, which LogIndex rejects.
     return LogIndex(Number(firstLogIndex));
   } catch (cause) {
-    throw damagedFile(path, 'its first index is invalid', cause);
+    throw corruptFile(path, 'its first index is invalid', cause);
   }
 }
 

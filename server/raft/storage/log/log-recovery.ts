@@ -39,9 +39,9 @@ export async function recoverLog(
     if (name.endsWith('.tmp')) await fileSystem.remove(`${directory}/${name}`);
   }
   const found = segmentsAmong(names, directory);
-  const noted = await loadFirstIndex(fileSystem, directory, found, mustExist);
-  const firstIndex = noted ?? LogIndex(1);
-  if (noted === undefined) await saveFirstIndex(fileSystem, directory, firstIndex);
+  const savedFirstIndex = await loadFirstIndex(fileSystem, directory, found, mustExist);
+  const firstIndex = savedFirstIndex ?? LogIndex(1);
+  if (savedFirstIndex === undefined) await saveFirstIndex(fileSystem, directory, firstIndex);
   const used = found.filter((segment) => !isCompacted(segment, firstIndex));
   checkSequence(used, firstIndex);
   for (const segment of found) {
@@ -102,29 +102,29 @@ export async function readLog(
   fileSystem: FileSystem,
   directory: string,
   mustExist: boolean,
-): Promise<{ readonly log: RecoveredLog; readonly damage: string }> {
+): Promise<{ readonly log: RecoveredLog; readonly corruption: string }> {
   const scan = emptyScan();
   let firstIndex = LogIndex(1);
   try {
-    const isThere = (await fileSystem.stat(directory)) !== undefined;
-    const found = segmentsAmong(isThere ? await fileSystem.list(directory) : [], directory);
-    const [noted] = await Promise.allSettled([
+    const exists = (await fileSystem.stat(directory)) !== undefined;
+    const found = segmentsAmong(exists ? await fileSystem.list(directory) : [], directory);
+    const [savedFirstIndex] = await Promise.allSettled([
       loadFirstIndex(fileSystem, directory, found, mustExist),
     ]);
-    const known = noted.status === 'fulfilled' ? noted.value : undefined;
+    const known = savedFirstIndex.status === 'fulfilled' ? savedFirstIndex.value : undefined;
     firstIndex = known ?? found[0]?.first ?? firstIndex;
     const used = found.filter((segment) => !isCompacted(segment, firstIndex));
     const durableIndex = await readDurableMark(fileSystem, directory);
     for (const segment of used) await scanFile(fileSystem, segment, { durableIndex, scan });
     // Thrown only after the scan, so that the result still reports the log's last index.
-    if (noted.status === 'rejected') throw noted.reason;
+    if (savedFirstIndex.status === 'rejected') throw savedFirstIndex.reason;
     checkSequence(used, firstIndex);
     const log = recoveredLog(scan, firstIndex);
     checkDurable(directory, log.lastIndex, durableIndex);
-    return { log, damage: '' };
+    return { log, corruption: '' };
   } catch (error) {
     const { message } = storageError(`cannot read the log in ${directory}`, error);
-    return { log: recoveredLog(scan, firstIndex), damage: message };
+    return { log: recoveredLog(scan, firstIndex), corruption: message };
   }
 }
 

@@ -43,12 +43,12 @@ export type LogStorage = AsyncDisposable & {
    * Checks in the background whether a full disk has free space again, and updates `hasSpace`. Call
    * it sparingly: the check temporarily consumes the remaining space.
    */
-  readonly lookForSpace: () => void;
+  readonly checkSpace: () => void;
   /**
    * Schedules an update of the durable mark, so that corruption before it is not mistaken for a
    * torn write. Call it periodically; after large writes it costs a sync.
    */
-  readonly noteDurable: () => void;
+  readonly updateDurableMark: () => void;
   /** Last index known durable (braft disk_index). */
   readonly durableIndex: () => LogIndex;
   /** Waits for writes in progress, syncs and closes the files. */

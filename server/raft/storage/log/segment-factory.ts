@@ -29,7 +29,7 @@ export class SegmentFactory {
 
   /** Creates the spare segment in the background if there is none. */
   prepare(): void {
-    this.#spare ??= this.#make().then(
+    this.#spare ??= this.#allocate().then(
       (path) => {
         this.#diskIsFull = false;
         return path;
@@ -47,7 +47,7 @@ export class SegmentFactory {
   async create(first: LogIndex): Promise<Segment> {
     const ready = await this.#spare;
     this.#spare = undefined;
-    const source = ready ?? (await this.#make());
+    const source = ready ?? (await this.#allocate());
     const path = `${this.#directory}/${openName(first)}`;
     await this.#fileSystem.rename(source, path);
     await this.#fileSystem.syncDirectory(this.#directory);
@@ -63,7 +63,7 @@ export class SegmentFactory {
     if (path !== undefined) await this.#fileSystem.remove(path);
   }
 
-  async #make(): Promise<string> {
+  async #allocate(): Promise<string> {
     const path = `${this.#directory}/spare_${String(++this.#counter)}.tmp`;
     try {
       await this.#fill(path);

@@ -50,8 +50,8 @@ export async function recoverSegment(
 ): Promise<Segment> {
   const { file, first, last } = source;
   const { bytes, offsets, end } = await scanSegment(source, durableIndex, scan);
-  const firstUnproven = Math.max(0, durableIndex - first + 1);
-  if (last === undefined) await settleTail(file, bytes, { unproven: offsets[firstUnproven], end });
+  const firstUnsynced = Math.max(0, durableIndex - first + 1);
+  if (last === undefined) await rewriteTail(file, bytes, { unsynced: offsets[firstUnsynced], end });
   return new Segment(first, file, { offsets, end });
 }
 
@@ -76,7 +76,7 @@ export async function scanSegment(
       break;
     }
     const index = LogIndex(first + offsets.length);
-    noteRecord(source, cursor, index, scan);
+    addToScan(source, cursor, index, scan);
     offsets.push(cursor.start);
     scan.lastIndex = index;
   }
@@ -101,23 +101,23 @@ function checkEnd(
   const { source, bytes, end, found } = scanned;
   const { last } = source;
   // An intact record in an unknown format was written by a newer version; it is not a torn tail.
-  if (cursor.isForeign) throw damaged(source, end, cursor.problem);
+  if (cursor.isForeign) throw corruptSegment(source, end, cursor.problem);
   // Trailing zeros are allowed: a failed sync may have lost the truncation of the unused space.
   if (last !== undefined && !(found === last && isZeroFrom(bytes, end))) {
     const expected = `it should end with entry ${String(last)}`;
-    throw damaged(source, end, cursor.problem === '' ? expected : cursor.problem);
+    throw corruptSegment(source, end, cursor.problem === '' ? expected : cursor.problem);
   }
   if (last === undefined && found < durableIndex) {
     const missing = `entry ${String(found + 1)} was durable but is missing`;
-    throw damaged(source, end, cursor.problem === '' ? missing : cursor.problem);
+    throw corruptSegment(source, end, cursor.problem === '' ? missing : cursor.problem);
   }
 }
 
-function noteRecord(source: SegmentFile, cursor: RecordCursor, index: LogIndex, scan: Scan): void {
+function addToScan(source: SegmentFile, cursor: RecordCursor, index: LogIndex, scan: Scan): void {
   const lastRun = scan.termRuns.at(-1);
   if (lastRun?.term !== cursor.term) {
     if (lastRun !== undefined && lastRun.term > cursor.term) {
-      throw damaged(
+      throw corruptSegment(
         source,
         cursor.start,
         `the term of entry ${String(index)} is lower than that of the previous entry`,
@@ -135,14 +135,14 @@ function noteRecord(source: SegmentFile, cursor: RecordCursor, index: LogIndex, 
  * exist only in the page cache, and a failed sync marks such pages clean, so a sync alone is not
  * enough. The zeros matter too, because they may overwrite truncated entries.
  */
-async function settleTail(
+async function rewriteTail(
   file: FileHandle,
   bytes: Uint8Array,
-  tail: { readonly unproven: number | undefined; readonly end: number },
+  tail: { readonly unsynced: number | undefined; readonly end: number },
 ): Promise<void> {
   const { end } = tail;
-  const unproven = tail.unproven ?? end;
-  if (unproven < end) file.writeNow(bytes.subarray(unproven, end), unproven);
+  const unsynced = tail.unsynced ?? end;
+  if (unsynced < end) file.writeNow(bytes.subarray(unsynced, end), unsynced);
   if (end < bytes.length) file.writeNow(new Uint8Array(bytes.length - end), end);
   await file.sync();
 }
@@ -155,7 +155,7 @@ function isZeroFrom(bytes: Uint8Array, start: number): boolean {
   return true;
 }
 
-function damaged({ path }: SegmentFile, offset: number, problem: string): RaftError {
+function corruptSegment({ path }: SegmentFile, offset: number, problem: string): RaftError {
   const what = `${path} is corrupt at offset ${String(offset)}: ${problem}`;
   return new RaftError('EIO', `${what}; nothing was changed; ${REPLACE_MEMBER}`);
 }

@@ -87,7 +87,7 @@ export class Segment {
   }
 
   /** Removes the records from `index` on and overwrites them with zeros. Durable after a sync. */
-  cutFrom(index: LogIndex): void {
+  truncateFrom(index: LogIndex): void {
     const offset = this.#offsetOf(index);
     this.file.writeNow(new Uint8Array(this.#end - offset), offset);
     this.#offsets.length = index - this.first;

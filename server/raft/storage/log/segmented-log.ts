@@ -134,7 +134,7 @@ export class SegmentedLog implements LogStorage {
     return this.#factory.hasSpace();
   }
 
-  lookForSpace(): void {
+  checkSpace(): void {
     this.#factory.prepare();
   }
 
@@ -142,7 +142,7 @@ export class SegmentedLog implements LogStorage {
     return this.#durableIndex;
   }
 
-  noteDurable(): void {
+  updateDurableMark(): void {
     if (this.#failure !== undefined || !this.#options.sync) return;
     if (this.#mark.index() === this.#durableIndex) return;
     this.#isMarkDue = true;
@@ -151,11 +151,11 @@ export class SegmentedLog implements LogStorage {
 
   async close(): Promise<void> {
     while (this.#running !== undefined) await this.#running;
-    const isWhole = this.#failure === undefined;
+    const isHealthy = this.#failure === undefined;
     // Reject further operations first, because they would reopen files.
     this.#failure ??= new RaftError('EPERM', 'the log is closed');
     try {
-      if (isWhole && this.#options.sync) await this.#mark.save(this.#durableIndex);
+      if (isHealthy && this.#options.sync) await this.#mark.save(this.#durableIndex);
     } finally {
       await this.#factory.close();
       await this.#mark.close();
@@ -207,7 +207,7 @@ export class SegmentedLog implements LogStorage {
     if (operation.type === 'truncatePrefix') return this.#dropBefore(operation.firstKept);
     if (operation.type === 'reset') return this.#restart(operation.next);
     const { truncateFrom, entries } = operation.write;
-    if (truncateFrom !== undefined) return this.#cutThenAppend(truncateFrom, entries);
+    if (truncateFrom !== undefined) return this.#truncateThenAppend(truncateFrom, entries);
     return this.#append(entries);
   }
 
@@ -245,7 +245,7 @@ export class SegmentedLog implements LogStorage {
   async #raiseMark(): Promise<void> {
     this.#isMarkDue = false;
     if (this.#unmarkedBytes < MARK_BYTES) {
-      this.#mark.note(this.#durableIndex);
+      this.#mark.update(this.#durableIndex);
       return;
     }
     this.#unmarkedBytes = 0;
@@ -272,7 +272,7 @@ export class SegmentedLog implements LogStorage {
   }
 
   /** A truncation is a barrier: it is durable before the replacing entries are written. */
-  async #cutThenAppend(truncateFrom: LogIndex, entries: readonly LogEntry[]): Promise<void> {
+  async #truncateThenAppend(truncateFrom: LogIndex, entries: readonly LogEntry[]): Promise<void> {
     await this.#sync();
     // Lower the mark first: it must never cover entries that are about to be removed.
     const lastKept = LogIndex(truncateFrom - 1);
@@ -281,17 +281,17 @@ export class SegmentedLog implements LogStorage {
       if (segment.first < truncateFrom) break;
       await this.#removeSegment(segment);
     }
-    await this.#cutLastSegment(truncateFrom);
+    await this.#truncateLastSegment(truncateFrom);
     this.#lastIndex = lastKept;
     this.#durableIndex = LogIndex(Math.min(this.#durableIndex, lastKept));
     await this.#append(entries);
   }
 
-  async #cutLastSegment(truncateFrom: LogIndex): Promise<void> {
+  async #truncateLastSegment(truncateFrom: LogIndex): Promise<void> {
     const segment = this.#segments.at(-1);
     if (segment === undefined || segment.lastIndex() < truncateFrom) return;
     if (segment !== this.#open) await this.#reopen(segment);
-    segment.cutFrom(truncateFrom);
+    segment.truncateFrom(truncateFrom);
     if (this.#options.sync) await segment.file.sync();
   }
 

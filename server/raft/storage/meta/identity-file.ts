@@ -12,7 +12,7 @@ export type FreshIdentity = {
   /** If empty, the cluster ID is adopted from the first leader. */
   readonly clusterId: string;
   /** Generates a random incarnation. */
-  readonly drawIncarnation: () => string;
+  readonly generateIncarnation: () => string;
   /** The directory already holds data, written by braft or by a build without identity files. */
   readonly hasData: boolean;
 };
@@ -70,14 +70,14 @@ export function firstIdentity({
   group,
   peer,
   clusterId,
-  drawIncarnation,
+  generateIncarnation,
   hasData,
 }: FreshIdentity): Identity {
   return {
     clusterId,
     group,
     peer,
-    incarnation: Incarnation(drawIncarnation()),
+    incarnation: Incarnation(generateIncarnation()),
     lineage: undefined,
     bound: false,
     joined: hasData,
@@ -88,20 +88,20 @@ export function firstIdentity({
   };
 }
 
-function checkOwner(directory: string, identity: Identity, asked: FreshIdentity): void {
+function checkOwner(directory: string, identity: Identity, expected: FreshIdentity): void {
   const belongs = `the data directory ${directory} belongs to`;
   const remedy = 'use another directory, or start the server with the matching settings';
-  if (identity.group !== asked.group) {
-    const text = `${belongs} group ${identity.group}, not ${asked.group}; ${remedy}`;
+  if (identity.group !== expected.group) {
+    const text = `${belongs} group ${identity.group}, not ${expected.group}; ${remedy}`;
     throw new RaftError('EINVAL', text);
   }
-  if (identity.peer !== asked.peer) {
-    const text = `${belongs} peer ${identity.peer}, not ${asked.peer}; ${remedy}`;
+  if (identity.peer !== expected.peer) {
+    const text = `${belongs} peer ${identity.peer}, not ${expected.peer}; ${remedy}`;
     throw new RaftError('EINVAL', text);
   }
   const { clusterId } = identity;
-  if (asked.clusterId !== '' && clusterId !== '' && clusterId !== asked.clusterId) {
-    const text = `${belongs} cluster ${clusterId}, not ${asked.clusterId}; ${remedy}`;
+  if (expected.clusterId !== '' && clusterId !== '' && clusterId !== expected.clusterId) {
+    const text = `${belongs} cluster ${clusterId}, not ${expected.clusterId}; ${remedy}`;
     throw new RaftError('EINVAL', text);
   }
 }

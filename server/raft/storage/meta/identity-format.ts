@@ -4,7 +4,7 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import { parsePeerId } from '../../../../proto/model/peer-id.ts';
 import { jsonChecksum, sealedJson } from '../../../../proto/model/sealed-json.ts';
-import { damagedFile } from '../storage-error.ts';
+import { corruptFile } from '../storage-error.ts';
 import type { Identity } from './identity-storage.ts';
 
 const FORMAT_VERSION_MAX = 2;
@@ -54,18 +54,18 @@ export function encodeIdentity({ followerLeaseMs, ...fields }: Identity): Uint8A
 export function decodeIdentity(path: string, bytes: Uint8Array): Identity {
   const { crc32c: checksum, ...content } = parseObject(path, bytes);
   if (checksum !== undefined && checksum !== jsonChecksum(content)) {
-    throw damagedFile(path, 'its checksum does not match');
+    throw corruptFile(path, 'its checksum does not match');
   }
   checkFormatVersion(path, content['formatVersion']);
   // The earliest files have no checksum. There an unknown key may be a corrupt "crc32c".
   const unknown = Object.keys(content).find((name) => !Object.hasOwn(fileSchema.shape, name));
   if (checksum === undefined && unknown !== undefined) {
-    throw damagedFile(path, `"${unknown}" is an unknown field`);
+    throw corruptFile(path, `"${unknown}" is an unknown field`);
   }
   const parsed = fileSchema.safeParse(content);
   if (!parsed.success) {
     const field = String(parsed.error.issues[0]?.path[0]);
-    throw damagedFile(path, `"${field}" is missing or invalid`, parsed.error);
+    throw corruptFile(path, `"${field}" is missing or invalid`, parsed.error);
   }
   const { loyalMs, lineage, reset, supersededBy, prepared, ...required } = parsed.data;
   return {
@@ -88,7 +88,7 @@ function parseObject(path: string, bytes: Uint8Array): Record<string, unknown> {
   try {
     return z.looseObject({}).parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch (cause) {
-    throw damagedFile(path, 'it is not JSON', cause);
+    throw corruptFile(path, 'it is not JSON', cause);
   }
 }
 

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path/posix';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { damagedFile, storageError } from '../storage-error.ts';
+import { corruptFile, storageError } from '../storage-error.ts';
 
 /**
  * Atomically replaces a metadata file in braft's ProtoBufFile format: a big-endian length followed
@@ -51,7 +51,7 @@ export async function replaceFile(
 }
 
 /** The generated encoder and decoder of a protobuf message. */
-export type MessageForm<Message> = {
+export type MessageCodec<Message> = {
   readonly decode: (bytes: Uint8Array) => Message;
   readonly encode: (message: Message) => { readonly finish: () => Uint8Array };
 };
@@ -64,34 +64,34 @@ export type MessageForm<Message> = {
 export async function loadMetaFile<Message>(
   fileSystem: FileSystem,
   path: string,
-  form: MessageForm<Message>,
+  codec: MessageCodec<Message>,
 ): Promise<Message | undefined> {
   if ((await fileSystem.stat(path)) === undefined) return undefined;
   const bytes = await fileSystem.readFile(path);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (bytes.length < LENGTH_BYTES || view.getUint32(0) !== bytes.length - LENGTH_BYTES) {
-    throw damagedFile(path, 'its length does not match');
+    throw corruptFile(path, 'its length does not match');
   }
   const sealAt = bytes.length - SEAL_BYTES;
   const isSealed =
     sealAt >= LENGTH_BYTES && SEAL_TAG.every((byte, at) => bytes[sealAt + at] === byte);
   const encoded = bytes.subarray(LENGTH_BYTES, isSealed ? sealAt : undefined);
   if (isSealed && view.getUint32(bytes.length - CHECKSUM_BYTES, true) !== crc32c(encoded)) {
-    throw damagedFile(path, 'its checksum does not match');
+    throw corruptFile(path, 'its checksum does not match');
   }
-  const message = decoded(path, encoded, form);
+  const message = decoded(path, encoded, codec);
   // braft's files have no checksum and no unknown fields, so extra bytes may be a corrupt checksum.
-  if (!isSealed && Buffer.compare(form.encode(message).finish(), encoded) !== 0) {
-    throw damagedFile(path, 'it has unknown fields or a corrupt checksum');
+  if (!isSealed && Buffer.compare(codec.encode(message).finish(), encoded) !== 0) {
+    throw corruptFile(path, 'it has unknown fields or a corrupt checksum');
   }
   return message;
 }
 
-function decoded<Message>(path: string, bytes: Uint8Array, form: MessageForm<Message>): Message {
+function decoded<Message>(path: string, bytes: Uint8Array, codec: MessageCodec<Message>): Message {
   try {
-    return form.decode(bytes);
+    return codec.decode(bytes);
   } catch (cause) {
-    throw damagedFile(path, 'it cannot be decoded', cause);
+    throw corruptFile(path, 'it cannot be decoded', cause);
   }
 }
 

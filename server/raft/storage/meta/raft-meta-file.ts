@@ -7,10 +7,10 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { loadMetaFile, saveMetaFile } from './meta-file.ts';
 import type { MetaStorage } from './meta-storage.ts';
-import { damagedFile } from '../storage-error.ts';
+import { corruptFile } from '../storage-error.ts';
 
 /** Evidence from the rest of the data directory about whether the member may have voted. */
-export type VoteHistory = {
+export type VoteEvidence = {
   /** The term of the last entry in the log or snapshot, or 0. */
   readonly lastLogTerm: number;
   /** If true, a missing raft_meta file means that a vote was lost. */
@@ -30,13 +30,13 @@ export type VoteHistory = {
 export async function openRaftMeta(
   fileSystem: FileSystem,
   directory: string,
-  history: VoteHistory,
+  evidence: VoteEvidence,
 ): Promise<MetaStorage> {
   await makeDurableDirectory(fileSystem, directory);
   const save = (hardState: HardState): Promise<void> =>
     saveMetaFile(fileSystem, pathIn(directory), encodeHardState(hardState));
   const stored = await load(fileSystem, directory);
-  const recovered = startingFrom(stored, directory, history);
+  const recovered = startingFrom(stored, directory, evidence);
   if (recovered !== stored) await save(recovered);
   return { recovered, save };
 }
@@ -49,9 +49,9 @@ export async function openRaftMeta(
 export async function readRaftMeta(
   fileSystem: FileSystem,
   directory: string,
-  history: VoteHistory,
+  evidence: VoteEvidence,
 ): Promise<HardState> {
-  return startingFrom(await load(fileSystem, directory), directory, history);
+  return startingFrom(await load(fileSystem, directory), directory, evidence);
 }
 
 const pathIn = (directory: string): string => `${directory}/raft_meta`;
@@ -65,7 +65,7 @@ async function load(fileSystem: FileSystem, directory: string): Promise<HardStat
 function startingFrom(
   stored: HardState | undefined,
   directory: string,
-  { lastLogTerm, mayHaveVoted, acceptLostVote }: VoteHistory,
+  { lastLogTerm, mayHaveVoted, acceptLostVote }: VoteEvidence,
 ): HardState {
   if (stored !== undefined && stored.term >= lastLogTerm) return stored;
   const isLost = stored !== undefined || mayHaveVoted;
@@ -94,10 +94,10 @@ function encodeHardState({ term, votedFor, votedIncarnation }: HardState): Uint8
 function hardStateFrom(path: string, message: StablePBMeta): HardState {
   const { term, votedfor, votedIncarnation } = message;
   if (term === undefined || votedfor === undefined) {
-    throw damagedFile(path, 'term or vote is missing');
+    throw corruptFile(path, 'term or vote is missing');
   }
   const voted = parsePeerId(votedfor);
-  if (!voted.ok) throw damagedFile(path, voted.reason);
+  if (!voted.ok) throw corruptFile(path, voted.reason);
   return {
     term: Term(term),
     votedFor: voted.peer === ANY_PEER ? undefined : voted.peer,

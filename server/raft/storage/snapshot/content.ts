@@ -10,7 +10,7 @@ import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
 import { snapshotChecksum } from './checksum.ts';
 import { checkFileName } from './file-name.ts';
 import type { SnapshotFile } from './snapshot-storage.ts';
-import { damagedFile, storageError } from '../storage-error.ts';
+import { corruptFile, storageError } from '../storage-error.ts';
 
 const META_NAME = '__raft_snapshot_meta';
 
@@ -26,20 +26,20 @@ export function snapshotsAmong(names: readonly string[]): string[] {
 export async function readSnapshot(
   fileSystem: FileSystem,
   directory: string,
-): Promise<{ readonly meta: SnapshotMeta | undefined; readonly damage: string }> {
+): Promise<{ readonly meta: SnapshotMeta | undefined; readonly corruption: string }> {
   let meta: SnapshotMeta | undefined;
   try {
-    const isThere = (await fileSystem.stat(directory)) !== undefined;
-    const name = isThere ? snapshotsAmong(await fileSystem.list(directory)).pop() : undefined;
-    if (name === undefined) return { meta, damage: '' };
+    const exists = (await fileSystem.stat(directory)) !== undefined;
+    const name = exists ? snapshotsAmong(await fileSystem.list(directory)).pop() : undefined;
+    if (name === undefined) return { meta, corruption: '' };
     const path = `${directory}/${name}`;
     const content = await loadMeta(fileSystem, path);
     ({ meta } = content);
     await checkFiles(fileSystem, path, content.files);
-    return { meta, damage: '' };
+    return { meta, corruption: '' };
   } catch (error) {
     const { message } = storageError(`cannot read the snapshots in ${directory}`, error);
-    return { meta, damage: message };
+    return { meta, corruption: message };
   }
 }
 
@@ -76,7 +76,7 @@ export async function checkFiles(
     const found = await fileSystem.stat(`${path}/${name}`);
     if (found === undefined) throw new RaftError('EIO', `${path}/${name} is missing`);
     if (size !== undefined && size !== found.size) {
-      throw damagedFile(`${path}/${name}`, 'its size differs from the snapshot metadata');
+      throw corruptFile(`${path}/${name}`, 'its size differs from the snapshot metadata');
     }
     if (checksum !== '') await verify(fileSystem, `${path}/${name}`, checksum);
     listed.push({ name, size: found.size, checksum });
@@ -91,7 +91,7 @@ async function verify(fileSystem: FileSystem, path: string, checksum: string): P
   } finally {
     await file.close();
   }
-  throw damagedFile(path, 'its checksum does not match');
+  throw corruptFile(path, 'its checksum does not match');
 }
 
 /**
@@ -116,7 +116,7 @@ export function saveMeta(
 
 function contentFrom(path: string, message: LocalSnapshotPbMeta): Content {
   if (message.meta === undefined) {
-    throw damagedFile(`${path}/${META_NAME}`, 'the snapshot metadata is missing');
+    throw corruptFile(`${path}/${META_NAME}`, 'the snapshot metadata is missing');
   }
   const files = message.files.map(({ name = '', meta }) => ({
     name,

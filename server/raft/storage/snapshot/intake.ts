@@ -117,9 +117,9 @@ export class SnapshotIntake implements SnapshotReceiver {
 async function removeOthers(
   fileSystem: FileSystem,
   path: string,
-  wanted: ReadonlySet<string>,
+  expected: ReadonlySet<string>,
 ): Promise<void> {
   for (const name of await fileSystem.list(path)) {
-    if (!wanted.has(name)) await fileSystem.remove(`${path}/${name}`);
+    if (!expected.has(name)) await fileSystem.remove(`${path}/${name}`);
   }
 }

@@ -70,7 +70,7 @@ class Bench {
         return [...this.script(event)];
       },
       clock,
-      carryOut: (effect) => {
+      execute: (effect) => {
         this.carryOut(effect);
       },
       send: (messages, atOnce) => {

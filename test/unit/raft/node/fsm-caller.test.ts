@@ -4,7 +4,7 @@ import type { LogEntry } from '../../../../server/raft/core/entry.ts';
 import { LogIndex, Term } from '../../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../../../server/raft/core/message.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
-import { FsmCaller, type FsmPorts } from '../../../../server/raft/node/fsm-caller.ts';
+import { FsmCaller, type FsmDependencies } from '../../../../server/raft/node/fsm-caller.ts';
 import { PendingTasks } from '../../../../server/raft/node/pending.ts';
 import type { NodeError, StateMachine } from '../../../../server/raft/node/state-machine.ts';
 import type { SnapshotReader } from '../../../../server/raft/storage/snapshot/snapshot-storage.ts';
@@ -78,7 +78,7 @@ class Bench {
       onShutdown: () => this.calls.push('shutdown'),
       ...machine,
     };
-    const ports: FsmPorts<string> = {
+    const ports: FsmDependencies<string> = {
       stateMachine,
       pending: this.pending,
       clock: new ManualClock(),
@@ -92,7 +92,7 @@ class Bench {
     this.fsm = new FsmCaller(ports, LogIndex(0));
   }
 
-  #entries(from: number, to: number): ReturnType<FsmPorts<string>['entries']> {
+  #entries(from: number, to: number): ReturnType<FsmDependencies<string>['entries']> {
     const found = this.log.filter((entry) => entry.id.index >= from && entry.id.index <= to);
     if (from >= this.inMemoryFrom) return found;
     return Promise.resolve(from < this.goneBelow ? undefined : found);
@@ -231,8 +231,8 @@ describe('FsmCaller', () => {
     const outcomes = rising(4).map(
       ({ id: logId }) =>
         new Promise<string>((resolve) => {
-          const ticket = logId.index;
-          bench.pending.add(ticket, {
+          const requestId = logId.index;
+          bench.pending.add(requestId, {
             context: undefined,
             bytes: 1,
             resolve: () => {
@@ -242,7 +242,7 @@ describe('FsmCaller', () => {
               resolve(code);
             },
           });
-          bench.pending.proposed(ticket, logId);
+          bench.pending.proposed(requestId, logId);
         }),
     );
     bench.fsm.commit(LogIndex(4));

@@ -44,14 +44,14 @@ function content(more: Partial<DiskContent> = {}): DiskContent {
       termRuns: [{ first: LogIndex(41), term: Term(2) }],
     },
     snapshot: SNAPSHOT,
-    damage: '',
+    corruption: '',
     ...more,
   };
 }
 
 describe('a disk without a node', () => {
   it('tells what a node would that starts on it', async () => {
-    const { status, damage } = await inspectedDisk(content());
+    const { status, corruption: damage } = await inspectedDisk(content());
     expect(damage).toBe('');
     expect(status).toMatchObject({
       peer: A,
@@ -86,14 +86,16 @@ describe('a disk without a node', () => {
 
   it('is damaged when entries are missing between snapshot and log, and keeps the snapshot', async () => {
     const log = { ...content().log, firstIndex: LogIndex(55) };
-    const { status, damage } = await inspectedDisk(content({ log }));
+    const { status, corruption: damage } = await inspectedDisk(content({ log }));
     expect(damage).toBe('Missing logs in (50, 55) between the snapshot and the log');
     expect(status).toMatchObject({ lastIndex: 50, lastTerm: 2 });
   });
 
   it('is damaged for the first reason that reading it gave', async () => {
     const log = { ...content().log, firstIndex: LogIndex(55) };
-    const { damage } = await inspectedDisk(content({ log, damage: 'a bit flipped' }));
+    const { corruption: damage } = await inspectedDisk(
+      content({ log, corruption: 'a bit flipped' }),
+    );
     expect(damage).toBe('a bit flipped');
   });
 

@@ -84,7 +84,7 @@ describe('checkMessage', () => {
       'incarnationMismatch',
     ],
   ])('refuses what means %s', (_, disk, message, reason) => {
-    expect(checkMessage(disk, message)).toEqual({ type: 'refuse', reason });
+    expect(checkMessage(disk, message)).toEqual({ type: 'reject', reason });
   });
 
   it.each<[string, Identity, AddressedMessage]>([

@@ -15,12 +15,12 @@ class Bench {
     this.tasks = new PendingTasks(limits);
   }
 
-  add(ticket: number, bytes = 1): void {
-    this.tasks.add(ticket, {
-      context: `context ${String(ticket)}`,
+  add(requestId: number, bytes = 1): void {
+    this.tasks.add(requestId, {
+      context: `context ${String(requestId)}`,
       bytes,
-      resolve: ({ index }) => this.ends.push(`${String(ticket)} at ${String(index)}`),
-      reject: ({ outcome }) => this.ends.push(`${String(ticket)} ${outcome}`),
+      resolve: ({ index }) => this.ends.push(`${String(requestId)} at ${String(index)}`),
+      reject: ({ outcome }) => this.ends.push(`${String(requestId)} ${outcome}`),
     });
   }
 }
@@ -75,7 +75,7 @@ describe('PendingTasks', () => {
     bench.add(2);
     bench.add(3);
     bench.tasks.proposed(1, id(4));
-    bench.tasks.refuse(3, error('notProposed'));
+    bench.tasks.reject(3, error('notProposed'));
     bench.tasks.failAll(error);
     bench.tasks.failAll(error);
     bench.tasks.applied(id(4));

@@ -4,7 +4,10 @@ import { initialRecord } from '../../../../server/raft/core/configuration.ts';
 import { Incarnation, Lineage, LogIndex, Term } from '../../../../proto/model/ids.ts';
 import type { Message, SnapshotMeta } from '../../../../server/raft/core/message.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
-import { PersistQueue, type PersistPorts } from '../../../../server/raft/node/persist-queue.ts';
+import {
+  PersistQueue,
+  type PersistDependencies,
+} from '../../../../server/raft/node/persist-queue.ts';
 import { peer } from '../../../support/core-cluster.ts';
 import { settled } from '../../../support/manual-clock.ts';
 
@@ -40,7 +43,7 @@ class Disk {
     const never = (): never => {
       throw new Error('not used here');
     };
-    const ports: PersistPorts = {
+    const ports: PersistDependencies = {
       log: {
         recovered: {
           firstIndex: LogIndex(1),
@@ -53,8 +56,8 @@ class Disk {
         reset: (next) => begin(`reset ${String(next)}`),
         read: never,
         hasSpace: () => true,
-        lookForSpace: () => undefined,
-        noteDurable: () => undefined,
+        checkSpace: () => undefined,
+        updateDurableMark: () => undefined,
         durableIndex: () => LogIndex(0),
         close: never,
         [Symbol.asyncDispose]: never,

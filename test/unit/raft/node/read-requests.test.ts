@@ -12,7 +12,7 @@ class Bench {
   #tickets = 0;
   readonly reads = new ReadRequests({
     now: () => MonotonicMs(0),
-    newTicket: () => ++this.#tickets,
+    newRequestId: () => ++this.#tickets,
     submit: (event) => {
       if (event.type === 'read') this.asked.push(event);
     },
@@ -21,8 +21,8 @@ class Bench {
   });
 
   ready(index: number, byLease = false): void {
-    const ticket = this.asked.at(-1)?.requestId ?? 0;
-    this.reads.ready(ticket, { index: LogIndex(index), byLease });
+    const requestId = this.asked.at(-1)?.requestId ?? 0;
+    this.reads.ready(requestId, { index: LogIndex(index), byLease });
   }
 }
 
@@ -81,8 +81,8 @@ describe('ReadRequests', () => {
     const reads = Promise.allSettled([bench.reads.read('lease'), bench.reads.read('lease')]);
     await settled();
     const error = new RaftError('EPERM', 'is not leader');
-    expect(bench.reads.refuse(1, error)).toBe(true);
-    expect(bench.reads.refuse(1, error)).toBe(false);
+    expect(bench.reads.reject(1, error)).toBe(true);
+    expect(bench.reads.reject(1, error)).toBe(false);
     for (const outcome of await reads) expect(outcome).toMatchObject({ reason: error });
   });
 
