@@ -94,7 +94,7 @@ describe('reading the disk of a member', () => {
       hardState: storage.meta.recovered,
       log: storage.log.recovered,
       snapshot: storage.snapshots.recovered,
-      damage: '',
+      corruption: '',
     });
     expect(whole.log.lastIndex).toBe(LAST);
     expect(whole.snapshot?.lastIncluded.index).toBe(SNAPSHOT);
