@@ -2,7 +2,7 @@ import { conditionOf } from '../../api/condition.ts';
 import type { AtomicClusterObject } from '../../observation/kubernetes-objects.ts';
 import { findCluster, listClusters } from '../kube/clusters.ts';
 import { PluginError } from '../io/failure.ts';
-import { omitUndefined } from '../known.ts';
+import { omitUndefined } from '../omit-undefined.ts';
 import { observeCluster } from '../observe/observe-cluster.ts';
 import { statusSummary, type StatusSummary } from '../observe/status-summary.ts';
 import { eventLines, listText, summaryText, type SummaryRow } from '../render/summary-text.ts';

@@ -6,7 +6,7 @@ import { follow, printOutcome, type CommandContext } from './follow.ts';
 import { checkApproval } from './check-approval.ts';
 import { lossText, survivorsText } from './plan-text.ts';
 import { untilReachable } from './reachable.ts';
-import { requireApprover, updateRecovery } from './say.ts';
+import { requireApprover, updateRecovery } from './update-recovery.ts';
 
 export type ApproveFlags = {
   readonly plan: string;

@@ -20,7 +20,7 @@ import {
 import { follow, type CommandContext } from './follow.ts';
 import { recoveryText } from './recovery-text.ts';
 import { rejection } from './rejection.ts';
-import { requireApprover, updateRecovery } from './say.ts';
+import { requireApprover, updateRecovery } from './update-recovery.ts';
 
 export type PlanRecoveryFlags = {
   /** An empty list lets the operator choose. */

@@ -10,7 +10,7 @@ import {
 } from './find-recovery.ts';
 import { follow, printOutcome, type CommandContext } from './follow.ts';
 import { rejection } from './rejection.ts';
-import { requireApprover, updateRecovery } from './say.ts';
+import { requireApprover, updateRecovery } from './update-recovery.ts';
 
 type Resolution = {
   readonly resolution: RecoverySpec['resolution'];

@@ -1,7 +1,7 @@
 import type { RecoveryState } from '../../../operator/api/atomic-cluster-recovery.ts';
 import { recoveryStep } from '../../../operator/recovery/phases/recovery-step.ts';
 import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-observation.ts';
-import { HASH, planOf } from './recovery-looks.ts';
+import { HASH, planOf } from './recovery-observations.ts';
 import { stepViolation, invariantViolation } from './recovery-rules.ts';
 import {
   describe,
@@ -18,7 +18,7 @@ import {
   withDisk,
   type RecordedStatus,
   type ModelState,
-} from './recovery-world.ts';
+} from './recovery-model.ts';
 
 /**
  * Optional faults. Server crashes, failed calls, operator kills and spec changes are always

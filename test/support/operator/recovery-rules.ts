@@ -1,7 +1,7 @@
 import type { RecoveryState } from '../../../operator/api/atomic-cluster-recovery.ts';
 import type { RecoveryStep, ResetCall } from '../../../operator/recovery/recovery-observation.ts';
-import { HASH } from './recovery-looks.ts';
-import { ORDER, type Disk, type DiskPhase, type ModelState } from './recovery-world.ts';
+import { HASH } from './recovery-observations.ts';
+import { ORDER, type Disk, type DiskPhase, type ModelState } from './recovery-model.ts';
 
 /** Returns the safety rule that a step violates given the true disk states, or undefined. */
 export function stepViolation(

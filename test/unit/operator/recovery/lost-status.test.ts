@@ -15,7 +15,7 @@ import {
   planOf,
   reopened,
   spec,
-} from '../../../support/operator/recovery-looks.ts';
+} from '../../../support/operator/recovery-observations.ts';
 
 const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more });
 

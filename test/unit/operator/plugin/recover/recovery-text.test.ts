@@ -3,7 +3,7 @@ import type { RecoveryPlan } from '../../../../../operator/api/atomic-cluster-re
 import { targetFlagsText } from '../../../../../operator/plugin/kube/connection.ts';
 import { recoveryText } from '../../../../../operator/plugin/recover/recovery-text.ts';
 import type { RecoveryObject } from '../../../../../operator/recovery/recovery-object.ts';
-import { HASH, NOW, planOf, replica } from '../../../../support/operator/recovery-looks.ts';
+import { HASH, NOW, planOf, replica } from '../../../../support/operator/recovery-observations.ts';
 
 type Status = NonNullable<RecoveryObject['status']>;
 

@@ -11,7 +11,7 @@ import { JOBS, PODS } from '../../../../../operator/resources/resource-types.ts'
 import { FakeClock } from '../../../../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../../../../support/operator/fake-kubernetes.ts';
 import { spec } from '../../../../support/operator/observed.ts';
-import { diskReport, inventoryOf } from '../../../../support/operator/recovery-looks.ts';
+import { diskReport, inventoryOf } from '../../../../support/operator/recovery-observations.ts';
 
 const SECONDS = 1_000;
 const MINUTES = 60 * SECONDS;

@@ -18,7 +18,7 @@ import {
   planOf,
   replica,
   spec,
-} from '../../../../support/operator/recovery-looks.ts';
+} from '../../../../support/operator/recovery-observations.ts';
 
 const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more });
 

@@ -22,7 +22,7 @@ import {
   replica,
   reopened,
   spec,
-} from '../../../../support/operator/recovery-looks.ts';
+} from '../../../../support/operator/recovery-observations.ts';
 
 const approved = (more: object = {}) => spec({ approvedPlanHash: HASH, ...more });
 const LOST = [undefined, undefined];

@@ -10,7 +10,7 @@ import {
   OTHER_HASH,
   planOf,
   reopened,
-} from '../../../../support/operator/recovery-looks.ts';
+} from '../../../../support/operator/recovery-observations.ts';
 
 const EMPTY = { joined: false, lineage: '', lastLog: { term: 0, index: 0 } };
 const RECOVERIES = [{ status: { plan: planOf(2) } }, {}];

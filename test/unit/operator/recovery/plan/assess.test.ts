@@ -16,7 +16,7 @@ import {
   NOW,
   planOf,
   observedMember,
-} from '../../../../support/operator/recovery-looks.ts';
+} from '../../../../support/operator/recovery-observations.ts';
 
 const specOf = (more: Partial<RecoverySpec> = {}): RecoverySpec =>
   recoverySpecSchema.parse({ clusterName: 'c', ...more });

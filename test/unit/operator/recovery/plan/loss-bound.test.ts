@@ -13,8 +13,12 @@ import {
   executeRaft,
   type RaftExecution,
   type RaftStep,
-} from '../../../../support/operator/raft-history.ts';
-import { diskReport, inventoryOf, nameOf } from '../../../../support/operator/recovery-looks.ts';
+} from '../../../../support/operator/raft-execution.ts';
+import {
+  diskReport,
+  inventoryOf,
+  nameOf,
+} from '../../../../support/operator/recovery-observations.ts';
 
 const SIZES = [2, 3, 4, 5];
 const SEEN_AT = '2026-05-01T09:59:00Z';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { howToBringBack } from '../../../../../operator/recovery/plan/restore-advice.ts';
-import { inventoryOf } from '../../../../support/operator/recovery-looks.ts';
+import { inventoryOf } from '../../../../support/operator/recovery-observations.ts';
 
 const { members, ...rest } = inventoryOf([undefined, undefined]);
 const pod = {

@@ -5,7 +5,7 @@ import type {
 } from '../../../../operator/recovery/recovery-observation.ts';
 import { recoveryStep } from '../../../../operator/recovery/phases/recovery-step.ts';
 import { explore, type Fault } from '../../../support/operator/recovery-explorer.ts';
-import { diskReport, HASH, inReset } from '../../../support/operator/recovery-looks.ts';
+import { diskReport, HASH, inReset } from '../../../support/operator/recovery-observations.ts';
 import { budget } from '../../../support/budget.ts';
 
 // 'stale' and 'late' are combined only for one survivor. The real status is written with a resource

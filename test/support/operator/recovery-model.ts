@@ -31,7 +31,7 @@ import {
   reopened,
   replica,
   spec,
-} from './recovery-looks.ts';
+} from './recovery-observations.ts';
 
 /** The state of a survivor's disk. `copied` has a complete safety copy; `prepared` does not yet. */
 export type DiskPhase =
