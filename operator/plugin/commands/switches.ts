@@ -14,28 +14,28 @@ export const SWITCHES = {
     value: true,
     done: 'paused',
     description: 'Pause reconciliation; the members keep running.',
-    then: 'the operator only observes; any operation in progress is suspended',
+    effect: 'the operator only observes; any operation in progress is suspended',
   },
   resume: {
     field: 'paused',
     value: false,
     done: 'resumed',
     description: 'Resume reconciliation.',
-    then: 'the operator continues reconciling',
+    effect: 'the operator continues reconciling',
   },
   hibernate: {
     field: 'hibernate',
     value: true,
     done: 'hibernating',
     description: 'Stop all pods; volumes and membership are kept.',
-    then: 'all pods terminate, and no requests are served until you run kubectl atomic wake',
+    effect: 'all pods terminate, and no requests are served until you run kubectl atomic wake',
   },
   wake: {
     field: 'hibernate',
     value: false,
     done: 'awake',
     description: 'Start all pods of a hibernating cluster.',
-    then: 'all members start at once',
+    effect: 'all members start at once',
   },
 } as const;
 
@@ -47,7 +47,7 @@ export async function setSwitch(
   name: string,
   { deps, terminal }: { readonly deps: PluginDependencies; readonly terminal: Terminal },
 ): Promise<void> {
-  const { field, value, done, then: effect } = SWITCHES[which];
+  const { field, value, done, effect } = SWITCHES[which];
   const { spec = {}, status } = await findCluster(name, deps);
   const object = `${ATOMIC_CLUSTER.kind.toLowerCase()}.${ATOMIC_CLUSTER.group}/${name}`;
   if ((spec[field] ?? false) === value) {
