@@ -2,6 +2,7 @@ import { expect, it } from '@jest/globals';
 import { fuzzDecoder } from './decoder.ts';
 import { allDecoders } from './decoders.ts';
 import { fuzzPorts } from './ports.ts';
+import { requires } from '../support/requires.ts';
 
 /** `npm run fuzz` goes on from here for a million inputs. */
 const SEED = 1;
@@ -16,7 +17,10 @@ it('malformed files and messages are refused or read right, never anything else'
   expect(harmless).toEqual(['log/durable', 'log/spare_4.tmp']);
 });
 
-it('a server serves on while strangers send malformed input to all its ports', async () => {
-  const held = await fuzzPorts({ inputs: 640, seed: SEED, firstPort: 28_750 });
-  expect(held).toHaveLength(5);
-});
+requires('linux')(
+  'a server serves on while strangers send malformed input to all its ports',
+  async () => {
+    const held = await fuzzPorts({ inputs: 640, seed: SEED, firstPort: 28_750 });
+    expect(held).toHaveLength(5);
+  },
+);

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '../../client/index.ts';
 import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
+import { requires } from '../support/requires.ts';
 
 const run = promisify(execFile);
 const clusters: ClusterProcess[] = [];
@@ -85,33 +86,36 @@ it('a restore whose preparation was cut short is no empty disk', async () => {
 });
 
 describe('scripts/jepsen-control', () => {
-  it('boots a group, lets a wiped node leave and join again, and restarts', async () => {
-    const runtime = newFolder();
-    const nodes = [1, 2, 3].map((number) => `127.0.0.1:${String(25_060 + number)}`);
-    const conf = nodes.join(',');
-    const control = (node: number, verb: string) =>
-      run('scripts/jepsen-control', [verb], {
-        env: {
-          ...process.env,
-          ATOMIC_NODES: nodes.join(' '),
-          ATOMIC_SELF: nodes[node - 1],
-          ATOMIC_RUNTIME: join(runtime, String(node)),
-          ATOMIC_SERVER_FLAGS: '--election_timeout_ms=500',
-        },
-      });
-    try {
-      await Promise.all([1, 2, 3].map((node) => control(node, 'boot')));
-      await using client = connect({ servers: conf, timeoutMs: 20_000 });
-      await client.exchange(1n, 7n);
-      for (const verb of ['leave', 'start', 'join']) await control(2, verb);
-      await control(3, 'stop');
-      expect(await client.get(1n)).toBe(7n);
-      await control(3, 'restart');
-      await control(1, 'stop');
-      expect(await client.get(1n, { timeoutMs: 20_000 })).toBe(7n);
-      await expect(control(1, 'nonsense')).rejects.toMatchObject({ code: 64 });
-    } finally {
-      await Promise.all([1, 2, 3].map((node) => control(node, 'stop')));
-    }
-  });
+  requires('linux')(
+    'boots a group, lets a wiped node leave and join again, and restarts',
+    async () => {
+      const runtime = newFolder();
+      const nodes = [1, 2, 3].map((number) => `127.0.0.1:${String(25_060 + number)}`);
+      const conf = nodes.join(',');
+      const control = (node: number, verb: string) =>
+        run('scripts/jepsen-control', [verb], {
+          env: {
+            ...process.env,
+            ATOMIC_NODES: nodes.join(' '),
+            ATOMIC_SELF: nodes[node - 1],
+            ATOMIC_RUNTIME: join(runtime, String(node)),
+            ATOMIC_SERVER_FLAGS: '--election_timeout_ms=500',
+          },
+        });
+      try {
+        await Promise.all([1, 2, 3].map((node) => control(node, 'boot')));
+        await using client = connect({ servers: conf, timeoutMs: 20_000 });
+        await client.exchange(1n, 7n);
+        for (const verb of ['leave', 'start', 'join']) await control(2, verb);
+        await control(3, 'stop');
+        expect(await client.get(1n)).toBe(7n);
+        await control(3, 'restart');
+        await control(1, 'stop');
+        expect(await client.get(1n, { timeoutMs: 20_000 })).toBe(7n);
+        await expect(control(1, 'nonsense')).rejects.toMatchObject({ code: 64 });
+      } finally {
+        await Promise.all([1, 2, 3].map((node) => control(node, 'stop')));
+      }
+    },
+  );
 });

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { runProgram } from '../support/cluster-process.ts';
+import { requires } from '../support/requires.ts';
 
 const HANG_GUARD_MS = 120_000;
 const POLL_MS = 20;
@@ -57,22 +58,25 @@ function isAlive(pid: number): boolean {
 }
 
 describe('npm start', () => {
-  it('counts, says where the pages are, refuses a second start, and leaves nothing behind', async () => {
-    const child = await startAndCount();
-    expect(printed).toContain(`status page http://127.0.0.1:${String(PORT + 100)}/`);
-    for (const name of ['log', 'raft_meta', 'snapshot']) {
-      expect(existsSync(join(runtime, '0', 'data', name))).toBe(true);
-    }
-    const second = await runProgram('scripts/start.ts', flags());
-    expect(second).toMatchObject({ code: 1 });
-    expect(second.stderr).toContain('already running here');
-    const pids = [0, 1, 2].map(pidOf);
-    expect(pids.every(isAlive)).toBe(true);
-    const ended = once(child, 'exit');
-    child.kill('SIGTERM');
-    expect(await ended).toEqual([0, null]);
-    expect(pids.some(isAlive)).toBe(false);
-  });
+  requires('linux')(
+    'counts, says where the pages are, refuses a second start, and leaves nothing behind',
+    async () => {
+      const child = await startAndCount();
+      expect(printed).toContain(`status page http://127.0.0.1:${String(PORT + 100)}/`);
+      for (const name of ['log', 'raft_meta', 'snapshot']) {
+        expect(existsSync(join(runtime, '0', 'data', name))).toBe(true);
+      }
+      const second = await runProgram('scripts/start.ts', flags());
+      expect(second).toMatchObject({ code: 1 });
+      expect(second.stderr).toContain('already running here');
+      const pids = [0, 1, 2].map(pidOf);
+      expect(pids.every(isAlive)).toBe(true);
+      const ended = once(child, 'exit');
+      child.kill('SIGTERM');
+      expect(await ended).toEqual([0, null]);
+      expect(pids.some(isAlive)).toBe(false);
+    },
+  );
 
   it('reports a server that dies, and the printed command brings it back', async () => {
     await startAndCount();
@@ -98,7 +102,7 @@ describe('npm start', () => {
     expect(again.exitCode).toBe(0);
   });
 
-  it('is survived by no server when it is killed', async () => {
+  requires('linux')('is survived by no server when it is killed', async () => {
     const child = await startAndCount('--exactly_once');
     const pids = [0, 1, 2].map(pidOf);
     child.kill('SIGKILL');
@@ -107,7 +111,7 @@ describe('npm start', () => {
 });
 
 describe('npm run stop', () => {
-  it('with --force leaves neither servers nor client behind', async () => {
+  requires('linux')('with --force leaves neither servers nor client behind', async () => {
     const { pid } = await startAndCount();
     const path = `/proc/${String(pid)}/task/${String(pid)}/children`;
     const children = readFileSync(path, 'utf8').trim().split(' ').map(Number);

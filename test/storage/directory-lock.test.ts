@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { lockDirectory, lockHolder } from '../../server/raft/storage/fs/directory-lock.ts';
+import { requires } from '../support/requires.ts';
 
 type Starter = {
   readonly child: ChildProcessByStdio<Writable, Readable, null>;
@@ -115,6 +116,6 @@ it('a lock file of an earlier layout, left behind, locks nobody out', async () =
   expect(holders(await startAtOnce(6))).toHaveLength(1);
 });
 
-it('says why a directory cannot be written', async () => {
+requires('linux')('says why a directory cannot be written', async () => {
   await expect(lockDirectory('/proc')).rejects.toThrow(/^cannot lock the data directory \/proc: /);
 });

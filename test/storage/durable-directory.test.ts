@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { makeDurableDirectory } from '../../server/raft/storage/fs/durable-directory.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
+import { requires } from '../support/requires.ts';
 
 let folder: string;
 
@@ -38,7 +39,7 @@ describe('a folder that is to survive a crash', () => {
     },
   );
 
-  it('is refused, not waited for, where none can be made', async () => {
+  requires('linux')('is refused, not waited for, where none can be made', async () => {
     await expect(makeDurableDirectory(nodeFileSystem, '/proc/x/y')).rejects.toThrow(/ENOENT/);
   });
 

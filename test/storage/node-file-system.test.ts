@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { SegmentedLog } from '../../server/raft/storage/log/segmented-log.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
+import { requires } from '../support/requires.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-files-'));
 
@@ -28,7 +29,7 @@ describe('nodeFileSystem', () => {
     await expect(nodeFileSystem.stat(join(file, 'below'))).rejects.toThrow(/ENOTDIR/);
   });
 
-  it('says why a log cannot be made', async () => {
+  requires('linux')('says why a log cannot be made', async () => {
     const opened = SegmentedLog.open(nodeFileSystem, '/proc/x', { segmentBytesMax: 1, sync: true });
     await expect(opened).rejects.toThrow(/cannot open the log in \/proc\/x: .*ENOENT/);
   });
