@@ -219,6 +219,30 @@ describe('a planned reset', () => {
     await nodes.apply(await leaderOf(nodes), 'more');
   });
 
+  it('replaces a safety copy that remains from an earlier preparation of the same plan', async () => {
+    const nodes = await survivorsOfFive();
+    const { node, disk } = nodes.member('a');
+    const vote = '/data/raft_meta/raft_meta';
+    const copiedVote = `/data/safety/${HASH}/raft_meta/raft_meta`;
+    await prepare(nodes, 'a');
+    const oldCopy = disk
+      .paths()
+      .filter((path) => path.startsWith('/data/safety/'))
+      .map((path) => ({ path, bytes: disk.contents(path) }));
+    await nodes.during(node.undoReset(HASH));
+    for (const { path, bytes } of oldCopy) disk.plant(path, bytes);
+
+    // The old group elects a leader once more. A rollback to the old copy would lose that vote.
+    await nodes.start('c', { disk: nodes.member('c').disk });
+    await leaderOf(nodes, 'abc');
+    await nodes.member('c').node.shutdown();
+    await nodes.clock.advance(5_000);
+    expect(disk.contents(copiedVote)).not.toEqual(disk.contents(vote));
+
+    await prepare(nodes, 'a');
+    expect(disk.contents(copiedVote)).toEqual(disk.contents(vote));
+  });
+
   it('can be given up on a disk that has no room for the safety copy', async () => {
     const nodes = await started('abc');
     for (let i = 0; i < 20; i++) await nodes.apply(await nodes.leader(), 'x'.repeat(2_000));
