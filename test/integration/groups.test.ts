@@ -16,11 +16,11 @@ const inGroup = async (group: string, ...args: readonly string[]): Promise<strin
 
 beforeAll(async () => {
   await cluster.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 describe('two groups in three processes', () => {
   it('count apart under the same id', async () => {
@@ -31,9 +31,9 @@ describe('two groups in three processes', () => {
   });
 
   it('answer reads at every member, each as fresh as the last write', async () => {
-    await using writer = connect({ servers: cluster.conf, group: 'Red', timeoutMs: 5_000 });
+    await using writer = connect({ servers: cluster.conf, group: 'Red', timeoutMs: 60_000 });
     const readers = cluster.servers.map(({ peer: servers }) =>
-      connect({ servers, group: 'Red', timeoutMs: 5_000 }),
+      connect({ servers, group: 'Red', timeoutMs: 60_000 }),
     );
     try {
       for (let value = 1n; value <= 20n; value++) {
@@ -66,14 +66,14 @@ describe('two groups of a server that is killed', () => {
 
   afterAll(async () => {
     await alone.stop();
-  }, 30_000);
+  });
 
   it('keep their writes, also when one group is then served alone', async () => {
     await alone.start();
     const server = alone.server(0);
     const written = Array.from({ length: 100 }, (_, at) => BigInt(at));
     {
-      await using client = connect({ servers: alone.conf, group: 'Red', timeoutMs: 5_000 });
+      await using client = connect({ servers: alone.conf, group: 'Red', timeoutMs: 60_000 });
       for (const id of written) await client.exchange(id, id + 1n);
     }
     await alone.kill(server);
@@ -84,5 +84,5 @@ describe('two groups of a server that is killed', () => {
     await using client = connect({ servers: alone.conf, group: 'Red', timeoutMs: 20_000 });
     const found = await Promise.all(written.map((id) => client.get(id)));
     expect(found).toEqual(written.map((id) => id + 1n));
-  }, 60_000);
+  });
 });

@@ -8,7 +8,6 @@ import { HealthClient } from '../support/health-client.ts';
 
 const FIRST_PORT = 27_400;
 const HEALTH_PORT = 27_450;
-const MINUTES = 60_000;
 
 type Report = {
   readonly group: string;
@@ -49,12 +48,12 @@ beforeAll(async () => {
   await cluster.kill(victim);
   whole = join(cluster.folder, 'whole');
   cpSync(victim.dataPath, whole, { recursive: true });
-}, 2 * MINUTES);
+});
 
 afterAll(async () => {
   await admin.close();
   await cluster.stop();
-}, 2 * MINUTES);
+});
 
 async function inspect(path: string): Promise<Report> {
   const { code, stdout, stderr } = await cluster.atomic('admin', 'inspect', path, '--json');
@@ -114,43 +113,35 @@ const inspecting = (): Promise<void> =>
   );
 
 describe('a data directory is inspected offline', () => {
-  it(
-    'as its server would tell it, and nothing is changed',
-    async () => {
-      const before = filesOf(victim.dataPath);
-      const report = await inspect(victim.dataPath);
-      expect(report).toMatchObject({
-        group: 'Atomic',
-        state: 'INSPECT',
-        corruption: '',
-        verified: true,
-      });
-      expect(report.snapshot.index).toBeGreaterThan(0);
-      expect(filesOf(victim.dataPath)).toEqual(before);
-      cluster.restart(victim);
-      await cluster.serving(victim);
-      const { state, incarnation, snapshot, peers } = await admin.getReplica(victim.peer);
-      expect(state).toBe('FOLLOWER');
-      expect(report).toMatchObject({ incarnation, snapshot, peers });
-    },
-    2 * MINUTES,
-  );
+  it('as its server would tell it, and nothing is changed', async () => {
+    const before = filesOf(victim.dataPath);
+    const report = await inspect(victim.dataPath);
+    expect(report).toMatchObject({
+      group: 'Atomic',
+      state: 'INSPECT',
+      corruption: '',
+      verified: true,
+    });
+    expect(report.snapshot.index).toBeGreaterThan(0);
+    expect(filesOf(victim.dataPath)).toEqual(before);
+    cluster.restart(victim);
+    await cluster.serving(victim);
+    const { state, incarnation, snapshot, peers } = await admin.getReplica(victim.peer);
+    expect(state).toBe('FOLLOWER');
+    expect(report).toMatchObject({ incarnation, snapshot, peers });
+  });
 
-  it(
-    'not while its server runs, which it says how to ask',
-    async () => {
-      const refused = await cluster.atomic('admin', 'inspect', victim.dataPath);
-      expect(refused.code).toBe(255);
-      expect(refused.stderr).toContain(`a server is running on ${victim.dataPath} (process `);
-      const [, command = ''] = /query it with: atomic (.*)/.exec(refused.stderr) ?? [];
-      const asked = await cluster.atomic(...command.trim().split(' '));
-      expect(asked.code).toBe(0);
-      expect(asked.stdout).toMatch(/^state +FOLLOWER$/m);
-      expect(asked.stdout).toMatch(/^verdict +sound/m);
-      await cluster.kill(victim);
-    },
-    2 * MINUTES,
-  );
+  it('not while its server runs, which it says how to ask', async () => {
+    const refused = await cluster.atomic('admin', 'inspect', victim.dataPath);
+    expect(refused.code).toBe(255);
+    expect(refused.stderr).toContain(`a server is running on ${victim.dataPath} (process `);
+    const [, command = ''] = /query it with: atomic (.*)/.exec(refused.stderr) ?? [];
+    const asked = await cluster.atomic(...command.trim().split(' '));
+    expect(asked.code).toBe(0);
+    expect(asked.stdout).toMatch(/^state +FOLLOWER$/m);
+    expect(asked.stdout).toMatch(/^verdict +sound/m);
+    await cluster.kill(victim);
+  });
 
   it.each([
     ['no folder', () => join(cluster.folder, 'absent'), /there is no folder/],
@@ -174,81 +165,65 @@ describe.each(Object.keys(DAMAGES))('a disk with %s', (name) => {
     file = DAMAGES[name]?.() ?? '';
   });
 
-  it(
-    'is told to be damaged, and where',
-    async () => {
-      const { corruption, lastLog, snapshot } = await inspect(victim.dataPath);
-      expect(corruption).toContain(file);
-      if (name.includes('segment')) expect(corruption).toContain('corrupt at offset');
-      else expect(lastLog.index).toBeGreaterThan(snapshot.index);
-    },
-    2 * MINUTES,
-  );
+  it('is told to be damaged, and where', async () => {
+    const { corruption, lastLog, snapshot } = await inspect(victim.dataPath);
+    expect(corruption).toContain(file);
+    if (name.includes('segment')) expect(corruption).toContain('corrupt at offset');
+    else expect(lastLog.index).toBeGreaterThan(snapshot.index);
+  });
 
-  it(
-    'ends a server, with one sentence and exit code 74',
-    async () => {
-      cluster.restart(victim);
-      if (victim.child.exitCode === null) await once(victim.child, 'exit');
-      expect(victim.child.exitCode).toBe(74);
-      expect(readFileSync(victim.log, 'utf8')).toContain(`atomic-server: ${file}`);
-    },
-    2 * MINUTES,
-  );
+  it('ends a server, with one sentence and exit code 74', async () => {
+    cluster.restart(victim);
+    if (victim.child.exitCode === null) await once(victim.child, 'exit');
+    expect(victim.child.exitCode).toBe(74);
+    expect(readFileSync(victim.log, 'utf8')).toContain(`atomic-server: ${file}`);
+  });
 
-  it(
-    'leaves one alive that inspects it: never ready, with the report, refusing all else',
-    async () => {
-      cluster.restart(victim, ['--inspect_on_corruption']);
-      await inspecting();
-      expect(await health('liveness')).toBe('SERVING');
-      expect(await health('readiness')).toBe('NOT_SERVING');
-      expect((await cluster.http(victim, '/healthz'))?.status).toBe(200);
-      const ready = await cluster.http(victim, '/readyz');
-      expect(ready?.status).toBe(503);
-      expect(await ready?.text()).toContain(file);
-      const report = await admin.getReplica(victim.peer);
-      expect(report).toMatchObject({ state: 'INSPECT', joined: true, verified: true });
-      expect(report.corruption).toContain(file);
-      await using once = new MembershipClient({ group: 'Atomic', conf: victim.peer, maxRetry: 0 });
-      const refused = { code: 'EIO', message: expect.stringContaining(file) };
-      await expect(once.getStatus(victim.peer)).rejects.toMatchObject(refused);
-      await expect(once.snapshot(victim.peer)).rejects.toMatchObject(refused);
-      const read = await cluster.atomic('get', '1', `--conf=${victim.peer}`, '--timeout-ms=2000');
-      expect(read).toMatchObject({ code: 3, stderr: expect.stringContaining(file) });
-      // Its group and its clients go on without it.
-      const patient = [`--conf=${cluster.conf}`, '--timeout-ms=60000'];
-      expect(await cluster.atomic('exchange', '1', '2', ...patient)).toMatchObject({ code: 0 });
-      await cluster.kill(victim, 'SIGTERM');
-      expect(victim.child.exitCode).toBe(0);
-    },
-    2 * MINUTES,
-  );
+  it('leaves one alive that inspects it: never ready, with the report, refusing all else', async () => {
+    cluster.restart(victim, ['--inspect_on_corruption']);
+    await inspecting();
+    expect(await health('liveness')).toBe('SERVING');
+    expect(await health('readiness')).toBe('NOT_SERVING');
+    expect((await cluster.http(victim, '/healthz'))?.status).toBe(200);
+    const ready = await cluster.http(victim, '/readyz');
+    expect(ready?.status).toBe(503);
+    expect(await ready?.text()).toContain(file);
+    const report = await admin.getReplica(victim.peer);
+    expect(report).toMatchObject({ state: 'INSPECT', joined: true, verified: true });
+    expect(report.corruption).toContain(file);
+    await using once = new MembershipClient({ group: 'Atomic', conf: victim.peer, maxRetry: 0 });
+    const refused = { code: 'EIO', message: expect.stringContaining(file) };
+    await expect(once.getStatus(victim.peer)).rejects.toMatchObject(refused);
+    await expect(once.snapshot(victim.peer)).rejects.toMatchObject(refused);
+    const read = await cluster.atomic('get', '1', `--conf=${victim.peer}`, '--timeout-ms=2000');
+    expect(read).toMatchObject({ code: 3, stderr: expect.stringContaining(file) });
+    // Its group and its clients go on without it.
+    const patient = [`--conf=${cluster.conf}`, '--timeout-ms=60000'];
+    expect(await cluster.atomic('exchange', '1', '2', ...patient)).toMatchObject({ code: 0 });
+    await cluster.kill(victim, 'SIGTERM');
+    expect(victim.child.exitCode).toBe(0);
+  });
 });
 
 describe('a member whose server inspects a damaged disk', () => {
-  it(
-    'is replaced without anybody at its disk',
-    async () => {
-      cluster.restart(victim, ['--inspect_on_corruption']);
-      await inspecting();
-      const { incarnation: old } = await admin.getReplica(victim.peer);
-      await expect(admin.joinFresh(victim.peer, 'another')).rejects.toMatchObject({
-        code: 'ESTALE',
-      });
-      await admin.removePeer(victim.peer);
-      const ended = once(victim.child, 'exit');
-      await admin.joinFresh(victim.peer, old);
-      await ended;
-      cluster.restart(victim, ['--inspect_on_corruption']);
-      await inspecting();
-      expect(readdirSync(join(victim.dataPath, 'quarantine'))).toEqual([old]);
-      await admin.addPeer(victim.peer);
-      await cluster.serving(victim);
-      expect((await admin.getReplica(victim.peer)).incarnation).not.toBe(old);
-    },
-    2 * MINUTES,
-  );
+  it('is replaced without anybody at its disk', async () => {
+    cluster.restart(victim, ['--inspect_on_corruption']);
+    await inspecting();
+    const { incarnation: old } = await admin.getReplica(victim.peer);
+    await expect(admin.joinFresh(victim.peer, 'another')).rejects.toMatchObject({
+      code: 'ESTALE',
+    });
+    await admin.removePeer(victim.peer);
+    const ended = once(victim.child, 'exit');
+    await admin.joinFresh(victim.peer, old);
+    await ended;
+    cluster.restart(victim, ['--inspect_on_corruption']);
+    await inspecting();
+    expect(readdirSync(join(victim.dataPath, 'quarantine'))).toEqual([old]);
+    await admin.addPeer(victim.peer);
+    await cluster.serving(victim);
+    expect((await admin.getReplica(victim.peer)).incarnation).not.toBe(old);
+  });
 });
 
 it('a server does not live on for other reasons than its disk', async () => {
