@@ -15,7 +15,7 @@ it('keeps the directory locked until a pending identity update is durable', asyn
     dataPath: '/data',
     group: 'Test',
     peer: peer('a'),
-    drawIncarnation: () => 'disk',
+    generateIncarnation: () => 'disk',
     lock: () => Promise.resolve(unlock),
   });
   const slowWrite = Promise.withResolvers<undefined>();
