@@ -37,7 +37,7 @@ export type FakeGroupOptions = {
  */
 export class FakeGroup implements JudgedWorld, FakeProcesses {
   readonly group: RaftGroup;
-  readonly judge: Judge;
+  readonly checker: Judge;
   readonly nodes: FakeNodes;
   readonly disks: Disk[] = [];
   readonly answeredAtMs = new Map<string, number>();
@@ -56,7 +56,7 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
     this.#cluster = cluster;
     this.#random = new SimulationRandom(seed, 'group');
     this.group = new RaftGroup(this.#random);
-    this.judge = new Judge(this);
+    this.checker = new Judge(this);
     const { pods, claims } = view;
     const { namespace } = cluster;
     this.nodes = new FakeNodes({ api, namespace, pods, claims, processes: this });
@@ -94,7 +94,7 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
     }
     if (nowMs - this.#leaderlessSinceMs > STUCK_MS) this.stuckAtMs = nowMs;
     for (const { disk } of reachable) this.answeredAtMs.set(disk.incarnation, nowMs);
-    this.judge.watch();
+    this.checker.watch();
     for (const waiter of this.#afterStep.splice(0)) waiter();
   }
 
@@ -146,7 +146,7 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
     const lost = [...this.#disksOfClaims].find(([, disk]) => disk === server?.disk);
     if (server === undefined || lost === undefined) return false;
     const [claimUid, disk] = lost;
-    if (!this.judge.survivesLossOf([disk])) return false;
+    if (!this.checker.survivesLossOf([disk])) return false;
     disk.lost = true;
     this.#newDisk(claimUid);
     this.group.stop(server.podUid);

@@ -87,7 +87,7 @@ export class KillRun {
       await step(this);
       why ??= await this.#settle();
     }
-    const { violations } = this.world.judge;
+    const { violations } = this.world.checker;
     const problems = [...violations, ...(why === undefined ? [] : [`not converged: ${why}`])];
     const failure = problems.length === 0 ? '' : [...this.#trace, ...problems].join('\n');
     return { calls: this.#calls, wasKilled: this.#wasKilled, failure };
@@ -125,7 +125,7 @@ export class KillRun {
       await this.world.stepped();
       why = this.#unsettled(generation);
       quiet = why === undefined ? quiet + 1 : 0;
-      if (this.world.judge.violations.length > 0) break;
+      if (this.world.checker.violations.length > 0) break;
     }
     return why;
   }

@@ -86,10 +86,10 @@ export class KillableOperator {
   async #call<T>(call: string, action: CheckedAction, effect: () => Promise<T>): Promise<T> {
     const { world, onCall } = this.#options;
     if (this.#isDead()) return never();
-    const judge = new Judge(world);
-    if (action !== undefined) judge.judge(action);
+    const checker = new Judge(world);
+    if (action !== undefined) checker.judge(action);
     const result = await effect();
-    world.judge.violations.push(...judge.violations);
+    world.checker.violations.push(...checker.violations);
     if (!this.#isDead() && onCall(call)) this.kill();
     return this.#isDead() ? never() : result;
   }
