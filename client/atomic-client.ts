@@ -19,45 +19,51 @@ import { RouteTable } from './routing/route-table.ts';
 import { dialingFrom, type ClientTls } from './connection/tls.ts';
 
 export type ConnectOptions = {
-  /** Servers of the group, `host:port[:index[:role]]`, comma separated; some of them are enough. */
+  /**
+   * Comma-separated servers of the group, each `host:port[:index[:role]]`. A subset is enough: the
+   * client discovers the other members.
+   */
   readonly servers: string;
-  /** The group's name. */
+  /** Name of the Raft group. Default: `Atomic`. */
   readonly group?: string;
   /**
-   * The newest lineage known of the group: servers of an older one, or of another one, are refused
-   * from the first answer on. Default: whatever the first server tells that answers.
+   * Newest known lineage of the group. The client rejects servers with an older or unrelated
+   * lineage. Default: the lineage of the first server that responds.
    */
   readonly lineage?: string;
-  /** The cluster that the servers must belong to. */
+  /** ID of the cluster that the servers must belong to. Default: that of the first response. */
   readonly clusterId?: string;
-  /** For servers that want certificates; default: no encryption. */
+  /** TLS settings. Default: plaintext. */
   readonly tls?: ClientTls;
-  /** How long a call waits for its answer, retries included, unless the call says otherwise. */
+  /** Default timeout of a call in milliseconds, including retries. Default: 1000. */
   readonly timeoutMs?: number;
   /**
-   * Numbers every write within a registered session, so that one whose outcome is unknown can be,
-   * and is, repeated without happening twice.
+   * Numbers every write within a registered session, so that the client can retry a write with an
+   * unknown outcome without applying it twice. Default: false.
    */
   readonly exactlyOnce?: boolean;
-  /** Unanswered operations on the way to the leader; more wait here. */
+  /** Maximum operations sent and awaiting a response; further ones are queued. Default: 8192. */
   readonly operationsInFlightMax?: number;
-  /** Operations that wait here; more are refused with `busy`. */
+  /** Maximum queued operations; further calls reject with `busy`. Default: 65536. */
   readonly operationsWaitingMax?: number;
-  /** Operations that travel, and are decided, as one batch. */
+  /** Maximum operations in a batch. A batch of writes is one log entry. Default: 1024. */
   readonly operationsPerBatchMax?: number;
-  /** A leader silent for this long is checked against what the other members say. */
+  /**
+   * Milliseconds without a response after which the client asks the other members whether the
+   * leader has changed. Default: 300.
+   */
   readonly stallMs?: number;
 };
 
 export type CallOptions = {
   readonly timeoutMs?: number;
-  /** Stops the waiting. A write that was sent may happen all the same: see `AtomicError.outcome`. */
+  /** Cancels the call. A write that was sent may still be applied; see `AtomicError.outcome`. */
   readonly signal?: AbortSignal;
 };
 
 export type GetOptions = CallOptions & { readonly consistency?: ReadConsistency };
 
-/** The name of a group that was given none. */
+/** Default name of the Raft group. */
 export const DEFAULT_GROUP = 'Atomic';
 
 const DEFAULTS = {
@@ -72,27 +78,28 @@ const DEFAULTS = {
   stallMs: 300,
 };
 
-/** A timer of the platform holds no more. */
+/** Largest delay that `setTimeout` supports. */
 const TIMEOUT_MAX_MS = 2 ** 31 - 1;
 
 /**
- * A client of the replicated counters. The leader is looked for when the first call is made.
+ * Creates a client for the replicated counters. The client connects on the first call. Close it
+ * with `close()` or `await using`.
  *
- * @throws AtomicError `invalidArgument` when an option makes no sense.
+ * @throws AtomicError `invalidArgument` if an option is invalid.
  */
 export function connect(options: ConnectOptions): AtomicClient {
   return new AtomicClient(options);
 }
 
 /**
- * Reads and changes int64 counters by int64 id. Calls made in one turn of the event loop travel
- * together; each is a promise of its own. Failed calls reject with an `AtomicError` whose `outcome`
- * says whether the call certainly had no effect.
+ * Reads and writes counters. IDs and values are signed 64-bit integers. Calls made in the same turn
+ * of the event loop are batched, but each has its own promise. A failed call rejects with an
+ * `AtomicError`, whose `outcome` says whether the call may have taken effect.
  */
 export class AtomicClient implements AsyncDisposable {
   readonly #pool: ConnectionPool;
   readonly #dispatcher: Dispatcher;
-  /** For reads at any member. */
+  /** Dispatches reads with `member` consistency. */
   readonly #members: Dispatcher;
   readonly #guard: LineageGuard;
   readonly #timeoutMs: number;
@@ -112,7 +119,7 @@ export class AtomicClient implements AsyncDisposable {
     const shared = { group, table, guard, pool };
     const finder = new LeaderFinder({
       ...shared,
-      onStrangersOnly: (error) => {
+      onAllForeign: (error) => {
         this.#dispatcher.failWaiting(error);
         this.#members.failWaiting(error);
       },
@@ -124,20 +131,20 @@ export class AtomicClient implements AsyncDisposable {
     this.#members = new Dispatcher({ ...rest, ...shared, finder: members, exactlyOnce: false });
   }
 
-  /** The peer id of the server that calls go to now; undefined while none is known. */
+  /** Peer ID of the server that currently receives calls, or undefined if there is none. */
   get leader(): string | undefined {
     return this.#dispatcher.server;
   }
 
   /**
-   * The newest lineage of the group that this client has seen; undefined before the first answer.
-   * Another client that is given it is as safe from older ones.
+   * Newest lineage that this client has seen, or undefined if none is known yet. Pass it as the
+   * `lineage` option of another client to protect that client from superseded servers.
    */
   get lineage(): string | undefined {
     return this.#guard.seen.lineage || undefined;
   }
 
-  /** The value of `id`; 0 if it was never written. */
+  /** Returns the value of counter `id`, or 0 if it was never written. Linearizable by default. */
   get(id: bigint, options: GetOptions = {}): Promise<bigint> {
     return new Promise((resolve, reject) => {
       const kind = GET;
@@ -145,7 +152,7 @@ export class AtomicClient implements AsyncDisposable {
     });
   }
 
-  /** Stores `value` and resolves with the value before. */
+  /** Stores `value` in counter `id` and returns the previous value. */
   exchange(id: bigint, value: bigint, options: CallOptions = {}): Promise<bigint> {
     return new Promise((resolve, reject) => {
       const kind = EXCHANGE;
@@ -153,7 +160,10 @@ export class AtomicClient implements AsyncDisposable {
     });
   }
 
-  /** Stores `newValue` if the present value is `expectedValue`. */
+  /**
+   * Stores `newValue` in counter `id` if its value is `expectedValue`. A mismatch is not an error:
+   * the result then has `exchanged: false` and the current value.
+   */
   compareExchange(
     id: bigint,
     values: { readonly expectedValue: bigint; readonly newValue: bigint },
@@ -166,7 +176,7 @@ export class AtomicClient implements AsyncDisposable {
     });
   }
 
-  /** Closes all connections; calls under way reject with `closed`. */
+  /** Closes all connections. Calls in progress reject with `closed`. */
   close(): Promise<void> {
     this.#dispatcher[Symbol.dispose]();
     this.#members[Symbol.dispose]();
@@ -224,7 +234,7 @@ function checkLimit(name: string, value: number): void {
   throw new AtomicError('invalidArgument', `${name}: expected a positive integer, got ${value}`);
 }
 
-/** As it travels. Text that no UTF-8 can hold becomes text that it can. */
+/** Percent-encodes text for gRPC metadata. Lone surrogates become U+FFFD instead of throwing. */
 function encoded(text: string): string {
   return encodeURIComponent(Buffer.from(text).toString());
 }
@@ -238,7 +248,7 @@ function poolWith(tls: ClientTls | undefined): ConnectionPool {
   }
 }
 
-/** `options` without the members that are present but undefined. */
+/** Returns `options` without the properties whose value is undefined. */
 function definedOf(options: ConnectOptions): ConnectOptions {
   const given: [string, unknown][] = Object.entries(options);
   const entries = given.filter(([, value]) => value !== undefined);

@@ -9,15 +9,15 @@ import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 export type BackupFile = {
   readonly name: string;
   readonly size: number;
-  /** Lower-case hex. */
+  /** CRC-32C of the file in lower-case hex. */
   readonly crc32c: string;
 };
 
-/** What stands in `manifest.json` beside the files of a backup. */
+/** Contents of the `manifest.json` file in a backup directory. */
 export type BackupManifest = {
   readonly format: 1;
   readonly group: string;
-  /** The last log entry whose effect the backup holds. */
+  /** Index of the last log entry that the backup includes. */
   readonly lastIncludedIndex: number;
   readonly lastIncludedTerm: number;
   readonly files: readonly BackupFile[];
@@ -35,15 +35,15 @@ const manifestSchema = z.object({
 
 export const MANIFEST_FILE = 'manifest.json';
 
-/** A folder that is no backup, or a damaged one. */
+/** The directory is not a backup, or the backup is corrupt. */
 export class BackupError extends Error {
   override readonly name = 'BackupError';
 }
 
 /**
- * Reads the manifest of a backup folder and checks every file against it.
+ * Reads the manifest of a backup directory and verifies the size and checksum of every file.
  *
- * @throws BackupError naming what is missing or damaged.
+ * @throws BackupError that names the missing or corrupt file.
  */
 export async function readBackup(folder: string): Promise<BackupManifest> {
   const manifest = await readManifest(join(folder, MANIFEST_FILE));
@@ -51,12 +51,12 @@ export async function readBackup(folder: string): Promise<BackupManifest> {
   return manifest;
 }
 
-/** Whether a name from elsewhere is a plain file name, which cannot lead out of a folder. */
+/** Returns whether an untrusted name is a plain file name, which cannot escape its directory. */
 export function isPlainName(name: string): boolean {
   return /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,200}$/.test(name) && name !== MANIFEST_FILE;
 }
 
-/** A manifest as it stands in a file. */
+/** Serializes a manifest with its checksum. */
 export function manifestBytes(manifest: BackupManifest): Uint8Array {
   return sealedJson(manifest);
 }
@@ -67,32 +67,36 @@ async function readManifest(path: string): Promise<BackupManifest> {
     manifest = unsealedJson(await readFile(path, 'utf8'));
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const text = `${path}: cannot be read as a backup's manifest: ${reason}`;
-    throw new BackupError(`${text}; the folder is no backup, or damaged`, { cause });
+    const text = `cannot read the backup manifest ${path}: ${reason}`;
+    throw new BackupError(`${text}; the directory is not a backup, or the backup is corrupt`, {
+      cause,
+    });
   }
   const parsed = manifestSchema.safeParse(manifest);
   if (parsed.success) return parsed.data;
-  throw new BackupError(`${path}: not a manifest of format 1; was it written by a newer version?`);
+  throw new BackupError(
+    `${path}: not a format 1 manifest; it may have been written by a newer version`,
+  );
 }
 
 async function checkFile(folder: string, file: BackupFile): Promise<void> {
   const path = join(folder, file.name);
   const size = await sizeOf(path);
   if (size !== file.size) {
-    throw new BackupError(`${path}: ${size} bytes instead of ${file.size}; the backup is damaged`);
+    throw new BackupError(`${path}: ${size} bytes instead of ${file.size}; the backup is corrupt`);
   }
   let checksum = 0;
   for await (const chunk of createReadStream(path)) {
     if (chunk instanceof Uint8Array) checksum = crc32c(chunk, checksum);
   }
   if (checksumText(checksum) === file.crc32c) return;
-  throw new BackupError(`${path}: the checksum does not match; the backup is damaged`);
+  throw new BackupError(`${path}: the checksum does not match; the backup is corrupt`);
 }
 
 async function sizeOf(path: string): Promise<number> {
   try {
     return (await stat(path)).size;
   } catch (cause) {
-    throw new BackupError(`${path}: missing; the backup is damaged`, { cause });
+    throw new BackupError(`${path}: missing; the backup is corrupt`, { cause });
   }
 }

@@ -22,17 +22,17 @@ import { dialingFrom, type ClientTls } from '../connection/tls.ts';
 
 export type MembershipClientOptions = {
   readonly group: string;
-  /** Peers of the group, comma separated: where to look for the leader. */
+  /** Comma-separated peer IDs of the members that are queried for the leader. */
   readonly conf: string;
-  /** For one call to one server; -1, as in braft: no limit. */
+  /** Timeout in milliseconds of one call to one server. Default: -1 (no timeout), as in braft. */
   readonly timeoutMs?: number;
-  /** How often a call is repeated after a failure that certainly changed nothing (braft max_retry). */
+  /** Maximum retries after transient failures that had no effect (braft max_retry). Default: 3. */
   readonly maxRetry?: number;
-  /** File with the secret of the cluster, as its servers have it; read again when it changes. */
+  /** Path of the file with the cluster's shared secret. The file is reloaded when it changes. */
   readonly authSecretFile?: string;
-  /** In place of a file: called for the secret before each call. */
+  /** Returns the shared secret before each call. Takes precedence over `authSecretFile`. */
   readonly authSecret?: () => string;
-  /** For servers that want certificates; default: no encryption. */
+  /** TLS settings. Default: plaintext. */
   readonly tls?: ClientTls | undefined;
 };
 
@@ -42,11 +42,11 @@ export type MembershipChange = {
   readonly newPeers: readonly string[];
 };
 
-/** Guards of a change; see ChangeGuard in cli.proto. */
+/** Preconditions of a membership change; see ChangeGuard in cli.proto. */
 export type Guard = {
   readonly expectedConfigurationIndex?: number;
   readonly fence?: number;
-  /** A repeat with the same id returns the first result and changes nothing. */
+  /** A retry with the same ID returns the first result and changes nothing. */
   readonly operationId?: string;
 };
 
@@ -68,12 +68,13 @@ const ERRORS = {
   EHOSTDOWN: 112,
 } as const;
 
-/** How long one member may take to say who leads. */
+/** Timeout of a GetLeader call to one member. */
 const QUESTION_TIMEOUT_MS = 1_000;
 
 /**
- * Administration of one group: braft's cli functions (add_peer, change_peers, ...) and what they
- * lack. Methods reject with MembershipError.
+ * Administers one group. Offers braft's CLI functions (add_peer, change_peers, ...), plus learners,
+ * bootstrap and disk inspection. Peers are given as `host:port[:index[:role]]`. Methods reject with
+ * `MembershipError`.
  */
 export class MembershipClient implements AsyncDisposable {
   readonly #pool: ConnectionPool;
@@ -83,7 +84,7 @@ export class MembershipClient implements AsyncDisposable {
   readonly #maxRetry: number;
   readonly #secret: (() => string) | undefined;
 
-  /** @throws MembershipError EINVAL for an unreadable conf, secret file or certificate. */
+  /** @throws MembershipError EINVAL if `conf`, the secret file or a certificate is invalid. */
   constructor(options: MembershipClientOptions) {
     this.#group = options.group;
     this.#conf = [...peersOf('conf', options.conf)];
@@ -93,19 +94,24 @@ export class MembershipClient implements AsyncDisposable {
     this.#pool = poolWith(options.tls);
   }
 
-  /** The leader, as the members name it: the word of one that names itself counts most. */
+  /**
+   * Queries all peers in `conf` for the leader, preferring a member that reports itself as leader.
+   *
+   * @throws MembershipError EAGAIN if no member knows a leader.
+   */
   async getLeader(): Promise<PeerId> {
-    if (this.#conf.length === 0) throw invalid('conf: no peer is given to ask for the leader');
+    if (this.#conf.length === 0)
+      throw invalid('conf: at least one peer is required to find the leader');
     const answers = await Promise.allSettled(this.#conf.map((peer) => this.#leaderAt(peer)));
     const named = answers.flatMap((answer, at) => {
-      if (answer.status === 'rejected') return [];
+      if (result.status === 'rejected') return [];
       const asked = this.#conf[at];
-      return [{ leader: answer.value, self: asked !== undefined && samePeer(answer.value, asked) }];
+      return [{ leader: result.value, self: asked !== undefined && samePeer(result.value, asked) }];
     });
     const leader = (named.find(({ self }) => self) ?? named.at(-1))?.leader;
     if (leader !== undefined) return leader;
-    const reasons = answers.map((answer, at) =>
-      answer.status === 'rejected' ? `${this.#conf[at] ?? ''}: ${messageOf(answer.reason)}` : '',
+    const reasons = answers.map((result, at) =>
+      result.status === 'rejected' ? `${this.#conf[at] ?? ''}: ${messageOf(result.reason)}` : '',
     );
     throw new MembershipError('EAGAIN', `no member knows a leader (${reasons.join('; ')})`, {
       number: ERRORS.EAGAIN,
@@ -129,7 +135,7 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
-  /** Makes `newPeers` (comma separated) the voters, by joint consensus. */
+  /** Replaces the voters with `newPeers` (comma-separated), using joint consensus. */
   async changePeers(newPeers: string, guard?: Guard): Promise<MembershipChange> {
     const peers = someOf('new_peers', newPeers);
     return this.#change(
@@ -167,7 +173,7 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
-  /** Same members, a new fencing token: calls with a lower one are refused from then on. */
+  /** Commits a new fencing token. Later calls with a lower token are rejected. */
   async claimOperator(guard: Guard): Promise<void> {
     await this.#change(
       (cli, leaderId) => (metadata, options, answer) =>
@@ -175,7 +181,10 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
-  /** Hands leadership to `peer` (default: the most up-to-date follower); resolves once begun. */
+  /**
+   * Transfers leadership to `peer` (default: the most up-to-date follower). Resolves when the
+   * transfer has started.
+   */
   async transferLeader(peer: string = ANY_PEER): Promise<void> {
     const peerId = peerOf('peer', peer);
     await this.#change((cli, leaderId) => (metadata, options, answer) => {
@@ -184,7 +193,10 @@ export class MembershipClient implements AsyncDisposable {
     });
   }
 
-  /** Gives one member a new set of peers without asking the group. Loses what others had not sent. */
+  /**
+   * Forces a new configuration on one member without consensus. Acknowledged writes that the member
+   * has not received are lost.
+   */
   async resetPeer(peer: string, newPeers: string): Promise<void> {
     const peerId = peerOf('peer', peer);
     const peers = someOf('new_peers', newPeers);
@@ -194,7 +206,7 @@ export class MembershipClient implements AsyncDisposable {
     });
   }
 
-  /** Takes a snapshot at one member; resolves when it is finished. */
+  /** Takes a snapshot on one member. Resolves when the snapshot is complete. */
   async snapshot(peer: string): Promise<void> {
     const at = this.#at(peer);
     await this.#callAt(at.peerId, (cli, metadata, options, answer) =>
@@ -202,7 +214,7 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
-  /** Makes one member campaign now, in spite of a healthy leader (braft vote). */
+  /** Makes one member start an election now, even if the leader is healthy (braft vote). */
   async vote(peer: string, electionTimeoutMs = 0): Promise<void> {
     const at = this.#at(peer);
     await this.#callAt(at.peerId, (cli, metadata, options, answer) =>
@@ -217,7 +229,10 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
-  /** With `linearizable` only a leader answers that a quorum has confirmed since the call came. */
+  /**
+   * Returns the status of one member. With `linearizable`, the call succeeds only on a leader that
+   * a quorum confirmed after the call arrived.
+   */
   async getStatus(
     peer: string,
     { linearizable = false }: { readonly linearizable?: boolean } = {},
@@ -228,7 +243,7 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
-  /** What the disk of a member holds, whatever state it is in; log and snapshot are read through. */
+  /** Verifies the log and snapshot of a member in any state and returns a summary of its disk. */
   async getReplica(peer: string): Promise<GetReplicaResponse> {
     const at = this.#at(peer);
     return this.#callAt(at.peerId, (cli, metadata, options, answer) =>
@@ -237,8 +252,8 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   /**
-   * Makes a server with an empty disk the only voter of a new group; resolves with the incarnation
-   * of the disk. Repeating it with the same cluster id is harmless.
+   * Makes a server with an empty disk the only voter of a new group, and resolves with the disk's
+   * incarnation. Idempotent for the same cluster ID.
    */
   async bootstrap(peer: string, clusterId: string): Promise<string> {
     const at = this.#at(peer);
@@ -251,8 +266,8 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   /**
-   * Lets a server that the group has removed set its data aside and start again with an empty disk.
-   * Resolves when that is certain to happen; its supervisor has to start it again.
+   * Makes a removed server quarantine its data and exit. Resolves once that is guaranteed to
+   * happen. The server's supervisor must restart it; it then has an empty disk.
    */
   async joinFresh(peer: string, oldIncarnation: string): Promise<void> {
     const at = this.#at(peer);
@@ -261,7 +276,7 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
-  /** The members, as the leader knows them. */
+  /** Returns the members according to the leader. */
   async listPeers(): Promise<MemberList> {
     const leader = await this.getLeader();
     return this.#callAt(leader, (cli, metadata, options, answer) =>
@@ -306,7 +321,7 @@ export class MembershipClient implements AsyncDisposable {
     return peerOf('leader', leaderId);
   }
 
-  /** A call to the leader, wherever it is; repeated only while nothing was changed. */
+  /** Calls the current leader. Retries only after failures that had no effect. */
   async #change<T>(
     prepare: (
       cli: CliServiceClient,
@@ -373,7 +388,7 @@ function poolWith(tls: ClientTls | undefined): ConnectionPool {
   }
 }
 
-/** Failures that pass and that certainly changed nothing. EBUSY waits for nobody: it is an answer. */
+/** Returns whether a failure is temporary and had no effect. EBUSY is left to the caller. */
 function isTransient(error: unknown): boolean {
   if (!(error instanceof MembershipError) || error.outcome === 'unknown') return false;
   return ['EAGAIN', 'EPERM', 'EHOSTDOWN'].includes(error.code);
@@ -383,7 +398,7 @@ function errorOf(error: ServiceError, peer: PeerId): MembershipError {
   const [code] = error.metadata.get('raft-error');
   const [number] = error.metadata.get('raft-error-number');
   if (typeof code === 'string') {
-    // What the Raft library refused was not done, unless the change itself was lost on the way.
+    // A Raft error means that the change was not made, unless the status is UNKNOWN.
     const outcome = error.code === status.UNKNOWN ? 'unknown' : 'notProposed';
     const details = { number: Number(number ?? 0), outcome, cause: error } as const;
     return new MembershipError(code, error.details, details);
@@ -396,7 +411,7 @@ function errorOf(error: ServiceError, peer: PeerId): MembershipError {
   }
   const timedOut = error.code === status.DEADLINE_EXCEEDED;
   const name = timedOut ? 'ETIMEDOUT' : status[error.code];
-  const text = timedOut ? 'no answer in time' : error.details;
+  const text = timedOut ? 'timed out waiting for a response' : error.details;
   return new MembershipError(name, `${peerAddress(peer)}: ${text}`, {
     number: timedOut ? ERRORS.ETIMEDOUT : error.code,
     outcome: 'unknown',

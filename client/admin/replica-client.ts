@@ -14,31 +14,31 @@ import { shownFingerprint } from '../connection/peer-fingerprint.ts';
 import { dialingWith, type ReplicaTls } from '../connection/tls.ts';
 
 export type ReplicaClientOptions = {
-  /** `host:port` of the one server that is called. */
+  /** `host:port` of the server. */
   readonly address: string;
   readonly group: string;
-  /** The secret of the cluster; asked for at every call. */
+  /** Returns the cluster's shared secret. Called before each request. */
   readonly authSecret: () => string;
-  /** Absent: the server is called without TLS. */
+  /** TLS settings. Default: plaintext. */
   readonly tls?: ReplicaTls | undefined;
 };
 
 export type ReplicaStatus = GetStatusResponse;
 
-/** What is prepared on one disk; see PrepareResetRequest in cli.proto. */
+/** The reset to prepare on one disk; see PrepareResetRequest in cli.proto. */
 export type ReplicaResetPlan = Readonly<Omit<PrepareResetRequest, 'groupId' | 'newPeers'>> & {
   readonly newPeers: readonly string[];
 };
 
-/** Guards of a change; see ChangeGuard in cli.proto. */
+/** Preconditions of a membership change; see ChangeGuard in cli.proto. */
 export type ReplicaGuard = Readonly<ChangeGuard>;
 
 type Options = { readonly deadline: number };
 type Answer<T> = (error: ServiceError | null, response: T) => void;
 
 /**
- * Administration of one server by its address, for those who know where each member is. It repeats
- * nothing and looks for nobody. Methods reject with MembershipError; `timeoutMs` bounds a call.
+ * Administers one server at a known address, without retries or leader discovery. Methods reject
+ * with `MembershipError`. `timeoutMs` is the timeout of one call in milliseconds.
  */
 export class ReplicaClient implements Disposable {
   readonly #pool: ConnectionPool;
@@ -56,8 +56,8 @@ export class ReplicaClient implements Disposable {
   }
 
   /**
-   * What the server says of its disk. `linearizable`: only as a leader that a quorum has just
-   * confirmed, otherwise rejected with EPERM.
+   * Returns the server's status. With `linearizable`, the call rejects with EPERM unless a quorum
+   * has just confirmed the server as leader.
    */
   status(options: {
     readonly linearizable: boolean;
@@ -69,15 +69,17 @@ export class ReplicaClient implements Disposable {
   }
 
   /**
-   * SHA-256 of the certificate that the server shows to whoever connects now; undefined when it is
-   * called without TLS, or shows none.
+   * Returns the SHA-256 fingerprint of the certificate that the server presents on a new
+   * connection, or undefined if this client does not use TLS or no certificate is received in time.
    */
   async shownCertificate(timeoutMs: number): Promise<string | undefined> {
     if (this.#tls === undefined) return undefined;
     return shownFingerprint(this.#address, this.#tls.identity.current(), timeoutMs);
   }
 
-  /** What the disk holds, whatever state it is in. `verify`: log and snapshot are read through first. */
+  /**
+   * Returns a summary of the disk in any state. With `verify`, checks the log and snapshot first.
+   */
   replica(options: {
     readonly verify: boolean;
     readonly timeoutMs: number;
@@ -87,16 +89,18 @@ export class ReplicaClient implements Disposable {
     return this.#call(timeoutMs, (...rest) => this.#cli.getReplica(request, ...rest));
   }
 
-  /** First half of a planned reset: checks the disk, closes it and copies it. */
+  /** Prepares a planned reset: checks the disk, closes it to writes and makes a safety copy. */
   async prepareReset(plan: ReplicaResetPlan, timeoutMs: number): Promise<void> {
     const request = { groupId: this.#groupId, ...plan, newPeers: [...plan.newPeers] };
     await this.#call(timeoutMs, (...rest) => this.#cli.prepareReset(request, ...rest));
   }
 
   /**
-   * What follows on a prepared reset, on one disk: `commit` takes it over to the new history, `reopen`
-   * takes writes again and leaves no way back, `close` ends the new history, and `undo` makes the disk
-   * what it was before the plan, for which the server may start again.
+   * Runs one step of a prepared reset on the server's disk:
+   * - `commit` switches the disk to the new lineage.
+   * - `reopen` accepts writes again, after which the reset cannot be rolled back.
+   * - `close` stops the new lineage.
+   * - `undo` restores the state before the plan, which may restart the server.
    */
   async resetStep(
     step: 'commit' | 'reopen' | 'close' | 'undo',
@@ -109,25 +113,25 @@ export class ReplicaClient implements Disposable {
     );
   }
 
-  /** Makes its empty disk the only voter of a new group. */
+  /** Makes a server with an empty disk the only voter of a new group. */
   async bootstrap(peerId: string, clusterId: string, timeoutMs: number): Promise<void> {
     const request = { groupId: this.#groupId, peerId, clusterId };
     await this.#call(timeoutMs, (...rest) => this.#cli.bootstrap(request, ...rest));
   }
 
-  /** Puts the data of a removed member aside; the server then starts again. */
+  /** Makes a removed member quarantine its data and restart. */
   async joinFresh(peerId: string, oldIncarnation: string, timeoutMs: number): Promise<void> {
     const request = { groupId: this.#groupId, peerId, oldIncarnation };
     await this.#call(timeoutMs, (...rest) => this.#cli.joinFresh(request, ...rest));
   }
 
-  /** A new fencing token; only a leader takes it. */
+  /** Commits a new fencing token. The server must be the leader. */
   async claimOperator(guard: ReplicaGuard, timeoutMs: number): Promise<void> {
     const request = { groupId: this.#groupId, leaderId: '', guard };
     await this.#call(timeoutMs, (...rest) => this.#cli.claimOperator(request, ...rest));
   }
 
-  /** Makes `newPeers` the voters, by joint consensus; only a leader does it. */
+  /** Replaces the voters with `newPeers`, using joint consensus. The server must be the leader. */
   async changePeers(
     newPeers: readonly string[],
     guard: ReplicaGuard,
@@ -137,7 +141,7 @@ export class ReplicaClient implements Disposable {
     await this.#call(timeoutMs, (...rest) => this.#cli.changePeers(request, ...rest));
   }
 
-  /** Hands leadership to `peerId`; resolves once begun. */
+  /** Transfers leadership to `peerId`. Resolves when the transfer has started. */
   async transferLeader(peerId: string, timeoutMs: number): Promise<void> {
     const request = { groupId: this.#groupId, leaderId: '', peerId };
     await this.#call(timeoutMs, (...rest) => this.#cli.transferLeader(request, ...rest));
@@ -169,7 +173,7 @@ export class ReplicaClient implements Disposable {
 function errorOf(error: ServiceError): MembershipError {
   const [code] = error.metadata.get('raft-error');
   const [number] = error.metadata.get('raft-error-number');
-  // What the Raft library refused was not done, unless the change itself was lost on the way.
+  // A Raft error means that the change was not made, unless the status is UNKNOWN.
   const refused = typeof code === 'string' && error.code !== status.UNKNOWN;
   return new MembershipError(typeof code === 'string' ? code : status[error.code], error.details, {
     number: Number(number ?? error.code),

@@ -12,10 +12,10 @@ import { EXIT, EXIT_CODES_HELP, endOf } from './exit-code.ts';
 import { processOutput } from './process-output.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Commands that end with 255 on any failure, as their models in braft do. */
+/** Commands that exit with 255 on invalid arguments, like their braft equivalents. */
 const BRAFT_COMMANDS: ReadonlySet<string> = new Set(['admin', 'test']);
 
-/** Signals this close together count as one. */
+/** Signals within this interval count as one. */
 const REPEATED_SIGNAL_MS = 1_000;
 
 /** Runs `atomic` with these arguments and sets the exit code of the process. */
@@ -42,7 +42,7 @@ export async function runCommandLine(
 
 function programOf(terminal: Terminal, version: string, ports: AdminPorts): Command {
   const program = new Command('atomic')
-    .description('Reads, changes and measures replicated counters, and administers their servers.')
+    .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(version, '-V, --version', 'Print the version and exit.')
     .addHelpText('afterAll', EXIT_CODES_HELP)
     .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
@@ -55,7 +55,7 @@ function programOf(terminal: Terminal, version: string, ports: AdminPorts): Comm
   return strict(program);
 }
 
-/** Errors are thrown and printed here, once, instead of ending the process somewhere inside. */
+/** Makes commander throw instead of exiting, so that `runCommandLine` prints each error once. */
 function strict(command: Command): Command {
   command.exitOverride().configureOutput({ writeErr: () => undefined });
   for (const child of command.commands) strict(child);
@@ -63,7 +63,7 @@ function strict(command: Command): Command {
 }
 
 function explained(error: CommanderError): string {
-  if (error.code === 'commander.help') return 'atomic: which command? See --help';
+  if (error.code === 'commander.help') return 'atomic: missing command; see --help';
   const sentence = error.message
     .replace(/^error: (command-)?/, '')
     .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
@@ -80,7 +80,8 @@ function processTerminal(): Terminal {
       const controller = new AbortController();
       let stoppedAt = Infinity;
       const stop = (): void => {
-        // One Ctrl-C may arrive twice, from the terminal and from npm; a later one means it.
+        // One Ctrl-C may arrive twice, from the terminal and from npm. Only a later one forces an
+        // exit.
         if (performance.now() - stoppedAt > REPEATED_SIGNAL_MS) process.exit(EXIT.interrupted);
         stoppedAt = Math.min(stoppedAt, performance.now());
         controller.abort();

@@ -1,7 +1,7 @@
 import { AtomicError } from '../errors/atomic-error.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 
-/** What the commands end with; `--help` lists them. */
+/** Exit codes of the commands, as listed by `--help`. */
 export const EXIT = {
   done: 0,
   badInput: 2,
@@ -16,18 +16,18 @@ export const EXIT = {
 
 export const EXIT_CODES_HELP = `
 Exit codes:
-  0    done
-  2    wrong arguments; nothing was sent
-  3    failed, certainly without effect
-  4    failed, and whether it took effect is unknown
+  0    success
+  2    invalid arguments; nothing was sent
+  3    failed and had no effect
+  4    failed and may have taken effect
   5    a compare-exchange found another value (get, exchange, cas, test)
-  6    a recorded history breaks a promise (bench --verify)
+  6    the history is not shown to be linearizable (bench --verify)
   110  timed out (test)
   130  interrupted twice
-  255  failed or wrong arguments (admin, test); the counter is not what it must be (count)
+  255  failed or invalid arguments (admin, test); unexpected counter value (count)
 `;
 
-/** A command that cannot go on; printed as one sentence. */
+/** A command failure that is printed as one line, without a stack trace. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly exitCode: number;
@@ -38,7 +38,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The sentence and the code for a failed command. Anything unforeseen is a fault: rethrown. */
+/** Returns the message and exit code for a failed command. Rethrows unexpected errors. */
 export function endOf(error: unknown): { readonly message: string; readonly exitCode: number } {
   if (error instanceof CommandError) return error;
   if (error instanceof MembershipError) {
@@ -48,7 +48,7 @@ export function endOf(error: unknown): { readonly message: string; readonly exit
   const { message, code, outcome } = error;
   if (code === 'invalidArgument') return { message, exitCode: EXIT.badInput };
   if (outcome === 'unknown') {
-    const hint = 'it may have taken effect: read the value before you repeat it';
+    const hint = 'it may have taken effect: read the value before you retry';
     return { message: `${message}; ${hint}`, exitCode: EXIT.unknownOutcome };
   }
   return { message, exitCode: EXIT.failed };

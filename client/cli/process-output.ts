@@ -1,21 +1,21 @@
 import process from 'node:process';
 
-/** The output of this process. */
+/** Standard output and standard error of this process. */
 export type ProcessOutput = {
-  /** Results. */
+  /** Writes a line to stdout. */
   readonly print: (text: string) => void;
-  /** News and complaints. */
+  /** Writes a line to stderr. */
   readonly warn: (text: string) => void;
-  /** Fires when nobody reads the output any more. */
+  /** Aborts when the reader closes stdout or stderr (EPIPE). */
   readonly unread: AbortSignal;
 };
 
-/** To be called once: it listens to the streams for as long as the process lives. */
+/** Call this only once: the error listeners stay on the streams for the life of the process. */
 export function processOutput(): ProcessOutput {
   const unread = new AbortController();
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      // As with `| head`, or an npm start that was killed.
+      // EPIPE occurs with `| head`, or when the parent `npm start` was killed.
       if (error.code !== 'EPIPE') throw error;
       unread.abort();
     });

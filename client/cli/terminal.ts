@@ -1,22 +1,25 @@
-/** Where a command writes, and how it learns that it should stop. */
+/** Output streams, stop signal and exit code of a command. */
 export type Terminal = {
-  /** Results: one line, or several. */
+  /** Writes one or more lines to stdout. */
   readonly print: (text: string) => void;
-  /** News and complaints. */
+  /** Writes a warning or error to stderr. */
   readonly warn: (text: string) => void;
-  /** Fires on Ctrl-C, SIGTERM or when nobody reads the output. Asking for it makes the command responsible for stopping. */
+  /**
+   * Returns a signal that aborts on Ctrl-C, SIGTERM or a closed output. A command that calls this
+   * must stop by itself.
+   */
   readonly stopSignal: () => AbortSignal;
   readonly setExitCode: (code: number) => void;
 };
 
-/** JSON in which 64-bit integers are texts: a number could not hold them. */
+/** Serializes to JSON with bigints as decimal strings, because numbers would lose precision. */
 export function jsonOf(value: unknown): string {
   return JSON.stringify(value, (_name, member: unknown) =>
     typeof member === 'bigint' ? member.toString() : member,
   );
 }
 
-/** A pause that a stop ends early. */
+/** Resolves after `ms` milliseconds, or as soon as `stop` aborts. */
 export function pauseFor(ms: number, stop: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (stop.aborted) {

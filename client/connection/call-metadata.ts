@@ -7,17 +7,17 @@ const CLUSTER_ID = 'atomic-cluster-id';
 const INCARNATION = 'atomic-incarnation';
 const SUPERSEDED = 'atomic-superseded';
 
-/** What a server tells of itself with every answer, percent-encoded; empty what it does not tell. */
+/** Origin that a server reports with every response, percent-encoded. Missing fields are empty. */
 export type Told = Origin & {
-  /** Of the disk that holds this history. */
+  /** Incarnation of the server's disk, if the disk holds this lineage. */
   readonly incarnation: string;
-  /** Of a disk that only knows of it, and stands back for it; empty if it holds it. */
+  /** Incarnation of the server's disk, if this lineage has superseded it; otherwise empty. */
   readonly superseded: string;
 };
 
 /**
- * Names the group that a call is for, as one port may serve several, and what the caller has seen of
- * it: a server that its group has gone on without does nothing for this caller.
+ * Returns the metadata of a call: the group, because one port may serve several, and the newest
+ * origin that the client has seen, so that a superseded server rejects the call.
  */
 export function callMetadata(group: string, { lineage, clusterId }: Origin): Metadata {
   const metadata = new Metadata();

@@ -7,34 +7,34 @@ import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 
 const CHANNEL_OPTIONS: ChannelOptions = {
-  // A server that comes back must be noticed within the failover time, not after seconds.
+  // Reconnect to a restarted server within the failover time.
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 500,
-  // A server that was moved has another address under its name.
+  // A rescheduled server keeps its DNS name but has a new address.
   'grpc.dns_min_time_between_resolutions_ms': 1_000,
-  // A server that froze still accepts connections; only silence gives it away.
+  // A frozen server still accepts connections, so only a missed ping detects it.
   'grpc.keepalive_time_ms': 4_000,
   'grpc.keepalive_timeout_ms': 3_000,
   'grpc.keepalive_permit_without_calls': 1,
-  // Whether to repeat a call is decided in retry.ts alone.
+  // Only retry.ts decides whether to retry a call.
   'grpc.enable_retries': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_http_proxy': 0,
-  // Channels to one address would share an attempt to connect, and with it one that is stuck.
+  // With the global pool, a new channel would share a stuck connection attempt with the old one.
   'grpc.use_local_subchannel_pool': 1,
 };
 
-/** How long a first attempt to connect may take; each one given up doubles it, up to the last. */
+/** Timeout of a connection attempt. It doubles after each timeout, from `first` up to `last`. */
 const ATTEMPT_TIMEOUT_MS = { first: 1_000, last: 16_000 };
 
-/** States that may still turn into a connection without another attempt. */
+/** States that may become READY without another connection attempt. */
 const AWAITED: ReadonlySet<connectivityState> = new Set([
   connectivityState.IDLE,
   connectivityState.CONNECTING,
 ]);
 
-/** The services of one server, over one connection. */
+/** Service clients for one server, which share one connection. */
 export type Connection = {
   readonly address: string;
   readonly atomic: AtomicServiceClient;
@@ -44,13 +44,13 @@ export type Connection = {
 
 type Pooled = {
   readonly connection: Connection;
-  /** How long an attempt to connect may take. */
+  /** Timeout of the current connection attempt. */
   attemptTimeoutMs: number;
-  /** Since when it has been seen connecting, in ms of the monotonic clock. */
+  /** When the channel was first observed in CONNECTING, in `performance.now()` milliseconds. */
   connectingSince: number | undefined;
 };
 
-/** One connection to each address, opened at first use and kept. The pool owns them. */
+/** Owns one connection per address, which is opened on first use. */
 export class ConnectionPool implements Disposable {
   readonly #pooled = new Map<string, Pooled>();
   readonly #credentials: ChannelCredentials;
@@ -60,10 +60,11 @@ export class ConnectionPool implements Disposable {
   }
 
   /**
-   * The connection to `host:port`; it may not be established yet. Ask anew for each call: an
-   * attempt to connect that takes too long is given up for another one. grpc-js waits for it
-   * without end, and one can be lost for good: the first packet to a Service that its node does not
-   * know yet leaves untranslated, and connection tracking sends the repeated ones after it.
+   * Returns the connection to `host:port`, which may not be established yet. Call this for every
+   * request, because it replaces a connection attempt that has timed out. grpc-js has no such
+   * timeout, and an attempt can hang forever: if a Kubernetes node does not know a Service yet, the
+   * first packet leaves untranslated, and connection tracking routes the retransmissions the same
+   * way.
    */
   to(address: string): Connection {
     const known = this.#pooled.get(address);
@@ -77,7 +78,9 @@ export class ConnectionPool implements Disposable {
     return connection;
   }
 
-  /** Resolves with whether the address is connected within `timeoutMs`; a refusal is told at once. */
+  /**
+   * Returns whether the address connects within `timeoutMs`. Returns early if the attempt fails.
+   */
   reachable(address: string, timeoutMs: number): Promise<boolean> {
     const channel = this.to(address).atomic.getChannel();
     const deadline = Date.now() + timeoutMs;
@@ -114,7 +117,7 @@ function open(address: string, shown: ChannelCredentials): Connection {
   };
 }
 
-/** Notes its state; whether it was connecting at each look, for longer than an attempt may take. */
+/** Records the channel's state and returns whether it has been connecting for too long. */
 function isStuck(pooled: Pooled): boolean {
   const state = pooled.connection.atomic.getChannel().getConnectivityState(false);
   if (state === connectivityState.READY) pooled.attemptTimeoutMs = ATTEMPT_TIMEOUT_MS.first;

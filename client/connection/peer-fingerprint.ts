@@ -2,8 +2,8 @@ import { connect } from 'node:tls';
 import type { TlsIdentity } from './tls.ts';
 
 /**
- * Connects to `host:port` to see which certificate it shows, with its SHA-256 as Node writes it;
- * undefined when there is none in time.
+ * Connects to `host:port` and returns the SHA-256 fingerprint of the server's certificate in Node's
+ * format, or undefined if no certificate arrives within `timeoutMs`.
  */
 export function shownFingerprint(
   address: string,
@@ -16,7 +16,7 @@ export function shownFingerprint(
     port: Number(port),
     secureContext: dialing,
     ALPNProtocols: ['h2'],
-    // It is compared with the one that it should be.
+    // No data is sent, and the caller compares the fingerprint with the expected one.
     rejectUnauthorized: false,
   });
   const { promise, resolve } = Promise.withResolvers<string | undefined>();

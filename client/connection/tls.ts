@@ -12,30 +12,30 @@ import {
 
 export type { TlsIdentity } from '../../proto/security/tls-identity.ts';
 
-/** How to speak with servers that want certificates. */
+/** Mutual TLS settings of a client. */
 export type ClientTls = {
-  /** With `tls.crt`, `tls.key` and `ca.crt` in PEM form; they are read again when they change. */
+  /** Directory with `tls.crt`, `tls.key` and `ca.crt` in PEM format. Changed files are reloaded. */
   readonly folder: string;
   /**
-   * Names that the certificates of the servers have, comma separated, such as `*.atomic.example.net`.
-   * Default: each server has the name or address by which it is called.
+   * Comma-separated names to accept in server certificates, such as `*.atomic.example.net`.
+   * Default: the host name or address that is dialed.
    */
   readonly serverNames?: string;
-  /** `prefer` also accepts servers without TLS, for as long as a cluster changes over. */
+  /** `prefer` also accepts plaintext servers, for a migration to TLS. Default: `require`. */
   readonly mode?: 'prefer' | 'require';
 };
 
-/** The same for whoever has the certificates in memory. */
+/** TLS settings for a caller that has the certificates in memory. */
 export type ReplicaTls = Pick<ClientTls, 'mode'> & {
   readonly identity: TlsSource;
   readonly serverNames: string;
 };
 
 /**
- * What a server of a cluster shows and believes, checked as the others do it.
+ * Builds a TLS identity from PEM texts and checks the certificate's expiry and names.
  *
- * @param names - that the certificates of the cluster have; one is enough.
- * @throws Error that says which part is wrong, and how.
+ * @param names - comma-separated names, of which the certificate must match at least one.
+ * @throws Error that names the invalid part and the cause.
  */
 export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
   const identity = identityOf(parts);
@@ -44,7 +44,7 @@ export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
   return identity;
 }
 
-/** @throws Error that says which file is wrong, and how. */
+/** Loads the TLS files. @throws Error that names the invalid file and the cause. */
 export function dialingFrom(tls: ClientTls): DialingTls {
   const { folder, serverNames = '', mode } = tls;
   const identity = tlsFromFolder(folder, { now: () => performance.now() });

@@ -1,19 +1,20 @@
-/** Why a call failed. Callers branch on `code` and `outcome`; the message is for people. */
+/** Cause of a failed call. Branch on `code` and `outcome`, not on the message. */
 export type AtomicErrorCode =
-  | 'invalidArgument' // The call makes no sense; nothing was sent.
-  | 'timeout' // The deadline passed first.
+  | 'invalidArgument' // An argument or option is invalid; nothing was sent.
+  | 'timeout' // The deadline passed.
   | 'cancelled' // The caller's AbortSignal fired.
-  | 'connectionLost' // The stream broke while the call was under way.
-  | 'lostLeadership' // The server proposed the write but cannot say whether it will be kept.
-  | 'busy' // A bounded queue is full.
-  | 'sessionExpired' // The group has forgotten the exactly-once session of this write.
-  | 'otherHistory' // All that answer are of another cluster or history than was seen or asked for.
-  | 'refused' // The server will not do this, however often it is asked.
+  | 'connectionLost' // The stream broke while the call was in progress.
+  | 'lostLeadership' // The server proposed the write but does not know if it will commit.
+  | 'busy' // The client's queue is full.
+  | 'sessionExpired' // The exactly-once session of this write no longer exists.
+  | 'lineageMismatch' // All servers belong to an unexpected cluster or lineage.
+  | 'rejected' // The server rejected the call permanently; a retry will not help.
   | 'closed'; // The client was closed.
 
 /**
- * Whether a failed call had an effect. `notProposed`: certainly none, so it may be repeated (a read
- * never has one). `unknown`: it may have happened or may still happen; repeat only what is idempotent.
+ * Whether a failed call had an effect.
+ * - `notProposed`: it had none and is safe to retry. Failed reads always have this outcome.
+ * - `unknown`: the write may have been applied or may be applied later. Retry only if idempotent.
  */
 export type Outcome = 'notProposed' | 'unknown';
 
@@ -22,7 +23,7 @@ export class AtomicError extends Error {
   override readonly name = 'AtomicError';
   readonly code: AtomicErrorCode;
   readonly outcome: Outcome;
-  /** The name of the Raft error behind it, as in braft (EPERM, EBUSY, ...), when a server gave one. */
+  /** Name of the underlying Raft error, as in braft (EPERM, EBUSY, ...), if the server sent one. */
   readonly reason: string | undefined;
 
   constructor(

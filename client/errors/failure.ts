@@ -6,21 +6,21 @@ import type { Failure } from '../routing/retry.ts';
 /** The binary trailer that says whether a failed call was proposed. */
 export const OUTCOME_TRAILER = 'atomic-outcome-bin';
 
-/** The end of a gRPC call: a ServiceError or a StatusObject. */
+/** Final status of a gRPC call: a ServiceError or a StatusObject. */
 export type CallEnd = {
   readonly code: number;
   readonly details: string;
   readonly metadata: Metadata;
 };
 
-/** The server turned these away before it looked at the request. */
+/** Statuses with which a server rejects a call before it processes the request. */
 const NEVER_STARTED: ReadonlySet<number> = new Set([
   status.PERMISSION_DENIED,
   status.UNIMPLEMENTED,
   status.UNAUTHENTICATED,
 ]);
 
-/** What a detail from the server says about a failed call or batch. */
+/** Converts the server's outcome detail for a failed call or batch. */
 export function failureOfDetail(detail: OutcomeDetail): Failure {
   const notProposed = detail.outcome === OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED;
   return {
@@ -33,9 +33,9 @@ export function failureOfDetail(detail: OutcomeDetail): Failure {
 }
 
 /**
- * What the end of a call says. Without the server's own word the outcome is unknown: a status alone
- * may come from a proxy, from a deadline or from a connection that broke after the request was sent.
- * `isBegun`: the server has taken the call, whoever ends it now.
+ * Converts the final status of a call. Without the server's outcome trailer, the outcome is usually
+ * unknown, because the status may come from a proxy, a deadline or a connection that broke after
+ * the request was sent. `isBegun` means that the server has already accepted the call.
  */
 export function failureOfCall(end: CallEnd, { isBegun = false } = {}): Failure {
   const detail = outcomeDetail(end.metadata);
@@ -50,14 +50,17 @@ export function failureOfCall(end: CallEnd, { isBegun = false } = {}): Failure {
   };
 }
 
-/** An answer that is not taken, to a question that changes nothing of what is counted. */
+/**
+ * Returns the failure for a response that the lineage guard rejected. Only for calls that do not
+ * change counters.
+ */
 export function failureOfObjection(message: string): Failure {
   return { outcome: 'notProposed', status: status.FAILED_PRECONDITION, message, reason: '' };
 }
 
 /**
- * What to say after the address of a server when no connection was made, for grpc-js tells of that in
- * words of its own; undefined when there was one.
+ * Returns the text to append to a server's address if the connection could not be established, in
+ * place of the verbose grpc-js message. Returns undefined for other errors.
  */
 export function noConnectionText({
   code,
@@ -68,7 +71,9 @@ export function noConnectionText({
   const why = cause?.[1] ?? '';
   if (/certificate|TLS/.test(why)) return `: ${why}`;
   const hungUp = /Failed to connect|ECONNRESET/.test(why);
-  return hungUp ? ' hung up: it may ask for a certificate' : ' cannot be reached';
+  return hungUp
+    ? ' closed the connection: it may require a client certificate'
+    : ' cannot be reached';
 }
 
 function outcomeDetail(metadata: Metadata): OutcomeDetail | undefined {

@@ -1,12 +1,12 @@
 import type { Outcome } from './atomic-error.ts';
 
-/** A failed administrative call: the Raft error's name and number, as in braft. */
+/** A failed administrative call, with the name and number of the Raft error as in braft. */
 export class MembershipError extends Error {
   override readonly name = 'MembershipError';
-  /** EPERM, EINVAL, ECATCHUP, ...; EHOSTDOWN and ETIMEDOUT when no server answered. */
+  /** EPERM, EINVAL, ECATCHUP, ...; EHOSTDOWN or ETIMEDOUT if no server responded. */
   readonly code: string;
   readonly number: number;
-  /** `unknown`: the change may have been made, or may still be. */
+  /** `unknown` means that the change may have been made or may still be made. */
   readonly outcome: Outcome;
 
   constructor(

@@ -3,17 +3,19 @@ import { Consistency } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { Operation, ReadConsistency } from './operation.ts';
 import { complete } from './operation.ts';
 
-/** Operations that travel together: reads of one consistency, or writes that become one log entry. */
+/**
+ * Operations that are sent together: reads of one consistency, or writes that form one log entry.
+ */
 export type Batch = {
   readonly operations: readonly Operation[];
   readonly path: ReadConsistency | 'write';
-  /** The serials of an exactly-once batch; kept over retries. */
+  /** Sequence numbers of an exactly-once batch. They are kept across retries. */
   readonly numbers?: WriteNumbers;
   /** When it was last sent, in `performance.now()` milliseconds. */
   sentAt: number;
 };
 
-/** The session of a batch and the serial of its first operation; the others follow on. */
+/** Session of a batch and the first of its consecutive sequence numbers. */
 export type WriteNumbers = { readonly sessionId: number; readonly firstSerial: number };
 
 const CONSISTENCY = {
@@ -27,7 +29,7 @@ const DONE = 1;
 const INT64_BYTES = 8;
 const NO_BYTES = new Uint8Array(0);
 
-/** The batch as it goes over the wire, in columns. */
+/** Encodes a batch in the columnar wire format. */
 export function encodeBatch(
   batch: Batch,
   wire: { number: number; lowestPending: number; now: number },
@@ -70,7 +72,7 @@ export function encodeBatch(
   };
 }
 
-/** Answers every operation of the batch; false if the result does not fit it. */
+/** Resolves every operation of the batch. Returns false if the result has the wrong length. */
 export function completeBatch(batch: Batch, result: BatchResult): boolean {
   const { operations } = batch;
   const { statuses, oldValues } = result;
@@ -85,7 +87,7 @@ export function completeBatch(batch: Batch, result: BatchResult): boolean {
   return true;
 }
 
-/** Int64 elements, 8 bytes each, little-endian whatever the machine. */
+/** A column of int64 values, 8 bytes each, little-endian on every platform. */
 class Int64Column {
   readonly bytes: Uint8Array;
   readonly #view: DataView | undefined;

@@ -1,11 +1,11 @@
 import { performance } from 'node:perf_hooks';
 
-/** Sweeps are at least this far apart, so that many close deadlines cost one sweep. */
+/** Minimum interval between sweeps, so that one sweep handles many close deadlines. */
 const SWEEP_PAUSE_MIN_MS = 5;
 
 /**
- * One timer for the deadlines of all operations. `sweep` ends what is due and returns the earliest
- * deadline left (Infinity when there is none).
+ * A single timer for the deadlines of all operations. `sweep` fails the expired operations and
+ * returns the earliest remaining deadline, or Infinity if there is none.
  */
 export class DeadlineTimer implements Disposable {
   readonly #sweep: (now: number) => number;
@@ -16,7 +16,7 @@ export class DeadlineTimer implements Disposable {
     this.#sweep = sweep;
   }
 
-  /** Makes sure that a sweep happens at `deadline` (in `performance.now()` milliseconds). */
+  /** Schedules a sweep no later than `deadline` (in `performance.now()` milliseconds). */
   add(deadline: number): void {
     if (deadline >= this.#at) return;
     this.#at = deadline;

@@ -18,7 +18,7 @@ import { WriteNumbering } from './write-numbering.ts';
 
 export type DispatcherOptions = Omit<LinkOptions, 'listener'> & {
   readonly exactlyOnce: boolean;
-  /** Operations that may wait for room or for a leader; more are refused as `busy`. */
+  /** Maximum operations waiting for capacity or a leader. Further ones fail with `busy`. */
   readonly operationsWaitingMax: number;
   readonly operationsPerBatchMax: number;
 };
@@ -30,8 +30,8 @@ const READ_PATHS = ['linearizable', 'lease', 'member'] as const;
 type Retry = Extract<Decision, { type: 'retry' }>;
 
 /**
- * Collects the operations of one turn of the event loop, sends them to a server in one message,
- * and decides with `decide` what follows when something fails.
+ * Collects the operations of one turn of the event loop, sends them to a server in one message, and
+ * retries or fails them as `decide` determines.
  */
 export class Dispatcher implements Disposable {
   readonly #options: DispatcherOptions;
@@ -40,7 +40,7 @@ export class Dispatcher implements Disposable {
   readonly #deadlines = new DeadlineTimer((now) => this.#sweep(now));
   readonly #reads = new OperationQueue();
   readonly #writes = new OperationQueue();
-  /** Exactly-once batches that may have happened, to be sent again with the serials they have. */
+  /** Exactly-once batches with an unknown outcome, to be resent with the same sequence numbers. */
   #resend: Batch[] = [];
   #numbering: WriteNumbering | undefined;
   #registering = false;
@@ -61,7 +61,7 @@ export class Dispatcher implements Disposable {
       listener: {
         opened: flush,
         writable: flush,
-        answered: (batch) => {
+        completed: (batch) => {
           this.#release(batch);
           this.#flushAfterCallers();
         },
@@ -78,12 +78,12 @@ export class Dispatcher implements Disposable {
     });
   }
 
-  /** The server that operations go to now, as a peer id. */
+  /** Peer ID of the server that currently receives operations. */
   get server(): string | undefined {
     return this.#link.server;
   }
 
-  /** Sends the operation with the others of this turn. It is settled in every case. */
+  /** Queues the operation for this turn's message. The operation is always settled eventually. */
   submit(operation: Operation): void {
     if (this.#closed) {
       fail(operation, new AtomicError('closed', 'the client was closed'));
@@ -99,7 +99,7 @@ export class Dispatcher implements Disposable {
     this.#schedule();
   }
 
-  /** Gives up whatever waits for a server: there is none, and waiting would not help. */
+  /** Fails all queued operations. Used when waiting for a server cannot succeed. */
   failWaiting({ code, message }: AtomicError): void {
     this.#giveUpRepeats(code, message);
     for (const queue of [this.#reads, this.#writes]) {
@@ -120,8 +120,8 @@ export class Dispatcher implements Disposable {
   }
 
   /**
-   * The group is in another history, which may lack what was done last. Exactly-once sessions are
-   * numbered by the log: there the number may be somebody else's.
+   * Handles a change of lineage. The new lineage may lack the latest writes, and because session
+   * IDs are derived from the log, this client's session ID may belong to another client there.
    */
   #startOver(message: string): void {
     this.#link.abandon(message);
@@ -146,8 +146,8 @@ export class Dispatcher implements Disposable {
   }
 
   /**
-   * For callers that go on with another call as soon as they have their answer: it leaves before the event loop
-   * looks at anything else, which `setImmediate` would let go first.
+   * Flushes right after the resolved callers have run, so that their next calls are sent before the
+   * event loop polls for I/O. `setImmediate` would run after that.
    */
   #flushAfterCallers(): void {
     if (this.#flushScheduled || this.#closed) return;
@@ -215,7 +215,9 @@ export class Dispatcher implements Disposable {
     }
   }
 
-  /** Whether writes can go out now; starts the registration they wait for. */
+  /**
+   * Returns whether writes can be sent now, and starts the session registration if it is needed.
+   */
   #mayWrite(): boolean {
     if (!this.#options.exactlyOnce || this.#numbering !== undefined) return true;
     if (!this.#registering) this.#register();
@@ -237,9 +239,9 @@ export class Dispatcher implements Disposable {
       (error, response?: RegisterSessionResponse) => {
         this.#registering = false;
         if (this.#closed) return;
-        const objection = heard();
-        if (error === null && objection !== undefined) {
-          this.#handleRegisterFailure(failureOfObjection(objection.message), session);
+        const mismatch = heard();
+        if (error === null && mismatch !== undefined) {
+          this.#handleRegisterFailure(failureOfObjection(mismatch.message), session);
         } else if (error === null && response !== undefined) {
           this.#registerFailures = 0;
           this.#numbering = new WriteNumbering(response.sessionId);
@@ -255,7 +257,7 @@ export class Dispatcher implements Disposable {
   #handleRegisterFailure(failure: Failure, session: Session): void {
     this.#lastFailure = failure.message;
     this.#registerFailures += 1;
-    // A session registered twice is harmless: the unused one is evicted in time.
+    // Registering twice is harmless: the server eventually evicts the unused session.
     const attempt: Attempt = {
       operation: 'numberedWrite',
       failures: this.#registerFailures,
@@ -302,8 +304,9 @@ export class Dispatcher implements Disposable {
   }
 
   /**
-   * A batch that may have happened is repeated whole, with its serials. All others are put together
-   * anew: a caller that gave up meanwhile was told that nothing happened, so nothing may.
+   * Requeues a failed batch. A batch that may have been applied is resent whole with its sequence
+   * numbers. Other batches are rebuilt, because a caller that has timed out in the meantime
+   * received `notProposed`, so its operation must not be sent.
    */
   #queueAgain(batch: Batch, decision: Retry): void {
     if (batch.operations.some((operation) => operation.maybeDone)) {
@@ -332,7 +335,7 @@ export class Dispatcher implements Disposable {
     this.#schedule();
   }
 
-  /** Sends nothing for a while: what made one batch wait makes the others wait too. */
+  /** Pauses all sending, because the cause of one batch's backoff also affects the others. */
   #pause(forMs: number): void {
     if (this.#pauseTimer !== undefined) return;
     this.#pauseTimer = setTimeout(() => {
@@ -341,7 +344,9 @@ export class Dispatcher implements Disposable {
     }, forMs);
   }
 
-  /** False, and its serials given back, if every caller has stopped waiting. */
+  /**
+   * Returns whether any caller still waits for the batch. If not, releases its sequence numbers.
+   */
   #stillWanted(batch: Batch): boolean {
     if (batch.operations.some((operation) => !operation.settled)) return true;
     this.#release(batch);
@@ -362,7 +367,7 @@ export class Dispatcher implements Disposable {
       if (operation.deadline > now) earliest = Math.min(earliest, operation.deadline);
       else fail(operation, this.#timeout(operation));
     }
-    // Numbers that nobody waits for must not hold up those that follow.
+    // Release the sequence numbers of abandoned batches, so that they do not block later writes.
     for (const session of this.#link.sessions) {
       for (const batch of session.unanswered()) this.#stillWanted(batch);
     }
@@ -373,11 +378,13 @@ export class Dispatcher implements Disposable {
   #timeout(operation: Operation): AtomicError {
     const outcome = outcomeNow(operation);
     const { server } = this.#link;
-    const { wanted, objection, lastAnswer } = this.#options.finder;
+    const { target, mismatch, lastError } = this.#options.finder;
     const where =
-      server === undefined ? `no ${wanted} was found in time` : `no answer from ${server} in time`;
+      server === undefined
+        ? `no ${target} was found in time`
+        : `no response from ${server} in time`;
     const failures =
-      server === undefined ? [objection, this.#lastFailure, lastAnswer] : [this.#lastFailure];
+      server === undefined ? [mismatch, this.#lastFailure, lastError] : [this.#lastFailure];
     const failure = failures.find((text) => text !== '');
     const last = failure === undefined ? '' : `; the last failure was: ${failure}`;
     return new AtomicError('timeout', `${where}${last}`, { outcome });

@@ -1,6 +1,6 @@
 import type { Operation } from './operation.ts';
 
-/** Operations that wait to be sent, first come first served. */
+/** FIFO queue of operations that wait to be sent. */
 export class OperationQueue {
   #items: Operation[] = [];
 
@@ -12,12 +12,12 @@ export class OperationQueue {
     this.#items.push(operation);
   }
 
-  /** Puts operations back before all others. */
+  /** Inserts operations at the front of the queue. */
   putBack(operations: readonly Operation[]): void {
     this.#items = [...operations, ...this.#items];
   }
 
-  /** Removes and returns at most `max` operations; those that are settled are dropped. */
+  /** Removes at most `max` operations and returns those that are not settled. */
   take(max: number): Operation[] {
     if (this.#items.length <= max) {
       const all = this.#items;

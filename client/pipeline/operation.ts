@@ -2,8 +2,11 @@ import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../../proto/model/operation-kin
 import { AtomicError } from '../errors/atomic-error.ts';
 
 /**
- * How a read is confirmed: by a quorum; by the leader's lease, where servers allow it; or by a quorum at any
- * member, which takes the work of answering off the leader.
+ * How a read is confirmed.
+ * - `linearizable`: the leader confirms its leadership with a quorum.
+ * - `lease`: the leader relies on its lease, if the servers allow that.
+ * - `member`: any member serves the read after a quorum has confirmed it, which offloads the
+ *   leader.
  */
 export type ReadConsistency = 'linearizable' | 'lease' | 'member';
 
@@ -15,7 +18,7 @@ export type CompareExchangeResult = {
   readonly oldValue: bigint;
 };
 
-/** What a caller asks for, and the promise it was given. */
+/** Arguments of a call and the functions that settle its promise. */
 export type Request = {
   readonly id: bigint;
   readonly expectedValue: bigint;
@@ -29,20 +32,22 @@ export type Request = {
     }
 );
 
-/** One call on its way, and how far it got. Every call makes one: a class is made sooner than a copy. */
+/**
+ * A call in progress. It is a class because constructing one is faster than copying the request.
+ */
 export class Operation {
   readonly request: Request;
-  /** When the caller stops waiting, in `performance.now()` milliseconds. */
+  /** Deadline of the call in `performance.now()` milliseconds. */
   readonly deadline: number;
-  /** Of a read. */
+  /** Used only for reads. */
   readonly consistency: ReadConsistency;
   /** Runs once when the call is settled. */
   onSettled: (() => void) | undefined;
   /** Failed attempts so far. */
   failures = 0;
-  /** Answered or given up: whatever still comes for it is ignored. */
+  /** Whether the promise is settled. Later responses are ignored. */
   settled = false;
-  /** Sent and not yet answered. */
+  /** Whether the operation has been sent and awaits a response. */
   sent = false;
   /** An earlier attempt may have taken effect (numbered writes only). */
   maybeDone = false;
@@ -57,7 +62,7 @@ export class Operation {
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
-/** Answers the caller. `exchanged` matters to a compare-exchange alone. */
+/** Resolves the caller's promise. `exchanged` is used only for a compare-exchange. */
 export function complete(operation: Operation, exchanged: boolean, oldValue: bigint): void {
   if (operation.settled) return;
   operation.settled = true;
@@ -74,7 +79,7 @@ export function complete(operation: Operation, exchanged: boolean, oldValue: big
   }
 }
 
-/** Gives the caller an error. */
+/** Rejects the caller's promise, unless it is already settled. */
 export function fail(operation: Operation, error: AtomicError): void {
   if (operation.settled) return;
   operation.settled = true;
@@ -82,7 +87,7 @@ export function fail(operation: Operation, error: AtomicError): void {
   operation.request.reject(error);
 }
 
-/** What is known if the caller stops waiting for `operation` now. */
+/** Returns the outcome to report if `operation` is abandoned now. */
 export function outcomeNow(operation: Operation): 'notProposed' | 'unknown' {
   if (operation.request.kind === GET) return 'notProposed';
   return operation.sent || operation.maybeDone ? 'unknown' : 'notProposed';

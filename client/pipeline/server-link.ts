@@ -10,11 +10,11 @@ import { samePeer } from '../routing/route-table.ts';
 import type { ServerFinder } from '../routing/server-finder.ts';
 import { Session } from './session.ts';
 
-/** What the link tells its owner; batches come with the session they were sent on. */
+/** Events of a `ServerLink`. Failed batches are reported with the session they were sent on. */
 export type LinkListener = {
   opened: () => void;
   writable: () => void;
-  answered: (batch: Batch) => void;
+  completed: (batch: Batch) => void;
   failed: (batch: Batch, failure: Failure, session: Session) => void;
   broken: (batches: readonly Batch[], failure: Failure, session: Session) => void;
 };
@@ -25,26 +25,30 @@ export type LinkOptions = {
   readonly pool: ConnectionPool;
   readonly guard: LineageGuard;
   readonly operationsInFlightMax: number;
-  /** After this long without an answer the other members are asked whether they have a new leader. */
+  /** Milliseconds without a response after which the other members are probed for a new leader. */
   readonly stallMs: number;
   readonly listener: LinkListener;
 };
 
-/** An address that does not answer is given up after this long. */
+/** Timeout for connecting to one server. */
 const CONNECT_TIMEOUT_MS = 1_000;
-/** How long a stalled session waits for another member to call itself leader. */
+/** How long a stalled session waits for another member to report itself as leader. */
 const PROBE_TIMEOUT_MS = 1_000;
-/** A batch without an answer, of which every caller has given up, ends the session after this long. */
+/** The session is aborted if a batch that no caller waits for has had no response for this long. */
 const FORGOTTEN_MS = 10_000;
-/** The members are learned anew this often, so that the group may be replaced one by one. */
+/** Interval for refreshing the member list, so that the client survives a rolling replacement. */
 const MEMBERS_REFRESH_MS = 30_000;
 
-/** The session with the server that operations go to: finds it, opens the stream, notices when it moves. */
+/**
+ * Maintains the session with the target server: finds the server, opens the stream and fails over.
+ */
 export class ServerLink implements Disposable {
   readonly #options: LinkOptions;
   #current: { readonly peer: PeerId; readonly session: Session } | undefined;
   #search: AbortController | undefined;
-  /** The last known server, to be asked when a redirect names a stranger. */
+  /**
+   * The last server used. It is asked for the member list when a redirect names an unknown peer.
+   */
   #lastPeer: PeerId | undefined;
   readonly #sessions = new Set<Session>();
   #watch: NodeJS.Timeout | undefined;
@@ -55,7 +59,7 @@ export class ServerLink implements Disposable {
     this.#options = options;
   }
 
-  /** The open session, if there is one now. */
+  /** The current session, if one is open. */
   get session(): Session | undefined {
     return this.#current?.session;
   }
@@ -64,30 +68,30 @@ export class ServerLink implements Disposable {
     return this.#current?.peer;
   }
 
-  /** All sessions with batches that may still be answered, the current one included. */
+  /** The current session and retired sessions that may still receive responses. */
   get sessions(): Iterable<Session> {
     return this.#sessions;
   }
 
-  /** Starts to look for a server, unless there is a session or a search already. */
+  /** Starts server discovery, unless a session is open or discovery is already running. */
   want(): void {
     if (this.#closed || this.#current !== undefined || this.#search !== undefined) return;
     void this.#connect(undefined);
   }
 
-  /** Ends a search that nobody waits for any more. */
+  /** Cancels server discovery. Called when no operation is waiting. */
   rest(): void {
     this.#search?.abort();
     this.#search = undefined;
   }
 
-  /** Goes to the leader that the server of `session` named; no-op if the link has moved on. */
+  /** Follows a redirect to `leader`. Does nothing if `session` is no longer current. */
   follow(leader: string, session: Session): void {
     if (this.#closed || !this.#drop(session)) return;
     void this.#connect(leader);
   }
 
-  /** The server of `session` is the wrong one or is gone; no-op if the link has moved on. */
+  /** Retires `session` and searches for another server. Does nothing if it is no longer current. */
   leave(session: Session): void {
     const peer = this.#current?.peer;
     if (!this.#drop(session)) return;
@@ -95,7 +99,7 @@ export class ServerLink implements Disposable {
     this.want();
   }
 
-  /** Ends every session now: what is in flight is reported as broken. */
+  /** Aborts every session and reports its in-flight batches as broken. */
   abandon(reason: string): void {
     for (const session of [...this.#sessions]) session.abandon(reason);
   }
@@ -135,13 +139,13 @@ export class ServerLink implements Disposable {
     if (this.#search === search) this.#search = undefined;
   }
 
-  /** The peer behind a redirect's text, if it is a member. */
+  /** Returns the peer that a redirect names, if it is a member. */
   async #trusted(leader: string): Promise<PeerId | undefined> {
     const namedBy = this.#lastPeer;
     return namedBy === undefined ? undefined : this.#options.finder.trusted(leader, namedBy);
   }
 
-  /** False if the peer has ceased to be a member meanwhile, or another search has begun. */
+  /** Opens a session. Returns false if the peer is no longer a member or the search was aborted. */
   #open(peer: PeerId, search: AbortController): boolean {
     const { pool, group, finder, guard, listener, operationsInFlightMax } = this.#options;
     if (search.signal.aborted || !finder.choose(peer)) return false;
@@ -152,7 +156,7 @@ export class ServerLink implements Disposable {
     const session: Session = new Session(stream, {
       operationsMax: operationsInFlightMax,
       listener: {
-        answered: listener.answered,
+        completed: listener.completed,
         writable: listener.writable,
         failed: (batch, failure) => {
           listener.failed(batch, failure, session);
@@ -165,9 +169,9 @@ export class ServerLink implements Disposable {
       },
     });
     stream.on('metadata', (told) => {
-      const objection = weigh(told);
-      if (objection === undefined) return;
-      session.distrust(objection.message);
+      const mismatch = weigh(told);
+      if (mismatch === undefined) return;
+      session.distrust(mismatch.message);
       this.leave(session);
     });
     this.#sessions.add(session);
@@ -185,17 +189,17 @@ export class ServerLink implements Disposable {
     this.#watch = setInterval(() => {
       const waitedMs = session.oldestWaitMs(performance.now());
       if (waitedMs > stallMs) void this.#probeOthers(session, peer);
-      // Nobody waits for it, but it holds room that others need.
+      // No caller waits for the batch, but it occupies in-flight capacity.
       if (waitedMs > FORGOTTEN_MS && session.oldestIsForgotten()) {
-        session.abandon(`${peerAddress(peer)} does not answer`);
+        session.abandon(`${peerAddress(peer)} does not respond`);
       }
       if (finder.membersAgeMs > MEMBERS_REFRESH_MS) void finder.refreshMembers(peer);
     }, stallMs / 2);
-    // Outstanding operations keep the process alive, not the look at how they are doing.
+    // Pending operations keep the process alive; this watchdog must not.
     this.#watch.unref();
   }
 
-  /** A leader that stopped answering may have been replaced without this client being told. */
+  /** Checks whether an unresponsive leader has been replaced, and if so switches to the new one. */
   async #probeOthers(session: Session, peer: PeerId): Promise<void> {
     if (this.#probe !== undefined) return;
     const probe = new AbortController();
@@ -210,18 +214,18 @@ export class ServerLink implements Disposable {
     if (this.#current?.session !== session) return;
     this.#options.finder.suspect(peer);
     this.follow(leader, session);
-    session.abandon(`${peerAddress(peer)} no longer answers: ${peerAddress(leader)} is asked now`);
+    session.abandon(`${peerAddress(peer)} stopped responding; switching to ${peerAddress(leader)}`);
   }
 }
 
-/** A server to go to, or undefined once the signal fires. */
+/** Finds a server, or returns undefined if the signal aborts first. */
 async function found(
   finder: ServerFinder,
   signal: AbortSignal,
-  ownWordOnly = false,
+  selfReportedOnly = false,
 ): Promise<PeerId | undefined> {
   try {
-    return await finder.find({ signal, ownWordOnly });
+    return await finder.find({ signal, selfReportedOnly });
   } catch (error) {
     if (signal.aborted) return undefined;
     throw error;

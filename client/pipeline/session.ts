@@ -16,40 +16,40 @@ export type SessionStream = {
   on(event: 'metadata', listener: (metadata: Metadata) => void): unknown;
   on(event: 'drain', listener: () => void): unknown;
   on(event: 'error' | 'status', listener: (end: CallEnd) => void): unknown;
-  /** False: nothing more should be written until `drain`. */
+  /** Returns false if the caller should wait for `drain` before writing more. */
   write(request: SessionRequest): boolean;
   end(): void;
   cancel(): void;
 };
 
-/** Who hears what became of the batches. Each batch sent ends in exactly one of the calls. */
+/** Events of a session. Each sent batch is reported once: as completed, failed or broken. */
 export type SessionListener = {
-  /** All operations of the batch were answered. */
-  answered: (batch: Batch) => void;
-  /** The server refused the batch or lost track of it; the stream goes on. */
+  /** All operations of the batch were resolved. */
+  completed: (batch: Batch) => void;
+  /** The server rejected the batch or does not know its outcome. The stream stays open. */
   failed: (batch: Batch, failure: Failure) => void;
-  /** The stream ended with these batches unanswered. Nothing follows. */
+  /** The stream ended with these batches pending. This is the last event. */
   broken: (batches: readonly Batch[], failure: Failure) => void;
-  /** There is room again after `room()` was 0. */
+  /** The session has capacity again after `capacity()` was 0. */
   writable: () => void;
 };
 
-/** Servers refuse a message of more batches; callers of big batches never come near. */
+/** Servers reject a message with more batches. Only very small batch sizes reach this limit. */
 const MESSAGE_BATCHES_MAX = 16_384;
 
-/** Batches are numbered within uint32 and start over. */
+/** Batch numbers are uint32 values and wrap around. */
 const NUMBER_LIMIT = 2 ** 32;
 
 const PROTOCOL_FAILURE: Failure = {
   outcome: 'unknown',
   status: status.INTERNAL,
-  message: 'the server answered with columns that do not fit the request',
+  message: 'the server responded with columns that do not match the request',
   reason: '',
 };
 
 /**
- * One Session stream to one server: numbers batches, keeps those that are unanswered and matches
- * the answers. At most `operationsMax` operations are in flight; callers ask `room()` first.
+ * One Session stream to one server. Numbers the batches and matches responses to the pending ones.
+ * Callers check `capacity()` before sending, to keep at most `operationsMax` operations in flight.
  */
 export class Session {
   readonly #stream: SessionStream;
@@ -60,8 +60,8 @@ export class Session {
   #nextNumber = 1;
   #blocked = false;
   #state: 'open' | 'retired' | 'ended' = 'open';
-  /** Why the server's answers are not taken. */
-  #objection: string | undefined;
+  /** The lineage mismatch for which the server's responses are rejected, if any. */
+  #mismatch: string | undefined;
 
   constructor(
     stream: SessionStream,
@@ -88,30 +88,30 @@ export class Session {
     }
   }
 
-  /** How many more operations may be sent now. */
+  /** Returns how many more operations may be sent now. */
   room(): number {
     if (this.#state !== 'open' || this.#blocked) return 0;
     return this.#operationsMax - this.#operationsInFlight;
   }
 
-  /** How long the oldest unanswered batch has waited; 0 if nothing is in flight. */
+  /** Returns the age in milliseconds of the oldest pending batch, or 0 if there is none. */
   oldestWaitMs(now: number): number {
     const [oldest] = this.#inFlight.values();
     return oldest === undefined ? 0 : now - oldest.sentAt;
   }
 
-  /** Whether every caller of the oldest unanswered batch has stopped waiting. */
+  /** Returns whether all callers of the oldest pending batch have stopped waiting. */
   oldestIsForgotten(): boolean {
     const [oldest] = this.#inFlight.values();
     return oldest?.operations.every(({ settled }) => settled) ?? false;
   }
 
-  /** Batches that are unanswered, in the order in which they were sent. */
+  /** Returns the pending batches in the order in which they were sent. */
   unanswered(): Iterable<Batch> {
     return this.#inFlight.values();
   }
 
-  /** Sends the batches, in one message unless they are very many. */
+  /** Sends the batches in messages of at most `MESSAGE_BATCHES_MAX` batches. */
   send(batches: readonly Batch[], now: number, lowestPending: number): void {
     const encoded: OperationBatch[] = [];
     for (const batch of batches) {
@@ -129,7 +129,7 @@ export class Session {
     }
   }
 
-  /** Sends nothing more; ends the stream once everything in flight is answered. */
+  /** Stops sending, and ends the stream once all pending batches have a response. */
   retire(): void {
     if (this.#state !== 'open') return;
     this.#state = 'retired';
@@ -137,14 +137,14 @@ export class Session {
   }
 
   /**
-   * Takes no answer from here on. A server that refuses the stream by itself may still say so, and that
-   * nothing was done; one that answers instead ends it.
+   * Rejects all further responses: the next one aborts the stream. Until then the stream stays
+   * open, so that the server can reject it and report that nothing was proposed.
    */
   distrust(reason: string): void {
-    this.#objection = reason;
+    this.#mismatch = reason;
   }
 
-  /** Ends the stream now: what is in flight is reported as broken. */
+  /** Aborts the stream and reports its in-flight batches as broken. */
   abandon(reason: string): void {
     if (this.#state === 'ended') return;
     this.#stream.cancel();
@@ -159,8 +159,8 @@ export class Session {
 
   #receive(response: SessionResponse): void {
     if (this.#state === 'ended') return;
-    if (this.#objection !== undefined) {
-      this.abandon(this.#objection);
+    if (this.#mismatch !== undefined) {
+      this.abandon(this.#mismatch);
       return;
     }
     const wasFull = this.room() <= 0;
@@ -171,14 +171,14 @@ export class Session {
 
   #settle(result: BatchResult): void {
     const batch = this.#inFlight.get(result.number);
-    // A number that is not in flight can only be a repeated answer: nothing waits for it.
+    // An unknown batch number can only be a duplicate response.
     if (batch === undefined) return;
     this.#inFlight.delete(result.number);
     this.#operationsInFlight -= batch.operations.length;
     if (result.failure !== undefined) {
       this.#listener.failed(batch, failureOfDetail(result.failure));
     } else if (completeBatch(batch, result)) {
-      this.#listener.answered(batch);
+      this.#listener.completed(batch);
     } else {
       this.#listener.failed(batch, PROTOCOL_FAILURE);
     }

@@ -1,26 +1,26 @@
 import type { WriteNumbers } from './batch.ts';
 
 /**
- * How far serials may run ahead of the lowest unanswered one. The servers keep the answers of all
- * of them, and evict a session that asks for more than they are willing to keep.
+ * Maximum distance between the next sequence number and the lowest pending one. Servers cache the
+ * results in this window and evict a session that exceeds their limit.
  */
 const SERIALS_AHEAD_MAX = 1_024;
 
 /**
- * The serials of one exactly-once session: rising from 1, and which of them still wait for their
- * answer. The servers keep answers from the lowest of those up.
+ * Assigns the sequence numbers of one exactly-once session, starting at 1, and tracks the pending
+ * ones. Servers cache results from the lowest pending number upwards.
  */
 export class WriteNumbering {
   readonly sessionId: number;
   #nextSerial = 1;
-  /** First serial of each unanswered batch; insertion order is rising. */
+  /** First sequence number of each pending batch, in ascending insertion order. */
   readonly #unanswered = new Set<number>();
 
   constructor(sessionId: number) {
     this.sessionId = sessionId;
   }
 
-  /** Serials for a batch of `count` writes. */
+  /** Assigns sequence numbers to a batch of `count` writes. */
   take(count: number): WriteNumbers {
     const firstSerial = this.#nextSerial;
     this.#nextSerial += count;
@@ -28,17 +28,17 @@ export class WriteNumbering {
     return { sessionId: this.sessionId, firstSerial };
   }
 
-  /** How many more serials may be taken now. */
+  /** Number of sequence numbers that may be assigned now. */
   get room(): number {
     return SERIALS_AHEAD_MAX - (this.#nextSerial - this.lowestPending);
   }
 
-  /** The batch will not be sent again. */
+  /** Records that the batch will not be resent. */
   release(numbers: WriteNumbers): void {
     this.#unanswered.delete(numbers.firstSerial);
   }
 
-  /** Serials below this one will never be repeated. */
+  /** Sequence numbers below this one will never be resent. */
   get lowestPending(): number {
     const [lowest] = this.#unanswered;
     return lowest ?? this.#nextSerial;

@@ -11,17 +11,17 @@ import type { LineageGuard, Objection } from './lineage-guard.ts';
 import { samePeer, type RouteTable } from './route-table.ts';
 import type { ServerFinder } from './server-finder.ts';
 
-/** Members asked at the same moment; the next ones follow a round later. */
+/** Number of members queried in each round. */
 const ASKED_AT_ONCE = 3;
-/** A member that is alive answers well within this; a longer silence is a failure. */
+/** Timeout of one query. A healthy member responds much faster. */
 const ANSWER_TIMEOUT_MS = 500;
-/** Between two rounds of questions: short, since an election ends at any moment. */
+/** The pause between rounds is short, because an election may finish at any moment. */
 const ROUND_PAUSE_FIRST_MS = 15;
 const ROUND_PAUSE_MAX_MS = 60;
-/** After this long without a leader the questions become rare. */
+/** After this long without a leader, the client polls less often. */
 const PATIENCE_MS = 10_000;
 const ROUND_PAUSE_PATIENT_MS = 250;
-/** A leader that just failed is believed on others' word again after this long. */
+/** For this long after a leader fails, other members' reports that it still leads are ignored. */
 const SUSPICION_MS = 2_000;
 
 export type LeaderFinderOptions = {
@@ -29,77 +29,83 @@ export type LeaderFinderOptions = {
   readonly table: RouteTable;
   readonly pool: ConnectionPool;
   readonly guard: LineageGuard;
-  /** Told when every member is of another history: nobody will ever be found among them. */
-  readonly onStrangersOnly: (error: AtomicError) => void;
+  /**
+   * Called when every member belongs to an unrelated cluster or lineage, so the search cannot
+   * succeed.
+   */
+  readonly onAllForeign: (error: AtomicError) => void;
 };
 
-/** One search for a leader, from the first question to its end. */
+/** State of one leader search. */
 type Search = {
-  readonly ownWordOnly: boolean;
+  readonly selfReportedOnly: boolean;
   readonly found: (leader: PeerId) => void;
-  /** Questions without an answer yet, by member. */
+  /** Queries in progress, by member. */
   readonly open: Map<PeerId, ClientUnaryCall>;
-  /** Some member has answered, though not with a leader: that tells more than another's silence. */
+  /**
+   * Whether a member has rejected a query. A rejection is more informative than a later timeout.
+   */
   refused: boolean;
-  /** Members that are of another history. */
+  /** Members that belong to an unrelated cluster or lineage. */
   readonly strangers: Set<PeerId>;
 };
 
 /**
- * Finds a group's leader by asking its members (braft CliService.get_leader), several at a time.
- * A member that names itself is believed at once; one that names another is believed unless that
- * other has just failed, for members go on naming a dead leader until they elect the next.
+ * Finds a group's leader by querying several members at a time (braft CliService.get_leader). A
+ * member that reports itself as leader is trusted immediately. A report about another member is
+ * trusted unless that member has just failed, because followers report a dead leader until the next
+ * election.
  */
 export class LeaderFinder implements ServerFinder {
-  readonly wanted = 'leader';
+  readonly target = 'leader';
   readonly #group: string;
   readonly #table: RouteTable;
   readonly #pool: ConnectionPool;
   readonly #guard: LineageGuard;
-  readonly #onStrangersOnly: LeaderFinderOptions['onStrangersOnly'];
+  readonly #onAllForeign: LeaderFinderOptions['onAllForeign'];
   #suspect: { readonly peer: PeerId; readonly until: number } | undefined;
   #refreshedAt = -Infinity;
-  #lastAnswer = '';
-  #objection = '';
+  #lastError = '';
+  #mismatch = '';
 
-  constructor({ group, table, pool, guard, onStrangersOnly }: LeaderFinderOptions) {
+  constructor({ group, table, pool, guard, onAllForeign }: LeaderFinderOptions) {
     this.#group = group;
     this.#table = table;
     this.#pool = pool;
     this.#guard = guard;
-    this.#onStrangersOnly = onStrangersOnly;
+    this.#onAllForeign = onAllForeign;
   }
 
-  /** What a member last said instead of naming a leader, for the error of those who wait for one. */
-  get lastAnswer(): string {
-    return this.#lastAnswer;
+  /** The last error from a leader query, for use in timeout messages. */
+  get lastError(): string {
+    return this.#lastError;
   }
 
-  /** Why a member that answered was passed over, if no leader was found since. */
-  get objection(): string {
-    return this.#objection;
+  /** The last lineage mismatch since a leader was found, or an empty string. */
+  get mismatch(): string {
+    return this.#mismatch;
   }
 
   choose(peer: PeerId): boolean {
     return this.#table.updateLeader(this.#group, peer).type === 'updated';
   }
 
-  /** Notes that this peer did not behave as the leader: only its own word is believed for a while. */
+  /** Marks a failed leader. For `SUSPICION_MS`, only its own report that it leads is trusted. */
   suspect(peer: PeerId): void {
     this.#suspect = { peer, until: performance.now() + SUSPICION_MS };
   }
 
   /**
-   * Asks, round after round, until a leader is named; rejects only when `signal` fires. A slow
-   * member delays nothing: its answer counts whenever it comes.
+   * Queries members in rounds until one reports a leader. Rejects only when `signal` aborts. A slow
+   * member does not delay the next round, and its response is still used when it arrives.
    *
-   * @param options.ownWordOnly - believe a leader only if it names itself.
+   * @param options.selfReportedOnly - accept only a leader that reports itself.
    */
-  async find(options: { signal: AbortSignal; ownWordOnly?: boolean }): Promise<PeerId> {
-    const { signal, ownWordOnly = false } = options;
+  async find(options: { signal: AbortSignal; selfReportedOnly?: boolean }): Promise<PeerId> {
+    const { signal, selfReportedOnly = false } = options;
     const found = Promise.withResolvers<PeerId>();
     const search: Search = {
-      ownWordOnly,
+      selfReportedOnly,
       found: found.resolve,
       open: new Map(),
       refused: false,
@@ -114,7 +120,7 @@ export class LeaderFinder implements ServerFinder {
         const leader = await Promise.race([found.promise, rest.over]);
         rest.stop();
         if (leader !== undefined) {
-          this.#objection = '';
+          this.#mismatch = '';
           return leader;
         }
       }
@@ -123,15 +129,15 @@ export class LeaderFinder implements ServerFinder {
     }
   }
 
-  /** Learns the present members from `peer`; false if it did not tell. */
+  /** Fetches the member list from the leader `peer`. Returns false if the call fails. */
   async refreshMembers(peer: PeerId): Promise<boolean> {
     const { cli } = this.#pool.to(peerAddress(peer));
     const answer = await new Promise<ListPeersResponse | undefined>((resolve) => {
       const question = { groupId: this.#group };
       const call = cli.listPeers(question, new Metadata(), soon(), (_error, response) => {
-        resolve(objection() === undefined ? response : undefined);
+        resolve(mismatch() === undefined ? response : undefined);
       });
-      const objection = this.#guard.listen(call, peerAddress(peer));
+      const mismatch = this.#guard.listen(call, peerAddress(peer));
     });
     this.#refreshedAt = performance.now();
     if (answer === undefined) return false;
@@ -140,7 +146,7 @@ export class LeaderFinder implements ServerFinder {
     return true;
   }
 
-  /** The same of a member that need not lead, which may know older ones. */
+  /** Like `refreshMembers`, but `peer` may be a follower, whose list may be stale. */
   async refreshMembersFrom(peer: PeerId): Promise<boolean> {
     const { cli } = this.#pool.to(peerAddress(peer));
     const members = await new Promise<readonly string[]>((resolve) => {
@@ -150,23 +156,23 @@ export class LeaderFinder implements ServerFinder {
         new Metadata(),
         soon(),
         (_error, response?: GetLeaderResponse) => {
-          resolve(objection() === undefined ? (response?.members ?? []) : []);
+          resolve(mismatch() === undefined ? (response?.members ?? []) : []);
         },
       );
-      const objection = this.#guard.listen(call, peerAddress(peer));
+      const mismatch = this.#guard.listen(call, peerAddress(peer));
     });
     if (members.length > 0) this.#table.advertise(this.#group, members);
     return members.length > 0;
   }
 
-  /** Milliseconds since a member was last asked for the members. */
+  /** Milliseconds since the member list was last requested. */
   get membersAgeMs(): number {
     return performance.now() - this.#refreshedAt;
   }
 
   /**
-   * The peer that a redirect or a member named as leader, if it is a member: a stranger only counts
-   * once the one who named it, a known member, lists it among the members.
+   * Returns the reported leader if it is a member. An unknown peer is accepted only if `namedBy`,
+   * the known member that reported it, includes it in its member list.
    */
   async trusted(leader: string, namedBy: PeerId): Promise<PeerId | undefined> {
     const parsed = parsePeerId(leader);
@@ -188,44 +194,44 @@ export class LeaderFinder implements ServerFinder {
     const { cli } = this.#pool.to(peerAddress(member));
     const answered = (error: ServiceError | null, response?: GetLeaderResponse): void => {
       search.open.delete(member);
-      const objected = objection();
+      const objected = mismatch();
       if (objected !== undefined) this.#object(search, member, objected);
       else if (response !== undefined) void this.#weigh(search, member, response);
       else if (error !== null && error.code !== status.CANCELLED) this.#note(search, member, error);
     };
     const question = { groupId: this.#group };
     const call = cli.getLeader(question, new Metadata(), soon(), answered);
-    const objection = this.#guard.listen(call, peerAddress(member));
+    const mismatch = this.#guard.listen(call, peerAddress(member));
     search.open.set(member, call);
   }
 
   #object(search: Search, member: PeerId, { type, message }: Objection): void {
     search.refused = true;
-    this.#objection = message;
-    if (type !== 'stranger') return;
+    this.#mismatch = message;
+    if (type !== 'foreign') return;
     search.strangers.add(member);
     const members = this.#table.refreshPlan(this.#group);
     if (!members.every((one) => search.strangers.has(one))) return;
-    this.#onStrangersOnly(new AtomicError('otherHistory', message));
+    this.#onAllForeign(new AtomicError('lineageMismatch', message));
   }
 
   #note(search: Search, member: PeerId, error: ServiceError): void {
     const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
     if (isSilent && search.refused) return;
     search.refused ||= !isSilent;
-    this.#lastAnswer = `${peerAddress(member)}${reasonOf(error)}`;
+    this.#lastError = `${peerAddress(member)}${reasonOf(error)}`;
   }
 
   async #weigh(search: Search, member: PeerId, answer: GetLeaderResponse): Promise<void> {
     const { leaderId: named, members } = answer;
     const parsed = parsePeerId(named);
     const isNew = parsed.ok && !this.#table.isMember(this.#group, parsed.peer);
-    // Whoever was configured, a Service perhaps, is trusted to say who the members are.
+    // A configured address, which may be a Kubernetes Service, is trusted to list the members.
     if (isNew && members.includes(named)) this.#table.advertise(this.#group, members);
     const leader = await this.trusted(named, member);
     if (leader === undefined) return;
     const ownWord = samePeer(leader, member);
-    if (ownWord || !(search.ownWordOnly || this.#isSuspect(leader))) search.found(leader);
+    if (ownWord || !(search.selfReportedOnly || this.#isSuspect(leader))) search.found(leader);
   }
 
   #isSuspect(peer: PeerId): boolean {
@@ -235,7 +241,7 @@ export class LeaderFinder implements ServerFinder {
   }
 }
 
-/** What the end of a call says to a person, after the address. */
+/** Formats a failed call as text to append to the server's address. */
 function reasonOf(error: ServiceError): string {
   return noConnectionText(error) ?? `: ${error.details}`;
 }
@@ -250,7 +256,7 @@ function roundPauseMs(round: number, elapsedMs: number): number {
   return pauseMs * (0.5 + Math.random() / 2);
 }
 
-/** A pause that ends early, without an error, when the signal fires. */
+/** Starts a pause that resolves early when the signal aborts or `stop` is called. */
 function pause(forMs: number, signal: AbortSignal): { over: Promise<undefined>; stop: () => void } {
   const { promise, resolve } = Promise.withResolvers<undefined>();
   const stop = (): void => {

@@ -2,57 +2,63 @@ import type { ClientUnaryCall, Metadata } from '@grpc/grpc-js';
 import { continues, resetsOf, type Origin } from '../../proto/model/lineage-path.ts';
 import { toldBy, type Told } from '../connection/call-metadata.ts';
 
-/** Why nothing that a server says is taken. */
+/** Reason for rejecting a server's responses. */
 export type Objection = {
   /**
-   * outlived: the group has gone on without this server. stranger: it is of another cluster or
-   * history. silent: it does not tell.
+   * - `superseded`: the group has continued without this server.
+   * - `foreign`: the server belongs to an unrelated cluster or lineage.
+   * - `unreported`: the server does not report its lineage or cluster.
    */
-  readonly type: 'outlived' | 'stranger' | 'silent';
+  readonly type: 'superseded' | 'foreign' | 'unreported';
   readonly message: string;
 };
 
 /**
- * Keeps the newest history of a group that a client has seen, and objects to servers of any other:
- * after a recovery an old majority may still run somewhere, elect its leaders and answer.
+ * Tracks the newest lineage that a client has seen and rejects servers with an older or unrelated
+ * one. After a recovery, the old majority may still be running, electing leaders and responding.
  */
 export class LineageGuard {
   #seen: Origin;
-  /** Known from elsewhere; empty: the first one met. */
+  /** Origin given in the client's options. Empty fields are learned from the first response. */
   readonly #demanded: Origin;
-  /** Calls begun so far: what is asked later is answered later. */
+  /** Number of calls started. Serves as a logical clock that orders calls and responses. */
   #calls = 0;
-  /** Disks that told that they hold the newest history, and how many calls had begun then. */
+  /** Incarnations that reported holding the newest lineage, each with `#calls` at that time. */
   readonly #holders = new Map<string, number>();
-  /** The same of disks that told that they stand back for it. */
+  /** Like `#holders`, for incarnations that reported being superseded by the newest lineage. */
   readonly #superseded = new Map<string, number>();
-  /** Histories that were begun and given up: who stands back for one has not heard of it. */
+  /** Lineages that were rolled back. A server that is still superseded by one is out of date. */
   readonly #takenBack = new Set<string>();
   readonly #listeners: ((message: string) => void)[] = [];
 
-  /** @param demanded - percent-encoded, as it travels. */
+  /** @param required - the expected origin, percent-encoded as in gRPC metadata. */
   constructor(demanded: Origin) {
     this.#demanded = demanded;
     this.#seen = demanded;
   }
 
-  /** The newest history seen, for the calls to carry. */
+  /** Newest origin seen, which the client sends with its calls. */
   get seen(): Origin {
     return this.#seen;
   }
 
-  /** Calls `listener` when the group turns out to be in another history: what was asked before is void. */
+  /** Calls `listener` when the lineage changes, which invalidates the calls in progress. */
   onChange(listener: (message: string) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Begins a call to `address`; the returned function weighs what the server tells, or objects to it. */
+  /**
+   * Registers the start of a call to `address`. Returns a function that checks the response
+   * metadata.
+   */
   ask(address: string): (metadata: Metadata) => Objection | undefined {
     const call = ++this.#calls;
     return (metadata) => this.#weigh(address, toldBy(metadata), call);
   }
 
-  /** Follows a call that has just begun; the returned function weighs its answer, once that is there. */
+  /**
+   * Registers a call that has just started. Invoke the returned function once its response arrives.
+   */
   listen(call: ClientUnaryCall, address: string): () => Objection | undefined {
     const weigh = this.ask(address);
     let told: Metadata | undefined;
@@ -65,20 +71,20 @@ export class LineageGuard {
   #weigh(address: string, told: Told, call: number): Objection | undefined {
     const seen = this.#seen;
     if (this.#isSilent(told)) {
-      const message = `${address} does not tell its history; expected ${originText(seen)}`;
-      return { type: 'silent', message };
+      const message = `${address} does not report its lineage; expected ${originText(seen)}`;
+      return { type: 'unreported', message };
     }
     if (told.lineage === '') return undefined;
     if (told.superseded !== '' && this.#takenBack.has(told.lineage)) {
-      const message = `${address} still stands back for ${told.lineage}, which was taken back`;
-      return { type: 'outlived', message };
+      const message = `${address} is still superseded by ${told.lineage}, which was rolled back`;
+      return { type: 'superseded', message };
     }
     if (!continues(told, seen)) {
       if (!this.#isTakenBack(told, call)) return objectionTo(address, told, seen);
       this.#takenBack.add(seen.lineage);
     }
     this.#enter(told);
-    // The same plan may have been made once more.
+    // The same plan may have been applied again after a rollback.
     this.#takenBack.delete(told.lineage);
     if (told.incarnation !== '') this.#holders.set(told.incarnation, this.#calls);
     if (told.superseded !== '') this.#superseded.set(told.superseded, this.#calls);
@@ -92,14 +98,14 @@ export class LineageGuard {
     this.#holders.clear();
     this.#superseded.clear();
     if (seen.lineage === '') return;
-    const message = `the group has gone from lineage ${seen.lineage} to ${lineage}`;
+    const message = `the group has changed from lineage ${seen.lineage} to ${lineage}`;
     for (const listener of this.#listeners) listener(message);
   }
 
   /**
-   * A recovery can be taken back while the group is read-only. That is so when a disk that held the
-   * new history holds an older one, and was asked after it had told of the new one. Where nobody was met
-   * that held it, one that stood back for it is believed.
+   * Detects a rollback, which is possible while a recovered group is read-only: a disk that held
+   * the new lineage reports an older one, in a call that started after its earlier report. If no
+   * member of the new lineage has responded, trusts a member that the new lineage superseded.
    */
   #isTakenBack(told: Told, call: number): boolean {
     const witnesses = this.#holders.size > 0 ? this.#holders : this.#superseded;
@@ -107,7 +113,10 @@ export class LineageGuard {
     return toldBefore !== undefined && call > toldBefore && continues(this.#seen, told);
   }
 
-  /** Servers of older versions tell nothing. Since a reset that can hide an old majority. */
+  /**
+   * Older server versions report no origin. After a reset, such a server may be in the old
+   * majority.
+   */
   #isSilent({ lineage, clusterId }: Origin): boolean {
     const demanded = this.#demanded;
     if (demanded.clusterId !== '' && clusterId === '') return true;
@@ -117,11 +126,11 @@ export class LineageGuard {
 
 function objectionTo(address: string, told: Origin, seen: Origin): Objection {
   if (continues(seen, told)) {
-    const text = `it holds ${originText(told)}, and the group has gone on as ${seen.lineage}`;
-    return { type: 'outlived', message: `${address} is not from this history: ${text}` };
+    const text = `it holds ${originText(told)}, but the group has continued as ${seen.lineage}`;
+    return { type: 'superseded', message: `${address} has a superseded lineage: ${text}` };
   }
-  const text = `expected ${originText(seen)} or what came out of it, found ${originText(told)}`;
-  return { type: 'stranger', message: `${address} is of another history: ${text}` };
+  const text = `expected ${originText(seen)} or a descendant, found ${originText(told)}`;
+  return { type: 'foreign', message: `${address} belongs to another lineage: ${text}` };
 }
 
 function originText({ lineage, clusterId }: Origin): string {

@@ -4,22 +4,22 @@ import type { LeaderFinder } from './leader-finder.ts';
 import type { RouteTable } from './route-table.ts';
 import type { ServerFinder } from './server-finder.ts';
 
-/** A member that failed is left alone for so long, if there are others. */
+/** A failed member is avoided for this long if other members are available. */
 const SUSPICION_MS = 2_000;
 
 export type MemberFinderOptions = {
   readonly group: string;
   readonly table: RouteTable;
-  /** Asked when no member is left: it knows who lives, and who has joined. */
+  /** Used when all members have failed, to wait for a leader and discover new members. */
   readonly leaders: LeaderFinder;
 };
 
-/** Chooses a member to read from: any, and after a failure another one. */
+/** Chooses any member to read from, and another one after a failure. */
 export class MemberFinder implements ServerFinder {
-  readonly wanted = 'member';
+  readonly target = 'member';
   readonly #options: MemberFinderOptions;
   readonly #suspectedUntil = new Map<PeerId, number>();
-  /** Clients begin at different members. */
+  /** Starts at a random position to spread clients across the members. */
   #next = Math.floor(Math.random() * 1_000);
   #refreshedAt = -Infinity;
 
@@ -27,12 +27,12 @@ export class MemberFinder implements ServerFinder {
     this.#options = options;
   }
 
-  get lastAnswer(): string {
-    return this.#options.leaders.lastAnswer;
+  get lastError(): string {
+    return this.#options.leaders.lastError;
   }
 
-  get objection(): string {
-    return this.#options.leaders.objection;
+  get mismatch(): string {
+    return this.#options.leaders.mismatch;
   }
 
   get membersAgeMs(): number {
@@ -43,7 +43,7 @@ export class MemberFinder implements ServerFinder {
     const member = this.#nextFit();
     if (member !== undefined) return member;
     const leader = await this.#options.leaders.find({ signal });
-    // As soon as there is one, the others can read again as well.
+    // Once there is a leader, the other members can serve reads again.
     this.#suspectedUntil.clear();
     return this.#nextFit() ?? leader;
   }
@@ -56,7 +56,7 @@ export class MemberFinder implements ServerFinder {
     this.#suspectedUntil.set(peer, performance.now() + SUSPICION_MS);
   }
 
-  /** A member that cannot read does not send readers to the leader: another one will do. */
+  /** Ignores redirects to the leader, because any other member can serve the read. */
   trusted(): Promise<undefined> {
     return Promise.resolve(undefined);
   }

@@ -1,43 +1,45 @@
 import { status } from '@grpc/grpc-js';
 import type { AtomicErrorCode, Outcome } from '../errors/atomic-error.ts';
 
-/** How an attempt failed, as far as a retry cares. */
+/** Properties of a failed attempt that determine whether to retry. */
 export type Failure = {
   readonly outcome: Outcome;
-  /** The gRPC status code, or the one a unary call would have got. */
+  /** The gRPC status code. For a batch, the code that a unary call would have received. */
   readonly status: number;
   readonly message: string;
   /** The name of the Raft error, SESSION_EXPIRED, or empty. */
   readonly reason: string;
-  /** The peer that the server named as leader. */
+  /** The leader according to the server. */
   readonly leader?: string | undefined;
-  /** No answer at all: the stream broke. */
+  /** Whether the stream broke without a response. */
   readonly connectionLost?: boolean;
 };
 
-/** What is known about the operations whose attempt failed. */
+/** State of the operations whose attempt failed. */
 export type Attempt = {
-  /** A numbered write is an exactly-once one: repeating it with the same number is harmless. */
+  /** `numberedWrite` is an exactly-once write, which is safe to retry with the same number. */
   readonly operation: 'read' | 'write' | 'numberedWrite';
-  /** Failed attempts so far, this one included. */
+  /** Number of failed attempts, including this one. */
   readonly failures: number;
   /** Whether an attempt before this one may have taken effect. */
   readonly maybeDone: boolean;
 };
 
-/** What to do about a failed attempt. The caller's deadline ends every series of retries. */
+/** Action after a failed attempt. Retries always stop at the caller's deadline. */
 export type Decision =
   | {
       readonly type: 'retry';
-      /** `namedLeader`: where the failure points to. `anyLeader`: search for the leader anew. */
+      /**
+       * `namedLeader` follows the redirect in the failure. `anyLeader` restarts leader discovery.
+       */
       readonly at: 'sameServer' | 'namedLeader' | 'anyLeader';
       readonly afterMs: number;
-      /** The session is gone: register another and number the writes anew. */
+      /** Whether to register a new session and renumber the writes, because the old one expired. */
       readonly newSession: boolean;
     }
   | { readonly type: 'giveUp'; readonly code: AtomicErrorCode; readonly outcome: Outcome };
 
-/** Repeating these cannot help: the request or the caller is at fault. */
+/** Statuses that a retry cannot fix, because the request is invalid or not permitted. */
 const PERMANENT: ReadonlySet<number> = new Set([
   status.INVALID_ARGUMENT,
   status.NOT_FOUND,
@@ -51,19 +53,19 @@ const BUSY: number = status.RESOURCE_EXHAUSTED;
 
 export const SESSION_EXPIRED = 'SESSION_EXPIRED';
 
-/** More failures than this and the operation is given up even before its deadline. */
+/** An operation fails after this many failed attempts, even before its deadline. */
 export const FAILURES_MAX = 1_000;
 
 const BACKOFF_FIRST_MS = 2;
 const BACKOFF_MAX_MS = 100;
-/** Redirects followed at once; more of them in a row mean that the servers disagree. */
+/** Number of redirects followed without backoff. More in a row mean that the servers disagree. */
 const PROMPT_REDIRECTS_MAX = 2;
 
 /**
- * Decides what follows a failed attempt: where and when to try again, or the error to report.
- * A write that may have happened is never repeated unless it is numbered.
+ * Decides where and when to retry a failed attempt, or which error to report. A write that may have
+ * been applied is retried only if it has a sequence number.
  *
- * @param chance - uniform in [0, 1); spreads the retries of many clients.
+ * @param random - uniform in [0, 1); adds jitter to the backoff.
  */
 export function decide(attempt: Attempt, failure: Failure, chance: number): Decision {
   if (failure.reason === SESSION_EXPIRED) return afterExpiry(attempt, chance);
@@ -72,12 +74,12 @@ export function decide(attempt: Attempt, failure: Failure, chance: number): Deci
     const code = failure.connectionLost === true ? 'connectionLost' : 'lostLeadership';
     return { type: 'giveUp', code, outcome };
   }
-  if (PERMANENT.has(failure.status)) return { type: 'giveUp', code: 'refused', outcome };
+  if (PERMANENT.has(failure.status)) return { type: 'giveUp', code: 'rejected', outcome };
   if (attempt.failures >= FAILURES_MAX) return { type: 'giveUp', code: 'timeout', outcome };
   return retry(attempt, failure, chance);
 }
 
-/** The time before the next attempt: exponential in the failures, half of it random, bounded. */
+/** Returns the capped exponential backoff in milliseconds. Half of it is jitter. */
 export function backoffMs(failures: number, chance: number): number {
   const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(failures, 20));
   return ceiling / 2 + (ceiling / 2) * chance;
@@ -92,7 +94,7 @@ function retry(attempt: Attempt, failure: Failure, chance: number): Decision {
     const afterMs = attempt.failures <= PROMPT_REDIRECTS_MAX ? 0 : pause;
     return { type: 'retry', at: 'namedLeader', afterMs, newSession: false };
   }
-  // The search for a leader paces itself; a broken stream must not wait before it starts.
+  // Leader discovery has its own backoff, so it starts immediately after a broken stream.
   const afterMs = failure.connectionLost === true ? 0 : pause;
   return { type: 'retry', at: 'anyLeader', afterMs, newSession: false };
 }

@@ -1,14 +1,14 @@
 import type { PeerId } from '../../proto/model/ids.ts';
 import { parsePeerId, parsePeers } from '../../proto/model/peer-id.ts';
 
-/** What became of an update: done, refused with a reason, or of no concern (group not registered). */
+/** Result of a route table update. `ignored` means that the group is not registered. */
 export type RouteUpdate =
   | { readonly type: 'updated' }
   | { readonly type: 'ignored' }
   | { readonly type: 'invalid'; readonly reason: string }
   | { readonly type: 'notMember'; readonly peer: PeerId };
 
-/** braft's select_leader: 0 with a leader, -1 for an unknown group, 1 for an unknown leader. */
+/** Result of `selectLeader`. braft's select_leader returns 0, -1 and 1 for these cases. */
 export type LeaderSelection =
   | { readonly type: 'leader'; readonly peer: PeerId }
   | { readonly type: 'groupUnknown' }
@@ -16,7 +16,7 @@ export type LeaderSelection =
 
 type Route = {
   configured: ReadonlySet<PeerId>;
-  /** What members said about the membership; replaced as a whole by each newer answer. */
+  /** Member list reported by a member. Each newer response replaces it. */
   advertised: ReadonlySet<PeerId>;
   leader: PeerId | undefined;
 };
@@ -25,15 +25,15 @@ const UPDATED: RouteUpdate = { type: 'updated' };
 const IGNORED: RouteUpdate = { type: 'ignored' };
 
 /**
- * Which peers a group has and who leads it (braft RouteTable). Does no I/O of its own: whoever asks
- * the peers reports here what they said.
+ * Stores the peers and leader of each group (braft RouteTable). It does no I/O: callers query the
+ * peers and record the responses here.
  */
 export class RouteTable {
   readonly #routes = new Map<string, Route>();
 
   /**
-   * Registers a group or replaces its configured peers (braft update_configuration: an empty or
-   * unreadable list is refused; a leader that is no longer a member is forgotten).
+   * Registers a group or replaces its configured peers (braft update_configuration). Rejects an
+   * empty or malformed list, and clears a leader that is no longer a member.
    */
   updateConfiguration(group: string, conf: string): RouteUpdate {
     const parsed = parsePeers(conf);
@@ -53,7 +53,7 @@ export class RouteTable {
     return UPDATED;
   }
 
-  /** Notes the members that a member listed; unreadable ids among them are left out. */
+  /** Records the member list that a member reported, skipping malformed IDs. */
   advertise(group: string, peers: Iterable<string>): RouteUpdate {
     const route = this.#routes.get(group);
     if (route === undefined) return IGNORED;
@@ -68,9 +68,9 @@ export class RouteTable {
   }
 
   /**
-   * Notes the leader (braft update_leader: empty text forgets it, an unregistered group is ignored,
-   * an unreadable id is refused). Unlike braft, only a configured or advertised member is accepted:
-   * a redirect must not lead to a stranger.
+   * Records the leader (braft update_leader). An empty string clears it, an unregistered group is
+   * ignored, and a malformed ID is rejected. Unlike braft, accepts only a configured or advertised
+   * member, so that a redirect cannot lead outside the group.
    */
   updateLeader(group: string, leader: string): RouteUpdate {
     const route = this.#routes.get(group);
@@ -93,15 +93,15 @@ export class RouteTable {
     return { type: 'leader', peer: route.leader };
   }
 
-  /** Whether a configured or advertised peer of the group is this one. */
+  /** Returns whether `peer` is a configured or advertised member of the group. */
   isMember(group: string, peer: PeerId): boolean {
     const route = this.#routes.get(group);
     return route !== undefined && isMember(route, peer);
   }
 
   /**
-   * Whom to ask for the leader, in order (braft refresh_leader asks the configuration in order):
-   * configured peers first, then those known only from other members' answers.
+   * Returns the peers to query for the leader, in order (as in braft refresh_leader): configured
+   * peers first, then advertised ones.
    */
   refreshPlan(group: string): readonly PeerId[] {
     const route = this.#routes.get(group);
@@ -113,7 +113,7 @@ export class RouteTable {
     return [...plan.values()];
   }
 
-  /** Forgets a group (braft remove_group); false if it was not registered. */
+  /** Removes a group (braft remove_group). Returns false if it was not registered. */
   removeGroup(group: string): boolean {
     return this.#routes.delete(group);
   }
@@ -123,7 +123,7 @@ export class RouteTable {
   }
 }
 
-/** Whether two ids name the same member: the role does not take part (braft PeerId equality). */
+/** Returns whether two IDs name the same member, ignoring the role (braft PeerId equality). */
 export function samePeer(one: PeerId, other: PeerId): boolean {
   return keyOf(one) === keyOf(other);
 }

@@ -1,27 +1,30 @@
 import type { PeerId } from '../../proto/model/ids.ts';
 
-/** Says which member of a group operations go to. */
+/** Selects the member of a group that receives operations. */
 export type ServerFinder = {
-  /** What it looks for, for people. */
-  readonly wanted: 'leader' | 'member';
-  /** What a member last said instead, for the error of those who wait. */
-  readonly lastAnswer: string;
-  /** Why a member that answered was passed over, if none was found since. */
-  readonly objection: string;
-  /** Milliseconds since a member was last asked for the members. */
+  /** Kind of server to find, for use in error messages. */
+  readonly target: 'leader' | 'member';
+  /** The last error from a leader query, for use in timeout messages. */
+  readonly lastError: string;
+  /** The last lineage mismatch since a server was found, or an empty string. */
+  readonly mismatch: string;
+  /** Milliseconds since the member list was last requested. */
   readonly membersAgeMs: number;
   /**
-   * Resolves with a member that seems fit; rejects only when `signal` fires.
+   * Resolves with a member that appears usable. Rejects only when `signal` aborts.
    *
-   * @param options.ownWordOnly - believe nothing about a member but what it says itself.
+   * @param options.selfReportedOnly - accept only a leader that reports itself.
    */
-  find(options: { readonly signal: AbortSignal; readonly ownWordOnly?: boolean }): Promise<PeerId>;
-  /** Notes that operations go to this peer; false if it is no member any more. */
+  find(options: {
+    readonly signal: AbortSignal;
+    readonly selfReportedOnly?: boolean;
+  }): Promise<PeerId>;
+  /** Records that operations go to this peer. Returns false if it is no longer a member. */
   choose(peer: PeerId): boolean;
-  /** Notes that this peer did not do what it was wanted for. */
+  /** Records that this peer failed to serve operations. */
   suspect(peer: PeerId): void;
-  /** The peer that a redirect named, if operations may follow it there. */
+  /** Returns the peer that a redirect names, if the redirect may be followed. */
   trusted(leader: string, namedBy: PeerId): Promise<PeerId | undefined>;
-  /** Learns the present members from `peer`; false if it did not tell. */
+  /** Fetches the member list from `peer`. Returns false if the call fails. */
   refreshMembers(peer: PeerId): Promise<boolean>;
 };

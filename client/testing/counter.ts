@@ -1,22 +1,22 @@
 import type { AtomicClient } from '../atomic-client.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 
-/** What happened to one attempt to count. */
+/** Result of one attempt to increment a counter. */
 export type CountStep =
   | { readonly type: 'counted'; readonly oldValue: bigint; readonly newValue: bigint }
-  /** The counter was found elsewhere and is followed from there. */
+  /** The counter had a different but permitted value, and counting continues from it. */
   | { readonly type: 'adopted'; readonly oldValue: bigint; readonly newValue: bigint }
   | { readonly type: 'failed'; readonly error: AtomicError };
 
-/** The counter is not where the answers so far allow it to be. */
+/** The counter has a value that contradicts the earlier responses. */
 export class CounterBroken extends Error {
   override readonly name = 'CounterBroken';
 }
 
 /**
- * Counts one id up by compare-exchange and checks that nobody else's hand, and no lost or repeated
- * write, shows in it (braft atomic_client's worker). A write whose outcome is unknown may turn out
- * to have happened: then, and only then, the counter may be one ahead.
+ * Increments one counter by compare-exchange and detects lost writes, duplicate writes and writes
+ * by other clients (the worker of braft atomic_client). The counter may be one ahead only after a
+ * write with an unknown outcome.
  */
 export class Counter {
   readonly id: bigint;
@@ -42,7 +42,7 @@ export class Counter {
     };
   }
 
-  /** One attempt. @throws CounterBroken when the counter is not where it must be. */
+  /** Attempts one increment. @throws CounterBroken if the counter has an unexpected value. */
   async step(): Promise<CountStep> {
     const expectedValue = this.#value;
     const newValue = expectedValue + 1n;
@@ -74,7 +74,8 @@ export class Counter {
     if (!ahead && !first) {
       const why = this.#maybeAhead ? `${this.#value} or ${this.#value + 1n}` : `${this.#value}`;
       throw new CounterBroken(
-        `counter ${this.id} holds ${found}, but must hold ${why}: an acknowledged write was lost or repeated, or another client counts the same id`,
+        `counter ${this.id} holds ${found}, but must hold ${why}: an acknowledged write was ` +
+          'lost or applied twice, or another client writes the same counter',
       );
     }
     this.#startValue ??= found;

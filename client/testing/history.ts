@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import { z } from 'zod';
 
-/** What a client asked of one register. */
+/** An operation that a client invoked on one register. */
 export type HistoryCall =
   | { readonly kind: 'get' }
   | { readonly kind: 'exchange'; readonly newValue: bigint }
@@ -12,15 +12,15 @@ export type HistoryCall =
     };
 
 /**
- * What came of it. `failed`: certainly without effect. `ambiguous`: it may have taken effect, then
- * or later.
+ * Result of a call. `failed` had no effect. `ambiguous` may have taken effect at any time after it
+ * was invoked.
  */
 export type HistoryResult =
   | { readonly outcome: 'ok'; readonly oldValue: bigint; readonly exchanged: boolean }
   | { readonly outcome: 'failed' }
   | { readonly outcome: 'ambiguous' };
 
-/** One call of a load. Times share one clock within a history; their unit does not matter. */
+/** One recorded call. All times in a history come from the same clock, in any unit. */
 export type HistoryOperation = {
   readonly process: number;
   readonly key: bigint;
@@ -30,7 +30,7 @@ export type HistoryOperation = {
   readonly result: HistoryResult;
 };
 
-/** A recorded load: its operations and what the registers held before (0 unless listed). */
+/** Recorded operations and the initial values of the registers (0 unless listed). */
 export type History = {
   readonly initialValues: ReadonlyMap<bigint, bigint>;
   readonly operations: readonly HistoryOperation[];
@@ -44,10 +44,12 @@ export type OpenCall = {
   readonly invokedAt: number;
 };
 
-/** Smallest step between two recorded events, so that their order is never lost to the clock. */
+/** Minimum time between recorded events, which preserves their order despite clock resolution. */
 const TICK_MS = 1e-5;
 
-/** Records a load as it happens. Calls still open when the history is taken are ambiguous. */
+/**
+ * Records client operations. Calls that are still open when `history()` is called are ambiguous.
+ */
 export class HistoryRecorder {
   readonly #now: () => number;
   readonly #initialValues = new Map<bigint, bigint>();
@@ -64,7 +66,7 @@ export class HistoryRecorder {
     return this.#operations.length;
   }
 
-  /** What a register held before the load. */
+  /** Records the initial value of a register. */
   startsWith(key: bigint, value: bigint): void {
     this.#initialValues.set(key, value);
   }
@@ -96,7 +98,7 @@ export class HistoryRecorder {
   }
 }
 
-/** The JSON form of a history: 64-bit integers are decimal texts. */
+/** Serializes a history to JSON, with 64-bit integers as decimal strings. */
 export function historyToJson(history: History): string {
   const lines = history.operations.map((operation) => JSON.stringify(operation, int64AsText));
   const initialValues = [...history.initialValues].map(([key, value]) => [`${key}`, `${value}`]);

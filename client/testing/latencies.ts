@@ -1,6 +1,6 @@
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 
-/** Latencies of a while, in whole microseconds. */
+/** Latency statistics of an interval, in whole microseconds. */
 export type LatencySummary = {
   readonly count: number;
   readonly meanUs: number;
@@ -48,7 +48,7 @@ export class Latencies {
   }
 }
 
-/** A summary in one line. */
+/** Formats a summary as one line. */
 export function latencyText(summary: LatencySummary): string {
   const { p50Us, p90Us, p99Us, maxUs } = summary;
   return `p50=${p50Us} p90=${p90Us} p99=${p99Us} max=${maxUs} us`;

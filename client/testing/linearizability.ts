@@ -1,49 +1,51 @@
 import type { HistoryOperation } from './history.ts';
 
-/** What the search found about one register. */
+/** Result of checking one register. */
 export type Linearizability =
   | { readonly type: 'linearizable' }
   | {
       readonly type: 'violation';
-      /** The first operation, by time of return, that no order explains. */
+      /** The first operation, by return time, that has no valid linearization. */
       readonly operation: HistoryOperation;
-      /** What the register may have held just before it returned. */
+      /** Values that the register may have held just before the operation returned. */
       readonly possibleValues: readonly bigint[];
     }
-  /** The budget of steps was used up. */
+  /** The search reached its step limit. */
   | { readonly type: 'undecided' };
 
 /** An operation reduced to what the search needs; values are interned as small integers. */
 type Step = {
-  /** The value before, as seen by an answered operation; for a lone CAS, its expected value. */
+  /** The previous value that the operation returned. For an ambiguous CAS, its expected value. */
   readonly before: number;
-  /** The value after; equal to `before` when it changes nothing. */
+  /** The resulting value. Equal to `before` if the operation changes nothing. */
   readonly after: number;
   readonly operation: HistoryOperation;
 };
 
 /**
- * One explanation of the history so far: what the register holds, and which operations that are
- * still open have taken effect in it already.
+ * One possible linearization of the history so far: the register's value and the open operations
+ * that have already taken effect.
  */
 type Explanation = {
   readonly value: number;
-  /** Answered operations whose return is still to come. */
+  /** Successful operations that have taken effect but have not returned yet. */
   readonly done: ReadonlySet<Step>;
-  /** Ambiguous writes. */
+  /** Ambiguous writes that have taken effect. */
   readonly used: ReadonlySet<Step>;
 };
 
-/** An ambiguous exchange takes effect whatever the register holds. */
+/** Matches any previous value. Used for an ambiguous exchange. */
 const ANY = -1;
 const NOTHING: ReadonlySet<Step> = new Set();
 
 /**
- * Judges one register: is there an order of its operations, each placed between its call and its
- * return, that gives every answer seen? (Herlihy and Wing's linearizability.) The search walks
- * through time and places an operation only when a return forces it (after Lowe's just-in-time
- * linearization): with few clients at a time the number of explanations stays small, however long
- * the history. An ambiguous write may be placed anywhere after its call, or nowhere.
+ * Checks that one register's history is linearizable (Herlihy and Wing): some order of the
+ * operations, each placed between its call and its return, must produce every observed result.
+ *
+ * The search processes events in time order and places an operation only when a return requires it
+ * (Lowe's just-in-time linearization). With few concurrent clients, the number of candidate
+ * linearizations stays small for a history of any length. An ambiguous write may be placed anywhere
+ * after its call, or omitted.
  */
 export function checkRegister(
   operations: readonly HistoryOperation[],
@@ -59,7 +61,7 @@ export function checkRegister(
 
 type Event = { readonly type: 'invoke' | 'return'; readonly operation: HistoryOperation };
 
-/** Calls and returns in time order; at equal times calls first, which allows more orders. */
+/** Returns calls and returns in time order. Calls come first in a tie, which allows more orders. */
 function eventsOf(operations: readonly HistoryOperation[]): Event[] {
   const relevant = operations.filter(
     ({ call, result }) =>
@@ -79,9 +81,9 @@ class RegisterSearch {
   readonly #stepsMax: number;
   #steps = 0;
   #explanations: Explanation[];
-  /** Answered operations between their call and their return. */
+  /** Successful operations that have been invoked and have not returned. */
   readonly #open = new Map<HistoryOperation, Step>();
-  /** Ambiguous writes that some explanation has not used, by the value they leave. */
+  /** Ambiguous writes that at least one candidate has not used, by the value they write. */
   readonly #ambiguous = new Map<number, Set<Step>>();
   #before: Explanation[] = [];
 
@@ -102,7 +104,7 @@ class RegisterSearch {
     this.#explanations = this.#explanations.map((it) => this.#withObservations(it));
   }
 
-  /** False when no explanation is left or the budget is used up. */
+  /** Processes a return. Returns false if no candidate remains or the step limit is reached. */
   return(operation: HistoryOperation): boolean {
     const target = this.#open.get(operation);
     if (target === undefined) return true;
@@ -125,7 +127,7 @@ class RegisterSearch {
     return { type: 'violation', operation, possibleValues: [...possible] };
   }
 
-  /** Adds to `kept` every explanation that follows from `start` and has `target` done. */
+  /** Adds to `kept` every candidate that extends `start` until `target` has taken effect. */
   #place(
     start: Explanation,
     goal: { target: Step; needed: ReadonlySet<number>; kept: Frontier },
@@ -145,7 +147,7 @@ class RegisterSearch {
     return true;
   }
 
-  /** The explanations one operation further. */
+  /** Returns the candidates that extend `current` by one operation. */
   #successors(current: Explanation, needed: ReadonlySet<number>): Explanation[] {
     const { value, done, used } = current;
     const found: Explanation[] = [];
@@ -164,7 +166,7 @@ class RegisterSearch {
     return found;
   }
 
-  /** Writes of one value that all may still happen are alike: any one stands for them. */
+  /** Returns any applicable unused ambiguous write of `written`; such writes are interchangeable. */
   #unusedAmbiguous({ value, used }: Explanation, wanted: number): Step | undefined {
     for (const step of this.#ambiguous.get(wanted) ?? NOTHING) {
       if (!used.has(step) && (step.before === ANY || step.before === value)) return step;
@@ -173,8 +175,8 @@ class RegisterSearch {
   }
 
   /**
-   * Places every open operation that only observes and saw the present value: it changes nothing,
-   * so an explanation that places it now is never worse than one that waits.
+   * Places every open read-only operation that observed the current value. Such an operation
+   * changes nothing, so placing it now never excludes a valid order.
    */
   #withObservations(explanation: Explanation): Explanation {
     let done: Set<Step> | undefined;
@@ -188,14 +190,15 @@ class RegisterSearch {
   }
 
   /**
-   * The values that an ambiguous write would have to leave to be of any use: every answered
-   * operation saw the value before it, so a write that nobody saw may as well not have happened.
+   * Returns the values for which an ambiguous write is worth placing. Every successful operation
+   * reports the previous value, so a write whose value was never observed can be omitted.
    */
   #neededValues(): ReadonlySet<number> {
     const needed = new Set<number>();
     if (this.#ambiguous.size === 0) return needed;
     for (const { before } of this.#open.values()) needed.add(before);
-    // A set visits what is added on the way: chains of ambiguous writes are followed to their start.
+    // Set iteration visits added elements, so this follows chains of ambiguous writes to their
+    // start.
     for (const value of needed) {
       for (const { before } of this.#ambiguous.get(value) ?? NOTHING) {
         if (before !== ANY) needed.add(before);
@@ -204,7 +207,7 @@ class RegisterSearch {
     return needed;
   }
 
-  /** Forgets ambiguous writes that all explanations have used. */
+  /** Drops the ambiguous writes that all candidates have used. */
   #settle(): void {
     const [first, ...others] = this.#explanations;
     if (first === undefined || first.used.size === 0) return;
@@ -248,13 +251,13 @@ class RegisterSearch {
 }
 
 /**
- * Explanations without those that another one beats: same value, same open operations done, and no
- * ambiguous write used that the other has not used as well.
+ * A set of candidates without dominated ones. A candidate dominates another if both have the same
+ * value and the same `done` operations, and it has used a subset of the other's ambiguous writes.
  */
 class Frontier {
   readonly #byValue = new Map<number, Explanation[]>();
 
-  /** False if one that is at least as good is there already. */
+  /** Adds a candidate. Returns false if an existing candidate dominates it. */
   add(candidate: Explanation): boolean {
     const alike = this.#byValue.get(candidate.value);
     if (alike === undefined) {

@@ -8,22 +8,24 @@ import type { CompareExchangeResult } from '../pipeline/operation.ts';
 
 export type LoadKind = 'get' | 'exchange' | 'cas';
 
-/** What is loaded: one client, or several that share the work. */
+/** The client methods that a load calls. */
 export type LoadTarget = Pick<AtomicClient, 'get' | 'exchange' | 'compareExchange'>;
 
-/** A closed loop: each of `inFlight` workers has one operation under way at any time. */
+/**
+ * Options of a closed-loop load, in which each of `inFlight` workers runs one operation at a time.
+ */
 export type LoadOptions = {
   readonly inFlight: number;
   readonly keys: number;
-  /** The first id; the others follow on. */
+  /** First of the consecutive counter IDs. */
   readonly firstId: bigint;
   readonly durationMs: number;
   readonly warmUpMs: number;
-  /** How long a worker rests after each operation; 0: not at all. */
+  /** Pause of a worker after each operation; 0 disables it. */
   readonly paceMs: number;
-  /** Shares of the kinds of operation. */
+  /** Relative weights of the operation kinds. */
   readonly mix: Readonly<Record<LoadKind, number>>;
-  /** Records every operation; the load ends early when the record is full. */
+  /** Whether to record a history. The load stops early after `RECORDED_MAX` operations. */
   readonly record: boolean;
   readonly stop: AbortSignal;
 };
@@ -44,14 +46,14 @@ export type LoadReport = {
   readonly latency: LatencySummary;
 };
 
-/** Operations that are recorded at most: some gigabyte of memory. */
+/** Maximum number of recorded operations, which limits memory to the order of a gigabyte. */
 const RECORDED_MAX = 4_000_000;
-/** A worker rests after a failure, lest it spins while there is no leader. */
+/** Pause after a failure, so that workers do not spin while there is no leader. */
 const FAILURE_REST_MS = 20;
-/** The worker number under which the first and last reads are recorded. */
+/** Worker number under which the initial and final reads are recorded. */
 const OBSERVER = -1;
 
-/** Loads a group and measures it; `history` is there if it was to be recorded. */
+/** Runs a load and measures it. Also returns the history if `options.record` is set. */
 export async function runLoad(
   client: LoadTarget,
   options: LoadOptions,
@@ -66,9 +68,11 @@ class Load {
   readonly #options: LoadOptions;
   readonly #latencies = new Latencies();
   readonly #recorder: HistoryRecorder | undefined;
-  /** What each register, in their order, was last seen to hold: a guess for the next compare-exchange. */
+  /**
+   * Last observed value of each register, used as the expected value of the next compare-exchange.
+   */
   readonly #seen: bigint[] = [];
-  /** Written values are unique, so that a read tells whose write it saw. */
+  /** Written values are unique, so that each read identifies the write that it observed. */
   #nextValue = 0n;
   #ended = false;
   #operations = 0;
@@ -90,7 +94,7 @@ class Load {
       this.#ended = true;
     };
     if (stop.aborted) end();
-    // The signal itself is too slow to be asked before each operation.
+    // Reading `stop.aborted` before each operation is too slow.
     stop.addEventListener('abort', end);
     try {
       return await this.#measure();
@@ -158,7 +162,8 @@ class Load {
       const open = this.#recorder?.invoke(worker, id, call);
       let result: HistoryResult;
       try {
-        // Not through another async function: with many callers it would show in what is measured.
+        // Awaited directly, because the cost of another async function would distort the
+        // measurement.
         result = resultOf(await this.#begin(id, call));
       } catch (error) {
         result = resultOfError(error);
@@ -199,7 +204,7 @@ class Load {
   #nextCall(register: number): HistoryCall {
     const { mix } = this.#options;
     const total = mix.get + mix.exchange + mix.cas;
-    // A pure mix needs no dice, which would cost more than the rest of this function.
+    // A CAS-only mix skips `Math.random`, which costs more than the rest of this function.
     const dice = mix.cas === total ? total : Math.random() * total;
     if (dice < mix.get) return { kind: 'get' };
     const newValue = this.#value();
@@ -217,7 +222,7 @@ class Load {
     return call.kind === 'get' ? this.#client.get(id) : this.#client.exchange(id, call.newValue);
   }
 
-  /** Reads every register before and after: what they held, and that nothing was lost at the end. */
+  /** Reads every register: first to record initial values, and last to detect lost writes. */
   async #readAll(when: 'first' | 'last'): Promise<void> {
     const { keys } = this.#options;
     await Promise.all(Array.from({ length: keys }, (_, register) => this.#readOne(register, when)));
@@ -229,7 +234,7 @@ class Load {
     const result = await this.#begin(id, { kind: 'get' }).then(resultOf, resultOfError);
     if (open !== undefined) this.#recorder?.return(open, result);
     if (when === 'last') return;
-    // What a counter holds at first must be known: nobody in the history has written it.
+    // Retry until the initial value is known, because no operation in the history writes it.
     if (result.outcome !== 'ok') {
       await restFor(FAILURE_REST_MS, this.#options.stop);
       return this.#options.stop.aborted ? undefined : this.#readOne(register, when);
@@ -245,13 +250,13 @@ function resultOf(answer: bigint | CompareExchangeResult): HistoryResult {
   return { outcome: 'ok', oldValue: answer.oldValue, exchanged: answer.exchanged };
 }
 
-/** @throws whatever is no failure of a call. */
+/** Converts an AtomicError to a history result. Rethrows other errors. */
 function resultOfError(error: unknown): HistoryResult {
   if (!(error instanceof AtomicError)) throw error;
   return { outcome: error.outcome === 'unknown' ? 'ambiguous' : 'failed' };
 }
 
-/** Looks every so often whether it is over early. */
+/** Interval at which a pause checks whether to end early. */
 const LOOK_EVERY_MS = 50;
 
 function restFor(ms: number, stop: AbortSignal, over: () => boolean = () => false): Promise<void> {

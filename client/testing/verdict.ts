@@ -1,34 +1,36 @@
 import type { History, HistoryOperation } from './history.ts';
 import { checkRegister } from './linearizability.ts';
 
-/** What is wrong with one register's history, for a person. */
+/** A consistency violation in one register's history, with a readable reason. */
 export type Violation = {
   readonly key: bigint;
-  readonly rule: 'inventedValue' | 'lostUpdate' | 'wrongAnswer' | 'notLinearizable';
+  readonly rule: 'inventedValue' | 'lostUpdate' | 'inconsistentResult' | 'notLinearizable';
   readonly reason: string;
-  /** The operation that shows it and those around it in time. */
+  /** The operations involved, usually the offending one and its neighbours in time. */
   readonly operations: readonly HistoryOperation[];
 };
 
 export type Verdict = {
-  /** True only if every register was decided and found right. */
+  /** True only if the check completed for every register and found no violation. */
   readonly ok: boolean;
   readonly registers: number;
   readonly operations: number;
   readonly ambiguous: number;
   readonly violations: readonly Violation[];
-  /** Registers whose search was given up. */
+  /** Registers for which the search reached its step limit. */
   readonly undecided: readonly bigint[];
 };
 
-/** Steps of the search for one register before it is given up. */
+/** Default step limit of the search for one register. */
 const STEPS_MAX = 5_000_000;
-/** Neighbours shown with a violation, on either side. */
+/** Number of operations reported before and after an offending one. */
 const NEIGHBOURS = 5;
 
 /**
- * Judges a recorded load: every answer was given by some order of the operations on its register
- * (linearizability), no value was read that nobody wrote, no acknowledged write was lost.
+ * Checks that each register's history is linearizable. Self-contradictory results, values that were
+ * never written and lost writes are reported under their own rules.
+ *
+ * @param options.stepsMax - search steps per register before it is reported as undecided.
  */
 export function judge(history: History, options: { stepsMax?: number } = {}): Verdict {
   const violations: Violation[] = [];
@@ -50,12 +52,12 @@ export function judge(history: History, options: { stepsMax?: number } = {}): Ve
   };
 }
 
-/** One line that says what an operation asked and got. */
+/** Formats an operation with its client, arguments and result as one line. */
 export function operationText(operation: HistoryOperation): string {
   return `client ${operation.process}: ${callText(operation)}`;
 }
 
-/** The same without its client. */
+/** Like `operationText`, without the client. */
 export function callText({ key, call, result }: HistoryOperation): string {
   const asked =
     call.kind === 'get'
@@ -64,7 +66,7 @@ export function callText({ key, call, result }: HistoryOperation): string {
         ? `exchange(${key}, ${call.newValue})`
         : `compareExchange(${key}, ${call.expectedValue} -> ${call.newValue})`;
   if (result.outcome !== 'ok') return `${asked} ${result.outcome}`;
-  const done = call.kind === 'compareExchange' ? ` ${result.exchanged ? 'done' : 'refused'}` : '';
+  const done = call.kind === 'compareExchange' ? ` ${result.exchanged ? 'done' : 'mismatch'}` : '';
   return `${asked} -> ${result.oldValue}${done}`;
 }
 
@@ -86,7 +88,7 @@ function judgeRegister(
 ): Violation | 'undecided' | undefined {
   const { key, initialValue, stepsMax = STEPS_MAX } = register;
   const byRule =
-    wrongAnswer(key, operations) ??
+    inconsistentResult(key, operations) ??
     inventedValue(operations, register) ??
     lostUpdate(operations, register);
   if (byRule !== undefined) return byRule;
@@ -102,18 +104,21 @@ function judgeRegister(
   };
 }
 
-/** A compare-exchange that contradicts itself. */
-function wrongAnswer(key: bigint, operations: readonly HistoryOperation[]): Violation | undefined {
+/** Finds a compare-exchange whose `exchanged` flag contradicts its `oldValue`. */
+function inconsistentResult(
+  key: bigint,
+  operations: readonly HistoryOperation[],
+): Violation | undefined {
   const wrong = operations.find(({ call, result }) => {
     if (call.kind !== 'compareExchange' || result.outcome !== 'ok') return false;
     return result.exchanged !== (result.oldValue === call.expectedValue);
   });
   if (wrong === undefined) return undefined;
   const reason = `"${operationText(wrong)}" contradicts itself`;
-  return { key, rule: 'wrongAnswer', reason, operations: [wrong] };
+  return { key, rule: 'inconsistentResult', reason, operations: [wrong] };
 }
 
-/** A value seen before anyone had begun to write it. */
+/** Finds a value that was observed before any write of it had been invoked. */
 function inventedValue(
   operations: readonly HistoryOperation[],
   { key, initialValue }: Register,
@@ -130,11 +135,11 @@ function inventedValue(
     return (firstWritten.get(result.oldValue) ?? Infinity) > returnedAt;
   });
   if (wrong === undefined) return undefined;
-  const reason = `"${operationText(wrong)}" saw a value that nobody had written`;
+  const reason = `"${operationText(wrong)}" observed a value that no client had written`;
   return { key, rule: 'inventedValue', reason, operations: around(operations, wrong) };
 }
 
-/** More acknowledged writes replaced a value than can ever have put it there. */
+/** Finds a value that acknowledged writes replaced more often than it can have been written. */
 function lostUpdate(
   operations: readonly HistoryOperation[],
   { key, initialValue }: Register,
@@ -159,13 +164,17 @@ function lostUpdate(
         other.result.outcome === 'ok' &&
         other.result.oldValue === result.oldValue,
     );
-    const reason = `${same.length} acknowledged writes replaced the value ${result.oldValue}, which was there fewer times: one of them was lost`;
+    const reason =
+      `${same.length} acknowledged writes replaced the value ${result.oldValue}, which was ` +
+      'written fewer times: one of the writes was lost';
     return { key, rule: 'lostUpdate', reason, operations: same.slice(0, 2 * NEIGHBOURS) };
   }
   return undefined;
 }
 
-/** The value that the operation leaves, or may leave, in the register; undefined if none. */
+/**
+ * Returns the value that the operation wrote or may have written, or undefined if there is none.
+ */
 function valueLeft({ call, result }: HistoryOperation): bigint | undefined {
   if (call.kind === 'get' || result.outcome === 'failed') return undefined;
   if (call.kind === 'compareExchange' && result.outcome === 'ok' && !result.exchanged) {

@@ -1,17 +1,17 @@
 import { readFileSync, statSync } from 'node:fs';
 import { systemErrorCode } from './system-error.ts';
 
-/** A changed file is noticed this late at most. */
+/** Minimum interval between checks for changed files. */
 const LOOK_AFTER_MS = 1_000;
 
 export type FileValueOptions = {
-  /** Monotonic milliseconds. */
+  /** Returns monotonic time in milliseconds. */
   readonly now: () => number;
-  /** Told once why a changed file cannot be used; the value read last stays in force. */
+  /** Called once for each distinct reload error. The last valid value stays active. */
   readonly onProblem?: (reason: string) => void;
 };
 
-/** What files hold, read again without a restart when they have changed and somebody asks. */
+/** A value that is read from files and reloaded on access when the files have changed. */
 export class FileValue<Value> {
   readonly #paths: readonly string[];
   readonly #read: () => Value;
@@ -21,18 +21,18 @@ export class FileValue<Value> {
   #lookedAt: number;
   #problem = '';
 
-  /** @throws what `read` throws. */
+  /** @throws any error from the initial `read`. */
   constructor(paths: readonly string[], read: () => Value, options: FileValueOptions) {
     this.#paths = paths;
     this.#read = read;
     this.#options = options;
     this.#lookedAt = options.now();
-    // Before reading: what changes meanwhile is then read once more.
+    // Take the version before reading, so that a concurrent change causes a reload.
     this.#version = versionOf(paths);
     this.#value = read();
   }
 
-  /** Another object only after a change. */
+  /** Returns the active value. The object's identity changes only after a reload. */
   current(): Value {
     const now = this.#options.now();
     if (now - this.#lookedAt >= LOOK_AFTER_MS) {
@@ -57,18 +57,21 @@ export class FileValue<Value> {
   }
 }
 
-/** @throws Error whose message says in few words why the file has no text. */
+/** Reads a UTF-8 file. @throws Error with a short cause that omits the path. */
 export function textOf(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
-    throw new Error(systemErrorCode(cause) === 'ENOENT' ? 'there is none' : 'it cannot be read', {
-      cause,
-    });
+    throw new Error(
+      systemErrorCode(cause) === 'ENOENT' ? 'it does not exist' : 'it cannot be read',
+      {
+        cause,
+      },
+    );
   }
 }
 
-/** Changes when a file does, also when another one takes its place. */
+/** Returns a string that changes when any of the files is modified or replaced. */
 function versionOf(paths: readonly string[]): string {
   return paths.map(versionOfFile).join('\n');
 }
@@ -78,7 +81,7 @@ function versionOfFile(path: string): string {
     const { mtimeMs, size, ino } = statSync(path);
     return `${String(mtimeMs)} ${String(size)} ${String(ino)}`;
   } catch (error) {
-    // Why it cannot be read is told by whoever reads it.
+    // The subsequent read reports the error.
     return String(error);
   }
 }

@@ -1,18 +1,19 @@
 import { parsePeerId, peerFields } from '../model/peer-id.ts';
 
-/** How Node writes the kinds of names that rules know. */
+/** Node's prefixes for the supported kinds of subjectAltName entries. */
 const KINDS = /^(?:DNS|URI|IP Address):(.*)$/;
 
 /**
- * Which names in certificates (subjectAltName) are meant: DNS names, IP addresses and URIs. `*` stands
- * for any text without ".", "/" and ":". It also stands for the "*" of a certificate for many hosts,
- * but no such "*" stands for a name of the rule: a certificate must not say more than the rule.
+ * Matches the subjectAltName entries of a certificate: DNS names, IP addresses and URIs. A `*` in
+ * the rule matches any non-empty text without ".", "/" and ":", including the "*" of a wildcard
+ * certificate. A "*" in a certificate is not expanded, so a certificate cannot be broader than the
+ * rule.
  */
 export class NameRule {
   readonly #text: string;
   readonly #patterns: readonly RegExp[];
 
-  /** @param text comma separated; the empty text matches no name. */
+  /** @param text comma-separated patterns. An empty string matches no name. */
   constructor(text: string) {
     const names = text.split(',').map((name) => canonical(name.trim()));
     this.#patterns = names.filter((name) => name !== '').map(patternOf);
@@ -33,8 +34,8 @@ export class NameRule {
 }
 
 /**
- * The names in a certificate, as Node tells them. Names with unusual characters come in quotes, with
- * their commas escaped; no rule matches them.
+ * Extracts the names from Node's `subjectAltName` string. Node quotes names with unusual characters
+ * and escapes their commas; no rule matches such names.
  */
 export function namesIn(subjectAltName: string | undefined): readonly string[] {
   return (subjectAltName ?? '').split(', ').flatMap((entry) => {
@@ -43,7 +44,7 @@ export function namesIn(subjectAltName: string | undefined): readonly string[] {
   });
 }
 
-/** Case does not matter in names of hosts, nor do the ways to write an IPv6 address. */
+/** Normalizes the case of host names and the notation of IPv6 addresses. */
 function canonical(name: string): string {
   const address = parsePeerId(`[${name}]:0`);
   return address.ok ? peerFields(address.peer).host : name.toLowerCase();

@@ -2,7 +2,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { RaftError } from '../model/error.ts';
 import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
 
-/** The metadata in which a caller of raft.v1 shows the secret of the cluster. */
+/** Metadata key in which a caller of raft.v1 sends the cluster's shared secret. */
 export const SECRET_METADATA = 'atomic-auth';
 
 const SECRETS_MAX = 2;
@@ -11,9 +11,8 @@ const PRINTABLE = /^[\x21-\x7e](?:[\x20-\x7e]{14,1022})[\x21-\x7e]$/;
 type KnownSecret = { readonly text: string; readonly digest: Buffer };
 
 /**
- * The secret that the servers of a cluster and those who administer them share. Its file holds one
- * line, or two while it is exchanged: the first is sent, each is accepted. A changed file is read
- * again when a call comes, without a restart.
+ * The secret shared by a cluster's servers and administrators. The file has one line, or two during
+ * a rotation: the first is sent and both are accepted. A changed file is reloaded on the next use.
  */
 export class SecretFile {
   readonly #secrets: FileValue<readonly KnownSecret[]>;
@@ -24,15 +23,15 @@ export class SecretFile {
     this.#secrets = new FileValue([path], read, options);
   }
 
-  /** The one to send. */
+  /** Returns the secret to send. */
   current(): string {
     return this.#secrets.current()[0]?.text ?? '';
   }
 
-  /** Whether `given` is one of the secrets; takes as long for each answer. */
+  /** Returns whether `given` is one of the secrets, using a constant-time comparison. */
   accepts(given: string): boolean {
     const digest = digestOf(given);
-    // All are compared, whichever fits.
+    // Compare with every secret, so that the timing does not reveal which one matched.
     const fitting = this.#secrets
       .current()
       .filter((known) => timingSafeEqual(known.digest, digest));
@@ -52,11 +51,11 @@ function readSecrets(path: string): readonly string[] {
   if (secrets.length === 0) throw unusable(path, 'it is empty');
   if (secrets.length > SECRETS_MAX) throw unusable(path, `it has more than ${SECRETS_MAX} lines`);
   if (secrets.every((secret) => PRINTABLE.test(secret))) return secrets;
-  throw unusable(path, 'a secret has 16 to 1024 printable ASCII characters');
+  throw unusable(path, 'a secret must have 16 to 1024 printable ASCII characters');
 }
 
 function unusable(path: string, reason: string, cause?: unknown): RaftError {
-  const advice = 'give a file with one secret, or with the new and the old one on two lines';
+  const advice = 'provide a file with one secret, or with the new and the old secret on two lines';
   return new RaftError('EINVAL', `cannot use the secret file ${path}: ${reason}; ${advice}`, {
     cause,
   });

@@ -1,4 +1,6 @@
-/** The code of what Node failed with, such as ENOENT. In tests it comes from another realm. */
+/**
+ * Returns the code of a Node error, such as ENOENT. Avoids `instanceof`, which fails under jest.
+ */
 export function systemErrorCode(error: unknown): string {
   const isCoded = typeof error === 'object' && error !== null && 'code' in error;
   return isCoded ? String(error.code) : '';

@@ -11,8 +11,8 @@ for (const method of ['_isSecure', '_equals', '_createSecureConnector']) {
 }
 
 /**
- * How gRPC channels get their connections: each with the certificates in force at that moment, which
- * grpc-js' own credentials do not offer, and checked for the names of a cluster rather than a host.
+ * Channel credentials that, unlike those of grpc-js, use the active certificates for each new
+ * connection and verify the server against the cluster's names instead of the dialed host.
  */
 export class TlsCredentials extends ChannelCredentials {
   readonly #tls: DialingTls;
@@ -38,7 +38,7 @@ export class TlsCredentials extends ChannelCredentials {
     options: ChannelOptions,
     callCredentials: CallCredentials = CallCredentials.createEmpty(),
   ): experimental.SecureConnector {
-    // The target may be an address that somebody has looked up before.
+    // The target may be an already resolved IP address, so prefer the authority.
     const authority: unknown = options['grpc.default_authority'];
     const address = typeof authority === 'string' ? authority : target.path;
     const host = experimental.splitHostPort(address)?.host ?? address;

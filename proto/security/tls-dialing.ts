@@ -10,17 +10,17 @@ import { namesIn, type NameRule } from './name-rule.ts';
 import { systemErrorCode } from './system-error.ts';
 import type { TlsSource } from './tls-identity.ts';
 
-/** How to speak TLS with the servers of a cluster. */
+/** TLS settings for outgoing connections to the servers of a cluster. */
 export type DialingTls = {
   readonly identity: TlsSource;
-  /** Names that the certificates of servers must have; empty: that of the host dialled. */
+  /** Names to accept in server certificates. If empty, the dialed host must match. */
   readonly serverNames: NameRule;
-  /** `prefer`: a server that does not manage TLS is spoken to without, while a cluster changes over. */
+  /** `prefer` falls back to plaintext if the handshake fails, for a migration to TLS. */
   readonly mode: 'prefer' | 'require';
 };
 
 export type Handshake = {
-  /** Connected already. */
+  /** An established TCP connection. */
   readonly socket: Socket;
   /** The name or address that was dialed. */
   readonly host: string;
@@ -31,10 +31,10 @@ export type Handshake = {
 export type Secured = { readonly socket: Socket; readonly secure: boolean };
 
 /**
- * Shakes hands over a connection, with the certificates in force at that moment. A server that manages no
- * TLS is connected to anew without, if that is allowed.
+ * Performs the TLS handshake with the active certificates. In `prefer` mode, reconnects in
+ * plaintext if the handshake fails.
  *
- * @throws Error that says what was wrong.
+ * @throws Error with the cause of the failure.
  */
 export async function secured(tls: DialingTls, handshake: Handshake): Promise<Secured> {
   const { socket, signal } = handshake;
@@ -59,24 +59,24 @@ function shakeHands(
     ALPNProtocols: ['h2'],
     secureContext: identity.current().dialing,
     checkServerIdentity: (_name, certificate) => check(serverNames, host, certificate),
-    // Names only: an address is none.
+    // SNI allows only host names, not IP addresses.
     ...(isIP(host) === 0 && { servername: host }),
   };
   const { promise, resolve, reject } = Promise.withResolvers<Socket>();
   const secured = connect(options, () => {
-    // A server that does not believe our certificate lets the handshake end, and then hangs up; one
-    // that does speaks first.
+    // A server that does not trust our certificate completes the handshake and then disconnects. A
+    // server that trusts it sends data first.
     secured.once('readable', () => {
       if (secured.readableLength > 0) resolve(secured);
-      else secured.destroy(new Error('the server does not believe our certificate'));
+      else secured.destroy(new Error('the server does not trust our certificate'));
     });
   });
   secured.on('error', (error) => {
     const isPlain = systemErrorCode(error) === 'ERR_SSL_WRONG_VERSION_NUMBER';
-    reject(isPlain ? new Error('the server speaks without TLS') : error);
+    reject(isPlain ? new Error('the server does not use TLS') : error);
   });
   secured.once('close', () => {
-    reject(new Error('the server hung up during the TLS handshake'));
+    reject(new Error('the server disconnected during the TLS handshake'));
   });
   return promise;
 }
@@ -90,7 +90,7 @@ function check(names: NameRule, host: string, certificate: PeerCertificate): Err
 
 async function connectPlainly(host: string, port: number, signal?: AbortSignal): Promise<Socket> {
   const socket = connectTcp({ host, port, noDelay: true, signal });
-  // It may break before its new owner listens.
+  // The socket may fail before the caller adds its error listener.
   socket.on('error', () => undefined);
   try {
     // Rejects with the error event if that comes first.

@@ -7,34 +7,34 @@ import { namesIn, type NameRule } from './name-rule.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** What one side of a connection shows and believes. */
+/** The certificate, private key and trusted CAs of one side of a connection. */
 export type TlsIdentity = {
-  /** The one that is shown. */
+  /** The certificate presented to the other side. */
   readonly certificate: X509Certificate;
-  /** For connections that this side opens. */
+  /** Context for outgoing connections. */
   readonly dialing: SecureContext;
-  /** For connections that others open. */
+  /** Options for incoming connections. */
   readonly serving: SecureContextOptions;
 };
 
-/** An identity that may be exchanged at any time: it is asked for at each connection. */
+/** Provides the active identity. It is called for each connection, so certificates can rotate. */
 export type TlsSource = { current(): TlsIdentity };
 
 export type TlsFolderOptions = FileValueOptions & {
-  /** Called with each certificate before it is in force; throws when it must not be. */
+  /** Validates each certificate before it becomes active, and throws to reject it. */
   readonly accept?: (certificate: X509Certificate) => void;
 };
 
-/** Certificate, private key and authorities, each in PEM form or by the name that people know it by. */
+/** Certificate, private key and CA bundle: either their PEM texts or their names for errors. */
 export type TlsParts = Readonly<Record<'cert' | 'key' | 'ca', string>>;
 
 const FILE_NAMES: TlsParts = { cert: 'tls.crt', key: 'tls.key', ca: 'ca.crt' };
 
 /**
- * The identity in a folder with `tls.crt`, `tls.key` and `ca.crt`, the files of a Secret of Kubernetes;
- * read again when they change.
+ * Loads the identity from a directory with `tls.crt`, `tls.key` and `ca.crt` (the layout of a
+ * Kubernetes TLS Secret), and reloads it when the files change.
  *
- * @throws RaftError EINVAL that says which file is wrong, and how; or what `accept` throws.
+ * @throws RaftError EINVAL that names the invalid file and the cause, or any error from `accept`.
  */
 export function tlsFromFolder(folder: string, options: TlsFolderOptions): TlsSource {
   const paths = {
@@ -52,34 +52,35 @@ export function tlsFromFolder(folder: string, options: TlsFolderOptions): TlsSou
 }
 
 /**
- * The identity of these texts, all or nothing: what is shown and what is believed belong together.
+ * Builds an identity from PEM texts. All three must be valid, because they are activated together.
  *
- * @throws RaftError EINVAL that says by its name which of them is wrong, and how.
+ * @throws RaftError EINVAL that names the invalid part and the cause.
  */
 export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): TlsIdentity {
   const certificate = firstCertificate(names.cert, cert);
   firstCertificate(names.ca, ca);
   if (!certificate.checkPrivateKey(privateKey(names.key, key))) {
-    throw unusable(names.key, `it is not the key of the certificate ${names.cert}`);
+    throw unusable(names.key, `it does not match the certificate ${names.cert}`);
   }
   const shared = { cert, key, ca, minVersion: 'TLSv1.2' } as const;
   try {
     return {
       certificate,
       dialing: createSecureContext(shared),
-      // A session that is taken up again would be judged by the authorities of before.
+      // Disable resumption: a resumed session would have been verified against the previous CAs.
       serving: { ...shared, secureOptions: constants.SSL_OP_NO_TICKET },
     };
   } catch (cause) {
-    // Keys that are too short, for example.
+    // For example, the key is too short.
     throw unusable(names.cert, cause instanceof Error ? cause.message : String(cause));
   }
 }
 
 /**
- * Checks a certificate as those do to whom it is shown, each with a line in a log that nobody reads.
+ * Checks the expiry and names of the local certificate. Otherwise these errors would appear only in
+ * the logs of the peers that reject it.
  *
- * @throws RaftError EINVAL
+ * @throws RaftError EINVAL if the certificate has expired or matches none of `names`.
  */
 export function checkFits(
   { subjectAltName, validTo }: X509Certificate,
@@ -88,18 +89,21 @@ export function checkFits(
     isPast,
     source = '',
   }: {
-    /** By the wall clock. */
+    /** Returns whether a date is in the past by the wall clock. */
     readonly isPast: (date: string) => boolean;
-    /** Stands before the rule where a message has it. */
+    /** Text that precedes the name rule in the error message, such as a flag name. */
     readonly source?: string;
   },
 ): void {
   if (isPast(validTo)) {
-    throw new RaftError('EINVAL', `the certificate has expired on ${validTo}: renew it`);
+    throw new RaftError('EINVAL', `the certificate expired on ${validTo}; renew it`);
   }
   if (names.matches(namesIn(subjectAltName))) return;
-  const text = `the certificate has ${subjectAltName ?? 'no names'}, and nothing that fits`;
-  throw new RaftError('EINVAL', `${text} ${source}${String(names)}: correct one of them`);
+  const text = `the certificate has ${subjectAltName ?? 'no names'}, which does not match`;
+  throw new RaftError(
+    'EINVAL',
+    `${text} ${source}${String(names)}; correct the certificate or the expected names`,
+  );
 }
 
 function pemIn(path: string): string {
@@ -110,24 +114,27 @@ function pemIn(path: string): string {
   }
 }
 
-/** All certificates must be readable, the first is that of the owner. */
+/** Parses all certificates in a PEM text and returns the first, which is the leaf of a chain. */
 function firstCertificate(path: string, pem: string): X509Certificate {
   const texts = pem.match(CERTIFICATE) ?? [];
   try {
     const [first] = texts.map((text) => new X509Certificate(text));
     if (first !== undefined) return first;
   } catch {
-    // What OpenSSL says of it helps nobody.
-    throw unusable(path, 'it has a damaged certificate');
+    // OpenSSL's error message is not helpful here.
+    throw unusable(path, 'it contains a corrupt certificate');
   }
-  throw unusable(path, 'it has no certificate in PEM form');
+  throw unusable(path, 'it contains no certificate in PEM format');
 }
 
 function privateKey(path: string, pem: string): ReturnType<typeof createPrivateKey> {
   try {
     return createPrivateKey(pem);
   } catch {
-    throw unusable(path, 'it has no private key in PEM form, or one that needs a password');
+    throw unusable(
+      path,
+      'it contains no private key in PEM format, or the key requires a password',
+    );
   }
 }
 

@@ -33,11 +33,11 @@ type AdminFlags = TlsFlags & {
 type FlagName = 'group' | 'conf' | 'peer' | 'newPeers' | 'mode' | 'clusterId' | 'incarnation';
 type Required = Readonly<Record<FlagName, string>>;
 
-/** One command: the flags that it cannot do without, and what it does with them. */
+/** An admin command with its required flags. */
 type AdminCommand = {
   readonly description: string;
   readonly needs: readonly FlagName[];
-  /** What to print: nothing, a sentence, or an object. */
+  /** Runs the command and returns its output as JSON and, optionally, as text. */
   readonly run: (client: MembershipClient, flags: Required) => Promise<Report>;
 };
 
@@ -62,13 +62,14 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     run: async (client, { group, peer }) => changed(group, await client.removePeer(peer)),
   },
   change_peers: {
-    description: 'Make --new_peers the voters, by joint consensus.',
+    description: 'Replace the voters with --new_peers, using joint consensus.',
     needs: ['group', 'conf', 'newPeers'],
     run: async (client, { group, newPeers }) => changed(group, await client.changePeers(newPeers)),
   },
   reset_peer: {
     description:
-      'Give one member a new set of peers without asking the group. For a group that has lost its quorum: acknowledged writes that the member has not seen are lost.',
+      'Force a new configuration on one member without consensus, after a loss of quorum. ' +
+      'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
     run: async (client, { peer, newPeers }) => {
       await client.resetPeer(peer, newPeers);
@@ -76,7 +77,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   snapshot: {
-    description: 'Take a snapshot at one member; waits until it is finished.',
+    description: 'Take a snapshot on one member; waits until it is complete.',
     needs: ['group', 'peer'],
     run: async (client, { peer }) => {
       await client.snapshot(peer);
@@ -84,7 +85,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   transfer_leader: {
-    description: 'Hand leadership to --peer; 0.0.0.0:0 lets the leader choose.',
+    description: 'Transfer leadership to --peer; 0.0.0.0:0 lets the leader choose.',
     needs: ['group', 'peer', 'conf'],
     run: async (client, { peer }) => {
       await client.transferLeader(peer);
@@ -100,7 +101,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   list_peers: {
-    description: 'Print the members, as the leader knows them.',
+    description: 'Print the members according to the leader.',
     needs: ['group', 'conf'],
     run: async (client) => {
       const list = await client.listPeers();
@@ -112,7 +113,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   get_status: {
-    description: 'Print what one member says of itself.',
+    description: 'Print the status of one member.',
     needs: ['group', 'peer'],
     run: async (client, { peer }) => {
       const status = await client.getStatus(peer);
@@ -121,8 +122,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   get_replica: {
-    description:
-      'Read the disk of one member through and print what it holds, with or without a leader.',
+    description: 'Verify the disk of one member and print a summary; works without a leader.',
     needs: ['group', 'peer'],
     run: async (client, { peer }) => {
       const replica = await client.getReplica(peer);
@@ -130,7 +130,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   add_learner: {
-    description: 'Add a member that receives the log and has no vote.',
+    description: 'Add a learner, which receives the log but does not vote.',
     needs: ['group', 'peer', 'conf'],
     run: async (client, { peer }) => {
       await client.addLearner(peer);
@@ -146,7 +146,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   promote_learner: {
-    description: 'Make a learner a voter.',
+    description: 'Promote a learner to voter.',
     needs: ['group', 'peer', 'conf'],
     run: async (client, { peer }) => {
       await client.promoteLearner(peer);
@@ -163,7 +163,8 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   },
   join_fresh: {
     description:
-      'Let a removed server set its data aside (folder quarantine) and stop; started again, it has an empty disk and can be added.',
+      'Make a removed server move its data to the quarantine directory and exit. After a ' +
+      'restart it has an empty disk and can be added again.',
     needs: ['group', 'peer', 'incarnation'],
     run: async (client, { peer, incarnation }) => {
       await client.joinFresh(peer, incarnation);
@@ -171,7 +172,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   vote: {
-    description: 'Make one member campaign now, in spite of a healthy leader.',
+    description: 'Make one member start an election now, even if the leader is healthy.',
     needs: ['group', 'peer'],
     run: async (client, { peer }) => {
       await client.vote(peer);
@@ -179,7 +180,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     },
   },
   readonly: {
-    description: 'Make one member refuse (--mode on) or accept again (--mode off) new log entries.',
+    description: 'Make one member reject (--mode on) or accept (--mode off) new log entries.',
     needs: ['group', 'peer', 'mode'],
     run: async (client, { peer, mode }) => {
       if (mode !== 'on' && mode !== 'off') {
@@ -191,20 +192,24 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   },
 };
 
-/** What only the commands that need it have. */
+/** Flags that are declared only on the commands that require them. */
 const FURTHER_FLAGS = {
   mode: ['--mode <on|off>', 'on or off'],
-  clusterId: ['--cluster-id <id>', 'name of the new cluster, kept on its disks'],
-  incarnation: ['--incarnation <id>', 'of the disk to set aside, as get_status prints it'],
+  clusterId: ['--cluster-id <id>', 'ID of the new cluster, stored on its disks'],
+  incarnation: [
+    '--incarnation <id>',
+    'incarnation of the disk to quarantine, as printed by get_status',
+  ],
 } as const;
 
-/** What the commands have from other parts of the product. */
+/** Server functionality that the admin commands need. */
 export type AdminPorts = { readonly inspect: InspectDataPath };
 
-/** `atomic admin`: braft_cli's commands and flags, and more. */
+/** Creates `atomic admin`, a superset of braft_cli's commands and flags. */
 export function adminCommand(terminal: Terminal, { inspect }: AdminPorts): Command {
   const admin = new Command('admin').description(
-    'Administer a group: braft_cli commands with its flags (--group --conf --peer --new_peers --timeout_ms --max_retry). Exit code 255 on failure.',
+    'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
+      '--new_peers --timeout_ms --max_retry). Exit code 255 on failure.',
   );
   for (const [name, command] of Object.entries(COMMANDS)) {
     admin.addCommand(commandOf(name, command, terminal));
@@ -219,11 +224,16 @@ function commandOf(name: string, { description, needs, run }: AdminCommand, term
   const command = new Command(name)
     .description(description)
     .addOption(groupOption())
-    .addOption(confOption('peers of the group, comma separated'))
-    .option('--peer <peer>', 'the member that the command is about')
-    .option('--new-peers <peers>', 'peers, comma separated')
-    .option('--timeout-ms <ms>', 'for each call; -1: no limit', wholeNumber(-1), -1)
-    .option('--max-retry <n>', 'repeats after failures without effect', wholeNumber(0, 1_000), 3)
+    .addOption(confOption('comma-separated peers of the group'))
+    .option('--peer <peer>', 'the target member')
+    .option('--new-peers <peers>', 'comma-separated peers of the new configuration')
+    .option('--timeout-ms <ms>', 'timeout of each call; -1 disables it', wholeNumber(-1), -1)
+    .option(
+      '--max-retry <n>',
+      'maximum retries after failures that had no effect',
+      wholeNumber(0, 1_000),
+      3,
+    )
     .option('--json', 'print JSON');
   withTlsFlags(withSecretFlag(command));
   for (const [flag, [usage, text]] of Object.entries(FURTHER_FLAGS)) {

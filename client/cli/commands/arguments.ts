@@ -2,7 +2,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import { DEFAULT_GROUP } from '../../atomic-client.ts';
 import type { ClientTls } from '../../connection/tls.ts';
 
-/** Flags that need no value; gflags also writes them --flag=true and --noflag. */
+/** Boolean flags. gflags also accepts them as --flag=true and --noflag. */
 const SWITCHES: ReadonlySet<string> = new Set([
   'json',
   'log-each-request',
@@ -10,15 +10,15 @@ const SWITCHES: ReadonlySet<string> = new Set([
   'verify',
 ]);
 
-/** Where `npm start` puts its servers. */
+/** Addresses of the servers that `npm start` runs. */
 export const LOCAL_SERVERS = '127.0.0.1:8300,127.0.0.1:8301,127.0.0.1:8302';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
 /**
- * Brings flags into one form: `--new_peers`, `-new-peers=x` and `--noverify` become what the
- * commands declare. Everything else, negative numbers included, stays as it is.
+ * Converts gflags syntax (`--new_peers`, `-new-peers=x`, `--noverify`) to the flags that the
+ * commands declare. Other arguments, including negative numbers, are unchanged.
  */
 export function argumentsOf(argv: readonly string[]): string[] {
   return argv.flatMap((argument) => {
@@ -31,7 +31,7 @@ export function argumentsOf(argv: readonly string[]): string[] {
   });
 }
 
-/** The form of a switch: given or left out. Undefined if it is none. */
+/** Returns `[--name]` for a true boolean flag, `[]` for a false one, and otherwise undefined. */
 function switchOf(name: string, value: string | undefined): string[] | undefined {
   if (name.startsWith('no') && SWITCHES.has(name.slice(2))) return [];
   if (!SWITCHES.has(name)) return undefined;
@@ -40,19 +40,19 @@ function switchOf(name: string, value: string | undefined): string[] | undefined
   throw new InvalidArgumentError(`--${name}: expected true or false, got "${value}"`);
 }
 
-/** A 64-bit integer, as commander's argument parser. */
+/** Parses a signed 64-bit integer argument. */
 export function int64(text: string): bigint {
   if (!/^[+-]?\d{1,30}$/.test(text)) {
     throw new InvalidArgumentError('expected a whole number.');
   }
   const value = BigInt(text.replace(/^\+/, ''));
   if (value < INT64_MIN || value > INT64_MAX) {
-    throw new InvalidArgumentError(`it is outside int64 (${INT64_MIN} to ${INT64_MAX}).`);
+    throw new InvalidArgumentError(`the value is outside int64 (${INT64_MIN} to ${INT64_MAX}).`);
   }
   return value;
 }
 
-/** A parser of whole numbers from `min` to `max`. */
+/** Returns a parser for integers from `min` to `max`, inclusive. */
 export function wholeNumber(min: number, max = 2 ** 31 - 1): (text: string) => number {
   return (text) => {
     const value = /^-?\d{1,15}$/.test(text) ? Number(text) : NaN;
@@ -61,21 +61,21 @@ export function wholeNumber(min: number, max = 2 ** 31 - 1): (text: string) => n
   };
 }
 
-/** A parser of seconds, fractions allowed; 0 means without end. */
+/** Parses a non-negative number of seconds with up to three decimals. */
 export function seconds(text: string): number {
   const value = /^\d{1,9}(\.\d{1,3})?$/.test(text) ? Number(text) : NaN;
   if (value >= 0 && value < 2_000_000) return value;
   throw new InvalidArgumentError('expected seconds from 0 to 2000000.');
 }
 
-/** The flags of every command that calls servers. */
+/** TLS flags of every command that calls servers. */
 export type TlsFlags = {
   readonly tlsPath: string;
   readonly tlsServerNames: string;
   readonly tlsMode: 'prefer' | 'require';
 };
 
-/** The flags of every command that talks to a group of servers. */
+/** Flags of every command that calls a group. */
 export type GroupFlags = TlsFlags & {
   readonly conf: string;
   readonly group: string;
@@ -83,47 +83,50 @@ export type GroupFlags = TlsFlags & {
   readonly json?: boolean;
 };
 
-/** Declares `--auth-secret-file`, for what administers the group. */
+/** Declares `--auth-secret-file` for administrative commands. */
 export function withSecretFlag(command: Command): Command {
   const secret = new Option(
     '--auth-secret-file <file>',
-    'file with the secret of the cluster, if its servers ask for one',
+    "file with the cluster's shared secret, if the servers require one",
   );
   return command.addOption(secret.env('ATOMIC_AUTH_SECRET_FILE').default('', 'none'));
 }
 
-/** `--conf`, which inside a pod the environment knows. */
+/** Creates `--conf`, which defaults to ATOMIC_CONF (set inside the pods). */
 export function confOption(description: string): Option {
   return new Option('--conf <peers>', description).env('ATOMIC_CONF');
 }
 
 /** Declares `--tls-path`, `--tls-server-names` and `--tls-mode`. */
 export function withTlsFlags(command: Command): Command {
-  const path = new Option('--tls-path <folder>', 'folder with tls.crt, tls.key and ca.crt');
-  const names = new Option('--tls-server-names <names>', "names in the servers' certificates");
-  const mode = new Option('--tls-mode <mode>', 'prefer: also servers without TLS');
+  const path = new Option('--tls-path <folder>', 'directory with tls.crt, tls.key and ca.crt');
+  const names = new Option(
+    '--tls-server-names <names>',
+    "names expected in the servers' certificates",
+  );
+  const mode = new Option('--tls-mode <mode>', 'prefer also accepts servers without TLS');
   return command
     .addOption(path.env('ATOMIC_TLS_PATH').default('', 'no encryption'))
-    .addOption(names.env('ATOMIC_TLS_SERVER_NAMES').default('', 'as in --conf'))
+    .addOption(names.env('ATOMIC_TLS_SERVER_NAMES').default('', 'the hosts in --conf'))
     .addOption(mode.env('ATOMIC_TLS_MODE').choices(['prefer', 'require']).default('require'));
 }
 
-/** What the flags say about encryption. */
+/** Returns the TLS settings from the flags, or undefined for plaintext. */
 export function tlsOf({ tlsPath, tlsServerNames, tlsMode }: TlsFlags): ClientTls | undefined {
   if (tlsPath === '') return undefined;
   return { folder: tlsPath, serverNames: tlsServerNames, mode: tlsMode };
 }
 
-/** `--group`, which needs to be given only where a group has another name than usual. */
+/** Creates `--group`, which defaults to `DEFAULT_GROUP`. */
 export function groupOption(): Option {
   return new Option('--group <name>', 'name of the group').default(DEFAULT_GROUP);
 }
 
-/** Declares `--conf`, `--group`, `--timeout-ms`, `--json` and what `withTlsFlags` does. */
+/** Declares `--conf`, `--group`, `--timeout-ms`, `--json` and the TLS flags. */
 export function withGroupFlags(command: Command, timeoutMs: number): Command {
   return withTlsFlags(command)
-    .addOption(confOption('servers of the group, comma separated').default(LOCAL_SERVERS))
+    .addOption(confOption('comma-separated servers of the group').default(LOCAL_SERVERS))
     .addOption(groupOption())
-    .option('--timeout-ms <ms>', 'how long an operation may take', wholeNumber(1), timeoutMs)
+    .option('--timeout-ms <ms>', 'timeout of each operation', wholeNumber(1), timeoutMs)
     .option('--json', 'print JSON');
 }

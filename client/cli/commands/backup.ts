@@ -21,13 +21,13 @@ import { tlsOf, wholeNumber, withGroupFlags, type GroupFlags } from './arguments
 
 type BackupFlags = GroupFlags & { readonly to: string; readonly peer?: string };
 
-/** `atomic admin backup`: the newest snapshot of a member, checked, in a folder. */
+/** Creates `atomic admin backup`, which downloads and verifies a member's newest snapshot. */
 export function backupCommand(terminal: Terminal): Command {
   const command = withGroupFlags(new Command('backup'), 600_000)
-    .description('Save the newest snapshot of the leader, or of --peer, in a new folder.')
-    .requiredOption('--to <folder>', 'folder to create')
-    .option('--peer <peer>', 'the member to ask; default: the leader')
-    .option('--max-retry <n>', 'repeats of the search for the leader', wholeNumber(0, 1_000), 3);
+    .description('Save the newest snapshot of the leader, or of --peer, in a new directory.')
+    .requiredOption('--to <folder>', 'directory to create')
+    .option('--peer <peer>', 'the member to back up; default: the leader')
+    .option('--max-retry <n>', 'maximum retries of leader discovery', wholeNumber(0, 1_000), 3);
   return command.action(async () => {
     const flags = command.opts<BackupFlags>();
     const address = await sourceOf(flags);
@@ -71,7 +71,7 @@ async function receive(
   return manifest;
 }
 
-/** A backup on its way in: files one after another, each in parts. */
+/** Receives the files of a backup, which arrive one after another in chunks. */
 class IncomingBackup implements AsyncDisposable {
   readonly #folder: string;
   readonly #files: BackupFile[] = [];
@@ -93,10 +93,10 @@ class IncomingBackup implements AsyncDisposable {
     this.#complete = chunk.last;
   }
 
-  /** @throws Error if the last part did not come. */
+  /** @throws Error if the last chunk has not arrived. */
   async finish(group: string): Promise<BackupManifest> {
     if (!this.#complete || this.#first === undefined) {
-      throw new Error('the server ended the backup before its last part');
+      throw new Error('the server ended the backup before its last chunk');
     }
     await this.#finishFile();
     const { lastIncludedIndex, lastIncludedTerm } = this.#first;
@@ -115,7 +115,7 @@ class IncomingBackup implements AsyncDisposable {
   }
 }
 
-/** A file on its way in; checked against what the server says of it. */
+/** Receives one file and verifies it against the size and checksum that the server announced. */
 class IncomingFile implements AsyncDisposable {
   readonly name: string;
   readonly #file: FileHandle;
@@ -130,13 +130,15 @@ class IncomingFile implements AsyncDisposable {
   }
 
   static async create(folder: string, first: BackupResponse): Promise<IncomingFile> {
-    if (!isPlainName(first.file)) throw new Error(`the server sent a bad file name: ${first.file}`);
+    if (!isPlainName(first.file))
+      throw new Error(`the server sent an invalid file name: ${first.file}`);
     return new IncomingFile(await open(join(folder, first.file), 'wx'), first);
   }
 
   async write({ data, offset }: BackupResponse): Promise<void> {
-    if (offset !== this.#size) throw new Error(`${this.name}: a part is missing at ${this.#size}`);
-    // Unlike `write` it goes on until all of it is written.
+    if (offset !== this.#size)
+      throw new Error(`${this.name}: a chunk is missing at offset ${this.#size}`);
+    // Unlike `write`, `writeFile` continues after a partial write.
     await this.#file.writeFile(data);
     this.#checksum = crc32c(data, this.#checksum);
     this.#size += data.length;
@@ -160,7 +162,7 @@ class IncomingFile implements AsyncDisposable {
   }
 }
 
-/** The manifest comes last and at once: a folder without it is no backup. */
+/** Writes the manifest atomically and last, so that an incomplete backup has none. */
 async function writeManifest(folder: string, manifest: BackupManifest): Promise<void> {
   const temporary = join(folder, `${MANIFEST_FILE}.tmp`);
   const file = await open(temporary, 'w');

@@ -24,34 +24,35 @@ type BenchFlags = CounterFlags & {
   readonly history?: string;
 };
 
-/** `atomic bench`: a closed loop of operations, measured and, if asked, judged. */
+/** Creates `atomic bench`, which runs a closed-loop load and can check its history. */
 export function benchCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('bench'), 2_000)
     .description(
-      'Measure a group: throughput, latency percentiles, client CPU. --verify records every operation and judges the history; exit code 6 if it breaks a promise.',
+      'Measure throughput, latency percentiles and client CPU. --verify records every ' +
+        'operation and checks the history; exit code 6 if it is not shown to be linearizable.',
     )
-    .option('-n, --in-flight <n>', 'operations under way at any time', wholeNumber(1, 100_000), 64)
+    .option('-n, --in-flight <n>', 'number of concurrent operations', wholeNumber(1, 100_000), 64)
     .option(
       '--keys <n>',
-      'counters used; default: one for each in flight',
+      'number of counters; default: the value of --in-flight',
       wholeNumber(1, 10_000_000),
     )
     .addOption(
-      new Option('--first-id <id>', 'the first counter; the others follow on')
+      new Option('--first-id <id>', 'first of the consecutive counter IDs')
         .argParser(int64)
         .default(1_000_000n, '1000000'),
     )
-    .option('--duration <seconds>', 'measured time; 0: until Ctrl-C', seconds, 10)
-    .option('--warm-up <seconds>', 'time before it that does not count', seconds, 1)
-    .option('--pace-ms <ms>', 'rest of each worker between operations', wholeNumber(0, 60_000), 0)
+    .option('--duration <seconds>', 'measurement time; 0 runs until Ctrl-C', seconds, 10)
+    .option('--warm-up <seconds>', 'unmeasured time before the measurement', seconds, 1)
+    .option('--pace-ms <ms>', 'pause of each worker between operations', wholeNumber(0, 60_000), 0)
     .option(
       '--mix <shares>',
-      'cas, get, exchange, or shares such as get=90,cas=10',
+      'cas, get, exchange, or weights such as get=90,cas=10',
       mix,
       mix('cas'),
     )
-    .option('--exactly-once', 'number the writes')
-    .option('--verify', 'record all operations and judge them')
+    .option('--exactly-once', 'use exactly-once writes')
+    .option('--verify', 'record all operations and check linearizability')
     .option('--history <file>', 'write the recorded operations to a JSON file');
   return command.action(async () => {
     await bench(command.opts<BenchFlags>(), terminal);
@@ -76,11 +77,11 @@ async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   else terminal.print([reportText(inFlight, report), ...verdictLines(verdict)].join('\n'));
   if (verdict?.ok === false) terminal.setExitCode(EXIT.violation);
   else if (report.operations === 0) {
-    throw new CommandError('not one operation succeeded', EXIT.failed);
+    throw new CommandError('no operation succeeded', EXIT.failed);
   }
 }
 
-/** No end but Ctrl-C when it is 0. */
+/** Returns the measurement time in milliseconds. A duration of 0 runs until Ctrl-C. */
 function measuredMs({ duration }: BenchFlags): number {
   return duration === 0 ? Infinity : duration * 1_000;
 }
@@ -100,8 +101,8 @@ function verdictLines(verdict: Verdict | undefined): string[] {
   const seen = `${operations} operations on ${registers} counters, ${ambiguous} with unknown outcome`;
   if (verdict.ok) return [`history: linearizable (${seen})`];
   return [
-    `history: NOT proved right (${seen})`,
-    ...undecided.map((key) => `counter ${key}: undecided, the search was given up`),
+    `history: NOT verified as linearizable (${seen})`,
+    ...undecided.map((key) => `counter ${key}: undecided, the search reached its step limit`),
     ...violations.flatMap(({ key, rule, reason, operations: around }) => [
       `counter ${key}: ${rule}: ${reason}`,
       ...around.map((operation) => `    ${operationText(operation)}`),
@@ -126,11 +127,11 @@ function mix(text: string): Mix {
     const kind = match?.[1];
     if (kind !== 'get' && kind !== 'exchange' && kind !== 'cas') {
       throw new InvalidArgumentError(
-        'expected kinds of get, exchange, cas, such as get=90,cas=10.',
+        'expected get, exchange, cas, or weights such as get=90,cas=10.',
       );
     }
     shares[kind] = Number(match?.[2] ?? 1);
   }
   if (shares.get + shares.exchange + shares.cas > 0) return shares;
-  throw new InvalidArgumentError('all shares are 0.');
+  throw new InvalidArgumentError('at least one weight must be positive.');
 }

@@ -15,28 +15,33 @@ type CountFlags = CounterFlags & {
 };
 
 const REPORT_EVERY_MS = 1_000;
-/** With --log-each-request every worker rests this long after an answer, as braft's does. */
+/** With --log-each-request, each worker pauses this long after a response, as in braft. */
 const LOGGED_REST_MS = 1_000;
-/** After a failure that came at once; slower failures have waited long enough. */
+/** Pause after an immediate failure, to avoid a busy loop. */
 const FAILURE_REST_MS = 50;
-/** Failures told in full each second; the rest are counted. */
+/** Maximum failures printed per report interval. Further failures are only counted. */
 const WARNINGS_PER_REPORT_MAX = 3;
 
-/** `atomic count`: the seed's client, one worker per id from 1 to thread_num. */
+/** Creates `atomic count` (braft atomic_client), with one worker per ID from 1 to thread_num. */
 export function countCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('count'), 1_000)
     .description(
-      'Count ids 1 to thread_num up by compare-exchange and check every answer (braft atomic_client). Ctrl-C ends it with a summary and exit code 0; a counter that is not where it must be ends it with 255.',
+      'Increment counters 1 to thread_num by compare-exchange and check every response ' +
+        '(braft atomic_client). Ctrl-C prints a summary and exits with 0; an unexpected ' +
+        'counter value exits with 255.',
     )
     .option(
       '--thread-num <n>',
-      'ids, each counted by a worker of its own',
+      'number of counters, each with its own worker',
       wholeNumber(1, 100_000),
       1,
     )
-    .option('--log-each-request', 'print every answer; one request a second and worker')
-    .option('--exactly-once', 'number the writes, so that none counts twice or gets lost')
-    .option('--duration <seconds>', 'end after this long; 0: never', seconds, 0);
+    .option('--log-each-request', 'print every response; each worker sends one request per second')
+    .option(
+      '--exactly-once',
+      'use exactly-once writes, which are retried without being applied twice',
+    )
+    .option('--duration <seconds>', 'stop after this time; 0 runs until Ctrl-C', seconds, 0);
   return command.action(async () => {
     const flags = command.opts<CountFlags>();
     await using client = connect(connectOptionsOf(flags));
@@ -123,7 +128,7 @@ class CountRun {
     const latencyUs = Math.round(ms * 1_000);
     this.#terminal.print(
       this.#flags.json === true
-        ? jsonOf({ type: 'answer', server, id: counter.id, oldValue, newValue, latencyUs })
+        ? jsonOf({ type: 'response', server, id: counter.id, oldValue, newValue, latencyUs })
         : `Received response from ${server} old_value=${oldValue} new_value=${newValue} latency=${latencyUs}`,
     );
   }

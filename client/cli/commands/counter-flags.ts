@@ -9,19 +9,19 @@ export type CounterFlags = GroupFlags & {
   readonly exactlyOnce?: boolean;
 };
 
-/** Declares the flags of the group, and what is known of its history. */
+/** Declares the group flags, `--lineage` and `--cluster-id`. */
 export function withCounterFlags(command: Command, timeoutMs: number): Command {
   const lineage = new Option(
     '--lineage <path>',
-    'newest lineage known of the group; servers of an older or of another one are refused',
+    'newest known lineage of the group; servers with an older or unrelated one are rejected',
   );
   const cluster = new Option('--cluster-id <id>', 'cluster that the servers must belong to');
   return withGroupFlags(command, timeoutMs)
-    .addOption(lineage.env('ATOMIC_LINEAGE').default('', 'that of the first server that answers'))
+    .addOption(lineage.env('ATOMIC_LINEAGE').default('', 'that of the first server that responds'))
     .addOption(cluster.env('ATOMIC_CLUSTER_ID').default('', 'any'));
 }
 
-/** How a command reaches its counters. */
+/** Converts the flags to options for `connect`. */
 export function connectOptionsOf(flags: CounterFlags): ConnectOptions {
   const { conf: servers, group, timeoutMs, lineage, clusterId, exactlyOnce = false } = flags;
   const tls = tlsOf(flags);

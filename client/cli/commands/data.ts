@@ -5,7 +5,7 @@ import { jsonOf, type Terminal } from '../terminal.ts';
 import { int64 } from './arguments.ts';
 import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
 
-/** What one command does with its arguments: what it prints, in JSON and in plain text. */
+/** A command that runs one operation and returns its output as JSON and as plain text. */
 type DataCommand = {
   readonly description: string;
   readonly arguments: readonly string[];
@@ -25,7 +25,7 @@ const COMMANDS: Readonly<Record<string, DataCommand>> = {
     },
   },
   exchange: {
-    description: 'Store a value and print the one before.',
+    description: 'Store a value and print the previous value.',
     arguments: ['id', 'value'],
     run: async (client, [id = 0n, newValue = 0n]) => {
       const oldValue = await client.exchange(id, newValue);
@@ -34,7 +34,7 @@ const COMMANDS: Readonly<Record<string, DataCommand>> = {
   },
   cas: {
     description:
-      'Store <new> if the value is <expected>, and print the value before. Exit code 5 if not.',
+      'Store <new> if the value is <expected>, and print the previous value. Exit code 5 on a mismatch.',
     arguments: ['id', 'expected', 'new'],
     run: async (client, [id = 0n, expectedValue = 0n, newValue = 0n]) => {
       const { exchanged, oldValue } = await client.compareExchange(id, { expectedValue, newValue });
@@ -46,7 +46,7 @@ const COMMANDS: Readonly<Record<string, DataCommand>> = {
   },
 };
 
-/** `atomic get`, `exchange` and `cas`: one operation each. */
+/** Adds `atomic get`, `exchange` and `cas`, which run one operation each. */
 export function addDataCommands(program: Command, terminal: Terminal): void {
   for (const [name, command] of Object.entries(COMMANDS))
     addCommand(program, terminal, { name, ...command });
@@ -59,7 +59,7 @@ function addCommand(
 ): void {
   const command = withCounterFlags(program.command(data.name), 1_000)
     .description(data.description)
-    .option('--exactly-once', 'repeat a write safely if its outcome is unknown');
+    .option('--exactly-once', 'retry a write safely if its outcome is unknown');
   for (const name of data.arguments) {
     command.addArgument(new Argument(`<${name}>`, 'a 64-bit integer').argParser(int64));
   }

@@ -5,10 +5,10 @@ import { CommandError, EXIT } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { replicaText } from './replica-text.ts';
 
-/** What the disk of one group holds. */
+/** Summary of one group's data on disk. */
 export type InspectedGroup = { readonly group: string } & GetReplicaResponse;
 
-/** Reads the data path of a server that does not run; main.ts has it from the server. */
+/** Reads the data directory of a stopped server. Supplied by server/cli/main.ts. */
 export type InspectDataPath = (dataPath: string) => Promise<readonly InspectedGroup[]>;
 
 type InspectFlags = {
@@ -17,22 +17,24 @@ type InspectFlags = {
   readonly terminationLog?: string;
 };
 
-/** Kubernetes keeps no more of what a container leaves behind. */
+/** Maximum size of a container's termination message in Kubernetes. */
 const TERMINATION_BYTES_MAX = 4_096;
 const DAMAGE_LENGTH_MAX = 512;
 
-/** `atomic admin inspect`: what a data directory holds, offline. */
+/** Creates `atomic admin inspect`, which summarizes a data directory offline. */
 export function inspectCommand(terminal: Terminal, inspect: InspectDataPath): Command {
   const command = new Command('inspect')
     .description(
-      'Print what the data directory of a server that does not run holds, after reading it through; changes nothing. A server that runs is asked by get_replica.',
+      'Verify the data directory of a stopped server and print a summary, without changing ' +
+        'it. For a running server, use get_replica.',
     )
     .argument('<data-path>', 'the --data_path of the server')
-    .option('--json', 'print JSON: of each group what get_replica prints')
+    .option('--json', 'print JSON: an array with the get_replica output of each group')
     .addOption(new Option('--output <form>').choices(['text', 'json']).default('text').hideHelp())
     .option(
       '--termination-log <file>',
-      `also write the JSON there, in at most ${TERMINATION_BYTES_MAX} bytes, as Kubernetes keeps it`,
+      `also write the JSON to this file, in at most ${TERMINATION_BYTES_MAX} bytes (the ` +
+        'Kubernetes limit)',
     );
   return command.action(async (dataPath: string) => {
     const { json = false, output, terminationLog } = command.opts<InspectFlags>();
@@ -51,12 +53,18 @@ function textOf({ group, ...replica }: InspectedGroup): string {
   return `group ${group === '' ? 'unknown' : group}\n${replicaText(replica)}`;
 }
 
-/** @throws Error when even without long words it is too much. */
+/**
+ * Returns the report as JSON with truncated corruption messages.
+ *
+ * @throws Error if it still exceeds the size of a termination message.
+ */
 function shortened(groups: readonly InspectedGroup[]): string {
   const text = jsonOf(
     groups.map((one) => ({ ...one, corruption: one.corruption.slice(0, DAMAGE_LENGTH_MAX) })),
   );
   const bytes = Buffer.byteLength(text);
   if (bytes <= TERMINATION_BYTES_MAX) return text;
-  throw new Error(`the report has ${bytes} bytes; Kubernetes keeps ${TERMINATION_BYTES_MAX}`);
+  throw new Error(
+    `the report has ${bytes} bytes, but Kubernetes keeps at most ${TERMINATION_BYTES_MAX}`,
+  );
 }

@@ -1,6 +1,6 @@
 import type { GetReplicaResponse, ReplicaLogId } from '../../../proto/gen/raft/v1/cli.ts';
 
-/** What the disk of a member holds, for a person: one line for each thing that there is to say. */
+/** Formats the summary of a member's disk with one line for each non-empty field. */
 export function replicaText(replica: GetReplicaResponse): string {
   const { peers, outgoingPeers, learners, reset, votedFor, term } = replica;
   const rows: readonly (readonly [string, string])[] = [
@@ -31,12 +31,14 @@ function positionText(position: ReplicaLogId | undefined): string {
   return index === 0 ? 'none' : `${index}, of term ${term}`;
 }
 
-/** A disk alone knows of no more than what its snapshot holds. */
+/**
+ * The index is a lower bound: without a running node, only the snapshot is known to be committed.
+ */
 function countText(index: number): string {
   return index === 0 ? '' : `${index} at least`;
 }
 
 function verdictOf({ corruption, verified }: GetReplicaResponse): string {
-  if (corruption !== '') return `DAMAGED: ${corruption}`;
-  return verified ? 'sound: log and snapshot were read through' : 'not looked at';
+  if (corruption !== '') return `CORRUPT: ${corruption}`;
+  return verified ? 'intact: log and snapshot were verified' : 'not verified';
 }

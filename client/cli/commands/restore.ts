@@ -17,18 +17,22 @@ type RestoreFlags = {
   readonly json?: boolean;
 };
 
-/** The order to a server to start a new lineage from the files in RESTORE_FOLDER. */
+/** Marker that instructs the server to start a new lineage from the files in RESTORE_FOLDER. */
 const RESTORE_FILE = 'restore.json';
 const RESTORE_FOLDER = 'restore';
 
-/** `atomic admin restore`: prepares a data directory; a server that starts on it does the rest. */
+/**
+ * Creates `atomic admin restore`, which stages a backup. The server completes the restore at
+ * startup.
+ */
 export function restoreCommand(terminal: Terminal): Command {
   const command = new Command('restore')
     .description(
-      'Check a backup and prepare an empty data directory from it, offline. The server started there begins a new lineage with the values of the backup.',
+      'Verify a backup and copy it into an empty data directory, offline. A server started ' +
+        'on that directory begins a new lineage with the values of the backup.',
     )
-    .requiredOption('--from <folder>', 'folder written by backup')
-    .requiredOption('--data-path <folder>', 'data directory of the server to come')
+    .requiredOption('--from <folder>', 'directory written by backup')
+    .requiredOption('--data-path <folder>', 'data directory of the new server')
     .option('--group <name>', "name of the group; default: the backup's")
     .option('--json', 'print JSON');
   return command.action(async () => {
@@ -48,7 +52,7 @@ async function restore({ from, dataPath, group }: RestoreFlags): Promise<BackupM
   await mkdir(dataPath, { recursive: true });
   if ((await readdir(dataPath)).length > 0) {
     throw new BackupError(
-      `${dataPath} is not empty: restore into a new folder, nothing was changed`,
+      `${dataPath} is not empty, so nothing was changed; restore into a new directory`,
     );
   }
   const folder = join(dataPath, RESTORE_FOLDER);
@@ -62,7 +66,7 @@ async function restore({ from, dataPath, group }: RestoreFlags): Promise<BackupM
   return manifest;
 }
 
-/** Written last: without it a server sees a folder that is not empty and refuses it. */
+/** Writes the marker last. Without it, the server rejects the incomplete directory. */
 async function writeOrder(dataPath: string, manifest: BackupManifest): Promise<void> {
   const temporary = join(dataPath, `${RESTORE_FILE}.tmp`);
   const file = await open(temporary, 'w');

@@ -10,10 +10,11 @@ type StatusFlags = GroupFlags & { readonly authSecretFile: string };
 
 type Row = { readonly peer: string; readonly status?: MemberStatus; readonly error?: string };
 
-/** `atomic status`: what every member says of itself, in one table. */
+/** Creates `atomic status`, which prints the status of every member as a table. */
 export function statusCommand(terminal: Terminal): Command {
   const command = withSecretFlag(withGroupFlags(new Command('status'), 1_000)).description(
-    'Print the state of every member, those included that --conf does not name. Exit code 3 if no leader is known.',
+    'Print the state of every member, including members that are not in --conf. Exit code 3 ' +
+      'if there is no leader.',
   );
   return command.action(async () => {
     const flags = command.opts<StatusFlags>();
@@ -27,12 +28,12 @@ export function statusCommand(terminal: Terminal): Command {
     if (json === true) terminal.print(jsonOf({ group, leader: leader ?? null, members: rows }));
     else terminal.print(tableOf(rows));
     if (leader !== undefined) return;
-    terminal.warn(`atomic: no member of group ${group} says that it leads`);
+    terminal.warn(`atomic: no member of group ${group} reports that it is the leader`);
     terminal.setExitCode(EXIT.failed);
   });
 }
 
-/** The configured peers and those that the leader lists. */
+/** Returns the configured peers and the members that the leader lists. */
 async function membersOf(client: MembershipClient, conf: string): Promise<string[]> {
   const parsed = parsePeers(conf);
   const peers = new Set<string>(parsed.ok ? parsed.peers : []);
@@ -42,7 +43,7 @@ async function membersOf(client: MembershipClient, conf: string): Promise<string
       peers.add(peer);
     }
   } catch (error) {
-    // Without a leader the table shows what the configured members say.
+    // Without a leader, the table shows only the configured peers.
     if (!(error instanceof MembershipError)) throw error;
   }
   return [...peers];

@@ -13,16 +13,20 @@ type TestFlags = CounterFlags & {
   readonly atomicNewVal: bigint;
 };
 
-/** Asking again would not help. */
-const PERMANENT: ReadonlySet<AtomicErrorCode> = new Set(['refused', 'otherHistory']);
-/** Pause after a failure that certainly changed nothing. */
+/** Errors that a retry cannot fix. */
+const PERMANENT: ReadonlySet<AtomicErrorCode> = new Set(['rejected', 'lineageMismatch']);
+/** Pause before retrying a failure that had no effect. */
 const RETRY_PAUSE_MS = 200;
 
-/** `atomic test`: braft's atomic_test, one operation with exit codes for scripts. */
+/**
+ * Creates `atomic test` (braft atomic_test), which runs one operation with exit codes for scripts.
+ */
 export function testCommand(terminal: Terminal): Command {
   const command = withCounterFlags(new Command('test'), 3_000)
     .description(
-      'One operation for test scripts (braft atomic_test): exit code 0 done, 110 timed out (a write may have happened), 5 the compare-exchange found another value, 255 wrong arguments. Other failures are repeated until one of these.',
+      'Run one operation for a test script (braft atomic_test). Exit codes: 0 success, 110 ' +
+        'timed out (a write may have been applied), 5 compare-exchange mismatch, 255 invalid ' +
+        'arguments or a permanent rejection. Other failures are retried.',
     )
     .addOption(
       new Option('--atomic-op <op>', 'operation').choices(['get', 'set', 'cas']).default('get'),
@@ -37,7 +41,7 @@ export function testCommand(terminal: Terminal): Command {
   });
 }
 
-/** Help cannot print a bigint by itself. */
+/** Gives the default a description, because commander cannot print a bigint in the help. */
 function int64Option(flags: string, description: string): Option {
   return new Option(flags, description).argParser(int64).default(0n, '0');
 }
