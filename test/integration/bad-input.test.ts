@@ -21,15 +21,20 @@ afterAll(async () => {
 const server = (...flags: readonly string[]) => runProgram('server/main.ts', flags);
 const firstLine = (text: string): string => text.trim().split('\n')[0] ?? '';
 
-describe('a server that cannot start says why in one sentence and exits', () => {
+describe('a server that cannot start exits with a one-line error', () => {
   it.each([
     ['an unknown flag', ['--portt=1'], 64, /portt/],
-    ['a port that is no number', ['--port=abc'], 64, /port/],
+    ['a non-numeric port', ['--port=abc'], 64, /port/],
     ['a malformed peer id', ['--peer=nonsense'], 64, /peer/],
     ['a malformed conf', ['--conf=127.0.0.1:8100:0:7'], 64, /role must be 0/],
     ['a peer listed twice', ['--conf=a:1,a:1:0'], 64, /listed twice/],
     ['a new group without voters', ['--initial_state=new'], 64, /--conf/],
-    ['a network and no certificates', ['--peer=10.0.0.1:8100'], 64, /tls_path.*--tls_mode=off/],
+    [
+      'a non-loopback address without certificates',
+      ['--peer=10.0.0.1:8100'],
+      64,
+      /tls_path.*--tls_mode=off/,
+    ],
     ['a witness', ['--peer=127.0.0.1:8100:0:1'], 64, /witness/],
   ])('%s', async (_, flags, code, message) => {
     const result = await server(...flags);
@@ -56,7 +61,7 @@ describe('a server that cannot start says why in one sentence and exits', () => 
     expect(firstLine(result.stderr)).toMatch(/is in use by process \d+/);
   });
 
-  it('a data directory of another group or peer, which stays as it was', async () => {
+  it('a data directory of another group or peer, which is left unchanged', async () => {
     const own = new ClusterProcess({ size: 1, firstPort: 24_310 });
     await own.start();
     const { dataPath, port } = own.server(0);

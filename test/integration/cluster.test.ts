@@ -16,7 +16,7 @@ afterEach(async () => {
   await cluster.stop();
 });
 
-/** Counts on one id until told to stop; an unknown outcome may or may not have counted. */
+/** Increments one counter until stopped. A write with an unknown outcome may have been applied. */
 class Counting {
   acknowledged = 0;
   unknown = 0;
@@ -53,16 +53,16 @@ class Counting {
 }
 
 describe('three real servers', () => {
-  it('lose nothing acknowledged when each is killed in turn under load', async () => {
+  it('lose no acknowledged write when each is killed in turn under load', async () => {
     const counting = new Counting(cluster.conf);
     for (const server of cluster.servers) {
       const before = counting.acknowledged;
-      await cluster.until('the counter moves', () =>
+      await cluster.until('the counter advances', () =>
         Promise.resolve(counting.acknowledged > before + 50),
       );
       await cluster.kill(server);
       const during = counting.acknowledged;
-      await cluster.until('the counter moves without it', () =>
+      await cluster.until('the counter advances without the killed server', () =>
         Promise.resolve(counting.acknowledged > during + 50),
       );
       cluster.restart(server);
@@ -75,7 +75,7 @@ describe('three real servers', () => {
     expect(value).toBeLessThanOrEqual(counting.acknowledged + counting.unknown);
   });
 
-  it('go on from their disks after all are killed at once', async () => {
+  it('recover from their disks after all are killed at once', async () => {
     {
       await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
       for (let id = 1n; id <= 500n; id++) await client.exchange(id, id * 3n);
@@ -87,13 +87,14 @@ describe('three real servers', () => {
     expect(await Promise.all(ids.map((id) => client.get(id)))).toEqual(ids.map((id) => id * 3n));
   });
 
-  it('a frozen leader is replaced and answers nothing stale when it wakes', async () => {
+  it('replace a frozen leader, which serves no stale read when it resumes', async () => {
     await using client = connect({ servers: cluster.conf, timeoutMs: 20_000 });
     await client.exchange(7n, 1n);
     const frozen = await cluster.leader();
     frozen.child.kill('SIGSTOP');
     const others = cluster.servers.filter((server) => server !== frozen);
-    // It may be led to the frozen one at first: numbered writes are repeated elsewhere.
+    // The client may be redirected to the frozen leader first. Exactly-once writes are then
+    // retried.
     await using second = connect({
       servers: others.map(({ peer }) => peer).join(','),
       timeoutMs: 20_000,
@@ -111,15 +112,15 @@ describe('three real servers', () => {
       });
     });
     stale.close();
-    // Refused or current: never the value from before it was frozen.
+    // The read must fail or return the current value, never the value from before the freeze.
     expect([undefined, 2n]).toContain(answer);
   });
 
-  it('a stopped leader answers what it has taken and hands over: exit code 0', async () => {
+  it('complete accepted writes and transfer leadership when the leader gets SIGTERM', async () => {
     const leader = await cluster.leader();
     const counting = new Counting(cluster.conf);
     const moves = (from: number) =>
-      cluster.until('the counter moves', () => Promise.resolve(counting.acknowledged > from));
+      cluster.until('the counter advances', () => Promise.resolve(counting.acknowledged > from));
     await moves(100);
     expect(await cluster.kill(leader, 'SIGTERM')).toBe(0);
     await moves(counting.acknowledged + 10);
@@ -127,7 +128,7 @@ describe('three real servers', () => {
     expect(counting.unknown).toBe(0);
   });
 
-  it('exactly-once increments count once each through a killed leader', async () => {
+  it('apply each exactly-once increment once when the leader is killed', async () => {
     await using client = connect({
       servers: cluster.conf,
       timeoutMs: 30_000,
@@ -152,7 +153,7 @@ describe('three real servers', () => {
     expect(await client.get(9n)).toBe(80n);
   });
 
-  it('members are added and removed by the command line, and a newcomer gets a snapshot', async () => {
+  it('add and remove a member through the CLI, and send the new member a snapshot', async () => {
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     for (let id = 1n; id <= 100n; id++) await client.exchange(id, id);
     const group = ['--group=Atomic', `--conf=${cluster.conf}`, '--timeout_ms=60000'];
@@ -164,14 +165,14 @@ describe('three real servers', () => {
       await client.exchange(1_000n + BigInt(round), 1n);
     }
     const newcomer = cluster.addServer();
-    await cluster.until('the newcomer is up', async () => {
+    await cluster.until('the new member is up', async () => {
       return (await cluster.http(newcomer, '/healthz'))?.ok === true;
     });
     const added = await cluster.atomic('admin', 'add_peer', ...group, `--peer=${newcomer.peer}`);
     expect(added).toMatchObject({ code: 0 });
     expect(added.stderr + added.stdout).toContain('changed from');
     await cluster.serving(newcomer);
-    await cluster.until('the newcomer has applied everything', async () => {
+    await cluster.until('the new member has applied all entries', async () => {
       const metrics = await (await cluster.http(newcomer, '/metrics'))?.text();
       return metrics?.includes('atomic_counters{group="Atomic"} 102') === true;
     });
@@ -186,7 +187,7 @@ describe('three real servers', () => {
     expect(listed.stdout).not.toContain(newcomer.peer);
   });
 
-  it("a stock gRPC client made from braft's example.proto works with only a new address", async () => {
+  it("serve a stock gRPC client generated from braft's example.proto", async () => {
     const loaded = loadSync('example/atomic.proto', { includeDirs: ['proto'], longs: String });
     // The loader builds the client from the .proto file at run time, so it has no static type.
     const { example } = loadPackageDefinition(loaded) as unknown as {

@@ -19,7 +19,7 @@ afterAll(async () => {
 type Counted = { readonly id: number; readonly successes: number; readonly unknown: number };
 type Summary = { readonly broken: string | null; readonly counters: readonly Counted[] };
 
-/** The last line that `count --json` prints. */
+/** Parses the last line of the output of `count --json`. */
 function summaryOf(stdout: string): Summary {
   return JSON.parse(stdout.trimEnd().split('\n').at(-1) ?? '') as Summary;
 }
@@ -40,7 +40,7 @@ describe('count --exactly_once', () => {
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000 });
     for (let kill = 0; kill < KILLS; kill++) {
       const before = await valuesOf(client);
-      await cluster.until('every counter moves', async () => {
+      await cluster.until('every counter advances', async () => {
         const now = await valuesOf(client);
         return now.every((value, at) => value > (before[at] ?? value));
       });
@@ -55,7 +55,7 @@ describe('count --exactly_once', () => {
     const { broken, counters } = summaryOf(stdout);
     expect(broken).toBeNull();
     expect(counters.map(({ unknown }) => unknown)).toEqual(IDS.map(() => 0));
-    // Started from 0: what the servers hold is what was reported as done, no more and no less.
+    // The counters started at 0, so each must equal its number of reported successes.
     expect(await valuesOf(client)).toEqual(counters.map(({ successes }) => BigInt(successes)));
   });
 });

@@ -7,7 +7,7 @@ import { connect } from '../../client/index.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 
-/** A snapshot would be synced, too. */
+/** Snapshots are disabled because they also sync files. */
 const flags = ['--snapshot_interval=0'];
 const cluster = new ClusterProcess({ size: 1, firstPort: 27_800, flags });
 const traceFile = join(cluster.folder, 'syncs');
@@ -20,7 +20,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** From when it resolves on, each sync of file contents that the server asks for fails. */
+/** Makes every fdatasync of the server fail with EIO, from the time the promise resolves. */
 async function failSyncs({ child }: ServerProcess): Promise<void> {
   const strace = spawn('strace', [
     '-f',
@@ -34,12 +34,12 @@ async function failSyncs({ child }: ServerProcess): Promise<void> {
     '-e',
     'inject=fdatasync:error=EIO',
   ]);
-  // It says so once it is attached to all threads.
+  // strace prints a message once it has attached to all threads.
   const [told] = (await once(strace.stderr, 'data')) as [Buffer];
   expect(told.toString()).toContain('attached');
 }
 
-/** The files that the server asked to sync, in order. */
+/** Returns the files that the server tried to sync, in order. */
 function syncedFiles(): readonly string[] {
   const calls = readFileSync(traceFile, 'utf8').matchAll(/\bf(?:data)?sync\(\d+<([^>]+)>/g);
   return [...calls].map(([, path = '']) => path);
@@ -51,14 +51,14 @@ describe('a server whose disk fails to sync', () => {
     'root',
     'strace',
   )(
-    'acknowledges nothing more, never tries that file again, and ends; what it had said stands',
+    'stops acknowledging writes, never syncs that file again, exits, and keeps earlier writes',
     async () => {
       const server = cluster.server(0);
       await using client = connect({ servers: cluster.conf, timeoutMs: 20_000 });
       for (let value = 1n; value <= 5n; value++) await client.exchange(1n, value);
       const ended = once(server.child, 'exit');
       await failSyncs(server);
-      // It gives up soon: nobody is there to answer what it tries again.
+      // A short timeout, because no server will be left to respond to retries.
       await using writer = connect({ servers: cluster.conf, timeoutMs: 3_000 });
       const writes = Array.from({ length: 8 }, (_, at) => writer.exchange(BigInt(at + 2), 1n));
       const outcomes = await Promise.allSettled(writes);

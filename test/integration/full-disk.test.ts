@@ -7,9 +7,9 @@ import { ClusterProcess, type ServerProcess } from '../support/cluster-process.t
 import { requires } from '../support/requires.ts';
 import { SmallDisk } from '../support/small-disk.ts';
 
-/** A follower under load is not further behind than this. */
+/** Maximum lag, in log entries, of a follower that has caught up under load. */
 const CAUGHT_UP = 100;
-/** Enough for small files, and not for a segment. */
+/** Free space that is enough for small files but not for a log segment. */
 const ROOM_BYTES = 150_000;
 
 let disk: SmallDisk | undefined;
@@ -24,8 +24,8 @@ afterEach(async () => {
 });
 
 /**
- * Three servers under load, of which server 0 has a small disk and is started again whenever it
- * ends, as a supervisor does; `leader` leads.
+ * Starts three servers under load, with server `leader` as the leader. Server 0 has a small disk
+ * and is restarted whenever it exits, as under a supervisor.
  */
 async function setUp(leader: number) {
   const small = new SmallDisk(64);
@@ -42,7 +42,10 @@ async function setUp(leader: number) {
   const admin = new MembershipClient({ group: 'Atomic', conf: servers.conf });
   const to = servers.server(leader).peer;
   await admin.transferLeader(to);
-  await servers.until('it leads', async () => (await admin.getStatus(to)).state === 'LEADER');
+  await servers.until(
+    'the chosen server is the leader',
+    async () => (await admin.getStatus(to)).state === 'LEADER',
+  );
   const load = servers.inBackground(
     'bench',
     `--conf=${servers.conf}`,
@@ -78,7 +81,7 @@ async function setUp(leader: number) {
   return { small, servers, supervised, goodEnd };
 }
 
-/** Starts the server again whenever it ends; remembers with what codes it did. */
+/** Restarts the server whenever it exits, and records its exit codes. */
 function supervise(servers: ClusterProcess, server: ServerProcess) {
   const codes: (number | null)[] = [];
   let ended = false;
@@ -102,15 +105,17 @@ const withDisk = requires('linux', 'root', 'loopDevice');
 
 describe('a server whose disk is full', () => {
   const cases = [
-    ['follows no more, and the others go on', 1],
-    ['leads no more, and another one does', 0],
+    ['exits as a follower while the others continue', 1],
+    ['exits as the leader and is replaced', 0],
   ] as const;
   for (const [what, leader] of cases) {
-    withDisk(`${what}; started again and again it is back once there is space`, async () => {
+    withDisk(`${what}, and rejoins once there is free space`, async () => {
       const { small, servers, supervised, goodEnd } = await setUp(leader);
       await using client = connect({ servers: servers.conf, timeoutMs: 20_000 });
       small.fill();
-      await servers.until('it has ended twice', () => Promise.resolve(supervised.codes.length > 1));
+      await servers.until('the server has exited twice', () =>
+        Promise.resolve(supervised.codes.length > 1),
+      );
       expect(new Set(supervised.codes)).not.toContain(0);
       expect(readFileSync(servers.server(0).log, 'utf8')).toContain('no space left on device');
       expect(await client.exchange(2n, 2n)).toBe(0n);
@@ -120,12 +125,12 @@ describe('a server whose disk is full', () => {
     });
   }
 
-  withDisk('for another piece of its log leads no more, and another one does', async () => {
+  withDisk('loses leadership when there is no space for a new log segment', async () => {
     const { small, servers, goodEnd } = await setUp(0);
     await using client = connect({ servers: servers.conf, timeoutMs: 20_000 });
     small.fill(ROOM_BYTES);
     const another = async (): Promise<boolean> => (await servers.leader()).number !== 0;
-    await servers.until('another one leads', another);
+    await servers.until('another server is the leader', another);
     expect(await client.exchange(2n, 2n)).toBe(0n);
     small.free();
     await goodEnd();

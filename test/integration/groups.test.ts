@@ -23,14 +23,14 @@ afterAll(async () => {
 });
 
 describe('two groups in three processes', () => {
-  it('count apart under the same id', async () => {
+  it('keep separate values for the same counter ID', async () => {
     expect(await inGroup('Red', 'exchange', '7', '1')).toBe('0');
     expect(await inGroup('Blue', 'exchange', '7', '2')).toBe('0');
     expect(await inGroup('Red', 'get', '7')).toBe('1');
     expect(await inGroup('Blue', 'get', '7')).toBe('2');
   });
 
-  it('answer reads at every member, each as fresh as the last write', async () => {
+  it('serve reads of the latest write at every member', async () => {
     await using writer = connect({ servers: cluster.conf, group: 'Red', timeoutMs: 60_000 });
     const readers = cluster.servers.map(({ peer: servers }) =>
       connect({ servers, group: 'Red', timeoutMs: 60_000 }),
@@ -46,7 +46,7 @@ describe('two groups in three processes', () => {
     }
   });
 
-  it('go on when a process is gone, whoever led there', async () => {
+  it('stay available after the process of a leader is killed', async () => {
     const leader = await inGroup('Blue', 'admin', 'get_leader');
     const server = cluster.servers.find(({ peer }) => leader.startsWith(peer));
     expect(server?.peer).toBeDefined();
@@ -55,7 +55,7 @@ describe('two groups in three processes', () => {
     expect(await inGroup('Red', 'exchange', '7', '4')).toBe('1');
   });
 
-  it('a group that no server has is named in the error, though one server is silent', async () => {
+  it('name an unknown group in the error, even when one server is down', async () => {
     expect(await inGroup('Green', 'get', '7')).toContain('no node of group "Green" on this server');
   });
 });
@@ -78,7 +78,7 @@ describe('two groups of a server that is killed', () => {
     }
     await alone.kill(server);
     const inspected = await alone.atomic('admin', 'inspect', server.dataPath);
-    expect(inspected.stdout).toMatch(/group Red[^]*log ends at +10\d[^]*verdict +(?! |D)/);
+    expect(inspected.stdout).toMatch(/group Red[^]*log ends at +10\d[^]*verdict +intact/);
     flags = ['--group=Red', `--data_path=${join(server.dataPath, 'Red')}`];
     alone.restart(server);
     await using client = connect({ servers: alone.conf, group: 'Red', timeoutMs: 20_000 });

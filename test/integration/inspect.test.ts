@@ -26,10 +26,10 @@ const cluster = new ClusterProcess({
   flagsOf: (number) => [`--health_port=${String(HEALTH_PORT + number)}`],
 });
 const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, timeoutMs: 20_000 });
-/** A follower, whose disk is damaged again and again. */
-let victim: ServerProcess;
-/** What its disk was. */
-let whole: string;
+/** The follower whose disk the tests corrupt. */
+let target: ServerProcess;
+/** Path of an intact copy of that disk. */
+let intact: string;
 
 beforeAll(async () => {
   await cluster.start();
@@ -42,12 +42,12 @@ beforeAll(async () => {
     '--timeout-ms=20000',
   ];
   expect(await cluster.atomic(...load)).toMatchObject({ code: 0 });
-  victim = cluster.servers.find((server) => server !== leader) ?? leader;
-  await admin.snapshot(victim.peer);
+  target = cluster.servers.find((server) => server !== leader) ?? leader;
+  await admin.snapshot(target.peer);
   expect(await cluster.atomic(...load)).toMatchObject({ code: 0 });
-  await cluster.kill(victim);
-  whole = join(cluster.folder, 'whole');
-  cpSync(victim.dataPath, whole, { recursive: true });
+  await cluster.kill(target);
+  intact = join(cluster.folder, 'intact');
+  cpSync(target.dataPath, intact, { recursive: true });
 });
 
 afterAll(async () => {
@@ -62,7 +62,7 @@ async function inspect(path: string): Promise<Report> {
   return report;
 }
 
-/** Every file with its size and when it was changed. */
+/** Returns the name, size and modification time of every file. */
 function filesOf(path: string): readonly (readonly [string, number, number])[] {
   const names = readdirSync(path, { recursive: true, encoding: 'utf8' }).sort();
   return names.map((name) => {
@@ -78,12 +78,12 @@ function flipBit(path: string, offset: number): void {
 }
 
 const firstOf = (folder: string, name: RegExp): string => {
-  const found = readdirSync(join(victim.dataPath, folder)).find((one) => name.test(one));
-  return join(victim.dataPath, folder, found ?? `nothing like ${String(name)}`);
+  const found = readdirSync(join(target.dataPath, folder)).find((one) => name.test(one));
+  return join(target.dataPath, folder, found ?? `no match for ${String(name)}`);
 };
 
-/** Each returns the file that the verdict must name. */
-const DAMAGES: Readonly<Record<string, () => string>> = {
+/** Each function corrupts the disk and returns the file that the report must name. */
+const CORRUPTIONS: Readonly<Record<string, () => string>> = {
   'a bit flipped in a segment of the log': () => {
     const segment = firstOf('log', /^log_\d+_\d+$/);
     flipBit(segment, 30);
@@ -95,27 +95,27 @@ const DAMAGES: Readonly<Record<string, () => string>> = {
     return file;
   },
   'no log_meta': () => {
-    const meta = join(victim.dataPath, 'log/log_meta');
+    const meta = join(target.dataPath, 'log/log_meta');
     rmSync(meta);
     return meta;
   },
 };
 
 async function health(service: string): Promise<string> {
-  using client = new HealthClient(`127.0.0.1:${String(HEALTH_PORT + victim.number)}`);
+  using client = new HealthClient(`127.0.0.1:${String(HEALTH_PORT + target.number)}`);
   return await client.check(service);
 }
 
 const inspecting = (): Promise<void> =>
   cluster.until(
-    'it tells what is on its disk',
+    'the server has started',
     async () => (await health('startup')) === 'SERVING',
   );
 
-describe('a data directory is inspected offline', () => {
-  it('as its server would tell it, and nothing is changed', async () => {
-    const before = filesOf(victim.dataPath);
-    const report = await inspect(victim.dataPath);
+describe('offline inspection of a data directory', () => {
+  it('reports the same data as the running server and changes nothing', async () => {
+    const before = filesOf(target.dataPath);
+    const report = await inspect(target.dataPath);
     expect(report).toMatchObject({
       group: 'Atomic',
       state: 'INSPECT',
@@ -123,31 +123,31 @@ describe('a data directory is inspected offline', () => {
       verified: true,
     });
     expect(report.snapshot.index).toBeGreaterThan(0);
-    expect(filesOf(victim.dataPath)).toEqual(before);
-    cluster.restart(victim);
-    await cluster.serving(victim);
-    const { state, incarnation, snapshot, peers } = await admin.getReplica(victim.peer);
+    expect(filesOf(target.dataPath)).toEqual(before);
+    cluster.restart(target);
+    await cluster.serving(target);
+    const { state, incarnation, snapshot, peers } = await admin.getReplica(target.peer);
     expect(state).toBe('FOLLOWER');
     expect(report).toMatchObject({ incarnation, snapshot, peers });
   });
 
-  it('not while its server runs, which it says how to ask', async () => {
-    const refused = await cluster.atomic('admin', 'inspect', victim.dataPath);
-    expect(refused.code).toBe(255);
-    expect(refused.stderr).toContain(`a server is running on ${victim.dataPath} (process `);
-    const [, command = ''] = /query it with: atomic (.*)/.exec(refused.stderr) ?? [];
-    const asked = await cluster.atomic(...command.trim().split(' '));
-    expect(asked.code).toBe(0);
-    expect(asked.stdout).toMatch(/^state +FOLLOWER$/m);
-    expect(asked.stdout).toMatch(/^verdict +sound/m);
-    await cluster.kill(victim);
+  it('fails while the server runs, and prints the command to use instead', async () => {
+    const rejected = await cluster.atomic('admin', 'inspect', target.dataPath);
+    expect(rejected.code).toBe(255);
+    expect(rejected.stderr).toContain(`a server is running on ${target.dataPath} (process `);
+    const [, command = ''] = /query it with: atomic (.*)/.exec(rejected.stderr) ?? [];
+    const queried = await cluster.atomic(...command.trim().split(' '));
+    expect(queried.code).toBe(0);
+    expect(queried.stdout).toMatch(/^state +FOLLOWER$/m);
+    expect(queried.stdout).toMatch(/^verdict +intact/m);
+    await cluster.kill(target);
   });
 
   it.each([
-    ['no folder', () => join(cluster.folder, 'absent'), /there is no folder/],
-    ['a file', () => victim.log, /is not a folder/],
-    ['a folder of others', () => join(victim.dataPath, 'log'), /is not a data directory: .*log_0/],
-  ])('%s is refused in one sentence', async (_, path, message) => {
+    ['a missing directory', () => join(cluster.folder, 'absent'), /there is no folder/],
+    ['a file', () => target.log, /is not a folder/],
+    ['a directory with other contents', () => join(target.dataPath, 'log'), /is not a data directory: .*log_0/],
+  ])('rejects %s with a one-line error', async (_, path, message) => {
     const { code, stdout, stderr } = await cluster.atomic('admin', 'inspect', path());
     expect({ code, stdout }).toEqual({ code: 255, stdout: '' });
     expect(stderr).toMatch(message);
@@ -155,78 +155,78 @@ describe('a data directory is inspected offline', () => {
   });
 });
 
-describe.each(Object.keys(DAMAGES))('a disk with %s', (name) => {
+describe.each(Object.keys(CORRUPTIONS))('a disk with %s', (name) => {
   let file: string;
 
   beforeAll(async () => {
-    await cluster.kill(victim);
-    rmSync(victim.dataPath, { recursive: true });
-    cpSync(whole, victim.dataPath, { recursive: true });
-    file = DAMAGES[name]?.() ?? '';
+    await cluster.kill(target);
+    rmSync(target.dataPath, { recursive: true });
+    cpSync(intact, target.dataPath, { recursive: true });
+    file = CORRUPTIONS[name]?.() ?? '';
   });
 
-  it('is told to be damaged, and where', async () => {
-    const { corruption, lastLog, snapshot } = await inspect(victim.dataPath);
+  it('is reported as corrupt, with the location', async () => {
+    const { corruption, lastLog, snapshot } = await inspect(target.dataPath);
     expect(corruption).toContain(file);
     if (name.includes('segment')) expect(corruption).toContain('corrupt at offset');
     else expect(lastLog.index).toBeGreaterThan(snapshot.index);
   });
 
-  it('ends a server, with one sentence and exit code 74', async () => {
-    cluster.restart(victim);
-    if (victim.child.exitCode === null) await once(victim.child, 'exit');
-    expect(victim.child.exitCode).toBe(74);
-    expect(readFileSync(victim.log, 'utf8')).toContain(`atomic-server: ${file}`);
+  it('makes the server exit with code 74 and name the file', async () => {
+    cluster.restart(target);
+    if (target.child.exitCode === null) await once(target.child, 'exit');
+    expect(target.child.exitCode).toBe(74);
+    expect(readFileSync(target.log, 'utf8')).toContain(`atomic-server: ${file}`);
   });
 
-  it('leaves one alive that inspects it: never ready, with the report, refusing all else', async () => {
-    cluster.restart(victim, ['--inspect_on_corruption']);
+  it('keeps the server alive but not ready with --inspect_on_corruption, serving only the report', async () => {
+    cluster.restart(target, ['--inspect_on_corruption']);
     await inspecting();
     expect(await health('liveness')).toBe('SERVING');
     expect(await health('readiness')).toBe('NOT_SERVING');
-    expect((await cluster.http(victim, '/healthz'))?.status).toBe(200);
-    const ready = await cluster.http(victim, '/readyz');
+    expect((await cluster.http(target, '/healthz'))?.status).toBe(200);
+    const ready = await cluster.http(target, '/readyz');
     expect(ready?.status).toBe(503);
     expect(await ready?.text()).toContain(file);
-    const report = await admin.getReplica(victim.peer);
+    const report = await admin.getReplica(target.peer);
     expect(report).toMatchObject({ state: 'INSPECT', joined: true, verified: true });
     expect(report.corruption).toContain(file);
-    await using once = new MembershipClient({ group: 'Atomic', conf: victim.peer, maxRetry: 0 });
-    const refused = { code: 'EIO', message: expect.stringContaining(file) };
-    await expect(once.getStatus(victim.peer)).rejects.toMatchObject(refused);
-    await expect(once.snapshot(victim.peer)).rejects.toMatchObject(refused);
-    const read = await cluster.atomic('get', '1', `--conf=${victim.peer}`, '--timeout-ms=2000');
+    await using once = new MembershipClient({ group: 'Atomic', conf: target.peer, maxRetry: 0 });
+    const rejected = { code: 'EIO', message: expect.stringContaining(file) };
+    await expect(once.getStatus(target.peer)).rejects.toMatchObject(rejected);
+    await expect(once.snapshot(target.peer)).rejects.toMatchObject(rejected);
+    const read = await cluster.atomic('get', '1', `--conf=${target.peer}`, '--timeout-ms=2000');
     expect(read).toMatchObject({ code: 3, stderr: expect.stringContaining(file) });
-    // Its group and its clients go on without it.
-    const patient = [`--conf=${cluster.conf}`, '--timeout-ms=60000'];
-    expect(await cluster.atomic('exchange', '1', '2', ...patient)).toMatchObject({ code: 0 });
-    await cluster.kill(victim, 'SIGTERM');
-    expect(victim.child.exitCode).toBe(0);
+    // The group and its clients continue without this member.
+    const clientFlags = [`--conf=${cluster.conf}`, '--timeout-ms=60000'];
+    expect(await cluster.atomic('exchange', '1', '2', ...clientFlags)).toMatchObject({ code: 0 });
+    await cluster.kill(target, 'SIGTERM');
+    expect(target.child.exitCode).toBe(0);
   });
 });
 
-describe('a member whose server inspects a damaged disk', () => {
-  it('is replaced without anybody at its disk', async () => {
-    cluster.restart(victim, ['--inspect_on_corruption']);
+describe('a member whose server inspects a corrupt disk', () => {
+  it('is replaced without manual access to its disk', async () => {
+    cluster.restart(target, ['--inspect_on_corruption']);
     await inspecting();
-    const { incarnation: old } = await admin.getReplica(victim.peer);
-    await expect(admin.joinFresh(victim.peer, 'another')).rejects.toMatchObject({
+    const { incarnation: old } = await admin.getReplica(target.peer);
+    await expect(admin.joinFresh(target.peer, 'another')).rejects.toMatchObject({
       code: 'ESTALE',
     });
-    await admin.removePeer(victim.peer);
-    const ended = once(victim.child, 'exit');
-    await admin.joinFresh(victim.peer, old);
+    await admin.removePeer(target.peer);
+    const ended = once(target.child, 'exit');
+    await admin.joinFresh(target.peer, old);
     await ended;
-    cluster.restart(victim, ['--inspect_on_corruption']);
+    cluster.restart(target, ['--inspect_on_corruption']);
     await inspecting();
-    expect(readdirSync(join(victim.dataPath, 'quarantine'))).toEqual([old]);
-    await admin.addPeer(victim.peer);
-    await cluster.serving(victim);
-    expect((await admin.getReplica(victim.peer)).incarnation).not.toBe(old);
+    expect(readdirSync(join(target.dataPath, 'quarantine'))).toEqual([old]);
+    await admin.addPeer(target.peer);
+    await cluster.serving(target);
+    expect((await admin.getReplica(target.peer)).incarnation).not.toBe(old);
   });
 });
 
-it('a server does not live on for other reasons than its disk', async () => {
+it('exits despite --inspect_on_corruption when the failure is not caused by the disk', async () => {
   const flags = ['--inspect_on_corruption', `--data_path=${join(cluster.folder, 'other')}`];
   const { port } = await cluster.leader();
   const taken = await runProgram('server/main.ts', [...flags, `--port=${String(port)}`]);

@@ -16,12 +16,12 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** When a round's kill comes: spread over the range, in an order that looks random. */
+/** Returns the delay before a round's kill. The delays cover the range in a scrambled order. */
 const delayMs = (round: number, rangeMs: number): number =>
   (((round * 7) % ROUNDS) / ROUNDS) * rangeMs;
 
 describe('all servers killed at once, at any moment', () => {
-  it('lose nothing acknowledged: the history of the load stays linearizable', async () => {
+  it('lose no acknowledged write and keep the history linearizable', async () => {
     const load = cluster.inBackground(
       'bench',
       `--conf=${cluster.conf}`,
@@ -32,16 +32,16 @@ describe('all servers killed at once, at any moment', () => {
       '--keys=2',
       '--mix=get=1,exchange=1,cas=2',
       '--timeout_ms=1000',
-      // Other tests run beside this one.
+      // Limit the load, because other tests run concurrently.
       '--pace_ms=5',
     );
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000, exactlyOnce: true });
     for (let round = 1; round <= ROUNDS; round++) {
-      // In turn: anywhere in start and election, and under load.
+      // Rounds alternate between a kill during startup or election and a kill under load.
       const serving = round % 2 === 0;
       if (serving) expect(await client.exchange(1n, BigInt(round))).toBe(BigInt(round - 2));
       await pause(delayMs(round, serving ? 300 : 1_500));
-      // None has ended by itself.
+      // No server has exited by itself.
       expect(cluster.servers.map(({ child }) => child.exitCode)).toEqual([null, null, null]);
       await Promise.all(cluster.servers.map((server) => cluster.kill(server)));
       for (const server of cluster.servers) cluster.restart(server);

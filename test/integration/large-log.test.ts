@@ -17,7 +17,7 @@ const cluster = new ClusterProcess({
   size: 1,
   firstPort: 26_800,
   electionTimeoutMs: 300,
-  // Too little for all entries: it must let go of those that it has applied.
+  // The heap is too small for all entries, so the server must release the applied ones.
   nodeFlags: ['--max-old-space-size=80'],
   flags: ['--snapshot_interval=0'],
 });
@@ -30,14 +30,14 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** Step `count` of counting id 1 up: it takes effect only after all steps before it. */
+/** Returns the entry that increments counter 1 from `count`. It needs all earlier increments. */
 function counting(count: number, id: LogEntry['id']): LogEntry {
   const [expectedValue, newValue] = [BigInt(count), BigInt(count + 1)];
   const data = encodeBraftCommand({ type: 'compareExchange', id: 1n, expectedValue, newValue });
   return { kind: 'data', id, data };
 }
 
-/** Appends to the log of a server that is stopped, as if its group had worked for a while. */
+/** Appends `ENTRIES` increments to the log of a stopped server. */
 async function fill({ dataPath, peer }: ServerProcess): Promise<void> {
   const group = 'Atomic';
   const generateIncarnation = randomUUID;
@@ -59,7 +59,7 @@ async function fill({ dataPath, peer }: ServerProcess): Promise<void> {
 }
 
 describe(`a server with ${String(ENTRIES)} entries in its log`, () => {
-  it('starts, serves what they add up to, and does so again after a kill', async () => {
+  it('replays the log at startup, and again after a kill', async () => {
     const server = cluster.server(0);
     await cluster.kill(server, 'SIGTERM');
     await fill(server);
@@ -73,7 +73,7 @@ describe(`a server with ${String(ENTRIES)} entries in its log`, () => {
     await cluster.serving(server);
     expect(await client.get(1n)).toBe(BigInt(ENTRIES + 1));
     const stat = await (await cluster.http(server, '/raft_stat'))?.text();
-    // Nothing of it came from a snapshot.
+    // The state came from the log alone, without a snapshot.
     expect(stat).toMatch(/^last_snapshot_index: 0\s*$/m);
     expect(stat).toContain('storage: [1, ');
   });

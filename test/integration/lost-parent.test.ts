@@ -10,7 +10,7 @@ const PORT = 28_550;
 const HTTP_PORT = PORT + 1;
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-parent-'));
 
-/** Parents that print the id of their server; its log is $0. Their standard input ends with them. */
+/** Shell parents that print their server's PID and log to $0. Their stdin closes when they exit. */
 const ENDS_FIRST =
   'exec 3<&0; (read line <&3; exec "$@" --stop_with_parent=$$) >"$0" 2>&1 & echo $!';
 const ENDS_WITH_ITS_INPUT = '"$@" --stop_with_parent=$$ >"$0" 2>&1 & echo $!; read line';
@@ -20,9 +20,9 @@ afterAll(() => {
 });
 
 it.each([
-  ['before the server begins', ENDS_FIRST],
-  ['while the server serves', ENDS_WITH_ITS_INPUT],
-])('a server stops with its parent that ends %s', async (when, script) => {
+  ['before the server starts', ENDS_FIRST],
+  ['while the server is running', ENDS_WITH_ITS_INPUT],
+])('stops a server whose parent exits %s', async (when, script) => {
   const log = join(folder, `${when}.log`);
   const flags = ['--initial_state=new', `--conf=127.0.0.1:${String(PORT)}`];
   const ports = [`--port=${String(PORT)}`, `--http_port=${String(HTTP_PORT)}`];

@@ -3,7 +3,7 @@ import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 
 const FIRST_PORT = 26_600;
-/** Where clients look for members, whoever belongs to the group at the time. */
+/** Addresses of all servers that are members at some point in the test. */
 const CONF = `--conf=${[0, 1, 2, 3, 4].map((n) => `127.0.0.1:${String(FIRST_PORT + n)}`).join(',')}`;
 
 const cluster = new ClusterProcess({ size: 1, firstPort: FIRST_PORT });
@@ -37,7 +37,7 @@ const onPeer = (command: string, number: number): Promise<string> =>
 /** Starts a server that waits to be added. */
 async function newcomer(): Promise<ServerProcess> {
   const server = cluster.addServer();
-  await cluster.until('the newcomer is up', async () => {
+  await cluster.until('the new member is up', async () => {
     return (await cluster.http(server, '/healthz'))?.ok === true;
   });
   return server;
@@ -47,7 +47,7 @@ async function members(): Promise<readonly string[]> {
   return (await admin('list_peers')).split('\n').sort();
 }
 
-/** The leader, by its number; waits for an election to end. */
+/** Waits for a leader and returns its server number. */
 async function leader(): Promise<number> {
   let number = -1;
   await cluster.until('get_leader names a server', async () => {
@@ -58,7 +58,7 @@ async function leader(): Promise<number> {
   return number;
 }
 
-/** The clients that work all the time; their verdicts. */
+/** Starts background clients. `end` stops them and checks their results. */
 function load(): { end(): Promise<void> } {
   const flags = [CONF, '--json', '--timeout_ms=5000'];
   const bench = cluster.inBackground(
@@ -71,7 +71,7 @@ function load(): { end(): Promise<void> } {
     '--mix=get=1,exchange=1,cas=2',
     '--pace_ms=2',
   );
-  // One request a second and id: what is tested is who serves, not how fast.
+  // One request per second and counter is enough, because throughput is not tested.
   const count = cluster.inBackground('count', ...flags, '--thread_num=2', '--log_each_request');
   return {
     async end() {
@@ -92,27 +92,27 @@ function load(): { end(): Promise<void> } {
 }
 
 describe('atomic admin changes the members of real servers under load', () => {
-  it('addAndRemovePeer, setPeer, cliChangePeers, changePeer: grows, hands over, replaces, shrinks, and survives the loss of its quorum', async () => {
+  it('addAndRemovePeer, setPeer, cliChangePeers, changePeer: grows, transfers leadership, replaces members, shrinks, and recovers from a loss of quorum', async () => {
     const working = load();
     const { peer: third } = await newcomer().then(newcomer);
     expect(await onPeer('add_peer', 1)).toContain(`changed from ${peer(0)} to ${peers(0, 1)}`);
     expect(await admin('add_peer', `--peer=${third}`)).toContain(`to ${peers(0, 1, 2)}`);
     expect(await members()).toEqual([peer(0), peer(1), peer(2)]);
 
-    // Leadership goes where it is sent.
+    // Transfer leadership to a chosen member.
     expect(await onPeer('transfer_leader', 1)).toBe('');
     await cluster.until('the new leader is known', async () => (await leader()) === 1);
     for (const number of [0, 1, 2]) expect(await onPeer('snapshot', number)).toBe('');
     expect(await onPeer('get_status', 2)).toMatch(/snapshotIndex: [1-9]/);
 
-    // A learner gets a snapshot and the log, has no vote, and then gets one.
+    // Add a learner, which receives a snapshot and the log, and then promote it.
     await newcomer();
     expect(await onPeer('add_learner', 3)).toBe('');
     expect(await members()).toEqual([peer(0), peer(1), peer(2), `${peer(3)} learner`]);
     expect(await onPeer('promote_learner', 3)).toBe('');
     expect(await members()).toEqual([peer(0), peer(1), peer(2), peer(3)]);
 
-    // A replacement of two at once, by joint consensus; one of those gone returns as a learner.
+    // Replace several members at once by joint consensus. One removed member returns as a learner.
     await newcomer();
     const replaced = await admin('change_peers', `--new_peers=${peers(1, 3, 4)}`);
     expect(replaced).toContain(`to ${peers(1, 3, 4)}`);
@@ -120,10 +120,10 @@ describe('atomic admin changes the members of real servers under load', () => {
     expect(await onPeer('remove_learner', 0)).toBe('');
     expect(await members()).toEqual([peer(1), peer(3), peer(4)]);
 
-    // A leader that removes itself, and comes back.
+    // Remove the leader and add it again.
     const leaving = await leader();
     expect(await onPeer('remove_peer', leaving)).toContain('changed from');
-    await cluster.until('another one leads', async () => (await leader()) !== leaving);
+    await cluster.until('another server is the leader', async () => (await leader()) !== leaving);
     expect(await onPeer('add_peer', leaving)).toContain('changed from');
     expect(await members()).toEqual([peer(1), peer(3), peer(4)]);
     await working.end();
@@ -149,7 +149,7 @@ async function survivesLossOfQuorum(): Promise<void> {
   const survivor = await leader();
   const others = [1, 3, 4].filter((number) => number !== survivor).map((n) => cluster.server(n));
   await Promise.all(others.map((server) => cluster.kill(server)));
-  // Another counter: a write that cannot be committed may be all the same, once one disk is enough.
+  // Use another counter, because this write may still commit after the reset to one voter.
   expect(await cluster.atomic('exchange', '9', '1', CONF)).not.toMatchObject({ code: 0 });
   const to = `--new_peers=${peer(survivor)}`;
   expect(await admin('reset_peer', `--peer=${peer(survivor)}`, to)).toBe('');

@@ -15,14 +15,14 @@ import { AtomicServiceClient as BraftServiceClient } from '../../proto/gen/examp
 import { called } from '../support/atomic-grpc.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 
-const OLD_SECRET = 'what all members know at first';
-const NEW_SECRET = 'what the survivor alone knows';
+const OLD_SECRET = 'the initial secret of all members';
+const NEW_SECRET = 'the secret of the survivor';
 const PLAN = 'c0ffee0123456789';
 const CALL_MS = 30_000;
 const GONE_MS = 1_500;
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-secrets-'));
-/** Servers with different secrets do not talk to each other, and clients reach them all. */
+/** Different secrets partition the servers, while clients can still reach all of them. */
 const secretOf = (number: number): string => join(folder, String(number));
 const cluster = new ClusterProcess({
   size: 3,
@@ -57,12 +57,14 @@ function clientOf(servers: string, lineage?: string): AtomicClient {
   return client;
 }
 
-/** Repeats a call that may be too short to reach anybody, until it is told why nobody serves it. */
+/**
+ * Retries a call until its timeout names the superseded lineage. A short call may reach no server.
+ */
 async function refused(call: () => Promise<unknown>): Promise<void> {
-  await cluster.until('the old majority is refused', async () => {
+  await cluster.until('the client rejects the old majority', async () => {
     const error: unknown = await call().catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
-    return error instanceof Error && error.message.includes('is not from this history');
+    return error instanceof Error && error.message.includes('has a superseded lineage');
   });
 }
 
@@ -73,7 +75,7 @@ const replicaOf = (number: number, authSecret: string): ReplicaClient =>
     authSecret: () => authSecret,
   });
 
-/** Makes the survivor a group of its own, as an operator does by an approved plan. */
+/** Resets the survivor to a single-member group, as the operator does for an approved plan. */
 async function recover(): Promise<void> {
   using replica = replicaOf(0, NEW_SECRET);
   const { term, lastLog, incarnation, lineage, peerId } = await replica.replica({
@@ -98,11 +100,11 @@ async function recover(): Promise<void> {
   }
 }
 
-describe('an old majority that goes on beside a group that was recovered without it', () => {
-  /** It is told of two old members alone, and has seen the whole group and what became of it. */
+describe('an old majority that keeps running after the group was recovered without it', () => {
+  /** A client that is configured with two old members and has discovered the survivor. */
   let veteran: AtomicClient;
 
-  it('is left by a client as soon as that sees the new group', async () => {
+  it('is abandoned by a client as soon as the client sees the new group', async () => {
     using first = replicaOf(0, OLD_SECRET);
     await cluster.until('the survivor leads', async () => {
       const { state, leaderId, peerId } = await first.status({
@@ -127,7 +129,7 @@ describe('an old majority that goes on beside a group that was recovered without
     });
     await recover();
     await cluster.serving(survivor());
-    // Who has not seen the new group is still served by the old one.
+    // The old group still serves a client that has not seen the new one.
     expect(await veteran.get(1n)).toBe(2n);
     expect(veteran.lineage).toBe(oldLineage);
 
@@ -136,13 +138,13 @@ describe('an old majority that goes on beside a group that was recovered without
     expect(veteran.lineage).toBe(afterPlan(oldLineage, PLAN));
   });
 
-  it('serves a client that knows nothing, which is what no client can tell by itself', async () => {
+  it('serves a new client, which cannot detect the recovery by itself', async () => {
     for (const server of others()) cluster.restart(server);
     await Promise.all(others().map((server) => cluster.serving(server)));
     expect(await clientOf(OTHERS).exchange(1n, 3n)).toBe(2n);
   });
 
-  it('gets nothing to do from a client that has seen the new group, even when that is away', async () => {
+  it('is rejected by a client that has seen the new group, even while the new group is down', async () => {
     expect(await veteran.exchange(1n, 10n)).toBe(1n);
     await cluster.kill(survivor());
     await refused(() => veteran.get(1n, { timeoutMs: GONE_MS }));
@@ -153,20 +155,20 @@ describe('an old majority that goes on beside a group that was recovered without
     expect(await veteran.get(1n)).toBe(10n);
   });
 
-  it('is refused from the first answer on by a client that is told the lineage', async () => {
+  it('is rejected from the first response by a client that is given the lineage', async () => {
     const lineage = afterPlan(oldLineage, PLAN);
     const told = clientOf(OTHERS, lineage);
     await refused(() => told.exchange(1n, 12n, { timeoutMs: GONE_MS }));
     const flags = [`--conf=${OTHERS}`, '--timeout_ms=5000', `--lineage=${lineage}`];
     const byFlag = await cluster.atomic('exchange', '1', '12', ...flags);
     expect(byFlag).toMatchObject({ code: 3, stdout: '' });
-    expect(byFlag.stderr).toContain('is not from this history');
+    expect(byFlag.stderr).toContain('has a superseded lineage');
     expect(await clientOf(OTHERS).get(1n)).toBe(3n);
     const everywhere = `${OTHERS},127.0.0.1:28400`;
     expect(await clientOf(everywhere, lineage).get(1n)).toBe(10n);
   });
 
-  it('serves nobody any more once it meets the new group, and tells of it', async () => {
+  it('stops serving once it contacts the new group, and reports the new lineage', async () => {
     for (const [at, server] of others().entries()) {
       await cluster.kill(server);
       writeFileSync(secretOf(at + 1), NEW_SECRET);
@@ -174,7 +176,7 @@ describe('an old majority that goes on beside a group that was recovered without
     }
     for (const { port } of others()) {
       using replica = replicaOf(port - 28_400, NEW_SECRET);
-      await cluster.until('it is superseded', async () => {
+      await cluster.until('the old member is superseded', async () => {
         const answer = await replica
           .replica({ verify: false, timeoutMs: CALL_MS })
           .catch(() => undefined);
@@ -196,9 +198,9 @@ describe('an old majority that goes on beside a group that was recovered without
       atomic.close();
       braft.close();
     }
-    // One question to an old member is enough to know better.
+    // One query to an old member is enough to learn the new lineage.
     const client = clientOf(OTHERS);
-    await cluster.until('a client learns of the new history', async () => {
+    await cluster.until('a client learns the new lineage', async () => {
       await expect(client.get(1n, { timeoutMs: GONE_MS })).rejects.toThrow(AtomicError);
       return client.lineage === afterPlan(oldLineage, PLAN);
     });

@@ -47,19 +47,19 @@ const health = async (number: number, service: string): Promise<string> => {
   return await client.check(service);
 };
 
-const turns = (number: number, service: string, wanted: string): Promise<void> =>
-  cluster.until(`${service} of ${String(number)} turns ${wanted}`, async () => {
-    return (await health(number, service)) === wanted;
+const turns = (number: number, service: string, expected: string): Promise<void> =>
+  cluster.until(`${service} of server ${String(number)} is ${expected}`, async () => {
+    return (await health(number, service)) === expected;
   });
 
-/** Waits for a process to end by itself. */
+/** Waits for a process to exit and returns its exit code. */
 async function ended({ child }: ServerProcess): Promise<number | null> {
   if (child.exitCode === null) await once(child, 'exit');
   return child.exitCode;
 }
 
-describe('servers as an operator runs them', () => {
-  it('wait with an empty disk: started, alive, not ready', async () => {
+describe('servers managed through the admin API, as by the operator', () => {
+  it('are started and live, but not ready, with an empty disk', async () => {
     for (const number of [0, 1, 2]) await turns(number, 'startup', 'SERVING');
     expect(await health(0, 'liveness')).toBe('SERVING');
     expect(await health(0, 'readiness')).toBe('NOT_SERVING');
@@ -67,7 +67,7 @@ describe('servers as an operator runs them', () => {
     expect(await admin.getStatus(peer(0))).toMatchObject({ joined: false, clusterId: '' });
   });
 
-  it('are bootstrapped once, whoever asks and how often', async () => {
+  it('bootstrap idempotently and reject a different cluster ID', async () => {
     const incarnation = await admin.bootstrap(peer(0), 'cluster-1');
     expect(await admin.bootstrap(peer(0), 'cluster-1')).toBe(incarnation);
     await expect(admin.bootstrap(peer(0), 'cluster-2')).rejects.toMatchObject({ code: 'EEXIST' });
@@ -77,11 +77,11 @@ describe('servers as an operator runs them', () => {
     await admin.addPeer(peer(2));
     expect(await admin.getStatus(peer(2))).toMatchObject({ clusterId: 'cluster-1', joined: true });
     for (const number of [1, 2]) await turns(number, 'readiness', 'SERVING');
-    // One that the group has taken in cannot found another one.
+    // A server that has joined a group cannot bootstrap another one.
     await expect(admin.bootstrap(peer(1), 'cluster-2')).rejects.toMatchObject({ code: 'EEXIST' });
   });
 
-  it('tell a linearizable status on the leader only, and their version', async () => {
+  it('report their version, and a linearizable status only on the leader', async () => {
     const leader = await admin.getStatus(peer(0), { linearizable: true });
     const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };
     expect(leader).toMatchObject({ state: 'LEADER', version, peers: [peer(0), peer(1), peer(2)] });
@@ -96,7 +96,7 @@ describe('servers as an operator runs them', () => {
     expect(await once.getStatus(peer(1))).toMatchObject({ state: 'FOLLOWER' });
   });
 
-  it('ask administrators for the secret, counters for nothing', async () => {
+  it('require the secret for administration but not for counter operations', async () => {
     await using stranger = new MembershipClient({ group: 'Atomic', conf: CONF });
     const refused = { code: 'EACCES', message: expect.stringContaining('--auth_secret_file') };
     await expect(stranger.removePeer(peer(2))).rejects.toMatchObject(refused);
@@ -111,7 +111,7 @@ describe('servers as an operator runs them', () => {
     expect(await cluster.atomic('admin', 'get_status', ...given)).toMatchObject({ code: 0 });
   });
 
-  it('exchange the secret without a restart', async () => {
+  it('rotate the secret without a restart', async () => {
     writeFileSync(secretFile, `${OLD_SECRET}\n${NEW_SECRET}`);
     const accepted = (secret: string) => async (): Promise<boolean> => {
       await using client = new MembershipClient({
@@ -124,12 +124,12 @@ describe('servers as an operator runs them', () => {
     };
     await cluster.until('the new secret is accepted', accepted(NEW_SECRET));
     writeFileSync(secretFile, NEW_SECRET);
-    await cluster.until('the old one is refused', async () => !(await accepted(OLD_SECRET)()));
+    await cluster.until('the old secret is rejected', async () => !(await accepted(OLD_SECRET)()));
     expect(await accepted(NEW_SECRET)()).toBe(true);
     expect((await cluster.atomic('get', '1', `--conf=${CONF}`, TIMEOUT)).stdout).toContain('5');
   });
 
-  it('begin anew with an empty disk when the group has removed them', async () => {
+  it('restart with an empty disk after the group has removed them', async () => {
     const server = cluster.server(2);
     const { incarnation: old } = await admin.getStatus(peer(2));
     const member = admin.joinFresh(peer(2), old);
@@ -157,15 +157,15 @@ describe('servers as an operator runs them', () => {
     expect(await admin.getStatus(peer(2))).toMatchObject({ clusterId: 'cluster-1' });
   });
 
-  it('refuse a server with another secret, which says so once', async () => {
+  it('reject a server with a different secret, which logs the error without flooding', async () => {
     const server = cluster.server(2);
     await cluster.kill(server, 'SIGTERM');
     const wrong = join(folder, 'wrong');
-    writeFileSync(wrong, 'what somebody else made up');
+    writeFileSync(wrong, 'a secret of another cluster');
     cluster.restart(server, [`--auth_secret_file=${wrong}`]);
     const refusals = (text: string): number => text.split('no connection to a server').length - 1;
-    // It cannot be led, so it asks for votes, again and again.
-    await cluster.until('it is told why nobody talks to it', () =>
+    // The leader cannot replicate to this server, so it keeps requesting votes.
+    await cluster.until('the server logs the authentication failure', () =>
       Promise.resolve(readFileSync(server.log, 'utf8').includes('asks for its secret')),
     );
     await using client = new MembershipClient({
@@ -181,12 +181,12 @@ describe('servers as an operator runs them', () => {
   });
 });
 
-describe('a server that cannot be as safe as it was told', () => {
+describe('a server with an unusable secret file or health port', () => {
   const start = (...flags: readonly string[]) =>
     runProgram('server/main.ts', ['--port=27270', `--data_path=${join(folder, 'x')}`, ...flags]);
 
   it.each([
-    ['is missing', undefined, 'there is none'],
+    ['is missing', undefined, 'it does not exist'],
     ['is empty', '', 'it is empty'],
     ['is short', 'short', '16 to 1024'],
   ])('does not start when its secret file %s', async (name, text, reason) => {
@@ -203,7 +203,7 @@ describe('a server that cannot be as safe as it was told', () => {
     const { code, stderr } = await start(`--health_port=${String(HEALTH_PORT)}`);
     expect(stderr).toContain('--health_port');
     expect(stderr.trim().split('\n')).toHaveLength(1);
-    // It opens before any data is touched.
+    // The health port is opened before the data directory is created.
     expect(existsSync(join(folder, 'x'))).toBe(false);
     expect(code).toBe(69);
   });

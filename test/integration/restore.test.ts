@@ -23,7 +23,7 @@ function newFolder(): string {
   return folder;
 }
 
-/** A backup of a group of one that holds the counters 1 to 50, each with its number. */
+/** Backs up a single-member group in which counters 1 to 50 hold their own IDs. */
 async function backup(): Promise<string> {
   const cluster = new ClusterProcess({ size: 1, firstPort: 25_000 });
   clusters.push(cluster);
@@ -54,7 +54,7 @@ describe('a backup', () => {
     expect(readdirSync(restored.server(0).dataPath)).not.toContain('restore.json');
   });
 
-  it('that was damaged after it was laid out is refused and nothing is written', async () => {
+  it('is rejected without any write if it was corrupted after staging', async () => {
     const from = await backup();
     const dataPath = join(newFolder(), 'data');
     const laidOut = await runProgram('server/cli/main.ts', [
@@ -76,7 +76,7 @@ describe('a backup', () => {
   });
 });
 
-it('a restore whose preparation was cut short is no empty disk', async () => {
+it('rejects an interrupted restore instead of treating it as an empty disk', async () => {
   const dataPath = newFolder();
   mkdirSync(join(dataPath, 'restore'));
   const flags = ['--port=25050', '--conf=127.0.0.1:25050', `--data_path=${dataPath}`];

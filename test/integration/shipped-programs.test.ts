@@ -7,7 +7,7 @@ import { ClusterProcess } from '../support/cluster-process.ts';
 
 const FIRST_PORT = 28_000;
 
-it('the server as it is shipped serves counters, its page and its services', async () => {
+it('serves counters, the status page and metrics from the bundled server', async () => {
   const program = await bundleProgram('atomic-server');
   const cluster = new ClusterProcess({
     size: 1,
@@ -32,7 +32,7 @@ it('the server as it is shipped serves counters, its page and its services', asy
 });
 
 it.each(['atomic-server', 'atomic', 'atomic-operator'] as const)(
-  '%s as shipped runs quietly',
+  'the bundled %s prints its version without warnings',
   async (name) => {
     const program = await bundleProgram(name);
     const { stdout, stderr } = spawnSync(execPath, [program, '--version'], { encoding: 'utf8' });

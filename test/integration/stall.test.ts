@@ -18,10 +18,10 @@ type Choice = (members: Members) => readonly ServerProcess[];
 
 const oneFollower: Choice = ({ followers }) => followers.slice(0, 1);
 const theLeader: Choice = ({ leader }) => [leader];
-/** As when the machine is suspended. */
+/** Simulates a suspended machine. */
 const allThree: Choice = ({ leader, followers }) => [leader, ...followers];
 
-/** What the servers say of their terms and leaders, and how often each changed its role so far. */
+/** Returns the terms and leaders that the servers report, and their numbers of role changes. */
 async function viewOf(admin: MembershipClient): Promise<object> {
   const statuses = await Promise.all(cluster.servers.map(({ peer }) => admin.getStatus(peer)));
   return {
@@ -31,7 +31,7 @@ async function viewOf(admin: MembershipClient): Promise<object> {
   };
 }
 
-/** Writes once more and waits until every server has it: each has heard its peers and ticked. */
+/** Writes a value and waits until every server has applied it, so each has run since the stall. */
 async function allFollow(client: AtomicClient, admin: MembershipClient): Promise<void> {
   await client.exchange(1n, 1n);
   const { lastIndex } = await admin.getStatus((await cluster.leader()).peer);
@@ -41,14 +41,18 @@ async function allFollow(client: AtomicClient, admin: MembershipClient): Promise
   });
 }
 
-describe('a process that stands still for three seconds', () => {
+describe('a process that is paused for three seconds', () => {
   it.each<[string, number, readonly Choice[]]>([
-    ['1 s, as of npm start: a follower; all', 1_000, [oneFollower, allThree]],
-    ['5 s, the default of the server: a follower; the leader', 5_000, [oneFollower, theLeader]],
-  ])('changes no term at an election timeout of %s', async (_, electionTimeoutMs, choices) => {
+    [
+      '1 s (as in npm start), pausing a follower and then all servers',
+      1_000,
+      [oneFollower, allThree],
+    ],
+    ['5 s (the default), pausing a follower and then the leader', 5_000, [oneFollower, theLeader]],
+  ])('causes no election at an election timeout of %s', async (_, electionTimeoutMs, choices) => {
     cluster = new ClusterProcess({ size: 3, firstPort: 26_200, electionTimeoutMs });
     await cluster.start();
-    // Exactly once, since a connection may die of the stall with a write on its way.
+    // Exactly-once, because the stall may break a connection with a write in flight.
     await using client = connect({ servers: cluster.conf, timeoutMs: 30_000, exactlyOnce: true });
     await using admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf });
     await allFollow(client, admin);

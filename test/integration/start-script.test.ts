@@ -32,7 +32,7 @@ const flags = (): string[] => [`--runtime_dir=${runtime}`, `--port=${String(PORT
 async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
   const end = performance.now() + HANG_GUARD_MS;
   while (!(await condition())) {
-    if (performance.now() > end) throw new Error(`never happened: ${what}\n${printed}`);
+    if (performance.now() > end) throw new Error(`timed out waiting until ${what}\n${printed}`);
     await pause(POLL_MS);
   }
 }
@@ -50,7 +50,7 @@ const pidOf = (number: number): number =>
   Number(readFileSync(join(runtime, String(number), 'server.pid'), 'utf8'));
 
 function isAlive(pid: number): boolean {
-  // A process that is gone answers the null signal with an error.
+  // An exited process has no /proc entry, and a zombie has an empty command line.
   return (
     existsSync(`/proc/${String(pid)}/cmdline`) &&
     readFileSync(`/proc/${String(pid)}/cmdline`, 'utf8') !== ''
@@ -59,7 +59,7 @@ function isAlive(pid: number): boolean {
 
 describe('npm start', () => {
   requires('linux')(
-    'counts, says where the pages are, refuses a second start, and leaves nothing behind',
+    'counts, prints the status page URLs, rejects a second start, and stops its servers on SIGTERM',
     async () => {
       const child = await startAndCount();
       expect(printed).toContain(`status page http://127.0.0.1:${String(PORT + 100)}/`);
@@ -78,17 +78,17 @@ describe('npm start', () => {
     },
   );
 
-  it('reports a server that dies, and the printed command brings it back', async () => {
+  it('reports a server that dies, and prints a command that restarts it', async () => {
     await startAndCount();
     process.kill(pidOf(1), 'SIGKILL');
-    await until('it is reported, with the command that starts it again', () =>
+    await until('the restart command is printed', () =>
       printed.includes('npm run -s atomic-server -- --config='),
     );
     expect(printed).toContain('server 1 (127.0.0.1:24701:0) was killed');
-    // As the printed command names it: from the project's folder.
+    // The printed command uses a path relative to the project directory.
     const config = relative(process.cwd(), join(runtime, '1', 'server.yaml'));
     const again = spawn(process.execPath, ['server/main.ts', `--config=${config}`]);
-    await until('it serves again', async () => {
+    await until('the server is ready again', async () => {
       const url = `http://127.0.0.1:${String(PORT + 101)}/readyz`;
       return fetch(url).then(
         (response) => response.ok,
@@ -102,7 +102,7 @@ describe('npm start', () => {
     expect(again.exitCode).toBe(0);
   });
 
-  requires('linux')('is survived by no server when it is killed', async () => {
+  requires('linux')('leaves no server running when it is killed', async () => {
     const child = await startAndCount('--exactly_once');
     const pids = [0, 1, 2].map(pidOf);
     child.kill('SIGKILL');
@@ -111,32 +111,32 @@ describe('npm start', () => {
 });
 
 describe('npm run stop', () => {
-  requires('linux')('with --force leaves neither servers nor client behind', async () => {
+  requires('linux')('stops all servers and the client with --force', async () => {
     const { pid } = await startAndCount();
     const path = `/proc/${String(pid)}/task/${String(pid)}/children`;
     const children = readFileSync(path, 'utf8').trim().split(' ').map(Number);
     expect(children).toHaveLength(4);
     const flag = `--runtime_dir=${runtime}`;
     expect(await runProgram('scripts/stop.ts', [flag, '--force'])).toMatchObject({ code: 0 });
-    await until('all are gone', () => !children.some(isAlive));
+    await until('all processes have exited', () => !children.some(isAlive));
   });
 
-  it('is content when nothing runs', async () => {
+  it('succeeds when nothing is running', async () => {
     const stopped = await runProgram('scripts/stop.ts', [`--runtime_dir=${runtime}`]);
     expect(stopped).toMatchObject({ code: 0, stdout: 'Nothing is running.\n' });
   });
 });
 
 describe('the counting client', () => {
-  it('ends in order when nobody reads its output any more', async () => {
+  it('exits cleanly when its output is closed', async () => {
     const args = ['server/cli/main.ts', 'count', '--conf=127.0.0.1:1', '--json'];
     const client = spawn(process.execPath, args);
-    let complaints = '';
-    client.stderr.on('data', (chunk: Buffer) => (complaints += chunk.toString()));
+    let stderr = '';
+    client.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()));
     const ended = once(client, 'close');
     await once(client.stdout, 'data');
     client.stdout.destroy();
     expect(await ended).toEqual([0, null]);
-    expect(complaints.replaceAll(/^Fail to count .*\n/gm, '')).toBe('');
+    expect(stderr.replaceAll(/^Fail to count .*\n/gm, '')).toBe('');
   });
 });

@@ -15,7 +15,7 @@ import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
 
 const FIRST_PORT = 27_600;
 const SERVER_NAME = 'server.tls.test';
-/** However busy the machine is. */
+/** Long enough for a busy machine. */
 const PATIENCE = '--timeout-ms=60000';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-tls-'));
@@ -23,7 +23,7 @@ const authority = await TestAuthority.create('first');
 const nextAuthority = await TestAuthority.create('next');
 const clusters: ClusterProcess[] = [];
 
-/** Gives `who` a certificate, or another one. */
+/** Issues or replaces the certificate of `who` and returns its TLS directory. */
 async function certify(
   who: string,
   names: readonly string[],
@@ -54,7 +54,7 @@ function clusterFrom(firstPort: number, flags: readonly string[]): ClusterProces
   return cluster;
 }
 
-/** What a call of peers is answered to the owner of a certificate. */
+/** Calls a peer-only method with the certificate in `path` and returns the gRPC status name. */
 async function asPeer(address: string, path: string): Promise<string> {
   const client = new RaftServiceClient(address, new TlsCredentials(dialingFrom({ folder: path })));
   const request = { group: 'Atomic', peer: `${address}:0:0`, copyId: 'none' };
@@ -65,7 +65,7 @@ async function asPeer(address: string, path: string): Promise<string> {
   return status[error?.code ?? status.OK];
 }
 
-/** Of the certificate that a server shows to whoever connects. */
+/** Returns the fingerprint of the certificate that a server presents on a new connection. */
 async function fingerprintAt(port: number): Promise<string | undefined> {
   const socket = connect({ port, host: '127.0.0.1', rejectUnauthorized: false });
   await once(socket, 'secureConnect');
@@ -79,7 +79,7 @@ describe('a group with certificates', () => {
   const conf = `--conf=${cluster.conf}`;
   const peer = `127.0.0.1:${FIRST_PORT}`;
 
-  it('lets everybody do what is theirs', async () => {
+  it('authorizes calls by the role of the certificate', async () => {
     await cluster.start();
     const client = [conf, `--tls-path=${asClient}`, PATIENCE];
     expect(await cluster.atomic('exchange', '7', '42', ...client)).toMatchObject({ code: 0 });
@@ -93,7 +93,7 @@ describe('a group with certificates', () => {
     expect(await asPeer(peer, asServer)).toBe('NOT_FOUND');
   });
 
-  it('tells nothing to callers without', async () => {
+  it('rejects callers without a trusted certificate', async () => {
     const plain = await cluster.atomic('get', '7', conf);
     expect(plain).toMatchObject({ code: 3, stdout: '' });
     await expect(
@@ -101,7 +101,7 @@ describe('a group with certificates', () => {
     ).resolves.toBe('UNAVAILABLE');
   });
 
-  it('goes on while its authority is exchanged, and everybody with it', async () => {
+  it('stays available while the CA and all certificates are rotated', async () => {
     await using admin = new MembershipClient({
       group: 'Atomic',
       conf: cluster.conf,
@@ -121,18 +121,18 @@ describe('a group with certificates', () => {
       const shown = new X509Certificate(readFileSync(join(asServer, 'tls.crt'))).fingerprint256;
       for (const { port } of cluster.servers) {
         const isNew = async () => (await fingerprintAt(port)) === shown;
-        await cluster.until(`${port} shows its new certificate`, isNew);
+        await cluster.until(`${port} presents its new certificate`, isNew);
       }
     }
     const read = await cluster.atomic('get', '7', conf, `--tls-path=${asClient}`, PATIENCE);
     expect(read).toMatchObject({ code: 0, stdout: expect.stringContaining('42') });
-    // By the connection from before.
+    // This call uses the connection from before the rotation.
     expect(await admin.getStatus(peer)).toMatchObject({ peerId: `${peer}:0:0` });
   });
 });
 
 describe('a group without certificates', () => {
-  it('changes over to them while clients go on', async () => {
+  it('migrates to TLS without client failures', async () => {
     const cluster = clusterFrom(FIRST_PORT + 10, []);
     await cluster.start();
     const load = cluster.inBackground(
@@ -165,10 +165,10 @@ describe('a group without certificates', () => {
 
 describe('a server', () => {
   it.each([
-    ['other names', ['other.tls.test'], {}, 'nothing that fits --tls_peer_names'],
-    ['a date in the past', [SERVER_NAME], { lifeMs: -1_000 }, 'has expired'],
-  ])('does not start with a certificate of %s', async (_what, names, life, reason) => {
-    const path = join(folder, 'unfit');
+    ['other names', ['other.tls.test'], {}, 'which does not match --tls_peer_names'],
+    ['an expiry date in the past', [SERVER_NAME], { lifeMs: -1_000 }, 'the certificate expired on'],
+  ])('does not start with a certificate that has %s', async (_what, names, life, reason) => {
+    const path = join(folder, 'invalid');
     writeTlsFolder(path, { ...(await authority.issue({ names, ...life })), ca: authority.cert });
     const flags = [`--tls_path=${path}`, `--tls_peer_names=${SERVER_NAME}`];
     const data = `--data_path=${join(folder, 'data')}`;

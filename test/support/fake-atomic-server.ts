@@ -22,12 +22,12 @@ import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/
 import { grpcErrorOf } from '../../server/atomic/grpc/failure.ts';
 import { OriginMetadata } from '../../server/atomic/grpc/origin.ts';
 
-/** What the server does with one batch. */
+/** How the server handles one batch. */
 export type Reply =
   | { readonly type: 'apply' }
-  /** Does it, but answers that the outcome is unknown. */
+  /** Applies the batch, but responds that the outcome is unknown. */
   | { readonly type: 'applyThenUnknown' }
-  /** Does it, then ends the connection instead of answering. */
+  /** Applies the batch, then ends the stream without a response. */
   | { readonly type: 'applyThenBreak' }
   | { readonly type: 'break' }
   | { readonly type: 'silence' }
@@ -35,19 +35,19 @@ export type Reply =
 
 export type FakeServerOptions = {
   readonly port: number;
-  /** Decides on every batch; default: apply. */
+  /** Chooses the reply to each batch. Default: apply. */
   readonly script?: (batch: OperationBatch) => Reply;
-  /** What GetLeader answers; undefined: "unknown leader". Default: itself. */
+  /** Result of GetLeader; undefined causes an "Unknown leader" error. Default: this server. */
   readonly leader?: () => string | undefined;
-  /** What ListPeers answers. Default: itself. */
+  /** Result of ListPeers. Default: this server. */
   readonly peers?: () => readonly string[];
   /** Shared by the servers of one fake group. */
   readonly state?: FakeState;
-  /** Where it says that its answers come from. Default: it is too old to tell. */
+  /** Origin reported in response metadata. Default: none, like an older server version. */
   readonly origin?: Partial<Told>;
 };
 
-/** The replicated part of a fake group: counters, and the answers of exactly-once sessions. */
+/** Replicated state of a fake group: the counters and the cached results of exactly-once writes. */
 export class FakeState {
   readonly values = new Map<bigint, bigint>();
   readonly answers = new Map<string, { statuses: Uint8Array; oldValues: Uint8Array }>();
@@ -81,7 +81,7 @@ export class FakeState {
   }
 }
 
-/** A gRPC server of the atomic, maintenance and CLI services whose behaviour a test decides. */
+/** A scriptable gRPC server with the atomic, maintenance and CLI services. */
 export class FakeAtomicServer implements AsyncDisposable {
   readonly port: number;
   readonly state: FakeState;
@@ -89,7 +89,7 @@ export class FakeAtomicServer implements AsyncDisposable {
   readonly messages: SessionRequest[] = [];
   /** Every admin call: method and request. */
   readonly adminCalls: { readonly method: string; readonly request: unknown }[] = [];
-  /** What admin methods answer, by method name; default: an empty response. */
+  /** Replies of the admin methods, by method name. Other methods return a default response. */
   readonly adminReplies = new Map<string, (request: unknown) => AdminReply>();
   backup: readonly BackupResponse[] = [];
   sessionsOpened = 0;
@@ -98,7 +98,7 @@ export class FakeAtomicServer implements AsyncDisposable {
   leader: () => string | undefined;
   peers: () => readonly string[];
   origin: Partial<Told>;
-  /** Whether it refuses callers that have seen another history. */
+  /** Whether to reject callers that have seen a newer or unrelated lineage. */
   refusesOthers = true;
   readonly #told = new OriginMetadata(() => ({
     lineage: '',
@@ -145,7 +145,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     return this.messages.flatMap((message) => message.batches);
   }
 
-  /** Breaks all Session streams; the server goes on. */
+  /** Breaks all Session streams. The server keeps running. */
   breakStreams(): void {
     for (const stream of this.#streams) stream.emit('error', BROKEN);
   }
@@ -223,7 +223,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     };
   }
 
-  /** As a server that is too old, it says nothing before it answers. */
+  /** Sends the origin metadata, unless the fake simulates an older server version. */
   #tell(call: TellingCall): void {
     if (this.origin.lineage !== undefined) call.sendMetadata(this.#told.current());
   }
@@ -284,7 +284,7 @@ export type AdminReply =
       readonly error: { readonly code: string; readonly number: number; readonly message: string };
     };
 
-/** An end of the stream that says nothing of what was done, as from a proxy. */
+/** A stream error without an outcome trailer, as a proxy would send. */
 const BROKEN = { code: status.UNAVAILABLE, details: 'connection dropped' };
 
 const STATUS: Omit<
@@ -328,14 +328,14 @@ const ADMIN_METHODS = [
   'setReadonly',
 ] as const;
 
-/** A refusal that happened before anything was proposed. */
+/** Returns a reply that rejects the batch before it is proposed. */
 export function notProposed(failure: Partial<OutcomeDetail>): Reply {
   const outcome = OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED;
   return { type: 'fail', failure: { outcome, status: status.FAILED_PRECONDITION, ...failure } };
 }
 
 function notHere(_call: unknown, done: sendUnaryData<never>): void {
-  done({ code: status.UNIMPLEMENTED, details: 'the fake server only knows sessions' });
+  done({ code: status.UNIMPLEMENTED, details: 'the fake server supports only Session streams' });
 }
 
 function adminError(error: { code: string; number: number; message: string }) {

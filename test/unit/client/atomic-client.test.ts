@@ -13,7 +13,7 @@ import { OutcomeDetail_Outcome } from '../../../proto/gen/atomic/v1/atomic.ts';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
-/** Far longer than any test takes: a call that runs into it has hung. */
+/** Guards against hangs; far longer than any test takes. */
 const HANG_MS = 20_000;
 
 const open: AsyncDisposable[] = [];
@@ -36,7 +36,7 @@ function clientOf(servers: readonly FakeAtomicServer[], options: Partial<Connect
   return client;
 }
 
-/** Replies in turn; after the last one everything is applied. */
+/** Returns the replies in order, and then applies every further batch. */
 function script(...replies: Reply[]): () => Reply {
   return () => replies.shift() ?? { type: 'apply' };
 }
@@ -54,7 +54,7 @@ async function errorOf(promise: Promise<unknown>): Promise<AtomicError> {
 async function until(condition: () => boolean): Promise<void> {
   const end = performance.now() + HANG_MS;
   while (!condition()) {
-    if (performance.now() > end) throw new Error('the condition never came true');
+    if (performance.now() > end) throw new Error('timed out waiting for the condition');
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
 }
@@ -76,7 +76,7 @@ describe('calls', () => {
     expect(await client.get(-1n)).toBe(2n ** 53n + 1n);
   });
 
-  it('share one message in one turn: reads in a batch, writes in another', async () => {
+  it('sends the calls of one turn in one message, with separate batches for reads and writes', async () => {
     const server = await serve();
     const client = clientOf([server]);
     await client.get(0n);
@@ -92,7 +92,7 @@ describe('calls', () => {
     ]);
   });
 
-  it('are split into batches of the stated size', async () => {
+  it('splits calls into batches of at most operationsPerBatchMax', async () => {
     const server = await serve();
     const client = clientOf([server], { operationsPerBatchMax: 4 });
     await Promise.all(Array.from({ length: 10 }, (_, at) => client.exchange(BigInt(at), 1n)));
@@ -104,7 +104,7 @@ describe('calls', () => {
     ['a value beyond int64', (client: AtomicClient) => client.exchange(1n, INT64_MIN - 1n)],
     ['an expected value beyond int64', (client: AtomicClient) => cas(client, 1n, 2n ** 64n, 0n)],
     ['a timeout of 0', (client: AtomicClient) => client.get(1n, { timeoutMs: 0 })],
-  ])('refuse %s before anything is sent', async (_, call) => {
+  ])('rejects %s before sending anything', async (_, call) => {
     const server = await serve();
     const error = await errorOf(call(clientOf([server])));
     expect(error).toMatchObject({ code: 'invalidArgument', outcome: 'notProposed' });
@@ -113,19 +113,19 @@ describe('calls', () => {
 
   it.each([
     ['no server', { servers: '' }],
-    ['an unreadable server', { servers: 'nonsense' }],
+    ['a malformed server address', { servers: 'nonsense' }],
     ['a negative limit', { servers: '127.0.0.1:1', operationsInFlightMax: -1 }],
-  ])('need sensible options: %s is refused', (_, options) => {
+  ])('rejects options with %s', (_, options) => {
     expect(() => connect(options)).toThrow(AtomicError);
   });
 });
 
 describe('failures', () => {
   it.each([
-    ['the server says so', { type: 'applyThenUnknown' }, 'lostLeadership'],
+    ['the server reports it', { type: 'applyThenUnknown' }, 'lostLeadership'],
     ['the stream breaks', { type: 'applyThenBreak' }, 'connectionLost'],
-    ['the stream breaks before it is done', { type: 'break' }, 'connectionLost'],
-  ] as const)('never repeat a write with unknown outcome: %s', async (_, reply, code) => {
+    ['the stream breaks before the write is applied', { type: 'break' }, 'connectionLost'],
+  ] as const)('does not retry a write with an unknown outcome: %s', async (_, reply, code) => {
     const server = await serve({ script: script(reply) });
     const client = clientOf([server]);
     const error = await errorOf(client.exchange(1n, 5n));
@@ -138,13 +138,13 @@ describe('failures', () => {
   it.each([
     ['unknown', { type: 'applyThenUnknown' }],
     ['a broken stream', { type: 'break' }],
-  ] as const)('repeat a read after %s', async (_, reply) => {
+  ] as const)('retries a read after %s', async (_, reply) => {
     const server = await serve({ script: script(reply, reply) });
     expect(await clientOf([server]).get(1n)).toBe(0n);
     expect(server.batches).toHaveLength(3);
   });
 
-  it('break every write in flight, each with unknown outcome, and repeat the reads', async () => {
+  it('fails in-flight writes as unknown and retries reads when the stream breaks', async () => {
     const server = await serve({ script: () => ({ type: 'silence' }) });
     const client = clientOf([server]);
     const writes = [1n, 2n, 3n].map((id) => errorOf(client.exchange(id, 1n)));
@@ -158,7 +158,7 @@ describe('failures', () => {
     expect(await read).toBe(0n);
   });
 
-  it('repeat a write that was certainly not proposed', async () => {
+  it('retries a write that was not proposed', async () => {
     const busy = notProposed({ status: status.RESOURCE_EXHAUSTED, reason: 'EBUSY' });
     const starting = notProposed({ status: status.UNAVAILABLE });
     const server = await serve({ script: script(busy, starting, busy) });
@@ -166,7 +166,7 @@ describe('failures', () => {
     expect(server.batches).toHaveLength(4);
   });
 
-  it('repeat writes in flight on a stream that ends with the word that nothing was proposed', async () => {
+  it('retries in-flight writes when the stream ends with outcome notProposed', async () => {
     const server = await serve({ script: () => ({ type: 'silence' }) });
     const client = clientOf([server]);
     const write = client.exchange(1n, 5n);
@@ -177,12 +177,12 @@ describe('failures', () => {
     expect(await write).toBe(0n);
   });
 
-  it('end at once when the server will never do it', async () => {
+  it('fails without a retry after a permanent rejection', async () => {
     const denied = notProposed({ status: status.INVALID_ARGUMENT, message: 'no such thing' });
     const server = await serve({ script: script(denied) });
     const error = await errorOf(clientOf([server]).exchange(1n, 5n));
     expect(error).toMatchObject({
-      code: 'refused',
+      code: 'rejected',
       outcome: 'notProposed',
       message: 'no such thing',
     });
@@ -191,7 +191,7 @@ describe('failures', () => {
 });
 
 describe('deadlines', () => {
-  it('leave the outcome of a sent write unknown and that of a read known', async () => {
+  it('reports a timed-out write as unknown and a timed-out read as notProposed', async () => {
     const server = await serve({ script: () => ({ type: 'silence' }) });
     const client = clientOf([server], { timeoutMs: 150 });
     const [write, read] = await Promise.all([
@@ -202,7 +202,7 @@ describe('deadlines', () => {
     expect(read).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
   });
 
-  it('leave a write that was never sent certainly undone', async () => {
+  it('reports a write that was never sent as notProposed', async () => {
     const client = connect({ servers: '127.0.0.1:23999', timeoutMs: 100 });
     open.push(client);
     expect(await errorOf(client.exchange(1n, 5n))).toMatchObject({
@@ -211,10 +211,10 @@ describe('deadlines', () => {
     });
   });
 
-  it('tell the last failure', async () => {
+  it('includes the last failure in the timeout message', async () => {
     const starting = notProposed({ status: status.UNAVAILABLE, message: 'still starting' });
     const server = await serve();
-    // It leads no more after that: of a write that is being tried when time is up, the outcome is unknown.
+    // Stop leading, so that no retry is in flight at the deadline and the outcome is known.
     server.script = () => {
       server.leader = () => undefined;
       return starting;
@@ -224,7 +224,7 @@ describe('deadlines', () => {
     expect(error.message).toContain('still starting');
   });
 
-  it('do not keep the client from finding a server that starts later', async () => {
+  it('finds a server that starts after an earlier call timed out', async () => {
     const port = nextPort++;
     const client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: 100 });
     open.push(client);
@@ -235,7 +235,7 @@ describe('deadlines', () => {
 });
 
 describe('cancelling', () => {
-  it('ends a call in flight and ignores the late answer', async () => {
+  it('cancels an in-flight write with an unknown outcome', async () => {
     const server = await serve({ script: () => ({ type: 'silence' }) });
     const client = clientOf([server]);
     const controller = new AbortController();
@@ -245,7 +245,7 @@ describe('cancelling', () => {
     expect(await write).toMatchObject({ code: 'cancelled', outcome: 'unknown' });
   });
 
-  it('before the call sends nothing', async () => {
+  it('sends nothing if the signal is already aborted', async () => {
     const server = await serve();
     const signal = AbortSignal.abort();
     const error = await errorOf(clientOf([server]).exchange(1n, 5n, { signal }));
@@ -253,7 +253,7 @@ describe('cancelling', () => {
     expect(server.messages).toHaveLength(0);
   });
 
-  it('by closing the client ends all calls', async () => {
+  it('fails all calls when the client is closed', async () => {
     const server = await serve({ script: () => ({ type: 'silence' }) });
     const client = clientOf([server]);
     const write = errorOf(client.exchange(1n, 5n));
@@ -265,7 +265,7 @@ describe('cancelling', () => {
 });
 
 describe('flow control', () => {
-  it('keeps what exceeds the limit waiting, then sends it', async () => {
+  it('queues operations above the in-flight limit and sends them later', async () => {
     const server = await serve({ script: () => ({ type: 'silence' }) });
     const client = clientOf([server], { operationsInFlightMax: 10 });
     const calls = Array.from({ length: 25 }, (_, at) => client.get(BigInt(at)));
@@ -279,7 +279,7 @@ describe('flow control', () => {
     expect(Math.max(...sizes)).toBeLessThanOrEqual(10);
   });
 
-  it('refuses more than may wait', async () => {
+  it('rejects operations when the queue is full', async () => {
     const client = connect({ servers: '127.0.0.1:23999', timeoutMs: 200, operationsWaitingMax: 2 });
     open.push(client);
     const calls = [1n, 2n, 3n].map((id) => errorOf(client.exchange(id, 1n)));
@@ -292,7 +292,7 @@ describe('flow control', () => {
 });
 
 describe('leaders', () => {
-  it('are followed by redirect to a configured member', async () => {
+  it('follows a redirect to a configured member', async () => {
     const state = new FakeState();
     const second = await serve({ state });
     const first = await serve({ state, script: () => notProposed({ leader: second.peerId }) });
@@ -303,7 +303,7 @@ describe('leaders', () => {
     expect(second.batches).toHaveLength(1);
   });
 
-  it('are followed by redirect to a member that only the others know', async () => {
+  it('follows a redirect to a member that is known only from the member list', async () => {
     const state = new FakeState();
     const second = await serve({ state });
     const first = await serve({ state, script: () => notProposed({ leader: second.peerId }) });
@@ -313,7 +313,7 @@ describe('leaders', () => {
     expect(client.leader).toBe(second.peerId);
   });
 
-  it('are not followed to a stranger', async () => {
+  it('does not follow a redirect to a non-member', async () => {
     const stranger = await serve();
     let redirects = 0;
     const first = await serve({
@@ -327,7 +327,7 @@ describe('leaders', () => {
     expect(first.batches).toHaveLength(4);
   });
 
-  it('that die are replaced: reads and new writes go to the next one', async () => {
+  it('sends reads and new writes to the next leader after the leader dies', async () => {
     const state = new FakeState();
     const [first, second, third] = [
       await serve({ state }),
@@ -340,7 +340,7 @@ describe('leaders', () => {
     await client.exchange(1n, 5n);
     expect(client.leader).toBe(first.peerId);
     await first[Symbol.asyncDispose]();
-    // The others go on naming the dead leader until they have elected another.
+    // The followers report the dead leader until they have elected a new one.
     const read = client.get(1n);
     await until(() => second.leaderQuestions + third.leaderQuestions > 6);
     leader = third;
@@ -349,7 +349,7 @@ describe('leaders', () => {
     expect(await client.exchange(1n, 6n)).toBe(5n);
   });
 
-  it('that fall silent are left when another member says that it leads', async () => {
+  it('leaves an unresponsive leader when another member reports itself as leader', async () => {
     const state = new FakeState();
     const second = await serve({ state });
     const first = await serve({ state, script: () => ({ type: 'silence' }) });
@@ -369,7 +369,7 @@ describe('leaders', () => {
 describe('reads at any member', () => {
   const member = { consistency: 'member' } as const;
 
-  it('go to one that does not lead, and say what they want', async () => {
+  it('sends the read to a follower with member consistency', async () => {
     const follower = await serve({ leader: () => undefined });
     follower.state.values.set(1n, 5n);
     const client = clientOf([follower]);
@@ -378,7 +378,7 @@ describe('reads at any member', () => {
     expect(client.leader).toBeUndefined();
   });
 
-  it('go to another one when the first is gone or cannot read', async () => {
+  it('switches to another member when one is down or cannot serve reads', async () => {
     const state = new FakeState();
     const servers = [await serve({ state }), await serve({ state }), await serve({ state })];
     const client = clientOf(servers);
@@ -390,7 +390,7 @@ describe('reads at any member', () => {
     for (let read = 0; read < 3; read++) expect(await client.get(1n, member)).toBe(5n);
   });
 
-  it('end with the client', async () => {
+  it('fails the reads when the client is closed', async () => {
     const client = clientOf([await serve({ script: () => ({ type: 'silence' }) })]);
     const read = errorOf(client.get(1n, member));
     await client.close();
@@ -400,7 +400,7 @@ describe('reads at any member', () => {
 });
 
 describe('exactly-once', () => {
-  it('repeats a write whose outcome is unknown, with the same number, and it counts once', async () => {
+  it('retries a write with an unknown outcome under the same sequence number and applies it once', async () => {
     const server = await serve({
       script: script({ type: 'applyThenBreak' }, { type: 'applyThenUnknown' }),
     });
@@ -419,7 +419,7 @@ describe('exactly-once', () => {
     });
   });
 
-  it('carries the session over to the next leader', async () => {
+  it('keeps the session after a leader change', async () => {
     const state = new FakeState();
     const second = await serve({ state });
     let leader: FakeAtomicServer;
@@ -436,7 +436,7 @@ describe('exactly-once', () => {
     expect(state.values.get(1n)).toBe(1n);
   });
 
-  it('opens another session when the first one has expired', async () => {
+  it('registers a new session when the first one has expired', async () => {
     const expired = notProposed({ reason: 'SESSION_EXPIRED' });
     const server = await serve({ script: script(expired) });
     const client = clientOf([server], { exactlyOnce: true });
@@ -444,7 +444,7 @@ describe('exactly-once', () => {
     expect(server.batches.map(({ firstWriteId }) => firstWriteId?.sessionId)).toEqual([1, 2]);
   });
 
-  it('does not repeat in a new session what may have happened in the old one', async () => {
+  it('does not retry in a new session a write that may have been applied in the old one', async () => {
     const expired = notProposed({ reason: 'SESSION_EXPIRED' });
     const server = await serve({ script: script({ type: 'applyThenUnknown' }, expired) });
     const client = clientOf([server], { exactlyOnce: true });
@@ -455,7 +455,7 @@ describe('exactly-once', () => {
     expect(server.batches).toHaveLength(2);
   });
 
-  it('a write given up as not proposed does not happen with the others of its batch later', async () => {
+  it('omits a write that timed out as notProposed when its batch is retried', async () => {
     const busy = notProposed({ status: status.RESOURCE_EXHAUSTED, reason: 'EBUSY' });
     let room = false;
     const server = await serve({ script: () => (room ? { type: 'apply' } : busy) });
@@ -469,7 +469,7 @@ describe('exactly-once', () => {
     expect([...server.state.values.keys()]).toEqual([2n]);
   });
 
-  it('gives up a number only when nobody waits for it any more', async () => {
+  it('keeps a sequence number pending while its caller waits', async () => {
     const server = await serve({ script: script({ type: 'silence' }) });
     const client = clientOf([server], { exactlyOnce: true });
     const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 150 }));
@@ -479,7 +479,7 @@ describe('exactly-once', () => {
     expect(await abandoned).toMatchObject({ code: 'timeout', outcome: 'unknown' });
   });
 
-  it('runs at most 1,024 numbers ahead of the lowest that is unanswered', async () => {
+  it('assigns at most 1,024 sequence numbers from the lowest pending one', async () => {
     const server = await serve({ script: script({ type: 'silence' }) });
     const client = clientOf([server], { exactlyOnce: true });
     const stuck = errorOf(client.exchange(0n, 1n, { timeoutMs: 1_000 }));

@@ -11,7 +11,7 @@ import { programFile } from '../../../support/programs.ts';
 const MAIN = programFile('server/cli/main.ts');
 const PORT = 23_500;
 const CONF = `--conf=127.0.0.1:${PORT}`;
-/** Nothing listens there. */
+/** An address on which no server listens. */
 const NOBODY = '--conf=127.0.0.1:23990';
 
 type Ended = { readonly code: number; readonly stdout: string; readonly stderr: string };
@@ -55,7 +55,7 @@ function atomicIn(more: Readonly<Record<string, string>>, ...args: string[]): Pr
 }
 
 describe('get, exchange and cas', () => {
-  it('print what they found, in text and in JSON', async () => {
+  it('print their results as text and as JSON', async () => {
     server.state.values.set(-7n, 2n ** 62n);
     expect(await atomic('get', '-7', CONF)).toEqual({
       code: 0,
@@ -72,7 +72,7 @@ describe('get, exchange and cas', () => {
     expect(server.state.values.get(-7n)).toBe(6n);
   });
 
-  it('end with 5 when a compare-exchange finds another value', async () => {
+  it('exit with 5 on a compare-exchange mismatch', async () => {
     server.state.values.set(1n, 9n);
     const ended = await atomic('cas', '1', '4', '5', CONF, '--json');
     expect(ended.code).toBe(5);
@@ -85,7 +85,7 @@ describe('get, exchange and cas', () => {
     expect(ended.stderr).toContain('nothing was changed');
   });
 
-  it('refuse servers of another lineage than the flag names, or else the environment', async () => {
+  it('reject servers whose lineage differs from --lineage, which overrides ATOMIC_LINEAGE', async () => {
     server.origin = { lineage: 'a1' };
     const environment = { ATOMIC_LINEAGE: 'b2' };
     const refused = await atomicIn(environment, 'exchange', '1', '5', CONF);
@@ -95,7 +95,7 @@ describe('get, exchange and cas', () => {
     expect(served).toEqual({ code: 0, stdout: '0', stderr: '' });
   });
 
-  it('end with 4 when the outcome is unknown, and with 3 when nothing was done', async () => {
+  it('exit with 4 when the outcome is unknown, and with 3 when the call had no effect', async () => {
     server.script = () => ({ type: 'applyThenBreak' });
     const unknown = await atomic('exchange', '1', '5', CONF);
     expect(unknown.code).toBe(4);
@@ -103,7 +103,7 @@ describe('get, exchange and cas', () => {
     expect((await atomic('exchange', '1', '5', NOBODY, '--timeout_ms=100')).code).toBe(3);
   });
 
-  it('repeat safely with --exactly_once', async () => {
+  it('retry safely with --exactly_once', async () => {
     let breaks = 1;
     server.script = () => ({ type: breaks-- > 0 ? 'applyThenBreak' : 'apply' });
     expect(await atomic('exchange', '1', '5', CONF, '--exactly_once')).toMatchObject({
@@ -113,7 +113,7 @@ describe('get, exchange and cas', () => {
   });
 });
 
-describe('bad input', () => {
+describe('invalid input', () => {
   it.each([
     [['get'], 2, "missing required argument 'id'"],
     [['get', 'x'], 2, 'whole number'],
@@ -124,23 +124,23 @@ describe('bad input', () => {
     [['get', '1', '--timeout_ms=0'], 2, 'whole number from 1'],
     [['get', '1', '--what=1'], 2, "unknown option '--what=1'"],
     [['frobnicate'], 2, "unknown command 'frobnicate'"],
-    [[], 2, 'which command?'],
+    [[], 2, 'missing command'],
     [['count', '--thread_num=0'], 2, 'whole number from 1'],
-    [['bench', '--mix=put'], 2, 'expected kinds of'],
+    [['bench', '--mix=put'], 2, 'expected get, exchange, cas'],
     [['admin', 'frobnicate'], 255, "unknown command 'frobnicate'"],
     [['admin', 'add_peer', '--group=G', '--conf=127.0.0.1:1'], 255, 'add_peer requires --peer'],
     [['admin', 'change_peers', '--group=G', CONF], 255, 'change_peers requires --new_peers'],
     [['admin', 'snapshot', '--group=G', '--peer=x'], 255, 'Fail to snapshot : peer: "x" is not'],
     [['test', '--atomic_op=put'], 255, 'Allowed choices are get, set, cas'],
     [['test', '--conf=nonsense'], 255, 'is not a peer id'],
-  ])('%j ends with %i and one sentence', async (args, code, message) => {
+  ])('%j exits with %i and a one-line error', async (args, code, message) => {
     const ended = await atomic(...args);
     expect(ended).toMatchObject({ code, stdout: '' });
     expect(ended.stderr).toContain(message);
     expect(ended.stderr.split('\n')).toHaveLength(1);
   });
 
-  it('--help states the exit codes and ends with 0', async () => {
+  it('--help lists the exit codes and exits with 0', async () => {
     const [whole, one] = await Promise.all([atomic('--help'), atomic('get', '--help')]);
     expect(whole).toMatchObject({ code: 0, stderr: '' });
     expect(whole.stdout).toContain('110  timed out');
@@ -159,7 +159,7 @@ describe('test', () => {
       '',
     ],
     [
-      'another value',
+      'a mismatching cas',
       ['--atomic_op=cas', '--atomic_id=3', '--atomic_val=1', '--atomic_new_val=9'],
       5,
       '',
@@ -169,7 +169,7 @@ describe('test', () => {
     expect(await atomic('test', CONF, ...args)).toMatchObject({ code, stdout });
   });
 
-  it('ends with 110 when there is no answer in time', async () => {
+  it('exits with 110 after a timeout', async () => {
     server.script = () => ({ type: 'silence' });
     const args = ['--atomic_op=set', '--atomic_val=1', '--timeout_ms=150'];
     expect((await atomic('test', CONF, ...args)).code).toBe(110);
@@ -190,7 +190,7 @@ describe('count', () => {
     expect(successes).toBeGreaterThan(0n);
   });
 
-  it('prints a line a second, and the summary when interrupted', async () => {
+  it('prints one line per second, and a summary when interrupted', async () => {
     const child = spawn(process.execPath, [MAIN, 'count', CONF]);
     let stdout = '';
     const code = await new Promise((resolve) => {
@@ -207,14 +207,14 @@ describe('count', () => {
     expect(stdout).toMatch(/Counter client is going to quit: successes=\d+ unknown=0 failures=0/);
   });
 
-  it('prints each answer with --log_each_request', async () => {
+  it('prints each response with --log_each_request', async () => {
     const ended = await atomic('count', CONF, '--log_each_request', '--duration=0.3');
     expect(ended.stdout).toMatch(
       /^Received response from 127\.0\.0\.1:23500:0:0 old_value=0 new_value=1 latency=\d+\nCounter client/,
     );
   });
 
-  it('goes on after a success whose answer was lost', async () => {
+  it('continues after a successful write whose response was lost', async () => {
     let batches = 0;
     server.script = () => ({ type: ++batches % 20 === 0 ? 'applyThenUnknown' : 'apply' });
     const ended = await atomic('count', CONF, '--duration=1', '--json');
@@ -224,7 +224,7 @@ describe('count', () => {
     expect(summary).not.toMatchObject({ adopted: 0 });
   });
 
-  it('ends with 255 when an acknowledged write was lost', async () => {
+  it('exits with 255 when an acknowledged write was lost', async () => {
     let batches = 0;
     server.script = () => {
       if (++batches === 50) server.state.values.set(1n, 3n);
@@ -237,7 +237,7 @@ describe('count', () => {
 });
 
 describe('bench', () => {
-  it('measures and judges', async () => {
+  it('measures a load and checks its history', async () => {
     const file = join(folder, 'history.json');
     const args = [
       '-n',
@@ -254,7 +254,7 @@ describe('bench', () => {
     expect(JSON.parse(await readFile(file, 'utf8'))).toMatchObject({ version: 1 });
   });
 
-  it('ends with 6 when the history breaks a promise', async () => {
+  it('exits with 6 when the history is not linearizable', async () => {
     let batches = 0;
     server.script = () => {
       if (++batches % 30 === 0) server.state.values.clear();
@@ -262,12 +262,12 @@ describe('bench', () => {
     };
     const ended = await atomic('bench', CONF, '-n=2', '--keys=1', '--duration=0.5', '--verify');
     expect(ended.code).toBe(6);
-    expect(ended.stdout).toContain('NOT proved right');
+    expect(ended.stdout).toContain('NOT verified as linearizable');
   });
 });
 
 describe('status', () => {
-  it('shows all members, those included that only the leader knows', async () => {
+  it('shows all members, including those that only the leader lists', async () => {
     server.peers = () => [server.peerId, '127.0.0.1:23990:0:0'];
     const ended = await atomic('status', CONF);
     server.peers = () => [server.peerId];
@@ -278,7 +278,7 @@ describe('status', () => {
     expect(second).toMatch(/^127\.0\.0\.1:23990:0:0 +UNREACHABLE/);
   });
 
-  it('ends with 3 when nobody leads', async () => {
+  it('exits with 3 when there is no leader', async () => {
     expect((await atomic('status', NOBODY)).code).toBe(3);
   });
 });
@@ -324,13 +324,13 @@ describe('admin', () => {
     ['promote_learner', ['--peer=127.0.0.1:23501', CONF], { peerId: PEER }],
     ['vote', [`--peer=127.0.0.1:${PORT}`], {}],
     ['readonly', [`--peer=127.0.0.1:${PORT}`, '--mode=on'], { readonly: true }],
-  ])('%s is silent when it is done', async (command, args, request) => {
+  ])('%s prints nothing on success', async (command, args, request) => {
     const ended = await atomic('admin', command, '--group=G', ...args);
     expect(ended).toEqual({ code: 0, stdout: '', stderr: '' });
     expect(server.adminCalls.at(-1)?.request).toMatchObject({ groupId: 'G', ...request });
   });
 
-  it('get_leader, list_peers and get_status print what they learn', async () => {
+  it('get_leader, list_peers and get_status print their results', async () => {
     const group = ['--group=G', CONF];
     expect((await atomic('admin', 'get_leader', ...group)).stdout).toBe(server.peerId);
     expect((await atomic('admin', 'list_peers', ...group)).stdout).toBe(server.peerId);
@@ -344,17 +344,17 @@ describe('admin', () => {
     expect(JSON.parse(status.stdout)).toMatchObject({ state: 'LEADER', term: 3 });
   });
 
-  it('ends with 255 and the reason when the server refuses', async () => {
+  it('exits with 255 and the cause when the server rejects the call', async () => {
     server.adminReplies.set('addPeer', () => ({
-      error: { code: 'EBUSY', number: 16, message: 'another change is under way' },
+      error: { code: 'EBUSY', number: 16, message: 'another change is in progress' },
     }));
     const ended = await atomic('admin', 'add_peer', '--group=G', CONF, '--peer=127.0.0.1:23501');
     expect(ended.code).toBe(255);
-    expect(ended.stderr).toBe('atomic: Fail to add_peer : another change is under way');
+    expect(ended.stderr).toBe('atomic: Fail to add_peer : another change is in progress');
     expect(server.adminCalls).toHaveLength(1);
   });
 
-  it('repeats after a refusal that passes, --max_retry times', async () => {
+  it('retries a transient rejection --max_retry times', async () => {
     server.adminReplies.set('addPeer', () => ({
       error: { code: 'EPERM', number: 1, message: 'not the leader' },
     }));
@@ -406,13 +406,13 @@ describe('backup and restore', () => {
   });
 
   it.each([
-    ['ends early', [first], 'before its last part'],
-    ['lacks a part', [second], 'a part is missing'],
+    ['ends early', [first], 'before its last chunk'],
+    ['lacks a chunk', [second], 'a chunk is missing'],
     ['has a wrong checksum', [{ ...first, fileChecksum: '00000000' }, second], 'checksum'],
-    ['leads out of the folder', [{ ...first, file: '../evil' }], 'bad file name'],
-  ])('refuse a backup that %s', async (name, chunks, message) => {
+    ['has a file name outside the directory', [{ ...first, file: '../evil' }], 'invalid file name'],
+  ])('reject a backup that %s', async (name, chunks, message) => {
     server.backup = chunks;
-    const to = join(folder, `refused ${name}`);
+    const to = join(folder, `rejected ${name}`);
     const ended = await atomic('admin', 'backup', '--group=G', CONF, `--to=${to}`);
     expect(ended.code).toBe(255);
     expect(ended.stderr).toContain(message);
@@ -420,16 +420,16 @@ describe('backup and restore', () => {
   });
 
   it.each([
-    ['data', ['3 4', '3 5'], 'data: the checksum does not match; the backup is damaged'],
+    ['data', ['3 4', '3 5'], 'data: the checksum does not match; the backup is corrupt'],
     [
       'manifest.json',
       ['"lastIncludedIndex": 12', '"lastIncludedIndex": 13'],
-      'the checksum does not match; the folder is no backup, or damaged',
+      'the checksum does not match; the directory is not a backup, or the backup is corrupt',
     ],
-  ] as const)('refuse to restore from a backup whose %s is damaged', async (name, change, why) => {
+  ] as const)('reject a restore from a backup whose %s is corrupt', async (name, change, why) => {
     const [before, after] = change;
     server.backup = [first, second];
-    const backup = join(folder, `damaged ${name}`);
+    const backup = join(folder, `corrupt ${name}`);
     await atomic('admin', 'backup', '--group=G', CONF, `--to=${backup}`);
     const text = await readFile(join(backup, name), 'utf8');
     expect(text).toContain(before);

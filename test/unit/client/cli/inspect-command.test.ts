@@ -11,7 +11,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** What is left in the termination log, and what is printed. */
+/** Runs the command and returns the termination log and the printed output. */
 async function inspect(groups: readonly InspectedGroup[], ...flags: readonly string[]) {
   const printed: string[] = [];
   const terminal = {
@@ -26,7 +26,7 @@ async function inspect(groups: readonly InspectedGroup[], ...flags: readonly str
   return { left: readFileSync(log, 'utf8'), printed: printed.join('\n') };
 }
 
-it('what a pod leaves behind of the largest cluster fits into its status', async () => {
+it('fits the report of the largest cluster into a termination message', async () => {
   const [name, namespace] = ['c'.repeat(40), 'n'.repeat(63)];
   const peers = Array.from(
     { length: 9 },
@@ -39,7 +39,7 @@ it('what a pod leaves behind of the largest cluster fits into its status', async
     votedFor: peers[1] ?? '',
     lineage: 'l'.repeat(200),
     clusterId: 'i'.repeat(36),
-    corruption: 'damaged '.repeat(500),
+    corruption: 'corrupt '.repeat(500),
   });
   const { left, printed } = await inspect([{ group: 'Atomic', ...replica }], '--output=json');
   expect(Buffer.byteLength(left)).toBeLessThanOrEqual(4_096);
@@ -47,8 +47,8 @@ it('what a pod leaves behind of the largest cluster fits into its status', async
   expect(JSON.parse(printed)).toMatchObject([{ corruption: replica.corruption }]);
 });
 
-it('more than fits is said to be too much, and is not cut into something else', async () => {
+it('fails instead of truncating a report that is too large', async () => {
   const replica = GetReplicaResponse.fromPartial({ lineage: 'l'.repeat(5_000) });
   const told = inspect([{ group: 'Atomic', ...replica }]);
-  await expect(told).rejects.toThrow(/the report has \d+ bytes; Kubernetes keeps 4096/);
+  await expect(told).rejects.toThrow(/the report has \d+ bytes, but Kubernetes keeps at most 4096/);
 });

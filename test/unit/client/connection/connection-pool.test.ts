@@ -3,13 +3,13 @@ import { connect } from '../../../../client/atomic-client.ts';
 import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
 import { TcpProxy } from '../../../support/tcp-proxy.ts';
 
-/** Far longer than the test takes: a call that runs into it has hung. */
+/** Guards against hangs; far longer than the test takes. */
 const HANG_MS = 20_000;
 
-describe('an attempt to connect that nobody answers', () => {
-  it('is given up for another one, which may succeed', async () => {
+describe('a connection attempt that gets no response', () => {
+  it('is replaced by a new attempt', async () => {
     await using server = await FakeAtomicServer.start({ port: 23_380 });
-    // The first two callers hear nothing, the third is put through.
+    // The proxy drops the traffic of the first two connections and forwards the third.
     await using proxy = await TcpProxy.listen(23_381, () => {
       if (proxy.connections > 2) proxy.restore();
       return server.port;

@@ -5,7 +5,7 @@ import { failureOfCall, noConnectionText } from '../../../../client/errors/failu
 const lastError = (text: string): string =>
   `No connection established. Last error: ${text}. Resolution note: `;
 
-it('a call that is ended without a word of the server was refused only if it had not begun', () => {
+it('treats a rejection without an outcome trailer as notProposed only if the call had not begun', () => {
   const end = { code: status.PERMISSION_DENIED, details: 'a proxy', metadata: new Metadata() };
   expect(failureOfCall(end)).toMatchObject({ outcome: 'notProposed' });
   expect(failureOfCall(end, { isBegun: true })).toMatchObject({ outcome: 'unknown' });
@@ -15,15 +15,21 @@ describe('noConnectionText', () => {
   it.each([
     [lastError('Error: connect ECONNREFUSED 127.0.0.1:1'), ' cannot be reached'],
     ['Name resolution failed for target dns:nowhere:1', ' cannot be reached'],
-    [lastError('Error: the server speaks without TLS'), ': the server speaks without TLS'],
+    [lastError('Error: the server does not use TLS'), ': the server does not use TLS'],
     [lastError('Error [ERR_X]: the certificate is bad'), ': the certificate is bad'],
-    [lastError('Failed to connect (2026-01-01)'), ' hung up: it may ask for a certificate'],
-    [lastError('Error: read ECONNRESET'), ' hung up: it may ask for a certificate'],
-  ])('says of %j%s', (details, text) => {
+    [
+      lastError('Failed to connect (2026-01-01)'),
+      ' closed the connection: it may require a client certificate',
+    ],
+    [
+      lastError('Error: read ECONNRESET'),
+      ' closed the connection: it may require a client certificate',
+    ],
+  ])('maps %j to %j', (details, text) => {
     expect(noConnectionText({ code: status.UNAVAILABLE, details })).toBe(text);
   });
 
-  it('says nothing of calls that arrived', () => {
+  it('returns undefined for calls that reached the server', () => {
     const refused = { code: status.UNAVAILABLE, details: 'the server is stopping' };
     expect(noConnectionText(refused)).toBeUndefined();
     expect(noConnectionText({ code: status.INTERNAL, details: 'connect' })).toBeUndefined();

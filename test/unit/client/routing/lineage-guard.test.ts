@@ -6,20 +6,23 @@ import { LineageGuard, type Objection } from '../../../../client/routing/lineage
 
 const NOTHING = { lineage: '', clusterId: '' };
 
-function metadataOf(told: Partial<Told>): Metadata {
+function metadataOf(reported: Partial<Told>): Metadata {
   const metadata = new Metadata();
-  if (told.lineage) metadata.set('atomic-lineage', told.lineage);
-  if (told.clusterId) metadata.set('atomic-cluster-id', told.clusterId);
-  if (told.incarnation) metadata.set('atomic-incarnation', told.incarnation);
-  if (told.superseded) metadata.set('atomic-superseded', told.superseded);
+  if (reported.lineage) metadata.set('atomic-lineage', reported.lineage);
+  if (reported.clusterId) metadata.set('atomic-cluster-id', reported.clusterId);
+  if (reported.incarnation) metadata.set('atomic-incarnation', reported.incarnation);
+  if (reported.superseded) metadata.set('atomic-superseded', reported.superseded);
   return metadata;
 }
 
-/** Asks a server that answers at once. */
-const heard = (guard: LineageGuard, told: Partial<Told>, from = 'server'): Objection | undefined =>
-  guard.ask(from)(metadataOf(told));
+/** Simulates a call that gets an immediate response, and returns the guard's result. */
+const heard = (
+  guard: LineageGuard,
+  reported: Partial<Told>,
+  from = 'server',
+): Objection | undefined => guard.ask(from)(metadataOf(reported));
 
-/** A history as the resets that led to it. Some roots and hashes begin like others. */
+/** A lineage as its root and resets. Some roots and hashes are prefixes of others. */
 const path = fc
   .tuple(
     fc.constantFrom('a1', 'a10', 'b2'),
@@ -28,26 +31,26 @@ const path = fc
   .map(([root, resets]) => [root, ...resets]);
 const origin = fc.record({ path, clusterId: fc.constantFrom('', 'one', 'two') });
 
-/** Whether `later` begins with all of `earlier`. */
+/** Returns whether `earlier` is a prefix of `later`. */
 const contains = (later: readonly string[], earlier: readonly string[]): boolean =>
   earlier.every((reset, at) => later[at] === reset);
 
-describe('a client that asks many servers', () => {
-  it('takes answers of one history after another, each out of all before, and no others', () => {
+describe('a client that calls many servers', () => {
+  it('accepts a lineage only if it equals or descends from the newest one seen', () => {
     const rule = fc.property(fc.array(origin, { maxLength: 12 }), (servers) => {
       const guard = new LineageGuard(NOTHING);
       let newest: readonly string[] = [];
       let cluster = '';
-      for (const { path: told, clusterId } of servers) {
+      for (const { path: reported, clusterId } of servers) {
         const sameCluster = clusterId === '' || cluster === '' || clusterId === cluster;
-        const objection = heard(guard, { lineage: told.join(''), clusterId });
-        expect(objection === undefined).toBe(sameCluster && contains(told, newest));
+        const objection = heard(guard, { lineage: reported.join(''), clusterId });
+        expect(objection === undefined).toBe(sameCluster && contains(reported, newest));
         if (objection === undefined) {
-          newest = told;
+          newest = reported;
           cluster ||= clusterId;
         } else {
-          const outlived = sameCluster && contains(newest, told);
-          expect(objection.type).toBe(outlived ? 'outlived' : 'stranger');
+          const outlived = sameCluster && contains(newest, reported);
+          expect(objection.type).toBe(outlived ? 'superseded' : 'foreign');
         }
         expect(guard.seen).toEqual({ lineage: newest.join(''), clusterId: cluster });
       }
@@ -55,7 +58,7 @@ describe('a client that asks many servers', () => {
     fc.assert(rule, { numRuns: 500 });
   });
 
-  it('hears of each change of history once', () => {
+  it('reports each lineage change once', () => {
     const guard = new LineageGuard(NOTHING);
     const changes: string[] = [];
     guard.onChange((message) => changes.push(message));
@@ -63,26 +66,26 @@ describe('a client that asks many servers', () => {
       heard(guard, { lineage });
     }
     expect(changes).toEqual([
-      'the group has gone from lineage a1 to a1.c0',
-      'the group has gone from lineage a1.c0 to a1.c0~d1.e2',
+      'the group has changed from lineage a1 to a1.c0',
+      'the group has changed from lineage a1.c0 to a1.c0~d1.e2',
     ]);
   });
 });
 
-/** One of those that wait, in any order. */
+/** Removes and returns an arbitrary waiting element, if there is one. */
 const taken = <T>(waiting: T[], at: number): T[] => waiting.splice(at % (waiting.length || 1), 1);
 
-/** Two survivors that are recovered again and again, beside a member of the old majority. */
+/** Model of two survivors that are recovered repeatedly, and one member of the old majority. */
 class Recoveries {
-  /** What each disk holds; the last is never reached by any recovery. */
+  /** Lineage of each disk. No recovery reaches the last disk. */
   readonly disks = ['a1', 'a1', 'a1'];
-  /** Histories that were begun and not given up. */
+  /** Lineages that were started and not rolled back. */
   readonly alive = new Set<string>();
   #kept = 'a1';
   #plans = 0;
   #rest: (() => void)[] = [];
 
-  /** The next step of the recovery that is under way, or the first of another one. */
+  /** Runs the next step of the current recovery, or starts a new recovery. */
   step(keep: boolean): void {
     if (this.#rest.length === 0) this.#rest = this.#recovery(keep);
     this.#rest.shift()?.();
@@ -103,33 +106,36 @@ class Recoveries {
   }
 }
 
-describe('a recovery that is taken back', () => {
+describe('rollback of a recovery', () => {
   const disk = fc.nat(2);
   const event = fc.oneof(
     fc.record({ type: fc.constant('step'), keep: fc.boolean() }),
     fc.record({ type: fc.constant('ask'), disk }),
-    fc.record({ type: fc.constant('answer'), at: fc.nat(5) }),
+    fc.record({ type: fc.constant('respond'), at: fc.nat(5) }),
     fc.record({ type: fc.constant('arrive'), at: fc.nat(5) }),
   );
 
-  it('lets clients go back, and no client ever leaves a history that goes on', () => {
+  it('lets clients return to the old lineage, but never leave an active one', () => {
     let wentBack = 0;
     const rule = fc.property(fc.array(event, { minLength: 40, maxLength: 80 }), (events) => {
       const world = new Recoveries();
       const guard = new LineageGuard(NOTHING);
-      const asked: { disk: number; weigh: ReturnType<LineageGuard['ask']> }[] = [];
-      const answered: { told: Metadata; weigh: ReturnType<LineageGuard['ask']> }[] = [];
+      const asked: { disk: number; check: ReturnType<LineageGuard['beginCall']> }[] = [];
+      const answered: { reported: Metadata; check: ReturnType<LineageGuard['beginCall']> }[] = [];
       for (const one of events) {
         if ('keep' in one) world.step(one.keep);
-        else if ('disk' in one) asked.push({ disk: one.disk, weigh: guard.ask('server') });
-        else if (one.type === 'answer') {
-          for (const { disk: of, weigh } of taken(asked, one.at)) {
+        else if ('disk' in one) asked.push({ disk: one.disk, check: guard.ask('server') });
+        else if (one.type === 'respond') {
+          for (const { disk: of, check } of taken(asked, one.at)) {
             const lineage = world.disks[of] ?? '';
-            answered.push({ told: metadataOf({ lineage, incarnation: `d${String(of)}` }), weigh });
+            answered.push({
+              reported: metadataOf({ lineage, incarnation: `d${String(of)}` }),
+              check,
+            });
           }
         } else {
           const { lineage: before } = guard.seen;
-          for (const { told, weigh } of taken(answered, one.at)) weigh(told);
+          for (const { reported, check } of taken(answered, one.at)) check(reported);
           if (guard.seen.lineage.length >= before.length) continue;
           wentBack++;
           expect(world.alive).not.toContain(before);
@@ -140,43 +146,53 @@ describe('a recovery that is taken back', () => {
     expect(wentBack).toBeGreaterThan(0);
   });
 
-  it('is believed of a disk that held the new history, not of one that only knew of it', () => {
+  it('is trusted from a disk that held the new lineage, but not from a superseded one', () => {
     const guard = new LineageGuard(NOTHING);
     heard(guard, { lineage: 'a1.c0', incarnation: 'survivor' });
     heard(guard, { lineage: 'a1.c0', superseded: 'superseded' });
-    expect(heard(guard, { lineage: 'a1', incarnation: 'superseded' })?.type).toBe('outlived');
+    expect(heard(guard, { lineage: 'a1', incarnation: 'superseded' })?.type).toBe('superseded');
     expect(heard(guard, { lineage: 'a1', incarnation: 'survivor' })).toBeUndefined();
     expect(heard(guard, { lineage: 'a1', incarnation: 'superseded' })).toBeUndefined();
     expect(heard(guard, { lineage: 'a1.d0', incarnation: 'survivor' })).toBeUndefined();
   });
 
-  it('stays so for a client that meets a disk which still stands back, until the plan is made again', () => {
+  it('rejects a disk that is still superseded, until the plan is applied again', () => {
     const guard = new LineageGuard(NOTHING);
     heard(guard, { lineage: 'a1.c0', incarnation: 'survivor' });
     heard(guard, { lineage: 'a1', incarnation: 'survivor' });
-    expect(heard(guard, { lineage: 'a1.c0', superseded: 'late' })?.type).toBe('outlived');
+    expect(heard(guard, { lineage: 'a1.c0', superseded: 'late' })?.type).toBe('superseded');
     expect(heard(guard, { lineage: 'a1', incarnation: 'survivor' })).toBeUndefined();
     expect(heard(guard, { lineage: 'a1.c0', incarnation: 'survivor' })).toBeUndefined();
     expect(heard(guard, { lineage: 'a1.c0', superseded: 'late' })).toBeUndefined();
-    expect(heard(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('outlived');
+    expect(heard(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('superseded');
   });
 
-  it('is believed of a disk that stood back where nobody was met that held the new history', () => {
+  it('is trusted from a superseded disk if no member of the new lineage has responded', () => {
     const guard = new LineageGuard(NOTHING);
     heard(guard, { lineage: 'a1', incarnation: 'late' });
     heard(guard, { lineage: 'a1.c0', superseded: 'late' });
-    expect(heard(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('outlived');
+    expect(heard(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('superseded');
     expect(heard(guard, { lineage: 'a1', incarnation: 'late' })).toBeUndefined();
     expect(heard(guard, { lineage: 'a1', incarnation: 'other' })).toBeUndefined();
   });
 });
 
-describe('a server that does not tell its history', () => {
+describe('a server that does not report its lineage', () => {
   it.each([
-    ['is taken at its word while no reset is known', NOTHING, 'a1', undefined],
-    ['may be an old majority once one is', NOTHING, 'a1.c0', 'silent'],
-    ['is refused where a lineage is asked for', { lineage: 'a1', clusterId: '' }, '', 'silent'],
-    ['is refused where a cluster is asked for', { lineage: '', clusterId: 'one' }, '', 'silent'],
+    ['is accepted while no reset is known', NOTHING, 'a1', undefined],
+    [
+      'is rejected after a reset, because it may be in the old majority',
+      NOTHING,
+      'a1.c0',
+      'unreported',
+    ],
+    ['is rejected when a lineage is required', { lineage: 'a1', clusterId: '' }, '', 'unreported'],
+    [
+      'is rejected when a cluster ID is required',
+      { lineage: '', clusterId: 'one' },
+      '',
+      'unreported',
+    ],
   ])('%s', (_, demanded, lineage, type) => {
     const guard = new LineageGuard(demanded);
     if (lineage !== '') heard(guard, { lineage });
@@ -184,18 +200,18 @@ describe('a server that does not tell its history', () => {
   });
 });
 
-describe('an objection', () => {
+describe('the mismatch message', () => {
   const guard = new LineageGuard({ lineage: 'a1.c0', clusterId: 'one' });
 
-  it('says what has gone on from an older history', () => {
+  it('names the lineage that superseded an older one', () => {
     expect(heard(guard, { lineage: 'a1', clusterId: 'one' }, 'old:8100')?.message).toBe(
-      'old:8100 is not from this history: it holds lineage a1 of cluster one, and the group has gone on as a1.c0',
+      'old:8100 has a superseded lineage: it holds lineage a1 of cluster one, but the group has continued as a1.c0',
     );
   });
 
-  it('says what was expected and what was found of another one', () => {
+  it('names the expected and the actual origin of an unrelated server', () => {
     expect(heard(guard, { lineage: 'b2', clusterId: 'two' }, 'other:8100')?.message).toBe(
-      'other:8100 is of another history: expected lineage a1.c0 of cluster one or what came out of it, found lineage b2 of cluster two',
+      'other:8100 belongs to another lineage: expected lineage a1.c0 of cluster one or a descendant, found lineage b2 of cluster two',
     );
   });
 });

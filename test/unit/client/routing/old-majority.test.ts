@@ -6,7 +6,7 @@ import { FakeAtomicServer, type FakeServerOptions } from '../../../support/fake-
 
 const OLD = { lineage: 'a1' };
 const NEW = { lineage: 'a1.c0de' };
-/** Far longer than any test takes: a call that runs into it has hung. */
+/** Guards against hangs; far longer than any test takes. */
 const HANG_MS = 30_000;
 
 const open: AsyncDisposable[] = [];
@@ -39,7 +39,7 @@ async function errorOf(promise: Promise<unknown>): Promise<AtomicError> {
   throw new Error('the call succeeded');
 }
 
-/** Repeats a call that may be too short to reach anybody, until it says why nobody serves it. */
+/** Retries a call until its timeout message contains `why`. A short call may reach no server. */
 async function refused(call: () => Promise<unknown>, why: string): Promise<void> {
   for (let message = ''; !message.includes(why);) {
     const error = await errorOf(call());
@@ -48,8 +48,8 @@ async function refused(call: () => Promise<unknown>, why: string): Promise<void>
   }
 }
 
-describe('a client that has seen the new history', () => {
-  it('passes over an old majority that still leads, and writes to the new group alone', async () => {
+describe('a client that has seen the new lineage', () => {
+  it('skips an old majority that still has a leader and writes only to the new group', async () => {
     const [old, survivor] = [await serve({ origin: OLD }), await serve({ origin: NEW })];
     const client = clientOf([old, survivor], { lineage: NEW.lineage });
     await client.exchange(1n, 5n);
@@ -58,24 +58,24 @@ describe('a client that has seen the new history', () => {
     expect(client.lineage).toBe(NEW.lineage);
   });
 
-  it('remembers it when the new group is gone: nothing happens anywhere, and the error says why', async () => {
+  it('still rejects the old majority when the new group is down, and reports why', async () => {
     const survivor = await serve({ origin: NEW });
     const old = await serve({ origin: OLD, leader: () => undefined });
     const client = clientOf([survivor, old]);
     await client.exchange(1n, 5n);
     await survivor[Symbol.asyncDispose]();
     old.leader = () => old.peerId;
-    const why = `${old.address} is not from this history: it holds lineage a1`;
+    const why = `${old.address} has a superseded lineage: it holds lineage a1`;
     await refused(() => client.get(1n, { timeoutMs: 500 }), why);
     await refused(() => client.exchange(1n, 6n, { timeoutMs: 500 }), why);
     expect(old.sessionsOpened).toBe(0);
   });
 
-  it('is turned away by an old member that it came to in spite of all: nothing was done', async () => {
+  it('retries elsewhere when an old member rejects its stream', async () => {
     const moving = await serve({ origin: NEW });
     const survivor = await serve({ origin: NEW, leader: () => undefined });
     const client = clientOf([moving, survivor], { lineage: NEW.lineage });
-    // Between the question who leads and the stream, another server has taken the address.
+    // Another server takes over the address between leader discovery and the opening of the stream.
     moving.leader = () => {
       moving.origin = { ...OLD, incarnation: 'another disk' };
       survivor.leader = () => survivor.peerId;
@@ -86,11 +86,11 @@ describe('a client that has seen the new history', () => {
     expect(survivor.state.values.get(1n)).toBe(5n);
   });
 
-  it('takes no answer of a server that does it all the same: the outcome is unknown', async () => {
+  it('reports an unknown outcome when an old member applies the write anyway', async () => {
     const liar = await serve({ origin: NEW });
     liar.refusesOthers = false;
     const client = clientOf([liar], { lineage: NEW.lineage });
-    // It changes after the client has asked who leads.
+    // The origin changes after leader discovery.
     liar.leader = () => {
       liar.origin = { ...OLD, incarnation: 'another disk' };
       return liar.peerId;
@@ -100,8 +100,8 @@ describe('a client that has seen the new history', () => {
   });
 });
 
-describe('a client that learns of the new history', () => {
-  it('gives up what is on the way to the old majority: it may have happened, or not', async () => {
+describe('a client that learns of the new lineage', () => {
+  it('fails writes in flight to the old majority with an unknown outcome', async () => {
     const old = await serve({ origin: OLD });
     const survivor = await serve({ origin: OLD, leader: () => undefined });
     const client = clientOf([old, survivor], { stallMs: 50 });
@@ -112,12 +112,12 @@ describe('a client that learns of the new history', () => {
     survivor.origin = NEW;
     survivor.leader = () => survivor.peerId;
     expect(await write).toMatchObject({ outcome: 'unknown' });
-    // The survivor holds nothing of what the old majority has written.
+    // The survivor has none of the old majority's writes.
     expect(await read).toBe(0n);
     expect(client.lineage).toBe(NEW.lineage);
   });
 
-  it('takes no exactly-once session along: there its number may be another client’s', async () => {
+  it('drops its exactly-once session, whose ID may belong to another client in the new lineage', async () => {
     const old = await serve({ origin: OLD });
     const survivor = await serve({ origin: OLD, leader: () => undefined });
     const client = clientOf([old, survivor], { exactlyOnce: true });
@@ -134,13 +134,13 @@ describe('a client that learns of the new history', () => {
   });
 });
 
-describe('a recovery that is taken back', () => {
-  it('takes the clients along that were served by it', async () => {
+describe('rollback of a recovery', () => {
+  it('returns the clients of the new lineage to the old one', async () => {
     const survivor = await serve({ origin: NEW });
     const old = await serve({ origin: OLD, leader: () => undefined });
     const client = clientOf([survivor, old]);
     expect(await client.get(1n)).toBe(0n);
-    // The survivor is what it was before, and follows whom it followed.
+    // The survivor returns to its old lineage and its old leader.
     survivor.origin = OLD;
     for (const server of [survivor, old]) server.leader = () => old.peerId;
     survivor.endStreams({ outcome: OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED });
@@ -154,18 +154,18 @@ describe('a client of another cluster or a restored group', () => {
   it.each([
     [{ lineage: 'a1' }, { lineage: 'b2', clusterId: 'one' }, 'expected lineage a1'],
     [{ clusterId: 'one' }, { lineage: 'a1', clusterId: 'two' }, 'found lineage a1 of cluster two'],
-  ])('is told at once, with what was expected and found', async (asked, origin, text) => {
+  ])('fails immediately with the expected and the actual origin', async (asked, origin, text) => {
     const servers = [await serve({ origin }), await serve({ origin })];
     const client = clientOf(servers, asked);
     const errors = [await errorOf(client.exchange(1n, 5n)), await errorOf(client.get(1n))];
     for (const error of errors) {
-      expect(error).toMatchObject({ code: 'otherHistory', outcome: 'notProposed' });
+      expect(error).toMatchObject({ code: 'lineageMismatch', outcome: 'notProposed' });
       expect(error.message).toContain(text);
     }
     expect(servers.map(({ sessionsOpened }) => sessionsOpened)).toEqual([0, 0]);
   });
 
-  it('finds its group among the strangers', async () => {
+  it('finds its group among unrelated servers', async () => {
     const [stranger, member] = [
       await serve({ origin: { lineage: 'b2' } }),
       await serve({ origin: OLD }),
@@ -176,17 +176,17 @@ describe('a client of another cluster or a restored group', () => {
   });
 });
 
-describe('servers of an older version, which do not tell their history', () => {
-  it('serve as ever', async () => {
+describe('servers of an older version that do not report their lineage', () => {
+  it('are accepted by default', async () => {
     const client = clientOf([await serve()]);
     expect(await client.exchange(1n, 5n)).toBe(0n);
     expect(client.lineage).toBeUndefined();
   });
 
-  it('are refused where a lineage is asked for', async () => {
+  it('are rejected when a lineage is required', async () => {
     const server = await serve();
     const client = clientOf([server], { lineage: 'a1' });
-    const why = 'does not tell its history; expected lineage a1';
+    const why = 'does not report its lineage; expected lineage a1';
     await refused(() => client.exchange(1n, 5n, { timeoutMs: 500 }), why);
     expect(server.sessionsOpened).toBe(0);
   });

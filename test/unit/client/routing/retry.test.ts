@@ -34,81 +34,81 @@ const retryAt = (at: string, more: object = {}) => ({ type: 'retry', at, ...more
 const giveUp = (code: string, outcome: string) => ({ type: 'giveUp', code, outcome });
 
 const TABLE: [string, Attempt, Failure, object][] = [
-  ['a redirect is followed at once', write, redirect, retryAt('namedLeader', { afterMs: 0 })],
+  ['follows a redirect immediately', write, redirect, retryAt('namedLeader', { afterMs: 0 })],
   [
-    'many redirects in a row are followed slowly',
+    'backs off after many redirects in a row',
     { ...write, failures: 5 },
     redirect,
     retryAt('namedLeader', { afterMs: 48 }),
   ],
-  ['without a leader the search begins', write, noLeader, retryAt('anyLeader')],
-  ['a busy server is asked again', write, busy, retryAt('sameServer')],
-  ['a lost write is never repeated', write, lost, giveUp('lostLeadership', 'unknown')],
+  ['starts leader discovery when no leader is named', write, noLeader, retryAt('anyLeader')],
+  ['retries on the same server when it is busy', write, busy, retryAt('sameServer')],
   [
-    'a write on a broken stream is never repeated',
+    'does not retry a write with an unknown outcome',
     write,
-    broken,
-    giveUp('connectionLost', 'unknown'),
+    lost,
+    giveUp('lostLeadership', 'unknown'),
   ],
+  ['does not retry a write on a broken stream', write, broken, giveUp('connectionLost', 'unknown')],
   [
-    'a write past its deadline is never repeated',
+    'does not retry a write past its deadline',
     write,
     deadline,
     giveUp('lostLeadership', 'unknown'),
   ],
-  ['a cancelled write is never repeated', write, cancelled, giveUp('lostLeadership', 'unknown')],
+  ['does not retry a cancelled write', write, cancelled, giveUp('lostLeadership', 'unknown')],
   [
-    'an unknown outcome that names a leader is not repeated either',
+    'does not retry a write with an unknown outcome even if a leader is named',
     write,
     { ...lost, leader: 'x:1' },
     giveUp('lostLeadership', 'unknown'),
   ],
-  ['a read with unknown outcome is repeated', read, lost, retryAt('anyLeader')],
+  ['retries a read with an unknown outcome', read, lost, retryAt('anyLeader')],
   [
-    'a read on a broken stream is repeated at once',
+    'retries a read on a broken stream immediately',
     read,
     broken,
     retryAt('anyLeader', { afterMs: 0 }),
   ],
   [
-    'a numbered write with unknown outcome is repeated',
+    'retries a numbered write with an unknown outcome',
     numbered,
     lost,
     retryAt('anyLeader', { newSession: false }),
   ],
   [
-    'a numbered write on a broken stream is repeated',
+    'retries a numbered write on a broken stream',
     numbered,
     broken,
     retryAt('anyLeader', { newSession: false }),
   ],
-  ['what is denied is not repeated', write, denied, giveUp('refused', 'notProposed')],
+  ['does not retry a denied write', write, denied, giveUp('rejected', 'notProposed')],
   [
-    'a denied read has no effect',
+    'reports a denied read as notProposed',
     read,
     { ...denied, outcome: 'unknown' },
-    giveUp('refused', 'notProposed'),
+    giveUp('rejected', 'notProposed'),
   ],
   [
-    'a denied repeat leaves the first attempt unknown',
+    'keeps the outcome unknown when the retry of an ambiguous write is denied',
     { ...numbered, maybeDone: true },
     denied,
-    giveUp('refused', 'unknown'),
+    giveUp('rejected', 'unknown'),
   ],
   [
-    'an expired session is renewed',
+    'renews an expired session',
     numbered,
     expired,
     retryAt('sameServer', { newSession: true, afterMs: 0 }),
   ],
   [
-    'an expired session after an unknown attempt ends it',
+    'fails when the session expires after an ambiguous attempt',
     { ...numbered, maybeDone: true },
     expired,
     giveUp('sessionExpired', 'unknown'),
   ],
   [
-    'retries are bounded',
+    'limits the number of retries',
     { ...read, failures: FAILURES_MAX },
     noLeader,
     giveUp('timeout', 'notProposed'),
@@ -120,7 +120,7 @@ describe('decide', () => {
     expect(decide(attempt, failure, 0.5)).toMatchObject(expected);
   });
 
-  it('never repeats a plain write unless it was certainly not proposed', () => {
+  it('never retries an unnumbered write with an unknown outcome, for any status', () => {
     const statuses = Object.values(status).filter((value) => typeof value === 'number');
     const decisions: Decision[] = statuses.flatMap((code) =>
       [false, true].map((connectionLost) =>
@@ -133,7 +133,7 @@ describe('decide', () => {
 });
 
 describe('backoffMs', () => {
-  it('grows, is bounded and is spread over half of its range', () => {
+  it('grows exponentially up to a limit, with jitter over half of its range', () => {
     expect([1, 2, 3].map((failures) => backoffMs(failures, 0))).toEqual([2, 4, 8]);
     expect([1, 2, 3].map((failures) => backoffMs(failures, 1))).toEqual([4, 8, 16]);
     expect(backoffMs(1_000_000, 1)).toBe(100);

@@ -15,8 +15,8 @@ describe('RouteTable', () => {
   it.each([
     ['an empty list', '', 'empty'],
     ['a list of commas', ',,', 'empty'],
-    ['an unreadable peer', `${A},nonsense`, 'nonsense'],
-  ])('refuses %s as configuration', (_, conf, reason) => {
+    ['a malformed peer', `${A},nonsense`, 'nonsense'],
+  ])('rejects %s as configuration', (_, conf, reason) => {
     const table = new RouteTable();
     const update = table.updateConfiguration('G', conf);
     expect(update).toMatchObject({ type: 'invalid' });
@@ -24,7 +24,7 @@ describe('RouteTable', () => {
     expect(table.selectLeader('G')).toEqual({ type: 'groupUnknown' });
   });
 
-  it('knows no leader until told', () => {
+  it('has no leader until one is recorded', () => {
     const table = tableOf();
     expect(table.selectLeader('other')).toEqual({ type: 'groupUnknown' });
     expect(table.selectLeader('G')).toEqual({ type: 'leaderUnknown' });
@@ -32,7 +32,7 @@ describe('RouteTable', () => {
     expect(table.selectLeader('G')).toEqual({ type: 'leader', peer: B });
   });
 
-  it('forgets the leader when told so', () => {
+  it('clears the leader when it is updated to an empty string', () => {
     const table = tableOf();
     table.updateLeader('G', B);
     expect(table.updateLeader('G', '')).toEqual({ type: 'updated' });
@@ -41,9 +41,9 @@ describe('RouteTable', () => {
 
   it.each([
     ['an unregistered group', 'other', B, 'ignored'],
-    ['an unreadable leader', 'G', 'x', 'invalid'],
-    ['a stranger', 'G', C, 'notMember'],
-  ])('does not follow %s', (_, group, leader, type) => {
+    ['a malformed leader', 'G', 'x', 'invalid'],
+    ['a non-member', 'G', C, 'notMember'],
+  ])('keeps the leader after an update with %s', (_, group, leader, type) => {
     const table = tableOf();
     table.updateLeader('G', A);
     expect(table.updateLeader(group, leader).type).toBe(type);
@@ -56,14 +56,14 @@ describe('RouteTable', () => {
     expect(table.updateLeader('G', C)).toEqual({ type: 'updated' });
   });
 
-  it('forgets a leader that is no longer a member', () => {
+  it('clears a leader that is no longer a member', () => {
     const table = tableOf();
     table.updateLeader('G', B);
     table.updateConfiguration('G', `${A},${C}`);
     expect(table.selectLeader('G')).toEqual({ type: 'leaderUnknown' });
   });
 
-  it('asks configured peers first and each peer once', () => {
+  it('lists configured peers first and each peer once', () => {
     const table = tableOf();
     table.advertise('G', [C, B]);
     expect(table.refreshPlan('G')).toEqual([A, B, C]);

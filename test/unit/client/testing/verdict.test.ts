@@ -25,7 +25,7 @@ const saw = (oldValue: bigint, exchanged = true): HistoryResult => ({
 const ambiguous: HistoryResult = { outcome: 'ambiguous' };
 const failed: HistoryResult = { outcome: 'failed' };
 
-/** One row: from, to, call, result. */
+/** One operation: invocation time, return time, call and result. */
 type Row = readonly [number, number, HistoryCall, HistoryResult];
 
 function historyOf(rows: readonly Row[]): History {
@@ -51,14 +51,14 @@ const GOOD: [string, Row[]][] = [
     ],
   ],
   [
-    'a read beside a write that sees the old value',
+    'a read that is concurrent with a write and sees the old value',
     [
       [0, 9, exchange(5n), saw(0n)],
       [1, 2, get, saw(0n)],
     ],
   ],
   [
-    'a read beside a write that sees the new value',
+    'a read that is concurrent with a write and sees the new value',
     [
       [0, 9, exchange(5n), saw(0n)],
       [1, 2, get, saw(5n)],
@@ -72,7 +72,7 @@ const GOOD: [string, Row[]][] = [
     ],
   ],
   [
-    'a refused compare-exchange',
+    'a mismatching compare-exchange',
     [
       [0, 1, exchange(5n), saw(0n)],
       [2, 3, cas(4n, 6n), saw(5n, false)],
@@ -119,7 +119,7 @@ const GOOD: [string, Row[]][] = [
     ],
   ],
   [
-    'a failed write, which nobody sees',
+    'a failed write that is never observed',
     [
       [0, 1, exchange(5n), failed],
       [2, 3, get, saw(0n)],
@@ -133,7 +133,7 @@ const GOOD: [string, Row[]][] = [
     ],
   ],
   [
-    'a value that comes back',
+    'a value that is written again',
     [
       [0, 1, exchange(5n), saw(0n)],
       [2, 3, exchange(0n), saw(5n)],
@@ -213,7 +213,7 @@ const BAD: [string, string, Row[]][] = [
     ],
   ],
   [
-    'an ambiguous compare-exchange from a value that never was',
+    'an ambiguous compare-exchange from a value that the register never held',
     'notLinearizable',
     [
       [0, 1, cas(3n, 4n), ambiguous],
@@ -221,7 +221,7 @@ const BAD: [string, string, Row[]][] = [
     ],
   ],
   [
-    'reads that go back and forth beside one write',
+    'reads that see the new and then the old value during one write',
     'notLinearizable',
     [
       [0, 9, exchange(5n), saw(0n)],
@@ -238,32 +238,32 @@ const BAD: [string, string, Row[]][] = [
     ],
   ],
   [
-    'a compare-exchange that succeeds on another value',
-    'wrongAnswer',
+    'a compare-exchange that succeeds despite a mismatch',
+    'inconsistentResult',
     [
       [0, 1, exchange(4n), saw(0n)],
       [2, 3, cas(3n, 5n), saw(4n)],
     ],
   ],
   [
-    'a compare-exchange refused although it matched',
-    'wrongAnswer',
+    'a compare-exchange that fails despite a match',
+    'inconsistentResult',
     [[0, 1, cas(0n, 5n), saw(0n, false)]],
   ],
 ];
 
-describe('judge', () => {
+describe('checkHistory', () => {
   it.each(GOOD)('accepts %s', (_, rows) => {
     expect(judge(historyOf(rows))).toMatchObject({ ok: true, violations: [], undecided: [] });
   });
 
-  it.each(BAD)('refuses %s', (_, rule, rows) => {
+  it.each(BAD)('rejects %s', (_, rule, rows) => {
     const verdict = judge(historyOf(rows));
     expect(verdict.ok).toBe(false);
     expect(verdict.violations.map((violation) => violation.rule)).toEqual([rule]);
   });
 
-  it('judges each register by itself and starts from its initial value', () => {
+  it('checks each register separately, starting from its initial value', () => {
     const operations = historyOf([[0, 1, get, saw(7n)]]).operations;
     expect(judge({ initialValues: new Map([[1n, 7n]]), operations }).ok).toBe(true);
     const other = operations.map((operation) => ({ ...operation, key: 2n }));
@@ -271,12 +271,12 @@ describe('judge', () => {
     expect(verdict.violations.map(({ key }) => key)).toEqual([2n]);
   });
 
-  it('says so when the search is given up', () => {
+  it('reports a register as undecided at the step limit', () => {
     const verdict = judge(historyOf(GOOD.at(-1)?.[1] ?? []), { stepsMax: 1 });
     expect(verdict).toMatchObject({ ok: false, undecided: [1n], violations: [] });
   });
 
-  it('agrees with trying every order, on many small random histories', () => {
+  it('agrees with a brute-force search on small random histories', () => {
     let good = 0;
     for (let seed = 1; seed <= 3_000; seed++) {
       const history = randomHistory(seed);
@@ -284,7 +284,7 @@ describe('judge', () => {
       expect({ seed, ok: judge(history).ok }).toEqual({ seed, ok: expected });
       good += Number(expected);
     }
-    // Both verdicts must be well represented, or the comparison shows nothing.
+    // The comparison is meaningful only if both verdicts are common.
     expect(good).toBeGreaterThan(500);
     expect(good).toBeLessThan(2_500);
   });
@@ -299,7 +299,7 @@ describe('judge', () => {
 });
 
 describe('HistoryRecorder', () => {
-  it('keeps the order of events even if the clock stands still', () => {
+  it('preserves the order of events when the clock does not advance', () => {
     const recorder = new HistoryRecorder(() => 5);
     const first = recorder.invoke(0, 1n, exchange(4n));
     recorder.return(first, saw(0n));
@@ -314,7 +314,7 @@ describe('HistoryRecorder', () => {
     expect(judge(recorder.history())).toMatchObject({ ok: true, ambiguous: 1 });
   });
 
-  it('survives the way through JSON', () => {
+  it('round-trips through JSON', () => {
     const recorder = new HistoryRecorder();
     recorder.startsWith(-(2n ** 63n), 2n ** 63n - 1n);
     recorder.return(recorder.invoke(3, 1n, cas(-1n, 2n)), saw(4n, false));
@@ -328,7 +328,7 @@ describe('HistoryRecorder', () => {
     ['{}', 'version 1'],
     ['{"version":1,"initialValues":[],"operations":[{}]}', 'operations[0].process'],
     ['{"version":1,"initialValues":[["x","1"]],"operations":[]}', '64-bit integer'],
-  ])('names what is wrong with %s', (text, message) => {
+  ])('names the invalid field in %s', (text, message) => {
     expect(() => historyFromJson(text)).toThrow(message);
   });
 });
@@ -358,7 +358,7 @@ function randomHistory(seed: number): History {
   return historyOf(rows);
 }
 
-/** The definition, word by word: some order, some choice of ambiguous writes. */
+/** Brute-force linearizability check: tries every order and every subset of ambiguous writes. */
 function someOrderExplains(operations: readonly HistoryOperation[], value = 0n): boolean {
   const answered = operations.filter(({ result }) => result.outcome === 'ok');
   if (answered.length === 0) return true;
@@ -376,7 +376,7 @@ function someOrderExplains(operations: readonly HistoryOperation[], value = 0n):
   });
 }
 
-/** Clients that count one register up, each reading first; one in fifty increments is ambiguous. */
+/** Generates a history of reads and increments of one register. One in fifty calls is ambiguous. */
 function counterHistory(options: { operations: number; clients: number; seed: number }): History {
   const random = randomOf(options.seed);
   const operations: HistoryOperation[] = [];

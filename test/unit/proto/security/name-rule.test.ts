@@ -10,13 +10,13 @@ describe('NameRule', () => {
     ['10.0.0.*', '10.0.0.7'],
     ['2001:db8::1', '2001:db8::1'],
     ['spiffe://demo/ns/ops/sa/*', 'spiffe://demo/ns/ops/sa/ada'],
-  ])('%s means %s', (rule, name) => {
+  ])('%s matches %s', (rule, name) => {
     expect(new NameRule(rule).matches(['other', name])).toBe(true);
   });
 
   it.each([
     ['', ''],
-    ['', 'anybody'],
+    ['', 'any.example'],
     ['counters-0.demo.svc', '*.demo.svc'],
     ['*.counters-peer.demo.svc', '*.demo.svc'],
     ['*.counters-peer.demo.svc', 'a.b.counters-peer.demo.svc'],
@@ -24,26 +24,26 @@ describe('NameRule', () => {
     ['*.counters-peer.demo.svc', 'x.counters-peer.demo.svc.evil.example'],
     ['*.example.net', 'x.exampleenet'],
     ['spiffe://demo/sa/*', 'spiffe://demo/sa/a/b'],
-  ])('%s does not mean %s', (rule, name) => {
+  ])('%s does not match %s', (rule, name) => {
     expect(new NameRule(rule).matches([name])).toBe(false);
   });
 
-  it('knows when it names nobody', () => {
+  it('is empty when it has no patterns', () => {
     expect([new NameRule(' , ').isEmpty, new NameRule('a').isEmpty]).toEqual([true, false]);
   });
 });
 
 describe('namesIn', () => {
-  it('reads names, addresses and URIs as Node writes them', () => {
+  it('parses DNS names, IP addresses and URIs in the format of Node', () => {
     const text = 'DNS:A.example, IP Address:2001:DB8:0:0:0:0:0:1, URI:spiffe://x/y, email:a@b';
     expect(namesIn(text)).toEqual(['a.example', '2001:db8::1', 'spiffe://x/y']);
   });
 
-  it('finds none where there are none', () => {
+  it('returns no names without a subjectAltName', () => {
     expect(namesIn(undefined)).toEqual([]);
   });
 
-  it('lets nobody smuggle in a name inside of another', () => {
+  it('does not match a name that is embedded in another name', () => {
     const names = namesIn('URI:"spiffe://x\\u002c DNS:a.example", DNS:b.example');
     expect(new NameRule('a.example').matches(names)).toBe(false);
     expect(new NameRule('spiffe://*, *').matches(names.slice(0, 1))).toBe(false);

@@ -39,25 +39,25 @@ describe('SecretFile', () => {
   });
 
   it.each([
-    ['is missing', undefined, 'there is none'],
+    ['is missing', undefined, 'it does not exist'],
     ['is empty', ' \n\n', 'it is empty'],
     ['holds a short secret', '15 characters..', '16 to 1024'],
     ['holds a long secret', 'x'.repeat(1_025), '16 to 1024'],
-    ['holds what gRPC cannot send', 'sixteen letters \u00e4', '16 to 1024'],
+    ['holds a non-ASCII character', 'sixteen letters \u00e4', '16 to 1024'],
     ['holds three lines', `${OLD}\n${NEW}\n${OLD}`, 'more than 2 lines'],
-  ])('is refused when it %s', (_name, text, reason) => {
+  ])('is rejected when it %s', (_name, text, reason) => {
     if (text !== undefined) writeFileSync(path, text);
     expect(open).toThrow(expect.objectContaining({ code: 'EINVAL' }));
     expect(open).toThrow(reason);
     expect(open).toThrow(path);
   });
 
-  it.each([16, 1_024])('takes a secret of %d characters', (length) => {
+  it.each([16, 1_024])('accepts a secret of %d characters', (length) => {
     writeFileSync(path, 'x'.repeat(length));
     expect(open().current()).toHaveLength(length);
   });
 
-  it('is read again when it changed, at most once a second', () => {
+  it('reloads a changed file at most once per second', () => {
     writeFileSync(path, OLD);
     const file = open();
     writeFileSync(path, `${NEW}\n${OLD}`);
@@ -67,7 +67,7 @@ describe('SecretFile', () => {
     expect([file.current(), file.accepts(NEW), file.accepts(OLD)]).toEqual([NEW, true, true]);
   });
 
-  it('follows a link that is turned to another file', () => {
+  it('follows a symbolic link that is switched to another file', () => {
     writeFileSync(join(folder, 'first'), OLD);
     writeFileSync(join(folder, 'second'), NEW);
     symlinkSync(join(folder, 'first'), path);
@@ -78,12 +78,12 @@ describe('SecretFile', () => {
     expect(file.current()).toBe(NEW);
   });
 
-  it('keeps the last secrets while the file cannot be used, says so once, and recovers', () => {
+  it('keeps the last secrets while the file is invalid, reports each error once, and recovers', () => {
     writeFileSync(path, OLD);
     const file = open();
     unlinkSync(path);
     for (now of [1_000, 2_000]) expect(file.accepts(OLD)).toBe(true);
-    expect(problems).toEqual([expect.stringContaining('there is none')]);
+    expect(problems).toEqual([expect.stringContaining('it does not exist')]);
     writeFileSync(path, 'short');
     for (now of [3_000, 4_000]) expect(file.current()).toBe(OLD);
     expect(problems).toHaveLength(2);

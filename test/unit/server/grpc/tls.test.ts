@@ -261,21 +261,21 @@ describe('certificates that are exchanged', () => {
     writeFileSync(join(folder, 'tls.key'), otherKey());
     now += 1_000;
     expect(await answers(port, client)).toEqual(EVERYTHING);
-    expect(problems.at(-1)).toContain('tls.key: it is not the key of the certificate');
+    expect(problems.at(-1)).toContain('tls.key: it does not match the certificate');
   });
 });
 
 describe('a folder of certificates', () => {
   it.each([
-    ['tls.crt', undefined, 'there is none'],
-    ['tls.crt', 'text', 'it has no certificate in PEM form'],
-    ['ca.crt', '', 'it has no certificate in PEM form'],
-    ['tls.key', 'text', 'it has no private key in PEM form'],
-    ['tls.key', otherKey(), 'it is not the key'],
+    ['tls.crt', undefined, 'it does not exist'],
+    ['tls.crt', 'text', 'it contains no certificate in PEM format'],
+    ['ca.crt', '', 'it contains no certificate in PEM format'],
+    ['tls.key', 'text', 'it contains no private key in PEM format'],
+    ['tls.key', otherKey(), 'it does not match'],
     [
       'ca.crt',
       '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----',
-      'it has a damaged certificate',
+      'it contains a corrupt certificate',
     ],
   ])('is refused when %s is wrong (%#)', async (name, text, reason) => {
     const folder = await folderOf([PEERS]);
