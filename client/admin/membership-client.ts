@@ -53,12 +53,12 @@ export type Guard = {
 export type MemberStatus = GetStatusResponse;
 export type MemberList = ListPeersResponse;
 
-type Answer<T> = (error: ServiceError | null, response: T) => void;
+type Callback<T> = (error: ServiceError | null, response: T) => void;
 type Call<T> = (
   cli: CliServiceClient,
   metadata: GrpcMetadata,
   options: { deadline?: number },
-  answer: Answer<T>,
+  callback: Callback<T>,
 ) => ClientUnaryCall;
 
 const ERRORS = {
@@ -69,7 +69,7 @@ const ERRORS = {
 } as const;
 
 /** Timeout of a GetLeader call to one member. */
-const QUESTION_TIMEOUT_MS = 1_000;
+const GET_LEADER_TIMEOUT_MS = 1_000;
 
 /**
  * Administers one group. Offers braft's CLI functions (add_peer, change_peers, ...), plus learners,
@@ -102,15 +102,17 @@ export class MembershipClient implements AsyncDisposable {
   async getLeader(): Promise<PeerId> {
     if (this.#conf.length === 0)
       throw invalid('conf: at least one peer is required to find the leader');
-    const answers = await Promise.allSettled(this.#conf.map((peer) => this.#leaderAt(peer)));
-    const named = answers.flatMap((answer, at) => {
+    const results = await Promise.allSettled(this.#conf.map((peer) => this.#leaderAt(peer)));
+    const reported = results.flatMap((result, at) => {
       if (result.status === 'rejected') return [];
-      const asked = this.#conf[at];
-      return [{ leader: result.value, self: asked !== undefined && samePeer(result.value, asked) }];
+      const queried = this.#conf[at];
+      return [
+        { leader: result.value, self: queried !== undefined && samePeer(result.value, queried) },
+      ];
     });
-    const leader = (named.find(({ self }) => self) ?? named.at(-1))?.leader;
+    const leader = (reported.find(({ self }) => self) ?? reported.at(-1))?.leader;
     if (leader !== undefined) return leader;
-    const reasons = answers.map((result, at) =>
+    const reasons = results.map((result, at) =>
       result.status === 'rejected' ? `${this.#conf[at] ?? ''}: ${messageOf(result.reason)}` : '',
     );
     throw new MembershipError('EAGAIN', `no member knows a leader (${reasons.join('; ')})`, {
@@ -122,29 +124,29 @@ export class MembershipClient implements AsyncDisposable {
   async addPeer(peer: string, guard?: Guard): Promise<MembershipChange> {
     const peerId = peerOf('peer', peer);
     return this.#change(
-      (cli, leaderId) => (metadata, options, answer) =>
-        cli.addPeer({ ...this.#to(leaderId, guard), peerId }, metadata, options, answer),
+      (cli, leaderId) => (metadata, options, callback) =>
+        cli.addPeer({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
     );
   }
 
   async removePeer(peer: string, guard?: Guard): Promise<MembershipChange> {
     const peerId = peerOf('peer', peer);
     return this.#change(
-      (cli, leaderId) => (metadata, options, answer) =>
-        cli.removePeer({ ...this.#to(leaderId, guard), peerId }, metadata, options, answer),
+      (cli, leaderId) => (metadata, options, callback) =>
+        cli.removePeer({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
     );
   }
 
   /** Replaces the voters with `newPeers` (comma-separated), using joint consensus. */
   async changePeers(newPeers: string, guard?: Guard): Promise<MembershipChange> {
-    const peers = someOf('new_peers', newPeers);
+    const peers = nonEmptyPeersOf('new_peers', newPeers);
     return this.#change(
-      (cli, leaderId) => (metadata, options, answer) =>
+      (cli, leaderId) => (metadata, options, callback) =>
         cli.changePeers(
           { ...this.#to(leaderId, guard), newPeers: peers },
           metadata,
           options,
-          answer,
+          callback,
         ),
     );
   }
@@ -152,32 +154,32 @@ export class MembershipClient implements AsyncDisposable {
   async addLearner(peer: string, guard?: Guard): Promise<void> {
     const peerId = peerOf('peer', peer);
     await this.#change(
-      (cli, leaderId) => (metadata, options, answer) =>
-        cli.addLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, answer),
+      (cli, leaderId) => (metadata, options, callback) =>
+        cli.addLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
     );
   }
 
   async removeLearner(peer: string, guard?: Guard): Promise<void> {
     const peerId = peerOf('peer', peer);
     await this.#change(
-      (cli, leaderId) => (metadata, options, answer) =>
-        cli.removeLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, answer),
+      (cli, leaderId) => (metadata, options, callback) =>
+        cli.removeLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
     );
   }
 
   async promoteLearner(peer: string, guard?: Guard): Promise<void> {
     const peerId = peerOf('peer', peer);
     await this.#change(
-      (cli, leaderId) => (metadata, options, answer) =>
-        cli.promoteLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, answer),
+      (cli, leaderId) => (metadata, options, callback) =>
+        cli.promoteLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
     );
   }
 
   /** Commits a new fencing token. Later calls with a lower token are rejected. */
   async claimOperator(guard: Guard): Promise<void> {
     await this.#change(
-      (cli, leaderId) => (metadata, options, answer) =>
-        cli.claimOperator(this.#to(leaderId, guard), metadata, options, answer),
+      (cli, leaderId) => (metadata, options, callback) =>
+        cli.claimOperator(this.#to(leaderId, guard), metadata, options, callback),
     );
   }
 
@@ -187,9 +189,9 @@ export class MembershipClient implements AsyncDisposable {
    */
   async transferLeader(peer: string = ANY_PEER): Promise<void> {
     const peerId = peerOf('peer', peer);
-    await this.#change((cli, leaderId) => (metadata, options, answer) => {
+    await this.#change((cli, leaderId) => (metadata, options, callback) => {
       const request = { groupId: this.#group, leaderId, peerId };
-      return cli.transferLeader(request, metadata, options, answer);
+      return cli.transferLeader(request, metadata, options, callback);
     });
   }
 
@@ -199,33 +201,33 @@ export class MembershipClient implements AsyncDisposable {
    */
   async resetPeer(peer: string, newPeers: string): Promise<void> {
     const peerId = peerOf('peer', peer);
-    const peers = someOf('new_peers', newPeers);
-    await this.#callAt(peerId, (cli, metadata, options, answer) => {
+    const peers = nonEmptyPeersOf('new_peers', newPeers);
+    await this.#callAt(peerId, (cli, metadata, options, callback) => {
       const request = { groupId: this.#group, peerId, oldPeers: [], newPeers: peers };
-      return cli.resetPeer(request, metadata, options, answer);
+      return cli.resetPeer(request, metadata, options, callback);
     });
   }
 
   /** Takes a snapshot on one member. Resolves when the snapshot is complete. */
   async snapshot(peer: string): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, answer) =>
-      cli.snapshot(at, metadata, options, answer),
+    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
+      cli.snapshot(at, metadata, options, callback),
     );
   }
 
   /** Makes one member start an election now, even if the leader is healthy (braft vote). */
   async vote(peer: string, electionTimeoutMs = 0): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, answer) =>
-      cli.campaign({ ...at, electionTimeoutMs }, metadata, options, answer),
+    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
+      cli.campaign({ ...at, electionTimeoutMs }, metadata, options, callback),
     );
   }
 
   async setReadonly(peer: string, readonly: boolean): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, answer) =>
-      cli.setReadonly({ ...at, readonly }, metadata, options, answer),
+    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
+      cli.setReadonly({ ...at, readonly }, metadata, options, callback),
     );
   }
 
@@ -238,16 +240,16 @@ export class MembershipClient implements AsyncDisposable {
     { linearizable = false }: { readonly linearizable?: boolean } = {},
   ): Promise<MemberStatus> {
     const at = this.#at(peer);
-    return this.#callAt(at.peerId, (cli, metadata, options, answer) =>
-      cli.getStatus({ ...at, linearizable }, metadata, options, answer),
+    return this.#callAt(at.peerId, (cli, metadata, options, callback) =>
+      cli.getStatus({ ...at, linearizable }, metadata, options, callback),
     );
   }
 
   /** Verifies the log and snapshot of a member in any state and returns a summary of its disk. */
   async getReplica(peer: string): Promise<GetReplicaResponse> {
     const at = this.#at(peer);
-    return this.#callAt(at.peerId, (cli, metadata, options, answer) =>
-      cli.getReplica({ ...at, verify: true }, metadata, options, answer),
+    return this.#callAt(at.peerId, (cli, metadata, options, callback) =>
+      cli.getReplica({ ...at, verify: true }, metadata, options, callback),
     );
   }
 
@@ -259,8 +261,8 @@ export class MembershipClient implements AsyncDisposable {
     const at = this.#at(peer);
     const { incarnation } = await this.#callAt<BootstrapResponse>(
       at.peerId,
-      (cli, metadata, options, answer) =>
-        cli.bootstrap({ ...at, clusterId }, metadata, options, answer),
+      (cli, metadata, options, callback) =>
+        cli.bootstrap({ ...at, clusterId }, metadata, options, callback),
     );
     return incarnation;
   }
@@ -271,16 +273,16 @@ export class MembershipClient implements AsyncDisposable {
    */
   async joinFresh(peer: string, oldIncarnation: string): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, answer) =>
-      cli.joinFresh({ ...at, oldIncarnation }, metadata, options, answer),
+    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
+      cli.joinFresh({ ...at, oldIncarnation }, metadata, options, callback),
     );
   }
 
   /** Returns the members according to the leader. */
   async listPeers(): Promise<MemberList> {
     const leader = await this.getLeader();
-    return this.#callAt(leader, (cli, metadata, options, answer) =>
-      cli.listPeers({ groupId: this.#group, peerId: leader }, metadata, options, answer),
+    return this.#callAt(leader, (cli, metadata, options, callback) =>
+      cli.listPeers({ groupId: this.#group, peerId: leader }, metadata, options, callback),
     );
   }
 
@@ -315,7 +317,7 @@ export class MembershipClient implements AsyncDisposable {
   async #leaderAt(peer: PeerId): Promise<PeerId> {
     const { leaderId } = await this.#callOnce<GetLeaderResponse>(
       peer,
-      QUESTION_TIMEOUT_MS,
+      GET_LEADER_TIMEOUT_MS,
       (cli, ...rest) => cli.getLeader({ groupId: this.#group }, ...rest),
     );
     return peerOf('leader', leaderId);
@@ -329,10 +331,10 @@ export class MembershipClient implements AsyncDisposable {
     ) => (
       metadata: GrpcMetadata,
       options: { deadline?: number },
-      answer: Answer<T>,
+      callback: Callback<T>,
     ) => ClientUnaryCall,
   ): Promise<T> {
-    return this.#repeatedly(async () => {
+    return this.#withRetries(async () => {
       const leader = await this.getLeader();
       return this.#callOnce<T>(leader, this.#timeoutMs, (cli, ...rest) =>
         prepare(cli, leader)(...rest),
@@ -341,10 +343,10 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   async #callAt<T>(peer: PeerId, call: Call<T>): Promise<T> {
-    return this.#repeatedly(() => this.#callOnce(peer, this.#timeoutMs, call));
+    return this.#withRetries(() => this.#callOnce(peer, this.#timeoutMs, call));
   }
 
-  async #repeatedly<T>(attempt: () => Promise<T>): Promise<T> {
+  async #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
     for (let failures = 1; ; failures++) {
       try {
         return await attempt();
@@ -435,7 +437,7 @@ function peersOf(name: string, text: string): ReadonlySet<PeerId> {
   throw invalid(`${name}: ${parsed.reason}`);
 }
 
-function someOf(name: string, text: string): PeerId[] {
+function nonEmptyPeersOf(name: string, text: string): PeerId[] {
   const peers = peersOf(name, text);
   if (peers.size === 0) throw invalid(`${name}: the list of peers is empty`);
   return [...peers];

@@ -10,7 +10,7 @@ import type {
 import { SECRET_METADATA } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { MembershipError } from '../errors/membership-error.ts';
-import { shownFingerprint } from '../connection/peer-fingerprint.ts';
+import { presentedFingerprint } from '../connection/peer-fingerprint.ts';
 import { dialingWith, type ReplicaTls } from '../connection/tls.ts';
 
 export type ReplicaClientOptions = {
@@ -34,7 +34,7 @@ export type ReplicaResetPlan = Readonly<Omit<PrepareResetRequest, 'groupId' | 'n
 export type ReplicaGuard = Readonly<ChangeGuard>;
 
 type Options = { readonly deadline: number };
-type Answer<T> = (error: ServiceError | null, response: T) => void;
+type Callback<T> = (error: ServiceError | null, response: T) => void;
 
 /**
  * Administers one server at a known address, without retries or leader discovery. Methods reject
@@ -74,7 +74,7 @@ export class ReplicaClient implements Disposable {
    */
   async shownCertificate(timeoutMs: number): Promise<string | undefined> {
     if (this.#tls === undefined) return undefined;
-    return shownFingerprint(this.#address, this.#tls.identity.current(), timeoutMs);
+    return presentedFingerprint(this.#address, this.#tls.identity.current(), timeoutMs);
   }
 
   /**
@@ -104,12 +104,12 @@ export class ReplicaClient implements Disposable {
    */
   async resetStep(
     step: 'commit' | 'reopen' | 'close' | 'undo',
-    about: { readonly peerId: string; readonly planHash: string },
+    target: { readonly peerId: string; readonly planHash: string },
     timeoutMs: number,
   ): Promise<void> {
-    const request = { groupId: this.#groupId, ...about };
-    await this.#call<unknown>(timeoutMs, (metadata, options, answer) =>
-      this.#cli[`${step}Reset`](request, metadata, options, answer),
+    const request = { groupId: this.#groupId, ...target };
+    await this.#call<unknown>(timeoutMs, (metadata, options, callback) =>
+      this.#cli[`${step}Reset`](request, metadata, options, callback),
     );
   }
 
@@ -157,7 +157,7 @@ export class ReplicaClient implements Disposable {
 
   #call<T>(
     timeoutMs: number,
-    start: (metadata: Metadata, options: Options, answer: Answer<T>) => ClientUnaryCall,
+    start: (metadata: Metadata, options: Options, callback: Callback<T>) => ClientUnaryCall,
   ): Promise<T> {
     const metadata = new Metadata();
     metadata.set(SECRET_METADATA, this.#authSecret());
@@ -174,10 +174,10 @@ function errorOf(error: ServiceError): MembershipError {
   const [code] = error.metadata.get('raft-error');
   const [number] = error.metadata.get('raft-error-number');
   // A Raft error means that the change was not made, unless the status is UNKNOWN.
-  const refused = typeof code === 'string' && error.code !== status.UNKNOWN;
+  const isRejected = typeof code === 'string' && error.code !== status.UNKNOWN;
   return new MembershipError(typeof code === 'string' ? code : status[error.code], error.details, {
     number: Number(number ?? error.code),
-    outcome: refused ? 'notProposed' : 'unknown',
+    outcome: isRejected ? 'notProposed' : 'unknown',
     cause: error,
   });
 }

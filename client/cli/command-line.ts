@@ -1,14 +1,14 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { Command, CommanderError } from 'commander';
-import { adminCommand, type AdminPorts } from './commands/admin.ts';
+import { adminCommand, type AdminDependencies } from './commands/admin.ts';
 import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
 import { countCommand } from './commands/count.ts';
 import { addDataCommands } from './commands/data.ts';
 import { statusCommand } from './commands/status.ts';
 import { testCommand } from './commands/test.ts';
-import { EXIT, EXIT_CODES_HELP, endOf } from './exit-code.ts';
+import { EXIT, EXIT_CODES_HELP, describeFailure } from './exit-code.ts';
 import { processOutput } from './process-output.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -22,25 +22,25 @@ const REPEATED_SIGNAL_MS = 1_000;
 export async function runCommandLine(
   argv: readonly string[],
   version: string,
-  ports: AdminPorts,
+  deps: AdminDependencies,
 ): Promise<void> {
   const terminal = processTerminal();
   const badInput = BRAFT_COMMANDS.has(argv[0] ?? '') ? EXIT.braftFailure : EXIT.badInput;
   try {
-    await programOf(terminal, version, ports).parseAsync(argumentsOf(argv), { from: 'user' });
+    await programOf(terminal, version, deps).parseAsync(argumentsOf(argv), { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) {
-      if (error.exitCode !== 0) terminal.warn(explained(error));
+      if (error.exitCode !== 0) terminal.warn(usageErrorText(error));
       terminal.setExitCode(error.exitCode === 0 ? EXIT.done : badInput);
       return;
     }
-    const { message, exitCode } = endOf(error);
+    const { message, exitCode } = describeFailure(error);
     terminal.warn(`atomic: ${message}`);
     terminal.setExitCode(exitCode === EXIT.badInput ? badInput : exitCode);
   }
 }
 
-function programOf(terminal: Terminal, version: string, ports: AdminPorts): Command {
+function programOf(terminal: Terminal, version: string, deps: AdminDependencies): Command {
   const program = new Command('atomic')
     .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(version, '-V, --version', 'Print the version and exit.')
@@ -50,19 +50,19 @@ function programOf(terminal: Terminal, version: string, ports: AdminPorts): Comm
   program.addCommand(countCommand(terminal));
   program.addCommand(benchCommand(terminal));
   program.addCommand(statusCommand(terminal));
-  program.addCommand(adminCommand(terminal, ports));
+  program.addCommand(adminCommand(terminal, deps));
   program.addCommand(testCommand(terminal));
-  return strict(program);
+  return throwOnError(program);
 }
 
 /** Makes commander throw instead of exiting, so that `runCommandLine` prints each error once. */
-function strict(command: Command): Command {
+function throwOnError(command: Command): Command {
   command.exitOverride().configureOutput({ writeErr: () => undefined });
-  for (const child of command.commands) strict(child);
+  for (const child of command.commands) throwOnError(child);
   return command;
 }
 
-function explained(error: CommanderError): string {
+function usageErrorText(error: CommanderError): string {
   if (error.code === 'commander.help') return 'atomic: missing command; see --help';
   const sentence = error.message
     .replace(/^error: (command-)?/, '')

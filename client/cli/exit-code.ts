@@ -39,7 +39,10 @@ export class CommandError extends Error {
 }
 
 /** Returns the message and exit code for a failed command. Rethrows unexpected errors. */
-export function endOf(error: unknown): { readonly message: string; readonly exitCode: number } {
+export function describeFailure(error: unknown): {
+  readonly message: string;
+  readonly exitCode: number;
+} {
   if (error instanceof CommandError) return error;
   if (error instanceof MembershipError) {
     return { message: `${error.code}: ${error.message}`, exitCode: EXIT.braftFailure };

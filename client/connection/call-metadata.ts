@@ -8,7 +8,7 @@ const INCARNATION = 'atomic-incarnation';
 const SUPERSEDED = 'atomic-superseded';
 
 /** Origin that a server reports with every response, percent-encoded. Missing fields are empty. */
-export type Told = Origin & {
+export type ReportedOrigin = Origin & {
   /** Incarnation of the server's disk, if the disk holds this lineage. */
   readonly incarnation: string;
   /** Incarnation of the server's disk, if this lineage has superseded it; otherwise empty. */
@@ -27,7 +27,7 @@ export function callMetadata(group: string, { lineage, clusterId }: Origin): Met
   return metadata;
 }
 
-export function toldBy(metadata: Metadata): Told {
+export function reportedOrigin(metadata: Metadata): ReportedOrigin {
   const value = (key: string): string => String(metadata.get(key)[0] ?? '');
   return {
     lineage: value(LINEAGE),

@@ -29,7 +29,7 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 const ATTEMPT_TIMEOUT_MS = { first: 1_000, last: 16_000 };
 
 /** States that may become READY without another connection attempt. */
-const AWAITED: ReadonlySet<connectivityState> = new Set([
+const PENDING_STATES: ReadonlySet<connectivityState> = new Set([
   connectivityState.IDLE,
   connectivityState.CONNECTING,
 ]);
@@ -85,18 +85,18 @@ export class ConnectionPool implements Disposable {
     const channel = this.to(address).atomic.getChannel();
     const deadline = Date.now() + timeoutMs;
     return new Promise((resolve) => {
-      const look = (): void => {
+      const checkState = (): void => {
         const state = channel.getConnectivityState(true);
         if (state === connectivityState.READY) resolve(true);
-        else if (!AWAITED.has(state)) resolve(false);
+        else if (!PENDING_STATES.has(state)) resolve(false);
         else {
           channel.watchConnectivityState(state, deadline, (error) => {
-            if (error === undefined) look();
+            if (error === undefined) checkState();
             else resolve(false);
           });
         }
       };
-      look();
+      checkState();
     });
   }
 
@@ -106,14 +106,14 @@ export class ConnectionPool implements Disposable {
   }
 }
 
-function open(address: string, shown: ChannelCredentials): Connection {
-  const atomic = new AtomicServiceClient(address, shown, CHANNEL_OPTIONS);
+function open(address: string, channelCredentials: ChannelCredentials): Connection {
+  const atomic = new AtomicServiceClient(address, channelCredentials, CHANNEL_OPTIONS);
   const shared = { channelOverride: atomic.getChannel() };
   return {
     address,
     atomic,
-    cli: new CliServiceClient(address, shown, shared),
-    maintenance: new MaintenanceServiceClient(address, shown, shared),
+    cli: new CliServiceClient(address, channelCredentials, shared),
+    maintenance: new MaintenanceServiceClient(address, channelCredentials, shared),
   };
 }
 

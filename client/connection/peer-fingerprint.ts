@@ -5,7 +5,7 @@ import type { TlsIdentity } from './tls.ts';
  * Connects to `host:port` and returns the SHA-256 fingerprint of the server's certificate in Node's
  * format, or undefined if no certificate arrives within `timeoutMs`.
  */
-export function shownFingerprint(
+export function presentedFingerprint(
   address: string,
   { dialing }: TlsIdentity,
   timeoutMs: number,

@@ -2,7 +2,7 @@ import { performance } from 'node:perf_hooks';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 import {
-  checkFits,
+  validateCertificate,
   identityOf,
   tlsFromFolder,
   type TlsIdentity,
@@ -40,7 +40,7 @@ export type ReplicaTls = Pick<ClientTls, 'mode'> & {
 export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
   const identity = identityOf(parts);
   const isPast = (date: string): boolean => Date.parse(date) < Date.now();
-  checkFits(identity.certificate, new NameRule(names), { isPast });
+  validateCertificate(identity.certificate, new NameRule(names), { isPast });
   return identity;
 }
 

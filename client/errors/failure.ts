@@ -40,13 +40,13 @@ export function failureOfDetail(detail: OutcomeDetail): Failure {
 export function failureOfCall(end: CallEnd, { isBegun = false } = {}): Failure {
   const detail = outcomeDetail(end.metadata);
   if (detail !== undefined) return { ...failureOfDetail(detail), message: end.details };
-  const isRefused = !isBegun && NEVER_STARTED.has(end.code);
+  const isRejected = !isBegun && NEVER_STARTED.has(end.code);
   return {
-    outcome: isRefused ? 'notProposed' : 'unknown',
+    outcome: isRejected ? 'notProposed' : 'unknown',
     status: end.code,
     message: end.details,
     reason: '',
-    connectionLost: !isRefused,
+    connectionLost: !isRejected,
   };
 }
 
@@ -54,7 +54,7 @@ export function failureOfCall(end: CallEnd, { isBegun = false } = {}): Failure {
  * Returns the failure for a response that the lineage guard rejected. Only for calls that do not
  * change counters.
  */
-export function failureOfObjection(message: string): Failure {
+export function failureOfMismatch(message: string): Failure {
   return { outcome: 'notProposed', status: status.FAILED_PRECONDITION, message, reason: '' };
 }
 
@@ -70,8 +70,8 @@ export function noConnectionText({
   const cause = /Last error: (?:Error[^:]*: )?(.*?)(?:\. Resolution note:|$)/s.exec(details);
   const why = cause?.[1] ?? '';
   if (/certificate|TLS/.test(why)) return `: ${why}`;
-  const hungUp = /Failed to connect|ECONNRESET/.test(why);
-  return hungUp
+  const wasClosed = /Failed to connect|ECONNRESET/.test(why);
+  return wasClosed
     ? ' closed the connection: it may require a client certificate'
     : ' cannot be reached';
 }

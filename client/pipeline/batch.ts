@@ -16,7 +16,7 @@ export type Batch = {
 };
 
 /** Session of a batch and the first of its consecutive sequence numbers. */
-export type WriteNumbers = { readonly sessionId: number; readonly firstSerial: number };
+export type WriteNumbers = { readonly sessionId: number; readonly firstSequence: number };
 
 const CONSISTENCY = {
   linearizable: Consistency.CONSISTENCY_UNSPECIFIED,
@@ -65,7 +65,7 @@ export function encodeBatch(
         ? undefined
         : {
             sessionId: numbers.sessionId,
-            sequence: numbers.firstSerial,
+            sequence: numbers.firstSequence,
             lowestPending: wire.lowestPending,
           },
     timeoutMs: Math.max(1, Math.ceil(deadline - wire.now)),

@@ -8,7 +8,7 @@ import type { Batch } from './batch.ts';
 import { callMetadata } from '../connection/call-metadata.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import { DeadlineTimer } from './deadline-timer.ts';
-import { failureOfCall, failureOfObjection } from '../errors/failure.ts';
+import { failureOfCall, failureOfMismatch } from '../errors/failure.ts';
 import { fail, outcomeNow, type Operation } from './operation.ts';
 import { OperationQueue } from './operation-queue.ts';
 import { decide, type Attempt, type Decision, type Failure } from '../routing/retry.ts';
@@ -74,7 +74,7 @@ export class Dispatcher implements Disposable {
       },
     });
     options.guard.onChange((message) => {
-      this.#startOver(message);
+      this.#onLineageChange(message);
     });
   }
 
@@ -101,7 +101,7 @@ export class Dispatcher implements Disposable {
 
   /** Fails all queued operations. Used when waiting for a server cannot succeed. */
   failWaiting({ code, message }: AtomicError): void {
-    this.#giveUpRepeats(code, message);
+    this.#failResends(code, message);
     for (const queue of [this.#reads, this.#writes]) {
       for (const operation of queue.take(queue.size))
         fail(operation, new AtomicError(code, message));
@@ -123,13 +123,13 @@ export class Dispatcher implements Disposable {
    * Handles a change of lineage. The new lineage may lack the latest writes, and because session
    * IDs are derived from the log, this client's session ID may belong to another client there.
    */
-  #startOver(message: string): void {
+  #onLineageChange(message: string): void {
     this.#link.abandon(message);
     this.#numbering = undefined;
-    this.#giveUpRepeats('sessionExpired', message);
+    this.#failResends('sessionExpired', message);
   }
 
-  #giveUpRepeats(code: AtomicErrorCode, message: string): void {
+  #failResends(code: AtomicErrorCode, message: string): void {
     for (const batch of this.#resend.splice(0)) {
       this.#giveUp(batch, { type: 'giveUp', code, outcome: 'unknown' }, { message, reason: '' });
     }
@@ -163,26 +163,26 @@ export class Dispatcher implements Disposable {
     if (this.#waiting() === 0 && this.#resend.length === 0) return;
     const session = this.#link.session;
     if (session === undefined) {
-      this.#link.want();
+      this.#link.ensureSession();
       return;
     }
-    const room = session.room();
-    if (room <= 0) return;
-    const batches = this.#takeBatches(room);
+    const capacity = session.capacity();
+    if (capacity <= 0) return;
+    const batches = this.#takeBatches(capacity);
     if (batches.length === 0) return;
     const now = performance.now();
     session.send(batches, now, this.#numbering?.lowestPending ?? 0);
   };
 
-  #takeBatches(room: number): Batch[] {
-    const batches = this.#resend.filter((batch) => this.#stillWanted(batch));
+  #takeBatches(capacity: number): Batch[] {
+    const batches = this.#resend.filter((batch) => this.#isAwaited(batch));
     this.#resend = [];
-    let left = room - batches.reduce((sum, batch) => sum + batch.operations.length, 0);
+    let left = capacity - batches.reduce((sum, batch) => sum + batch.operations.length, 0);
     const reads = this.#reads.take(Math.max(0, left));
     left -= reads.length;
     this.#addReads(batches, reads);
     if (this.#writes.size > 0 && this.#mayWrite()) {
-      const writes = Math.min(left, this.#numbering?.room ?? left);
+      const writes = Math.min(left, this.#numbering?.capacity ?? left);
       this.#addBatches(batches, this.#writes.take(Math.max(0, writes)), 'write');
     }
     return batches;
@@ -239,9 +239,9 @@ export class Dispatcher implements Disposable {
       (error, response?: RegisterSessionResponse) => {
         this.#registering = false;
         if (this.#closed) return;
-        const mismatch = heard();
+        const mismatch = checkResponse();
         if (error === null && mismatch !== undefined) {
-          this.#handleRegisterFailure(failureOfObjection(mismatch.message), session);
+          this.#handleRegisterFailure(failureOfMismatch(mismatch.message), session);
         } else if (error === null && response !== undefined) {
           this.#registerFailures = 0;
           this.#numbering = new WriteNumbering(response.sessionId);
@@ -251,7 +251,7 @@ export class Dispatcher implements Disposable {
         }
       },
     );
-    const heard = guard.listen(call, peerAddress(leader));
+    const checkResponse = guard.listen(call, peerAddress(leader));
   }
 
   #handleRegisterFailure(failure: Failure, session: Session): void {
@@ -276,7 +276,7 @@ export class Dispatcher implements Disposable {
 
   #handle(batch: Batch, failure: Failure, session: Session): void {
     this.#lastFailure = failure.message;
-    if (!this.#stillWanted(batch) || this.#closed) return;
+    if (!this.#isAwaited(batch) || this.#closed) return;
     const attempt = attemptOf(batch);
     const decision = decide(attempt, failure, Math.random());
     const unknown = failure.outcome === 'unknown' && batch.numbers !== undefined;
@@ -287,7 +287,7 @@ export class Dispatcher implements Disposable {
     }
     if (decision.type === 'giveUp') this.#giveUp(batch, decision, failure);
     else {
-      this.#queueAgain(batch, decision);
+      this.#requeue(batch, decision);
       this.#retryWhere(decision, failure, session);
     }
   }
@@ -308,7 +308,7 @@ export class Dispatcher implements Disposable {
    * numbers. Other batches are rebuilt, because a caller that has timed out in the meantime
    * received `notProposed`, so its operation must not be sent.
    */
-  #queueAgain(batch: Batch, decision: Retry): void {
+  #requeue(batch: Batch, decision: Retry): void {
     if (batch.operations.some((operation) => operation.maybeDone)) {
       this.#resend.push(batch);
       return;
@@ -347,7 +347,7 @@ export class Dispatcher implements Disposable {
   /**
    * Returns whether any caller still waits for the batch. If not, releases its sequence numbers.
    */
-  #stillWanted(batch: Batch): boolean {
+  #isAwaited(batch: Batch): boolean {
     if (batch.operations.some((operation) => !operation.settled)) return true;
     this.#release(batch);
     return false;
@@ -369,9 +369,9 @@ export class Dispatcher implements Disposable {
     }
     // Release the sequence numbers of abandoned batches, so that they do not block later writes.
     for (const session of this.#link.sessions) {
-      for (const batch of session.unanswered()) this.#stillWanted(batch);
+      for (const batch of session.pending()) this.#isAwaited(batch);
     }
-    if (earliest === Infinity) this.#link.rest();
+    if (earliest === Infinity) this.#link.cancelSearch();
     return earliest;
   }
 
@@ -395,7 +395,7 @@ export class Dispatcher implements Disposable {
     yield* this.#writes;
     for (const batch of this.#resend) yield* batch.operations;
     for (const session of this.#link.sessions) {
-      for (const batch of session.unanswered()) yield* batch.operations;
+      for (const batch of session.pending()) yield* batch.operations;
     }
   }
 }

@@ -35,7 +35,7 @@ const CONNECT_TIMEOUT_MS = 1_000;
 /** How long a stalled session waits for another member to report itself as leader. */
 const PROBE_TIMEOUT_MS = 1_000;
 /** The session is aborted if a batch that no caller waits for has had no response for this long. */
-const FORGOTTEN_MS = 10_000;
+const ABANDONED_BATCH_TIMEOUT_MS = 10_000;
 /** Interval for refreshing the member list, so that the client survives a rolling replacement. */
 const MEMBERS_REFRESH_MS = 30_000;
 
@@ -74,13 +74,13 @@ export class ServerLink implements Disposable {
   }
 
   /** Starts server discovery, unless a session is open or discovery is already running. */
-  want(): void {
+  ensureSession(): void {
     if (this.#closed || this.#current !== undefined || this.#search !== undefined) return;
     void this.#connect(undefined);
   }
 
   /** Cancels server discovery. Called when no operation is waiting. */
-  rest(): void {
+  cancelSearch(): void {
     this.#search?.abort();
     this.#search = undefined;
   }
@@ -96,7 +96,7 @@ export class ServerLink implements Disposable {
     const peer = this.#current?.peer;
     if (!this.#drop(session)) return;
     if (peer !== undefined) this.#options.finder.suspect(peer);
-    this.want();
+    this.ensureSession();
   }
 
   /** Aborts every session and reports its in-flight batches as broken. */
@@ -128,7 +128,7 @@ export class ServerLink implements Disposable {
     const { finder, pool } = this.#options;
     let peer = hint === undefined ? undefined : await this.#trusted(hint);
     while (!search.signal.aborted) {
-      peer ??= await found(finder, search.signal);
+      peer ??= await findServer(finder, search.signal);
       if (peer === undefined) break;
       const isReachable = await pool.reachable(peerAddress(peer), CONNECT_TIMEOUT_MS);
       if (isReachable && this.#open(peer, search)) break;
@@ -150,7 +150,7 @@ export class ServerLink implements Disposable {
     const { pool, group, finder, guard, listener, operationsInFlightMax } = this.#options;
     if (search.signal.aborted || !finder.choose(peer)) return false;
     const address = peerAddress(peer);
-    const weigh = guard.ask(address);
+    const checkOrigin = guard.beginCall(address);
     const metadata = callMetadata(group, guard.seen);
     const stream = pool.to(address).atomic.session(metadata);
     const session: Session = new Session(stream, {
@@ -168,8 +168,8 @@ export class ServerLink implements Disposable {
         },
       },
     });
-    stream.on('metadata', (told) => {
-      const mismatch = weigh(told);
+    stream.on('metadata', (headers) => {
+      const mismatch = checkOrigin(headers);
       if (mismatch === undefined) return;
       session.distrust(mismatch.message);
       this.leave(session);
@@ -177,20 +177,20 @@ export class ServerLink implements Disposable {
     this.#sessions.add(session);
     this.#current = { peer, session };
     this.#lastPeer = peer;
-    this.#watchOver(session, peer);
+    this.#startWatchdog(session, peer);
     if (finder.membersAgeMs > MEMBERS_REFRESH_MS / 2) void finder.refreshMembers(peer);
     listener.opened();
     return true;
   }
 
-  #watchOver(session: Session, peer: PeerId): void {
+  #startWatchdog(session: Session, peer: PeerId): void {
     const { stallMs, finder } = this.#options;
     clearInterval(this.#watch);
     this.#watch = setInterval(() => {
       const waitedMs = session.oldestWaitMs(performance.now());
       if (waitedMs > stallMs) void this.#probeOthers(session, peer);
       // No caller waits for the batch, but it occupies in-flight capacity.
-      if (waitedMs > FORGOTTEN_MS && session.oldestIsForgotten()) {
+      if (waitedMs > ABANDONED_BATCH_TIMEOUT_MS && session.oldestIsAbandoned()) {
         session.abandon(`${peerAddress(peer)} does not respond`);
       }
       if (finder.membersAgeMs > MEMBERS_REFRESH_MS) void finder.refreshMembers(peer);
@@ -207,7 +207,7 @@ export class ServerLink implements Disposable {
     const timer = setTimeout(() => {
       probe.abort();
     }, PROBE_TIMEOUT_MS);
-    const leader = await found(this.#options.finder, probe.signal, true);
+    const leader = await findServer(this.#options.finder, probe.signal, true);
     clearTimeout(timer);
     this.#probe = undefined;
     if (leader === undefined || samePeer(leader, peer)) return;
@@ -219,7 +219,7 @@ export class ServerLink implements Disposable {
 }
 
 /** Finds a server, or returns undefined if the signal aborts first. */
-async function found(
+async function findServer(
   finder: ServerFinder,
   signal: AbortSignal,
   selfReportedOnly = false,

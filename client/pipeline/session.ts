@@ -89,7 +89,7 @@ export class Session {
   }
 
   /** Returns how many more operations may be sent now. */
-  room(): number {
+  capacity(): number {
     if (this.#state !== 'open' || this.#blocked) return 0;
     return this.#operationsMax - this.#operationsInFlight;
   }
@@ -101,13 +101,13 @@ export class Session {
   }
 
   /** Returns whether all callers of the oldest pending batch have stopped waiting. */
-  oldestIsForgotten(): boolean {
+  oldestIsAbandoned(): boolean {
     const [oldest] = this.#inFlight.values();
     return oldest?.operations.every(({ settled }) => settled) ?? false;
   }
 
   /** Returns the pending batches in the order in which they were sent. */
-  unanswered(): Iterable<Batch> {
+  pending(): Iterable<Batch> {
     return this.#inFlight.values();
   }
 
@@ -163,10 +163,10 @@ export class Session {
       this.abandon(this.#mismatch);
       return;
     }
-    const wasFull = this.room() <= 0;
+    const wasFull = this.capacity() <= 0;
     for (const result of response.results) this.#settle(result);
     if (this.#state === 'retired' && this.#inFlight.size === 0) this.#stream.end();
-    if (wasFull && this.room() > 0) this.#listener.writable();
+    if (wasFull && this.capacity() > 0) this.#listener.writable();
   }
 
   #settle(result: BatchResult): void {
@@ -187,9 +187,9 @@ export class Session {
   #end(failure: Failure): void {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
-    const unanswered = [...this.#inFlight.values()];
+    const pending = [...this.#inFlight.values()];
     this.#inFlight.clear();
     this.#operationsInFlight = 0;
-    this.#listener.broken(unanswered, failure);
+    this.#listener.broken(pending, failure);
   }
 }

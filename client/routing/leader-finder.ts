@@ -7,20 +7,20 @@ import type { GetLeaderResponse, ListPeersResponse } from '../../proto/gen/raft/
 import { AtomicError } from '../errors/atomic-error.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import { noConnectionText } from '../errors/failure.ts';
-import type { LineageGuard, Objection } from './lineage-guard.ts';
+import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
 import { samePeer, type RouteTable } from './route-table.ts';
 import type { ServerFinder } from './server-finder.ts';
 
 /** Number of members queried in each round. */
-const ASKED_AT_ONCE = 3;
+const QUERIES_PER_ROUND = 3;
 /** Timeout of one query. A healthy member responds much faster. */
-const ANSWER_TIMEOUT_MS = 500;
+const QUERY_TIMEOUT_MS = 500;
 /** The pause between rounds is short, because an election may finish at any moment. */
 const ROUND_PAUSE_FIRST_MS = 15;
 const ROUND_PAUSE_MAX_MS = 60;
 /** After this long without a leader, the client polls less often. */
-const PATIENCE_MS = 10_000;
-const ROUND_PAUSE_PATIENT_MS = 250;
+const SLOW_POLLING_AFTER_MS = 10_000;
+const ROUND_PAUSE_SLOW_MS = 250;
 /** For this long after a leader fails, other members' reports that it still leads are ignored. */
 const SUSPICION_MS = 2_000;
 
@@ -45,9 +45,9 @@ type Search = {
   /**
    * Whether a member has rejected a query. A rejection is more informative than a later timeout.
    */
-  refused: boolean;
+  sawRejection: boolean;
   /** Members that belong to an unrelated cluster or lineage. */
-  readonly strangers: Set<PeerId>;
+  readonly foreignMembers: Set<PeerId>;
 };
 
 /**
@@ -108,14 +108,14 @@ export class LeaderFinder implements ServerFinder {
       selfReportedOnly,
       found: found.resolve,
       open: new Map(),
-      refused: false,
-      strangers: new Set(),
+      sawRejection: false,
+      foreignMembers: new Set(),
     };
     const start = performance.now();
     try {
       for (let round = 0; ; round++) {
         signal.throwIfAborted();
-        this.#askSome(search, round);
+        this.#queryRound(search, round);
         const rest = pause(roundPauseMs(round, performance.now() - start), signal);
         const leader = await Promise.race([found.promise, rest.over]);
         rest.stop();
@@ -132,16 +132,16 @@ export class LeaderFinder implements ServerFinder {
   /** Fetches the member list from the leader `peer`. Returns false if the call fails. */
   async refreshMembers(peer: PeerId): Promise<boolean> {
     const { cli } = this.#pool.to(peerAddress(peer));
-    const answer = await new Promise<ListPeersResponse | undefined>((resolve) => {
-      const question = { groupId: this.#group };
-      const call = cli.listPeers(question, new Metadata(), soon(), (_error, response) => {
+    const result = await new Promise<ListPeersResponse | undefined>((resolve) => {
+      const request = { groupId: this.#group };
+      const call = cli.listPeers(request, new Metadata(), queryDeadline(), (_error, response) => {
         resolve(mismatch() === undefined ? response : undefined);
       });
       const mismatch = this.#guard.listen(call, peerAddress(peer));
     });
     this.#refreshedAt = performance.now();
-    if (answer === undefined) return false;
-    const { peers, outgoingPeers, learners } = answer;
+    if (result === undefined) return false;
+    const { peers, outgoingPeers, learners } = result;
     this.#table.advertise(this.#group, [...peers, ...outgoingPeers, ...learners]);
     return true;
   }
@@ -150,11 +150,11 @@ export class LeaderFinder implements ServerFinder {
   async refreshMembersFrom(peer: PeerId): Promise<boolean> {
     const { cli } = this.#pool.to(peerAddress(peer));
     const members = await new Promise<readonly string[]>((resolve) => {
-      const question = { groupId: this.#group };
+      const request = { groupId: this.#group };
       const call = cli.getLeader(
-        question,
+        request,
         new Metadata(),
-        soon(),
+        queryDeadline(),
         (_error, response?: GetLeaderResponse) => {
           resolve(mismatch() === undefined ? (response?.members ?? []) : []);
         },
@@ -182,56 +182,58 @@ export class LeaderFinder implements ServerFinder {
     return this.#table.isMember(this.#group, parsed.peer) ? parsed.peer : undefined;
   }
 
-  #askSome(search: Search, round: number): void {
+  #queryRound(search: Search, round: number): void {
     const members = this.#table.refreshPlan(this.#group);
-    for (let position = 0; position < Math.min(ASKED_AT_ONCE, members.length); position++) {
-      const member = members[(round * ASKED_AT_ONCE + position) % members.length];
-      if (member !== undefined && !search.open.has(member)) this.#ask(search, member);
+    for (let position = 0; position < Math.min(QUERIES_PER_ROUND, members.length); position++) {
+      const member = members[(round * QUERIES_PER_ROUND + position) % members.length];
+      if (member !== undefined && !search.open.has(member)) this.#query(search, member);
     }
   }
 
-  #ask(search: Search, member: PeerId): void {
+  #query(search: Search, member: PeerId): void {
     const { cli } = this.#pool.to(peerAddress(member));
-    const answered = (error: ServiceError | null, response?: GetLeaderResponse): void => {
+    const onResponse = (error: ServiceError | null, response?: GetLeaderResponse): void => {
       search.open.delete(member);
-      const objected = mismatch();
-      if (objected !== undefined) this.#object(search, member, objected);
-      else if (response !== undefined) void this.#weigh(search, member, response);
-      else if (error !== null && error.code !== status.CANCELLED) this.#note(search, member, error);
+      const rejection = mismatch();
+      if (rejection !== undefined) this.#recordMismatch(search, member, rejection);
+      else if (response !== undefined) void this.#handleResponse(search, member, response);
+      else if (error !== null && error.code !== status.CANCELLED)
+        this.#recordError(search, member, error);
     };
-    const question = { groupId: this.#group };
-    const call = cli.getLeader(question, new Metadata(), soon(), answered);
+    const request = { groupId: this.#group };
+    const call = cli.getLeader(request, new Metadata(), queryDeadline(), onResponse);
     const mismatch = this.#guard.listen(call, peerAddress(member));
     search.open.set(member, call);
   }
 
-  #object(search: Search, member: PeerId, { type, message }: Objection): void {
-    search.refused = true;
+  #recordMismatch(search: Search, member: PeerId, { type, message }: LineageMismatch): void {
+    search.sawRejection = true;
     this.#mismatch = message;
     if (type !== 'foreign') return;
-    search.strangers.add(member);
+    search.foreignMembers.add(member);
     const members = this.#table.refreshPlan(this.#group);
-    if (!members.every((one) => search.strangers.has(one))) return;
+    if (!members.every((one) => search.foreignMembers.has(one))) return;
     this.#onAllForeign(new AtomicError('lineageMismatch', message));
   }
 
-  #note(search: Search, member: PeerId, error: ServiceError): void {
+  #recordError(search: Search, member: PeerId, error: ServiceError): void {
     const isSilent = error.code === status.UNAVAILABLE || error.code === status.DEADLINE_EXCEEDED;
-    if (isSilent && search.refused) return;
-    search.refused ||= !isSilent;
+    if (isSilent && search.sawRejection) return;
+    search.sawRejection ||= !isSilent;
     this.#lastError = `${peerAddress(member)}${reasonOf(error)}`;
   }
 
-  async #weigh(search: Search, member: PeerId, answer: GetLeaderResponse): Promise<void> {
-    const { leaderId: named, members } = answer;
+  async #handleResponse(search: Search, member: PeerId, result: GetLeaderResponse): Promise<void> {
+    const { leaderId: named, members } = result;
     const parsed = parsePeerId(named);
     const isNew = parsed.ok && !this.#table.isMember(this.#group, parsed.peer);
     // A configured address, which may be a Kubernetes Service, is trusted to list the members.
     if (isNew && members.includes(named)) this.#table.advertise(this.#group, members);
     const leader = await this.trusted(named, member);
     if (leader === undefined) return;
-    const ownWord = samePeer(leader, member);
-    if (ownWord || !(search.selfReportedOnly || this.#isSuspect(leader))) search.found(leader);
+    const isSelfReported = samePeer(leader, member);
+    if (isSelfReported || !(search.selfReportedOnly || this.#isSuspect(leader)))
+      search.found(leader);
   }
 
   #isSuspect(peer: PeerId): boolean {
@@ -246,12 +248,12 @@ function reasonOf(error: ServiceError): string {
   return noConnectionText(error) ?? `: ${error.details}`;
 }
 
-function soon(): { deadline: number } {
-  return { deadline: Date.now() + ANSWER_TIMEOUT_MS };
+function queryDeadline(): { deadline: number } {
+  return { deadline: Date.now() + QUERY_TIMEOUT_MS };
 }
 
 function roundPauseMs(round: number, elapsedMs: number): number {
-  if (elapsedMs > PATIENCE_MS) return ROUND_PAUSE_PATIENT_MS * (0.5 + Math.random());
+  if (elapsedMs > SLOW_POLLING_AFTER_MS) return ROUND_PAUSE_SLOW_MS * (0.5 + Math.random());
   const pauseMs = Math.min(ROUND_PAUSE_MAX_MS, ROUND_PAUSE_FIRST_MS * 2 ** Math.min(round, 10));
   return pauseMs * (0.5 + Math.random() / 2);
 }

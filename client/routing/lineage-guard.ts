@@ -1,9 +1,9 @@
 import type { ClientUnaryCall, Metadata } from '@grpc/grpc-js';
 import { continues, resetsOf, type Origin } from '../../proto/model/lineage-path.ts';
-import { toldBy, type Told } from '../connection/call-metadata.ts';
+import { reportedOrigin, type ReportedOrigin } from '../connection/call-metadata.ts';
 
 /** Reason for rejecting a server's responses. */
-export type Objection = {
+export type LineageMismatch = {
   /**
    * - `superseded`: the group has continued without this server.
    * - `foreign`: the server belongs to an unrelated cluster or lineage.
@@ -20,7 +20,7 @@ export type Objection = {
 export class LineageGuard {
   #seen: Origin;
   /** Origin given in the client's options. Empty fields are learned from the first response. */
-  readonly #demanded: Origin;
+  readonly #required: Origin;
   /** Number of calls started. Serves as a logical clock that orders calls and responses. */
   #calls = 0;
   /** Incarnations that reported holding the newest lineage, each with `#calls` at that time. */
@@ -28,13 +28,13 @@ export class LineageGuard {
   /** Like `#holders`, for incarnations that reported being superseded by the newest lineage. */
   readonly #superseded = new Map<string, number>();
   /** Lineages that were rolled back. A server that is still superseded by one is out of date. */
-  readonly #takenBack = new Set<string>();
+  readonly #rolledBack = new Set<string>();
   readonly #listeners: ((message: string) => void)[] = [];
 
   /** @param required - the expected origin, percent-encoded as in gRPC metadata. */
-  constructor(demanded: Origin) {
-    this.#demanded = demanded;
-    this.#seen = demanded;
+  constructor(required: Origin) {
+    this.#required = required;
+    this.#seen = required;
   }
 
   /** Newest origin seen, which the client sends with its calls. */
@@ -51,47 +51,47 @@ export class LineageGuard {
    * Registers the start of a call to `address`. Returns a function that checks the response
    * metadata.
    */
-  ask(address: string): (metadata: Metadata) => Objection | undefined {
+  beginCall(address: string): (metadata: Metadata) => LineageMismatch | undefined {
     const call = ++this.#calls;
-    return (metadata) => this.#weigh(address, toldBy(metadata), call);
+    return (metadata) => this.#check(address, reportedOrigin(metadata), call);
   }
 
   /**
    * Registers a call that has just started. Invoke the returned function once its response arrives.
    */
-  listen(call: ClientUnaryCall, address: string): () => Objection | undefined {
-    const weigh = this.ask(address);
-    let told: Metadata | undefined;
+  listen(call: ClientUnaryCall, address: string): () => LineageMismatch | undefined {
+    const check = this.beginCall(address);
+    let reported: Metadata | undefined;
     call.on('metadata', (metadata: Metadata) => {
-      told = metadata;
+      reported = metadata;
     });
-    return () => told && weigh(told);
+    return () => reported && check(reported);
   }
 
-  #weigh(address: string, told: Told, call: number): Objection | undefined {
+  #check(address: string, reported: ReportedOrigin, call: number): LineageMismatch | undefined {
     const seen = this.#seen;
-    if (this.#isSilent(told)) {
+    if (this.#isUnreported(reported)) {
       const message = `${address} does not report its lineage; expected ${originText(seen)}`;
       return { type: 'unreported', message };
     }
-    if (told.lineage === '') return undefined;
-    if (told.superseded !== '' && this.#takenBack.has(told.lineage)) {
-      const message = `${address} is still superseded by ${told.lineage}, which was rolled back`;
+    if (reported.lineage === '') return undefined;
+    if (reported.superseded !== '' && this.#rolledBack.has(reported.lineage)) {
+      const message = `${address} is still superseded by ${reported.lineage}, which was rolled back`;
       return { type: 'superseded', message };
     }
-    if (!continues(told, seen)) {
-      if (!this.#isTakenBack(told, call)) return objectionTo(address, told, seen);
-      this.#takenBack.add(seen.lineage);
+    if (!continues(reported, seen)) {
+      if (!this.#isRolledBack(reported, call)) return mismatchOf(address, reported, seen);
+      this.#rolledBack.add(seen.lineage);
     }
-    this.#enter(told);
+    this.#enter(reported);
     // The same plan may have been applied again after a rollback.
-    this.#takenBack.delete(told.lineage);
-    if (told.incarnation !== '') this.#holders.set(told.incarnation, this.#calls);
-    if (told.superseded !== '') this.#superseded.set(told.superseded, this.#calls);
+    this.#rolledBack.delete(reported.lineage);
+    if (reported.incarnation !== '') this.#holders.set(reported.incarnation, this.#calls);
+    if (reported.superseded !== '') this.#superseded.set(reported.superseded, this.#calls);
     return undefined;
   }
 
-  #enter({ lineage, clusterId }: Told): void {
+  #enter({ lineage, clusterId }: ReportedOrigin): void {
     const { seen } = this;
     this.#seen = { lineage, clusterId: clusterId || seen.clusterId };
     if (lineage === seen.lineage) return;
@@ -107,29 +107,29 @@ export class LineageGuard {
    * the new lineage reports an older one, in a call that started after its earlier report. If no
    * member of the new lineage has responded, trusts a member that the new lineage superseded.
    */
-  #isTakenBack(told: Told, call: number): boolean {
+  #isRolledBack(reported: ReportedOrigin, call: number): boolean {
     const witnesses = this.#holders.size > 0 ? this.#holders : this.#superseded;
-    const toldBefore = witnesses.get(told.incarnation);
-    return toldBefore !== undefined && call > toldBefore && continues(this.#seen, told);
+    const reportedAt = witnesses.get(reported.incarnation);
+    return reportedAt !== undefined && call > reportedAt && continues(this.#seen, reported);
   }
 
   /**
    * Older server versions report no origin. After a reset, such a server may be in the old
    * majority.
    */
-  #isSilent({ lineage, clusterId }: Origin): boolean {
-    const demanded = this.#demanded;
-    if (demanded.clusterId !== '' && clusterId === '') return true;
-    return lineage === '' && (demanded.lineage !== '' || resetsOf(this.#seen.lineage) > 0);
+  #isUnreported({ lineage, clusterId }: Origin): boolean {
+    const required = this.#required;
+    if (required.clusterId !== '' && clusterId === '') return true;
+    return lineage === '' && (required.lineage !== '' || resetsOf(this.#seen.lineage) > 0);
   }
 }
 
-function objectionTo(address: string, told: Origin, seen: Origin): Objection {
-  if (continues(seen, told)) {
-    const text = `it holds ${originText(told)}, but the group has continued as ${seen.lineage}`;
+function mismatchOf(address: string, reported: Origin, seen: Origin): LineageMismatch {
+  if (continues(seen, reported)) {
+    const text = `it holds ${originText(reported)}, but the group has continued as ${seen.lineage}`;
     return { type: 'superseded', message: `${address} has a superseded lineage: ${text}` };
   }
-  const text = `expected ${originText(seen)} or a descendant, found ${originText(told)}`;
+  const text = `expected ${originText(seen)} or a descendant, found ${originText(reported)}`;
   return { type: 'foreign', message: `${address} belongs to another lineage: ${text}` };
 }
 

@@ -40,12 +40,12 @@ export class MemberFinder implements ServerFinder {
   }
 
   async find({ signal }: { readonly signal: AbortSignal }): Promise<PeerId> {
-    const member = this.#nextFit();
+    const member = this.#nextAvailable();
     if (member !== undefined) return member;
     const leader = await this.#options.leaders.find({ signal });
     // Once there is a leader, the other members can serve reads again.
     this.#suspectedUntil.clear();
-    return this.#nextFit() ?? leader;
+    return this.#nextAvailable() ?? leader;
   }
 
   choose(peer: PeerId): boolean {
@@ -66,12 +66,12 @@ export class MemberFinder implements ServerFinder {
     return this.#options.leaders.refreshMembersFrom(peer);
   }
 
-  #nextFit(): PeerId | undefined {
+  #nextAvailable(): PeerId | undefined {
     const { table, group } = this.#options;
     const now = performance.now();
-    const fit = table
+    const available = table
       .refreshPlan(group)
       .filter((peer) => (this.#suspectedUntil.get(peer) ?? 0) <= now);
-    return fit[this.#next++ % Math.max(1, fit.length)];
+    return available[this.#next++ % Math.max(1, available.length)];
   }
 }

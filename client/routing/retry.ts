@@ -67,8 +67,8 @@ const PROMPT_REDIRECTS_MAX = 2;
  *
  * @param random - uniform in [0, 1); adds jitter to the backoff.
  */
-export function decide(attempt: Attempt, failure: Failure, chance: number): Decision {
-  if (failure.reason === SESSION_EXPIRED) return afterExpiry(attempt, chance);
+export function decide(attempt: Attempt, failure: Failure, random: number): Decision {
+  if (failure.reason === SESSION_EXPIRED) return afterExpiry(attempt, random);
   const outcome = attempt.maybeDone ? 'unknown' : outcomeOf(attempt, failure);
   if (failure.outcome === 'unknown' && attempt.operation === 'write') {
     const code = failure.connectionLost === true ? 'connectionLost' : 'lostLeadership';
@@ -76,17 +76,17 @@ export function decide(attempt: Attempt, failure: Failure, chance: number): Deci
   }
   if (PERMANENT.has(failure.status)) return { type: 'giveUp', code: 'rejected', outcome };
   if (attempt.failures >= FAILURES_MAX) return { type: 'giveUp', code: 'timeout', outcome };
-  return retry(attempt, failure, chance);
+  return retry(attempt, failure, random);
 }
 
 /** Returns the capped exponential backoff in milliseconds. Half of it is jitter. */
-export function backoffMs(failures: number, chance: number): number {
+export function backoffMs(failures: number, random: number): number {
   const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(failures, 20));
-  return ceiling / 2 + (ceiling / 2) * chance;
+  return ceiling / 2 + (ceiling / 2) * random;
 }
 
-function retry(attempt: Attempt, failure: Failure, chance: number): Decision {
-  const pause = backoffMs(attempt.failures, chance);
+function retry(attempt: Attempt, failure: Failure, random: number): Decision {
+  const pause = backoffMs(attempt.failures, random);
   if (failure.status === BUSY) {
     return { type: 'retry', at: 'sameServer', afterMs: pause, newSession: false };
   }
@@ -99,13 +99,13 @@ function retry(attempt: Attempt, failure: Failure, chance: number): Decision {
   return { type: 'retry', at: 'anyLeader', afterMs, newSession: false };
 }
 
-function afterExpiry(attempt: Attempt, chance: number): Decision {
+function afterExpiry(attempt: Attempt, random: number): Decision {
   // An earlier attempt may have been executed before its session was evicted.
   if (attempt.maybeDone || attempt.operation !== 'numberedWrite') {
     const outcome = attempt.maybeDone ? 'unknown' : 'notProposed';
     return { type: 'giveUp', code: 'sessionExpired', outcome };
   }
-  const afterMs = attempt.failures === 1 ? 0 : backoffMs(attempt.failures, chance);
+  const afterMs = attempt.failures === 1 ? 0 : backoffMs(attempt.failures, random);
   return { type: 'retry', at: 'sameServer', afterMs, newSession: true };
 }
 

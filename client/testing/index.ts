@@ -9,4 +9,4 @@ export {
   type HistoryResult,
   type OpenCall,
 } from './history.ts';
-export { judge, operationText, type Verdict, type Violation } from './verdict.ts';
+export { checkHistory, operationText, type Verdict, type Violation } from './verdict.ts';

@@ -26,7 +26,7 @@ type Step = {
  * One possible linearization of the history so far: the register's value and the open operations
  * that have already taken effect.
  */
-type Explanation = {
+type Candidate = {
   readonly value: number;
   /** Successful operations that have taken effect but have not returned yet. */
   readonly done: ReadonlySet<Step>;
@@ -80,16 +80,16 @@ class RegisterSearch {
   readonly #values = new Map<bigint, number>();
   readonly #stepsMax: number;
   #steps = 0;
-  #explanations: Explanation[];
+  #candidates: Candidate[];
   /** Successful operations that have been invoked and have not returned. */
   readonly #open = new Map<HistoryOperation, Step>();
   /** Ambiguous writes that at least one candidate has not used, by the value they write. */
   readonly #ambiguous = new Map<number, Set<Step>>();
-  #before: Explanation[] = [];
+  #before: Candidate[] = [];
 
   constructor(initialValue: bigint, stepsMax: number) {
     this.#stepsMax = stepsMax;
-    this.#explanations = [{ value: this.#intern(initialValue), done: NOTHING, used: NOTHING }];
+    this.#candidates = [{ value: this.#intern(initialValue), done: NOTHING, used: NOTHING }];
   }
 
   invoke(operation: HistoryOperation): void {
@@ -101,23 +101,23 @@ class RegisterSearch {
     }
     this.#open.set(operation, step);
     if (step.before !== step.after) return;
-    this.#explanations = this.#explanations.map((it) => this.#withObservations(it));
+    this.#candidates = this.#candidates.map((it) => this.#withObservations(it));
   }
 
   /** Processes a return. Returns false if no candidate remains or the step limit is reached. */
   return(operation: HistoryOperation): boolean {
     const target = this.#open.get(operation);
     if (target === undefined) return true;
-    this.#before = this.#explanations;
+    this.#before = this.#candidates;
     const needed = this.#neededValues();
     const kept = new Frontier();
-    for (const explanation of this.#explanations) {
-      if (!this.#place(explanation, { target, needed, kept })) return false;
+    for (const state of this.#candidates) {
+      if (!this.#place(state, { target, needed, kept })) return false;
     }
     this.#open.delete(operation);
-    this.#explanations = kept.all();
+    this.#candidates = kept.all();
     this.#settle();
-    return this.#explanations.length > 0;
+    return this.#candidates.length > 0;
   }
 
   verdict(operation: HistoryOperation): Linearizability {
@@ -129,7 +129,7 @@ class RegisterSearch {
 
   /** Adds to `kept` every candidate that extends `start` until `target` has taken effect. */
   #place(
-    start: Explanation,
+    start: Candidate,
     goal: { target: Step; needed: ReadonlySet<number>; kept: Frontier },
   ): boolean {
     const { target, needed, kept } = goal;
@@ -148,27 +148,27 @@ class RegisterSearch {
   }
 
   /** Returns the candidates that extend `current` by one operation. */
-  #successors(current: Explanation, needed: ReadonlySet<number>): Explanation[] {
+  #successors(current: Candidate, needed: ReadonlySet<number>): Candidate[] {
     const { value, done, used } = current;
-    const found: Explanation[] = [];
+    const found: Candidate[] = [];
     for (const step of this.#open.values()) {
       if (step.before !== value || step.after === value || done.has(step)) continue;
       found.push(
         this.#withObservations({ value: step.after, done: new Set(done).add(step), used }),
       );
     }
-    for (const wanted of needed) {
-      if (wanted === value) continue;
-      const step = this.#unusedAmbiguous(current, wanted);
+    for (const written of needed) {
+      if (written === value) continue;
+      const step = this.#unusedAmbiguous(current, written);
       if (step === undefined) continue;
-      found.push(this.#withObservations({ value: wanted, done, used: new Set(used).add(step) }));
+      found.push(this.#withObservations({ value: written, done, used: new Set(used).add(step) }));
     }
     return found;
   }
 
   /** Returns any applicable unused ambiguous write of `written`; such writes are interchangeable. */
-  #unusedAmbiguous({ value, used }: Explanation, wanted: number): Step | undefined {
-    for (const step of this.#ambiguous.get(wanted) ?? NOTHING) {
+  #unusedAmbiguous({ value, used }: Candidate, written: number): Step | undefined {
+    for (const step of this.#ambiguous.get(written) ?? NOTHING) {
       if (!used.has(step) && (step.before === ANY || step.before === value)) return step;
     }
     return undefined;
@@ -178,15 +178,15 @@ class RegisterSearch {
    * Places every open read-only operation that observed the current value. Such an operation
    * changes nothing, so placing it now never excludes a valid order.
    */
-  #withObservations(explanation: Explanation): Explanation {
+  #withObservations(state: Candidate): Candidate {
     let done: Set<Step> | undefined;
     for (const step of this.#open.values()) {
-      const observes = step.before === step.after && step.before === explanation.value;
-      if (!observes || explanation.done.has(step)) continue;
-      done ??= new Set(explanation.done);
+      const observes = step.before === step.after && step.before === state.value;
+      if (!observes || state.done.has(step)) continue;
+      done ??= new Set(state.done);
       done.add(step);
     }
-    return done === undefined ? explanation : { ...explanation, done };
+    return done === undefined ? state : { ...state, done };
   }
 
   /**
@@ -209,7 +209,7 @@ class RegisterSearch {
 
   /** Drops the ambiguous writes that all candidates have used. */
   #settle(): void {
-    const [first, ...others] = this.#explanations;
+    const [first, ...others] = this.#candidates;
     if (first === undefined || first.used.size === 0) return;
     const common = [...first.used].filter((step) => others.every(({ used }) => used.has(step)));
     for (const step of common) {
@@ -218,7 +218,7 @@ class RegisterSearch {
       if (alike?.size === 0) this.#ambiguous.delete(step.after);
     }
     if (common.length === 0) return;
-    this.#explanations = this.#explanations.map((it) => ({
+    this.#candidates = this.#candidates.map((it) => ({
       ...it,
       used: new Set([...it.used].filter((step) => !common.includes(step))),
     }));
@@ -255,35 +255,35 @@ class RegisterSearch {
  * value and the same `done` operations, and it has used a subset of the other's ambiguous writes.
  */
 class Frontier {
-  readonly #byValue = new Map<number, Explanation[]>();
+  readonly #byValue = new Map<number, Candidate[]>();
 
   /** Adds a candidate. Returns false if an existing candidate dominates it. */
-  add(candidate: Explanation): boolean {
+  add(candidate: Candidate): boolean {
     const alike = this.#byValue.get(candidate.value);
     if (alike === undefined) {
       this.#byValue.set(candidate.value, [candidate]);
       return true;
     }
-    if (alike.some((other) => beats(other, candidate))) return false;
-    const rest = alike.filter((other) => !beats(candidate, other));
+    if (alike.some((other) => dominates(other, candidate))) return false;
+    const rest = alike.filter((other) => !dominates(candidate, other));
     this.#byValue.set(candidate.value, [...rest, candidate]);
     return true;
   }
 
-  all(): Explanation[] {
+  all(): Candidate[] {
     return [...this.#byValue.values()].flat();
   }
 }
 
-function beats(one: Explanation, other: Explanation): boolean {
+function dominates(one: Candidate, other: Candidate): boolean {
   return (
     one.done.size === other.done.size &&
-    within(one.done, other.done) &&
-    within(one.used, other.used)
+    isSubset(one.done, other.done) &&
+    isSubset(one.used, other.used)
   );
 }
 
-function within(inner: ReadonlySet<Step>, outer: ReadonlySet<Step>): boolean {
+function isSubset(inner: ReadonlySet<Step>, outer: ReadonlySet<Step>): boolean {
   if (inner.size > outer.size) return false;
   for (const step of inner) if (!outer.has(step)) return false;
   return true;

@@ -49,7 +49,7 @@ export type LoadReport = {
 /** Maximum number of recorded operations, which limits memory to the order of a gigabyte. */
 const RECORDED_MAX = 4_000_000;
 /** Pause after a failure, so that workers do not spin while there is no leader. */
-const FAILURE_REST_MS = 20;
+const FAILURE_PAUSE_MS = 20;
 /** Worker number under which the initial and final reads are recorded. */
 const OBSERVER = -1;
 
@@ -111,14 +111,14 @@ class Load {
     const { inFlight, durationMs, warmUpMs, stop } = this.#options;
     await this.#readAll('first');
     const workers = Array.from({ length: inFlight }, (_, at) => this.#work(at));
-    await restFor(warmUpMs, stop);
+    await pauseFor(warmUpMs, stop);
     this.#startMeasuring();
     const cpuBefore = process.cpuUsage();
     const start = performance.now();
-    await restFor(durationMs, stop, () => this.#ended);
+    await pauseFor(durationMs, stop, () => this.#ended);
     const elapsedMs = performance.now() - start;
     const cpu = process.cpuUsage(cpuBefore);
-    this.#noteGap(performance.now());
+    this.#recordGap(performance.now());
     const report = this.#report(elapsedMs, cpu.user + cpu.system);
     this.#ended = true;
     await Promise.all(workers);
@@ -169,13 +169,13 @@ class Load {
         result = resultOfError(error);
       }
       if (open !== undefined) this.#recorder?.return(open, result);
-      if (result.outcome === 'ok') this.#noteAnswer(register, call, result, start);
-      else await this.#noteFailure(result);
-      if (paceMs > 0) await restFor(paceMs, stop);
+      if (result.outcome === 'ok') this.#recordSuccess(register, call, result, start);
+      else await this.#recordFailure(result);
+      if (paceMs > 0) await pauseFor(paceMs, stop);
     }
   }
 
-  #noteAnswer(
+  #recordSuccess(
     register: number,
     call: HistoryCall,
     result: Extract<HistoryResult, { outcome: 'ok' }>,
@@ -183,32 +183,32 @@ class Load {
   ): void {
     const now = performance.now();
     this.#operations += 1;
-    this.#noteGap(now);
+    this.#recordGap(now);
     this.#latencies.record(now - start);
     if (!result.exchanged) this.#mismatches += 1;
     const written = call.kind !== 'get' && result.exchanged;
     this.#seen[register] = written ? call.newValue : result.oldValue;
   }
 
-  #noteGap(now: number): void {
+  #recordGap(now: number): void {
     this.#longestGapMs = Math.max(this.#longestGapMs, now - this.#lastSuccess);
     this.#lastSuccess = now;
   }
 
-  async #noteFailure(result: HistoryResult): Promise<void> {
+  async #recordFailure(result: HistoryResult): Promise<void> {
     this.#failures += 1;
     if (result.outcome === 'ambiguous') this.#unknown += 1;
-    await restFor(FAILURE_REST_MS, this.#options.stop);
+    await pauseFor(FAILURE_PAUSE_MS, this.#options.stop);
   }
 
   #nextCall(register: number): HistoryCall {
     const { mix } = this.#options;
     const total = mix.get + mix.exchange + mix.cas;
     // A CAS-only mix skips `Math.random`, which costs more than the rest of this function.
-    const dice = mix.cas === total ? total : Math.random() * total;
-    if (dice < mix.get) return { kind: 'get' };
+    const roll = mix.cas === total ? total : Math.random() * total;
+    if (roll < mix.get) return { kind: 'get' };
     const newValue = this.#value();
-    if (dice < mix.get + mix.exchange) return { kind: 'exchange', newValue };
+    if (roll < mix.get + mix.exchange) return { kind: 'exchange', newValue };
     return { kind: 'compareExchange', expectedValue: this.#seen[register] ?? 0n, newValue };
   }
 
@@ -236,7 +236,7 @@ class Load {
     if (when === 'last') return;
     // Retry until the initial value is known, because no operation in the history writes it.
     if (result.outcome !== 'ok') {
-      await restFor(FAILURE_REST_MS, this.#options.stop);
+      await pauseFor(FAILURE_PAUSE_MS, this.#options.stop);
       return this.#options.stop.aborted ? undefined : this.#readOne(register, when);
     }
     this.#seen[register] = result.oldValue;
@@ -245,9 +245,9 @@ class Load {
   }
 }
 
-function resultOf(answer: bigint | CompareExchangeResult): HistoryResult {
-  if (typeof answer === 'bigint') return { outcome: 'ok', oldValue: answer, exchanged: true };
-  return { outcome: 'ok', oldValue: answer.oldValue, exchanged: answer.exchanged };
+function resultOf(response: bigint | CompareExchangeResult): HistoryResult {
+  if (typeof response === 'bigint') return { outcome: 'ok', oldValue: response, exchanged: true };
+  return { outcome: 'ok', oldValue: response.oldValue, exchanged: response.exchanged };
 }
 
 /** Converts an AtomicError to a history result. Rethrows other errors. */
@@ -257,16 +257,20 @@ function resultOfError(error: unknown): HistoryResult {
 }
 
 /** Interval at which a pause checks whether to end early. */
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
-function restFor(ms: number, stop: AbortSignal, over: () => boolean = () => false): Promise<void> {
+function pauseFor(
+  ms: number,
+  stop: AbortSignal,
+  isDone: () => boolean = () => false,
+): Promise<void> {
   const end = performance.now() + ms;
   return new Promise((resolve) => {
-    const look = (): void => {
+    const poll = (): void => {
       const leftMs = end - performance.now();
-      if (leftMs <= 0 || stop.aborted || over()) resolve();
-      else setTimeout(look, Math.min(LOOK_EVERY_MS, leftMs));
+      if (leftMs <= 0 || stop.aborted || isDone()) resolve();
+      else setTimeout(poll, Math.min(POLL_INTERVAL_MS, leftMs));
     };
-    look();
+    poll();
   });
 }

@@ -32,13 +32,13 @@ const NEIGHBOURS = 5;
  *
  * @param options.stepsMax - search steps per register before it is reported as undecided.
  */
-export function judge(history: History, options: { stepsMax?: number } = {}): Verdict {
+export function checkHistory(history: History, options: { stepsMax?: number } = {}): Verdict {
   const violations: Violation[] = [];
   const undecided: bigint[] = [];
   const registers = byKey(history.operations);
   for (const [key, operations] of registers) {
     const initialValue = history.initialValues.get(key) ?? 0n;
-    const found = judgeRegister(operations, { key, initialValue, ...options });
+    const found = findViolation(operations, { key, initialValue, ...options });
     if (found === 'undecided') undecided.push(key);
     else if (found !== undefined) violations.push(found);
   }
@@ -59,15 +59,15 @@ export function operationText(operation: HistoryOperation): string {
 
 /** Like `operationText`, without the client. */
 export function callText({ key, call, result }: HistoryOperation): string {
-  const asked =
+  const invocation =
     call.kind === 'get'
       ? `get(${key})`
       : call.kind === 'exchange'
         ? `exchange(${key}, ${call.newValue})`
         : `compareExchange(${key}, ${call.expectedValue} -> ${call.newValue})`;
-  if (result.outcome !== 'ok') return `${asked} ${result.outcome}`;
+  if (result.outcome !== 'ok') return `${invocation} ${result.outcome}`;
   const done = call.kind === 'compareExchange' ? ` ${result.exchanged ? 'done' : 'mismatch'}` : '';
-  return `${asked} -> ${result.oldValue}${done}`;
+  return `${invocation} -> ${result.oldValue}${done}`;
 }
 
 function byKey(operations: readonly HistoryOperation[]): Map<bigint, HistoryOperation[]> {
@@ -82,7 +82,7 @@ function byKey(operations: readonly HistoryOperation[]): Map<bigint, HistoryOper
 
 type Register = { readonly key: bigint; readonly initialValue: bigint; readonly stepsMax?: number };
 
-function judgeRegister(
+function findViolation(
   operations: readonly HistoryOperation[],
   register: Register,
 ): Violation | 'undecided' | undefined {
@@ -125,7 +125,7 @@ function inventedValue(
 ): Violation | undefined {
   const firstWritten = new Map<bigint, number>([[initialValue, -Infinity]]);
   for (const operation of operations) {
-    const value = valueLeft(operation);
+    const value = valueWritten(operation);
     if (value === undefined) continue;
     const at = Math.min(operation.invokedAt, firstWritten.get(value) ?? Infinity);
     firstWritten.set(value, at);
@@ -151,16 +151,16 @@ function lostUpdate(
     return sum;
   };
   for (const operation of operations) {
-    const value = valueLeft(operation);
+    const value = valueWritten(operation);
     if (value !== undefined) add(value, 1);
   }
   for (const operation of operations) {
     const { result } = operation;
-    if (result.outcome !== 'ok' || valueLeft(operation) === undefined) continue;
+    if (result.outcome !== 'ok' || valueWritten(operation) === undefined) continue;
     if (add(result.oldValue, -1) >= 0) continue;
     const same = operations.filter(
       (other) =>
-        valueLeft(other) !== undefined &&
+        valueWritten(other) !== undefined &&
         other.result.outcome === 'ok' &&
         other.result.oldValue === result.oldValue,
     );
@@ -175,7 +175,7 @@ function lostUpdate(
 /**
  * Returns the value that the operation wrote or may have written, or undefined if there is none.
  */
-function valueLeft({ call, result }: HistoryOperation): bigint | undefined {
+function valueWritten({ call, result }: HistoryOperation): bigint | undefined {
   if (call.kind === 'get' || result.outcome === 'failed') return undefined;
   if (call.kind === 'compareExchange' && result.outcome === 'ok' && !result.exchanged) {
     return undefined;

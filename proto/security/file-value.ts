@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { systemErrorCode } from './system-error.ts';
 
 /** Minimum interval between checks for changed files. */
-const LOOK_AFTER_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 export type FileValueOptions = {
   /** Returns monotonic time in milliseconds. */
@@ -18,7 +18,7 @@ export class FileValue<Value> {
   readonly #options: FileValueOptions;
   #value: Value;
   #version: string;
-  #lookedAt: number;
+  #checkedAt: number;
   #problem = '';
 
   /** @throws any error from the initial `read`. */
@@ -26,7 +26,7 @@ export class FileValue<Value> {
     this.#paths = paths;
     this.#read = read;
     this.#options = options;
-    this.#lookedAt = options.now();
+    this.#checkedAt = options.now();
     // Take the version before reading, so that a concurrent change causes a reload.
     this.#version = versionOf(paths);
     this.#value = read();
@@ -35,8 +35,8 @@ export class FileValue<Value> {
   /** Returns the active value. The object's identity changes only after a reload. */
   current(): Value {
     const now = this.#options.now();
-    if (now - this.#lookedAt >= LOOK_AFTER_MS) {
-      this.#lookedAt = now;
+    if (now - this.#checkedAt >= CHECK_INTERVAL_MS) {
+      this.#checkedAt = now;
       this.#refresh();
     }
     return this.#value;

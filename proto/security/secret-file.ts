@@ -32,10 +32,10 @@ export class SecretFile {
   accepts(given: string): boolean {
     const digest = digestOf(given);
     // Compare with every secret, so that the timing does not reveal which one matched.
-    const fitting = this.#secrets
+    const matching = this.#secrets
       .current()
       .filter((known) => timingSafeEqual(known.digest, digest));
-    return fitting.length > 0;
+    return matching.length > 0;
   }
 }
 

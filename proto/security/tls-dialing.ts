@@ -40,16 +40,16 @@ export async function secured(tls: DialingTls, handshake: Handshake): Promise<Se
   const { socket, signal } = handshake;
   const { remoteAddress, remotePort } = socket;
   try {
-    return { socket: await shakeHands(tls, handshake), secure: true };
+    return { socket: await performHandshake(tls, handshake), secure: true };
   } catch (error) {
     signal?.throwIfAborted();
-    const isOver = remoteAddress === undefined || remotePort === undefined;
-    if (tls.mode === 'require' || isOver) throw error;
-    return { socket: await connectPlainly(remoteAddress, remotePort, signal), secure: false };
+    const isDisconnected = remoteAddress === undefined || remotePort === undefined;
+    if (tls.mode === 'require' || isDisconnected) throw error;
+    return { socket: await connectPlaintext(remoteAddress, remotePort, signal), secure: false };
   }
 }
 
-function shakeHands(
+function performHandshake(
   { identity, serverNames }: DialingTls,
   { socket, host }: Handshake,
 ): Promise<Socket> {
@@ -88,7 +88,7 @@ function check(names: NameRule, host: string, certificate: PeerCertificate): Err
   return new Error(`the certificate of ${host} has ${found}, not ${String(names)}`);
 }
 
-async function connectPlainly(host: string, port: number, signal?: AbortSignal): Promise<Socket> {
+async function connectPlaintext(host: string, port: number, signal?: AbortSignal): Promise<Socket> {
   const socket = connectTcp({ host, port, noDelay: true, signal });
   // The socket may fail before the caller adds its error listener.
   socket.on('error', () => undefined);

@@ -82,7 +82,7 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
  *
  * @throws RaftError EINVAL if the certificate has expired or matches none of `names`.
  */
-export function checkFits(
+export function validateCertificate(
   { subjectAltName, validTo }: X509Certificate,
   names: NameRule,
   {

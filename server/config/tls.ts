@@ -5,7 +5,7 @@ import { RaftError, systemClock, type Logger } from '../raft/index.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 import type { ServerTls } from '../grpc/tls-acceptor.ts';
-import { checkFits, tlsFromFolder } from '../../proto/security/tls-identity.ts';
+import { validateCertificate, tlsFromFolder } from '../../proto/security/tls-identity.ts';
 
 /** The TLS configuration from the flags. */
 export type TlsOptions = {
@@ -78,7 +78,7 @@ export function serverTls(options: TlsOptions | undefined, logger: Logger): Serv
     const identity = tlsFromFolder(folder, {
       now: () => systemClock.now(),
       accept: (certificate) => {
-        checkFits(certificate, rules.peers, { isPast, source: '--tls_peer_names=' });
+        validateCertificate(certificate, rules.peers, { isPast, source: '--tls_peer_names=' });
         const { subjectAltName: names, validTo: until } = certificate;
         logger.info('loaded a TLS certificate', { names, until });
       },

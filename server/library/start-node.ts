@@ -2,7 +2,7 @@ import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import { SecretFile } from '../../proto/security/secret-file.ts';
-import { checkFits, tlsFromFolder } from '../../proto/security/tls-identity.ts';
+import { validateCertificate, tlsFromFolder } from '../../proto/security/tls-identity.ts';
 import { isLoopback } from '../config/loopback.ts';
 import { dialingTls } from '../config/tls.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
@@ -206,7 +206,7 @@ function openTls(
     now: () => systemClock.now(),
     accept: (certificate) => {
       const isPast = (date: string): boolean => Date.parse(date) < Date.now();
-      checkFits(certificate, peers, { isPast, source: 'tls.peerNames ' });
+      validateCertificate(certificate, peers, { isPast, source: 'tls.peerNames ' });
     },
     onProblem: (reason) => {
       logger.error('cannot reload the certificate; the previous one stays active', { reason });

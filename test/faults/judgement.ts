@@ -4,7 +4,7 @@ import {
   type History,
   type HistoryOperation,
 } from '../../client/testing/history.ts';
-import { judge } from '../../client/testing/verdict.ts';
+import { checkHistory } from '../../client/testing/verdict.ts';
 
 /** How long a read of a healthy group may take before it counts as dead. */
 const PATIENCE_MS = 60_000;
@@ -40,7 +40,7 @@ export class Judgement {
       initialValues: before,
       operations: [...this.#pending, ...operations, ...reads],
     };
-    const { ok, violations, undecided } = judge(history);
+    const { ok, violations, undecided } = checkHistory(history);
     if (!ok) {
       const wrong = violations.map(
         ({ key, rule, reason }) => `register ${key}: ${rule}: ${reason}`,

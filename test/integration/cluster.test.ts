@@ -37,12 +37,12 @@ class Counting {
     let value = 0n;
     while (this.#running) {
       try {
-        const answer = await client.compareExchange(1n, {
+        const result = await client.compareExchange(1n, {
           expectedValue: value,
           newValue: value + 1n,
         });
-        if (answer.exchanged) this.acknowledged++;
-        value = answer.exchanged ? value + 1n : answer.oldValue;
+        if (result.exchanged) this.acknowledged++;
+        value = result.exchanged ? value + 1n : result.oldValue;
       } catch (error) {
         if (!(error instanceof AtomicError)) throw error;
         if (error.outcome === 'unknown') this.unknown++;
@@ -106,14 +106,14 @@ describe('three real servers', () => {
       `127.0.0.1:${String(frozen.port)}`,
       credentials.createInsecure(),
     );
-    const answer = await new Promise<bigint | undefined>((resolve) => {
+    const result = await new Promise<bigint | undefined>((resolve) => {
       stale.get({ id: 7n, consistency: 0 }, (error, response) => {
         resolve(error === null ? response.value : undefined);
       });
     });
     stale.close();
     // The read must fail or return the current value, never the value from before the freeze.
-    expect([undefined, 2n]).toContain(answer);
+    expect([undefined, 2n]).toContain(result);
   });
 
   it('complete accepted writes and transfer leadership when the leader gets SIGTERM', async () => {
@@ -139,11 +139,11 @@ describe('three real servers', () => {
       const leader = await cluster.leader();
       const killed = cluster.kill(leader);
       for (let i = 0; i < 40; i++) {
-        const answer = await client.compareExchange(9n, {
+        const result = await client.compareExchange(9n, {
           expectedValue: value,
           newValue: value + 1n,
         });
-        expect(answer.exchanged).toBe(true);
+        expect(result.exchanged).toBe(true);
         value += 1n;
       }
       await killed;
@@ -164,27 +164,27 @@ describe('three real servers', () => {
       }
       await client.exchange(1_000n + BigInt(round), 1n);
     }
-    const newcomer = cluster.addServer();
+    const newMember = cluster.addServer();
     await cluster.until('the new member is up', async () => {
-      return (await cluster.http(newcomer, '/healthz'))?.ok === true;
+      return (await cluster.http(newMember, '/healthz'))?.ok === true;
     });
-    const added = await cluster.atomic('admin', 'add_peer', ...group, `--peer=${newcomer.peer}`);
+    const added = await cluster.atomic('admin', 'add_peer', ...group, `--peer=${newMember.peer}`);
     expect(added).toMatchObject({ code: 0 });
     expect(added.stderr + added.stdout).toContain('changed from');
-    await cluster.serving(newcomer);
+    await cluster.serving(newMember);
     await cluster.until('the new member has applied all entries', async () => {
-      const metrics = await (await cluster.http(newcomer, '/metrics'))?.text();
+      const metrics = await (await cluster.http(newMember, '/metrics'))?.text();
       return metrics?.includes('atomic_counters{group="Atomic"} 102') === true;
     });
     const removed = await cluster.atomic(
       'admin',
       'remove_peer',
       ...group,
-      `--peer=${newcomer.peer}`,
+      `--peer=${newMember.peer}`,
     );
     expect(removed.code).toBe(0);
     const listed = await cluster.atomic('admin', 'list_peers', ...group);
-    expect(listed.stdout).not.toContain(newcomer.peer);
+    expect(listed.stdout).not.toContain(newMember.peer);
   });
 
   it("serve a stock gRPC client generated from braft's example.proto", async () => {

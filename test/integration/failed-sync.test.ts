@@ -35,8 +35,8 @@ async function failSyncs({ child }: ServerProcess): Promise<void> {
     'inject=fdatasync:error=EIO',
   ]);
   // strace prints a message once it has attached to all threads.
-  const [told] = (await once(strace.stderr, 'data')) as [Buffer];
-  expect(told.toString()).toContain('attached');
+  const [output] = (await once(strace.stderr, 'data')) as [Buffer];
+  expect(output.toString()).toContain('attached');
 }
 
 /** Returns the files that the server tried to sync, in order. */

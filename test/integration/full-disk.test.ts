@@ -10,7 +10,7 @@ import { SmallDisk } from '../support/small-disk.ts';
 /** Maximum lag, in log entries, of a follower that has caught up under load. */
 const CAUGHT_UP = 100;
 /** Free space that is enough for small files but not for a log segment. */
-const ROOM_BYTES = 150_000;
+const FREE_BYTES = 150_000;
 
 let disk: SmallDisk | undefined;
 let cluster: ClusterProcess | undefined;
@@ -66,7 +66,7 @@ async function setUp(leader: number) {
       () => 0,
     );
   };
-  const goodEnd = async (): Promise<void> => {
+  const expectRecovery = async (): Promise<void> => {
     await servers.until('server 0 has caught up', async () => {
       const [last, full] = await Promise.all([lastIndex(1), lastIndex(0)]);
       return last - full < CAUGHT_UP;
@@ -78,7 +78,7 @@ async function setUp(leader: number) {
     supervised.end();
     await admin.close();
   };
-  return { small, servers, supervised, goodEnd };
+  return { small, servers, supervised, goodEnd: expectRecovery };
 }
 
 /** Restarts the server whenever it exits, and records its exit codes. */
@@ -110,7 +110,7 @@ describe('a server whose disk is full', () => {
   ] as const;
   for (const [what, leader] of cases) {
     withDisk(`${what}, and rejoins once there is free space`, async () => {
-      const { small, servers, supervised, goodEnd } = await setUp(leader);
+      const { small, servers, supervised, goodEnd: expectRecovery } = await setUp(leader);
       await using client = connect({ servers: servers.conf, timeoutMs: 20_000 });
       small.fill();
       await servers.until('the server has exited twice', () =>
@@ -120,19 +120,19 @@ describe('a server whose disk is full', () => {
       expect(readFileSync(servers.server(0).log, 'utf8')).toContain('no space left on device');
       expect(await client.exchange(2n, 2n)).toBe(0n);
       small.free();
-      await goodEnd();
+      await expectRecovery();
       expect(await client.get(2n)).toBe(2n);
     });
   }
 
   withDisk('loses leadership when there is no space for a new log segment', async () => {
-    const { small, servers, goodEnd } = await setUp(0);
+    const { small, servers, goodEnd: expectRecovery } = await setUp(0);
     await using client = connect({ servers: servers.conf, timeoutMs: 20_000 });
-    small.fill(ROOM_BYTES);
+    small.fill(FREE_BYTES);
     const another = async (): Promise<boolean> => (await servers.leader()).number !== 0;
     await servers.until('another server is the leader', another);
     expect(await client.exchange(2n, 2n)).toBe(0n);
     small.free();
-    await goodEnd();
+    await expectRecovery();
   });
 });

@@ -107,10 +107,7 @@ async function health(service: string): Promise<string> {
 }
 
 const inspecting = (): Promise<void> =>
-  cluster.until(
-    'the server has started',
-    async () => (await health('startup')) === 'SERVING',
-  );
+  cluster.until('the server has started', async () => (await health('startup')) === 'SERVING');
 
 describe('offline inspection of a data directory', () => {
   it('reports the same data as the running server and changes nothing', async () => {
@@ -146,7 +143,11 @@ describe('offline inspection of a data directory', () => {
   it.each([
     ['a missing directory', () => join(cluster.folder, 'absent'), /there is no folder/],
     ['a file', () => target.log, /is not a folder/],
-    ['a directory with other contents', () => join(target.dataPath, 'log'), /is not a data directory: .*log_0/],
+    [
+      'a directory with other contents',
+      () => join(target.dataPath, 'log'),
+      /is not a data directory: .*log_0/,
+    ],
   ])('rejects %s with a one-line error', async (_, path, message) => {
     const { code, stdout, stderr } = await cluster.atomic('admin', 'inspect', path());
     expect({ code, stdout }).toEqual({ code: 255, stdout: '' });

@@ -35,7 +35,7 @@ const onPeer = (command: string, number: number): Promise<string> =>
   admin(command, `--peer=${peer(number)}`);
 
 /** Starts a server that waits to be added. */
-async function newcomer(): Promise<ServerProcess> {
+async function startNewMember(): Promise<ServerProcess> {
   const server = cluster.addServer();
   await cluster.until('the new member is up', async () => {
     return (await cluster.http(server, '/healthz'))?.ok === true;
@@ -94,7 +94,7 @@ function load(): { end(): Promise<void> } {
 describe('atomic admin changes the members of real servers under load', () => {
   it('addAndRemovePeer, setPeer, cliChangePeers, changePeer: grows, transfers leadership, replaces members, shrinks, and recovers from a loss of quorum', async () => {
     const working = load();
-    const { peer: third } = await newcomer().then(newcomer);
+    const { peer: third } = await startNewMember().then(startNewMember);
     expect(await onPeer('add_peer', 1)).toContain(`changed from ${peer(0)} to ${peers(0, 1)}`);
     expect(await admin('add_peer', `--peer=${third}`)).toContain(`to ${peers(0, 1, 2)}`);
     expect(await members()).toEqual([peer(0), peer(1), peer(2)]);
@@ -106,14 +106,14 @@ describe('atomic admin changes the members of real servers under load', () => {
     expect(await onPeer('get_status', 2)).toMatch(/snapshotIndex: [1-9]/);
 
     // Add a learner, which receives a snapshot and the log, and then promote it.
-    await newcomer();
+    await startNewMember();
     expect(await onPeer('add_learner', 3)).toBe('');
     expect(await members()).toEqual([peer(0), peer(1), peer(2), `${peer(3)} learner`]);
     expect(await onPeer('promote_learner', 3)).toBe('');
     expect(await members()).toEqual([peer(0), peer(1), peer(2), peer(3)]);
 
     // Replace several members at once by joint consensus. One removed member returns as a learner.
-    await newcomer();
+    await startNewMember();
     const replaced = await admin('change_peers', `--new_peers=${peers(1, 3, 4)}`);
     expect(replaced).toContain(`to ${peers(1, 3, 4)}`);
     expect(await onPeer('add_learner', 0)).toBe('');
@@ -128,19 +128,19 @@ describe('atomic admin changes the members of real servers under load', () => {
     expect(await members()).toEqual([peer(1), peer(3), peer(4)]);
     await working.end();
 
-    await refusesGuesses();
+    await rejectsInvalidChanges();
     await survivesLossOfQuorum();
   });
 });
 
-async function refusesGuesses(): Promise<void> {
+async function rejectsInvalidChanges(): Promise<void> {
   await using client = new MembershipClient({ group: 'Atomic', conf: CONF.slice(7) });
   const { configurationIndex } = await client.listPeers();
   const expectedConfigurationIndex = configurationIndex - 1;
   const change = client.addLearner(peer(0), { expectedConfigurationIndex });
   await expect(change).rejects.toMatchObject({ code: 'ESTALE', outcome: 'notProposed' });
-  const refused = await admin('add_peer', '--peer=127.0.0.1:1', '--timeout_ms=3000');
-  expect(refused).toContain('exit 255: atomic: Fail to add_peer');
+  const rejected = await admin('add_peer', '--peer=127.0.0.1:1', '--timeout_ms=3000');
+  expect(rejected).toContain('exit 255: atomic: Fail to add_peer');
   expect(await members()).toEqual([peer(1), peer(3), peer(4)]);
 }
 

@@ -60,7 +60,7 @@ function clientOf(servers: string, lineage?: string): AtomicClient {
 /**
  * Retries a call until its timeout names the superseded lineage. A short call may reach no server.
  */
-async function refused(call: () => Promise<unknown>): Promise<void> {
+async function expectRejection(call: () => Promise<unknown>): Promise<void> {
   await cluster.until('the client rejects the old majority', async () => {
     const error: unknown = await call().catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
@@ -102,7 +102,7 @@ async function recover(): Promise<void> {
 
 describe('an old majority that keeps running after the group was recovered without it', () => {
   /** A client that is configured with two old members and has discovered the survivor. */
-  let veteran: AtomicClient;
+  let longLived: AtomicClient;
 
   it('is abandoned by a client as soon as the client sees the new group', async () => {
     using first = replicaOf(0, OLD_SECRET);
@@ -117,8 +117,8 @@ describe('an old majority that keeps running after the group was recovered witho
       await leader.transferLeader(peerId, CALL_MS).catch(() => undefined);
       return false;
     });
-    veteran = clientOf(OTHERS);
-    await veteran.exchange(1n, 1n);
+    longLived = clientOf(OTHERS);
+    await longLived.exchange(1n, 1n);
 
     await cluster.kill(survivor());
     expect(await clientOf(OTHERS).exchange(1n, 2n)).toBe(1n);
@@ -130,12 +130,12 @@ describe('an old majority that keeps running after the group was recovered witho
     await recover();
     await cluster.serving(survivor());
     // The old group still serves a client that has not seen the new one.
-    expect(await veteran.get(1n)).toBe(2n);
-    expect(veteran.lineage).toBe(oldLineage);
+    expect(await longLived.get(1n)).toBe(2n);
+    expect(longLived.lineage).toBe(oldLineage);
 
     for (const server of others()) await cluster.kill(server);
-    expect(await veteran.get(1n)).toBe(1n);
-    expect(veteran.lineage).toBe(afterPlan(oldLineage, PLAN));
+    expect(await longLived.get(1n)).toBe(1n);
+    expect(longLived.lineage).toBe(afterPlan(oldLineage, PLAN));
   });
 
   it('serves a new client, which cannot detect the recovery by itself', async () => {
@@ -145,20 +145,20 @@ describe('an old majority that keeps running after the group was recovered witho
   });
 
   it('is rejected by a client that has seen the new group, even while the new group is down', async () => {
-    expect(await veteran.exchange(1n, 10n)).toBe(1n);
+    expect(await longLived.exchange(1n, 10n)).toBe(1n);
     await cluster.kill(survivor());
-    await refused(() => veteran.get(1n, { timeoutMs: GONE_MS }));
-    await refused(() => veteran.exchange(1n, 11n, { timeoutMs: GONE_MS }));
+    await expectRejection(() => longLived.get(1n, { timeoutMs: GONE_MS }));
+    await expectRejection(() => longLived.exchange(1n, 11n, { timeoutMs: GONE_MS }));
     expect(await clientOf(OTHERS).get(1n)).toBe(3n);
     cluster.restart(survivor());
     await cluster.serving(survivor());
-    expect(await veteran.get(1n)).toBe(10n);
+    expect(await longLived.get(1n)).toBe(10n);
   });
 
   it('is rejected from the first response by a client that is given the lineage', async () => {
     const lineage = afterPlan(oldLineage, PLAN);
-    const told = clientOf(OTHERS, lineage);
-    await refused(() => told.exchange(1n, 12n, { timeoutMs: GONE_MS }));
+    const informed = clientOf(OTHERS, lineage);
+    await expectRejection(() => informed.exchange(1n, 12n, { timeoutMs: GONE_MS }));
     const flags = [`--conf=${OTHERS}`, '--timeout_ms=5000', `--lineage=${lineage}`];
     const byFlag = await cluster.atomic('exchange', '1', '12', ...flags);
     expect(byFlag).toMatchObject({ code: 3, stdout: '' });
@@ -177,10 +177,10 @@ describe('an old majority that keeps running after the group was recovered witho
     for (const { port } of others()) {
       using replica = replicaOf(port - 28_400, NEW_SECRET);
       await cluster.until('the old member is superseded', async () => {
-        const answer = await replica
+        const report = await replica
           .replica({ verify: false, timeoutMs: CALL_MS })
           .catch(() => undefined);
-        return answer?.supersededBy === afterPlan(oldLineage, PLAN);
+        return report?.supersededBy === afterPlan(oldLineage, PLAN);
       });
       const address = `127.0.0.1:${String(port)}`;
       const atomic = new AtomicServiceClient(address, credentials.createInsecure());

@@ -47,20 +47,20 @@ const health = async (number: number, service: string): Promise<string> => {
   return await client.check(service);
 };
 
-const turns = (number: number, service: string, expected: string): Promise<void> =>
+const waitForHealth = (number: number, service: string, expected: string): Promise<void> =>
   cluster.until(`${service} of server ${String(number)} is ${expected}`, async () => {
     return (await health(number, service)) === expected;
   });
 
 /** Waits for a process to exit and returns its exit code. */
-async function ended({ child }: ServerProcess): Promise<number | null> {
+async function exitCodeOf({ child }: ServerProcess): Promise<number | null> {
   if (child.exitCode === null) await once(child, 'exit');
   return child.exitCode;
 }
 
 describe('servers managed through the admin API, as by the operator', () => {
   it('are started and live, but not ready, with an empty disk', async () => {
-    for (const number of [0, 1, 2]) await turns(number, 'startup', 'SERVING');
+    for (const number of [0, 1, 2]) await waitForHealth(number, 'startup', 'SERVING');
     expect(await health(0, 'liveness')).toBe('SERVING');
     expect(await health(0, 'readiness')).toBe('NOT_SERVING');
     expect(await health(0, '')).toBe('NOT_SERVING');
@@ -71,12 +71,12 @@ describe('servers managed through the admin API, as by the operator', () => {
     const incarnation = await admin.bootstrap(peer(0), 'cluster-1');
     expect(await admin.bootstrap(peer(0), 'cluster-1')).toBe(incarnation);
     await expect(admin.bootstrap(peer(0), 'cluster-2')).rejects.toMatchObject({ code: 'EEXIST' });
-    await turns(0, 'readiness', 'SERVING');
+    await waitForHealth(0, 'readiness', 'SERVING');
     expect(await health(0, '')).toBe('SERVING');
     await admin.addPeer(peer(1));
     await admin.addPeer(peer(2));
     expect(await admin.getStatus(peer(2))).toMatchObject({ clusterId: 'cluster-1', joined: true });
-    for (const number of [1, 2]) await turns(number, 'readiness', 'SERVING');
+    for (const number of [1, 2]) await waitForHealth(number, 'readiness', 'SERVING');
     // A server that has joined a group cannot bootstrap another one.
     await expect(admin.bootstrap(peer(1), 'cluster-2')).rejects.toMatchObject({ code: 'EEXIST' });
   });
@@ -91,17 +91,17 @@ describe('servers managed through the admin API, as by the operator', () => {
       maxRetry: 0,
       authSecretFile: secretFile,
     });
-    const asked = once.getStatus(peer(1), { linearizable: true });
-    await expect(asked).rejects.toMatchObject({ code: 'EPERM' });
+    const queried = once.getStatus(peer(1), { linearizable: true });
+    await expect(queried).rejects.toMatchObject({ code: 'EPERM' });
     expect(await once.getStatus(peer(1))).toMatchObject({ state: 'FOLLOWER' });
   });
 
   it('require the secret for administration but not for counter operations', async () => {
-    await using stranger = new MembershipClient({ group: 'Atomic', conf: CONF });
-    const refused = { code: 'EACCES', message: expect.stringContaining('--auth_secret_file') };
-    await expect(stranger.removePeer(peer(2))).rejects.toMatchObject(refused);
-    await expect(stranger.getStatus(peer(0))).rejects.toMatchObject(refused);
-    expect(await stranger.getLeader()).toBe(peer(0));
+    await using unauthenticated = new MembershipClient({ group: 'Atomic', conf: CONF });
+    const rejected = { code: 'EACCES', message: expect.stringContaining('--auth_secret_file') };
+    await expect(unauthenticated.removePeer(peer(2))).rejects.toMatchObject(rejected);
+    await expect(unauthenticated.getStatus(peer(0))).rejects.toMatchObject(rejected);
+    expect(await unauthenticated.getLeader()).toBe(peer(0));
     const written = await cluster.atomic('exchange', '1', '5', `--conf=${CONF}`, TIMEOUT);
     expect(written.code).toBe(0);
     const flags = ['--group=Atomic', `--peer=${peer(0)}`];
@@ -119,8 +119,8 @@ describe('servers managed through the admin API, as by the operator', () => {
         conf: CONF,
         authSecret: () => secret,
       });
-      const asked = [0, 1, 2].map((number) => client.getStatus(peer(number)));
-      return (await Promise.allSettled(asked)).every(({ status }) => status === 'fulfilled');
+      const queried = [0, 1, 2].map((number) => client.getStatus(peer(number)));
+      return (await Promise.allSettled(queried)).every(({ status }) => status === 'fulfilled');
     };
     await cluster.until('the new secret is accepted', accepted(NEW_SECRET));
     writeFileSync(secretFile, NEW_SECRET);
@@ -141,11 +141,11 @@ describe('servers managed through the admin API, as by the operator', () => {
     });
     expect(await health(2, 'liveness')).toBe('SERVING');
     await admin.joinFresh(peer(2), old);
-    expect(await ended(server)).toBe(0);
+    expect(await exitCodeOf(server)).toBe(0);
     expect(readFileSync(server.log, 'utf8')).toContain('restart with an empty disk');
 
     cluster.restart(server);
-    await turns(2, 'startup', 'SERVING');
+    await waitForHealth(2, 'startup', 'SERVING');
     const fresh = await admin.getStatus(peer(2));
     expect(fresh).toMatchObject({ joined: false, lastIndex: 0, clusterId: '' });
     expect(fresh.incarnation).not.toBe(old);
@@ -153,7 +153,7 @@ describe('servers managed through the admin API, as by the operator', () => {
     expect(kept).toEqual(['identity.json', 'log', 'raft_meta', 'snapshot']);
     expect(existsSync(join(server.dataPath, 'fresh-start.json'))).toBe(false);
     await admin.addPeer(peer(2));
-    await turns(2, 'readiness', 'SERVING');
+    await waitForHealth(2, 'readiness', 'SERVING');
     expect(await admin.getStatus(peer(2))).toMatchObject({ clusterId: 'cluster-1' });
   });
 
@@ -163,7 +163,8 @@ describe('servers managed through the admin API, as by the operator', () => {
     const wrong = join(folder, 'wrong');
     writeFileSync(wrong, 'a secret of another cluster');
     cluster.restart(server, [`--auth_secret_file=${wrong}`]);
-    const refusals = (text: string): number => text.split('no connection to a server').length - 1;
+    const countRejections = (text: string): number =>
+      text.split('no connection to a server').length - 1;
     // The leader cannot replicate to this server, so it keeps requesting votes.
     await cluster.until('the server logs the authentication failure', () =>
       Promise.resolve(readFileSync(server.log, 'utf8').includes('asks for its secret')),
@@ -177,7 +178,7 @@ describe('servers managed through the admin API, as by the operator', () => {
     await expect(client.getStatus(peer(0))).rejects.toMatchObject({ code: 'EACCES' });
     expect(await health(2, 'readiness')).toBe('NOT_SERVING');
     expect((await admin.getStatus(peer(0))).term).toBe(term);
-    expect(refusals(readFileSync(server.log, 'utf8'))).toBeLessThanOrEqual(4);
+    expect(countRejections(readFileSync(server.log, 'utf8'))).toBeLessThanOrEqual(4);
   });
 });
 

@@ -2,7 +2,7 @@ import { describe, expect } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { runLoad } from '../../client/testing/load.ts';
-import { judge } from '../../client/testing/verdict.ts';
+import { checkHistory } from '../../client/testing/verdict.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 import { GrpcProxy, type ProxyName } from '../support/grpc-proxies.ts';
 import { requires } from '../support/requires.ts';
@@ -98,7 +98,7 @@ describe.each(PROXIES)('three servers that reach each other only through $name',
       stop.abort();
       const { report, history } = await load;
       expect(report.operations).toBeGreaterThan(0);
-      expect(history && judge(history)).toMatchObject({ ok: true, registers: 2 });
+      expect(history && checkHistory(history)).toMatchObject({ ok: true, registers: 2 });
       expect(await termOf(cluster, await cluster.leader())).toBeGreaterThan(term);
     },
     HANG_GUARD_MS,

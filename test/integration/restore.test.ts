@@ -57,13 +57,13 @@ describe('a backup', () => {
   it('is rejected without any write if it was corrupted after staging', async () => {
     const from = await backup();
     const dataPath = join(newFolder(), 'data');
-    const laidOut = await runProgram('server/cli/main.ts', [
+    const staged = await runProgram('server/cli/main.ts', [
       'admin',
       'restore',
       `--from=${from}`,
       `--data-path=${dataPath}`,
     ]);
-    expect(laidOut.code).toBe(0);
+    expect(staged.code).toBe(0);
     const file = join(dataPath, 'restore', 'counters.bin');
     const bytes = readFileSync(file);
     bytes[20] = (bytes[20] ?? 0) ^ 1;

@@ -16,18 +16,18 @@ import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
 const FIRST_PORT = 27_600;
 const SERVER_NAME = 'server.tls.test';
 /** Long enough for a busy machine. */
-const PATIENCE = '--timeout-ms=60000';
+const TIMEOUT_FLAG = '--timeout-ms=60000';
 
 const folder = mkdtempSync(join(tmpdir(), 'atomicraft-tls-'));
-const authority = await TestAuthority.create('first');
-const nextAuthority = await TestAuthority.create('next');
+const firstCa = await TestAuthority.create('first');
+const nextCa = await TestAuthority.create('next');
 const clusters: ClusterProcess[] = [];
 
 /** Issues or replaces the certificate of `who` and returns its TLS directory. */
 async function certify(
   who: string,
   names: readonly string[],
-  how = { by: authority, ca: authority.cert },
+  how = { by: firstCa, ca: firstCa.cert },
 ) {
   const path = join(folder, who);
   writeTlsFolder(path, { ...(await how.by.issue({ names })), ca: how.ca });
@@ -81,7 +81,7 @@ describe('a group with certificates', () => {
 
   it('authorizes calls by the role of the certificate', async () => {
     await cluster.start();
-    const client = [conf, `--tls-path=${asClient}`, PATIENCE];
+    const client = [conf, `--tls-path=${asClient}`, TIMEOUT_FLAG];
     expect(await cluster.atomic('exchange', '7', '42', ...client)).toMatchObject({ code: 0 });
     const snapshot = ['admin', 'snapshot', '--group=Atomic', `--peer=${peer}`];
     const denied = await cluster.atomic(...snapshot, ...client);
@@ -97,7 +97,7 @@ describe('a group with certificates', () => {
     const plain = await cluster.atomic('get', '7', conf);
     expect(plain).toMatchObject({ code: 3, stdout: '' });
     await expect(
-      asPeer(peer, await certify('x', [SERVER_NAME], { by: nextAuthority, ca: authority.cert })),
+      asPeer(peer, await certify('x', [SERVER_NAME], { by: nextCa, ca: firstCa.cert })),
     ).resolves.toBe('UNAVAILABLE');
   });
 
@@ -108,23 +108,23 @@ describe('a group with certificates', () => {
       tls: { folder: asAdmin },
     });
     await admin.getStatus(peer);
-    const both = authority.cert + nextAuthority.cert;
+    const both = firstCa.cert + nextCa.cert;
     const steps = [
-      { by: authority, ca: both },
-      { by: nextAuthority, ca: both },
-      { by: nextAuthority, ca: nextAuthority.cert },
+      { by: firstCa, ca: both },
+      { by: nextCa, ca: both },
+      { by: nextCa, ca: nextCa.cert },
     ];
     for (const how of steps) {
       await certify('server', [SERVER_NAME, '127.0.0.1'], how);
       await certify('admin', ['ada.tls.test'], how);
       await certify('client', ['app.tls.test'], how);
-      const shown = new X509Certificate(readFileSync(join(asServer, 'tls.crt'))).fingerprint256;
+      const expected = new X509Certificate(readFileSync(join(asServer, 'tls.crt'))).fingerprint256;
       for (const { port } of cluster.servers) {
-        const isNew = async () => (await fingerprintAt(port)) === shown;
+        const isNew = async () => (await fingerprintAt(port)) === expected;
         await cluster.until(`${port} presents its new certificate`, isNew);
       }
     }
-    const read = await cluster.atomic('get', '7', conf, `--tls-path=${asClient}`, PATIENCE);
+    const read = await cluster.atomic('get', '7', conf, `--tls-path=${asClient}`, TIMEOUT_FLAG);
     expect(read).toMatchObject({ code: 0, stdout: expect.stringContaining('42') });
     // This call uses the connection from before the rotation.
     expect(await admin.getStatus(peer)).toMatchObject({ peerId: `${peer}:0:0` });
@@ -169,7 +169,7 @@ describe('a server', () => {
     ['an expiry date in the past', [SERVER_NAME], { lifeMs: -1_000 }, 'the certificate expired on'],
   ])('does not start with a certificate that has %s', async (_what, names, life, reason) => {
     const path = join(folder, 'invalid');
-    writeTlsFolder(path, { ...(await authority.issue({ names, ...life })), ca: authority.cert });
+    writeTlsFolder(path, { ...(await firstCa.issue({ names, ...life })), ca: firstCa.cert });
     const flags = [`--tls_path=${path}`, `--tls_peer_names=${SERVER_NAME}`];
     const data = `--data_path=${join(folder, 'data')}`;
     const { code, stderr } = await runProgram('server/main.ts', ['--port=27650', data, ...flags]);

@@ -1,5 +1,5 @@
 import type { HistoryOperation } from '../../client/testing/history.ts';
-import { judge, operationText } from '../../client/testing/verdict.ts';
+import { checkHistory, operationText } from '../../client/testing/verdict.ts';
 import { check } from './checkers/violation.ts';
 import { operationOf, type ClientRecord } from './client-record.ts';
 
@@ -16,7 +16,7 @@ export class BlackBox {
 
   /** Throws a Violation when no order of the operations explains the answers. */
   check(): void {
-    const { violations, undecided } = judge({
+    const { violations, undecided } = checkHistory({
       initialValues: new Map(),
       operations: this.#operations,
     });

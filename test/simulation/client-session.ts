@@ -27,7 +27,7 @@ export class ClientSession {
     if (numbering === undefined) return undefined;
     if (this.#numbers !== undefined) numbering.release(this.#numbers);
     this.#numbers = numbering.take(1);
-    const { sessionId, firstSerial: sequence } = this.#numbers;
+    const { sessionId, firstSequence: sequence } = this.#numbers;
     return { sessionId, sequence, lowestPending: numbering.lowestPending };
   }
 

@@ -1,5 +1,5 @@
 import { Metadata, status } from '@grpc/grpc-js';
-import { callMetadata, toldBy } from '../../client/connection/call-metadata.ts';
+import { callMetadata, reportedOrigin } from '../../client/connection/call-metadata.ts';
 import { failureOfCall, failureOfDetail } from '../../client/errors/failure.ts';
 import { LineageGuard } from '../../client/routing/lineage-guard.ts';
 import type { Attempt, decide, Decision, Failure } from '../../client/routing/retry.ts';
@@ -121,7 +121,7 @@ export class SimulatedClient {
   }
 
   #noteDisk(metadata: Metadata): void {
-    const { lineage, incarnation, superseded } = toldBy(metadata);
+    const { lineage, incarnation, superseded } = reportedOrigin(metadata);
     if (incarnation !== '') this.#heard.held.set(incarnation, lineage);
     if (superseded !== '') this.#heard.superseded.set(superseded, lineage);
   }
@@ -181,7 +181,7 @@ export class SimulatedClient {
     const { call, histories } = this.#surroundings;
     const target = this.#targetOf(request);
     const asked = { request, caller: callMetadata(GROUP, this.#guard.seen) };
-    const weigh = this.#guard.ask(target);
+    const weigh = this.#guard.beginCall(target);
     const told = await call(target, asked, ATTEMPT_TIMEOUT_MS);
     const objection = told.server && weigh(told.server);
     if (told.server !== undefined && objection === undefined) this.#noteDisk(told.server);

@@ -6,7 +6,7 @@ import type {
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
-import type { Told } from '../../client/connection/call-metadata.ts';
+import type { ReportedOrigin } from '../../client/connection/call-metadata.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService,
@@ -44,24 +44,24 @@ export type FakeServerOptions = {
   /** Shared by the servers of one fake group. */
   readonly state?: FakeState;
   /** Origin reported in response metadata. Default: none, like an older server version. */
-  readonly origin?: Partial<Told>;
+  readonly origin?: Partial<ReportedOrigin>;
 };
 
 /** Replicated state of a fake group: the counters and the cached results of exactly-once writes. */
 export class FakeState {
   readonly values = new Map<bigint, bigint>();
-  readonly answers = new Map<string, { statuses: Uint8Array; oldValues: Uint8Array }>();
+  readonly results = new Map<string, { statuses: Uint8Array; oldValues: Uint8Array }>();
   readonly sessions = new Set<number>();
   nextSession = 1;
 
   apply(batch: OperationBatch): { statuses: Uint8Array; oldValues: Uint8Array } {
     const id = batch.firstWriteId;
     const key = id === undefined ? undefined : `${id.sessionId}/${id.sequence}`;
-    const stored = key === undefined ? undefined : this.answers.get(key);
+    const stored = key === undefined ? undefined : this.results.get(key);
     if (stored !== undefined) return stored;
-    const answer = this.#execute(batch);
-    if (key !== undefined) this.answers.set(key, answer);
-    return answer;
+    const result = this.#execute(batch);
+    if (key !== undefined) this.results.set(key, result);
+    return result;
   }
 
   #execute(batch: OperationBatch): { statuses: Uint8Array; oldValues: Uint8Array } {
@@ -93,14 +93,14 @@ export class FakeAtomicServer implements AsyncDisposable {
   readonly adminReplies = new Map<string, (request: unknown) => AdminReply>();
   backup: readonly BackupResponse[] = [];
   sessionsOpened = 0;
-  leaderQuestions = 0;
+  leaderQueries = 0;
   script: (batch: OperationBatch) => Reply;
   leader: () => string | undefined;
   peers: () => readonly string[];
-  origin: Partial<Told>;
+  origin: Partial<ReportedOrigin>;
   /** Whether to reject callers that have seen a newer or unrelated lineage. */
-  refusesOthers = true;
-  readonly #told = new OriginMetadata(() => ({
+  rejectsOtherLineages = true;
+  readonly #originMetadata = new OriginMetadata(() => ({
     lineage: '',
     clusterId: '',
     incarnation: this.address,
@@ -162,21 +162,21 @@ export class FakeAtomicServer implements AsyncDisposable {
   }
 
   #addServices(): void {
-    const unary = { get: notHere, exchange: notHere, compareExchange: notHere };
+    const unary = { get: unimplemented, exchange: unimplemented, compareExchange: unimplemented };
     this.#server.addService(AtomicServiceService, {
       ...unary,
       session: (stream: ServerDuplexStream<SessionRequest, SessionResponse>) => {
         this.#serve(stream);
       },
-      registerSession: (call: TellingCall, done: sendUnaryData<{ sessionId: number }>) => {
-        this.#tell(call);
+      registerSession: (call: CallWithMetadata, done: sendUnaryData<{ sessionId: number }>) => {
+        this.#sendOrigin(call);
         const sessionId = this.state.nextSession++;
         this.state.sessions.add(sessionId);
         done(null, { sessionId });
       },
     });
     this.#server.addService(MaintenanceServiceService, {
-      getStateHash: notHere,
+      getStateHash: unimplemented,
       backup: (call: { write: (chunk: BackupResponse) => void; end: () => void }) => {
         for (const chunk of this.backup) call.write(chunk);
         call.end();
@@ -186,11 +186,11 @@ export class FakeAtomicServer implements AsyncDisposable {
     const services: UntypedServiceImplementation = {
       ...Object.fromEntries<handleUnaryCall<unknown, unknown>>(admin),
       getLeader: (
-        call: TellingCall,
+        call: CallWithMetadata,
         done: sendUnaryData<{ leaderId: string; members: string[] }>,
       ) => {
-        this.#tell(call);
-        this.leaderQuestions += 1;
+        this.#sendOrigin(call);
+        this.leaderQueries += 1;
         const leaderId = this.leader();
         if (leaderId !== undefined) done(null, { leaderId, members: [] });
         else done(adminError({ code: 'EAGAIN', number: 11, message: 'Unknown leader' }));
@@ -201,7 +201,7 @@ export class FakeAtomicServer implements AsyncDisposable {
 
   #admin(method: (typeof ADMIN_METHODS)[number]): handleUnaryCall<unknown, unknown> {
     return (call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>) => {
-      this.#tell(call);
+      this.#sendOrigin(call);
       this.adminCalls.push({ method, request: call.request });
       const reply = this.adminReplies.get(method)?.(call.request) ?? this.#defaultAdmin(method);
       if (reply.error !== undefined) done(adminError(reply.error));
@@ -224,15 +224,17 @@ export class FakeAtomicServer implements AsyncDisposable {
   }
 
   /** Sends the origin metadata, unless the fake simulates an older server version. */
-  #tell(call: TellingCall): void {
-    if (this.origin.lineage !== undefined) call.sendMetadata(this.#told.current());
+  #sendOrigin(call: CallWithMetadata): void {
+    if (this.origin.lineage !== undefined) call.sendMetadata(this.#originMetadata.current());
   }
 
   #serve(stream: ServerDuplexStream<SessionRequest, SessionResponse>): void {
-    this.#tell(stream);
-    const refusal = this.refusesOthers ? this.#told.checkCaller(stream.metadata, true) : undefined;
-    if (this.origin.lineage !== undefined && refusal !== undefined) {
-      stream.emit('error', grpcErrorOf(refusal));
+    this.#sendOrigin(stream);
+    const rejection = this.rejectsOtherLineages
+      ? this.#originMetadata.checkCaller(stream.metadata, true)
+      : undefined;
+    if (this.origin.lineage !== undefined && rejection !== undefined) {
+      stream.emit('error', grpcErrorOf(rejection));
       return;
     }
     this.sessionsOpened += 1;
@@ -276,7 +278,7 @@ export class FakeAtomicServer implements AsyncDisposable {
   }
 }
 
-type TellingCall = { sendMetadata: (metadata: Metadata) => void };
+type CallWithMetadata = { sendMetadata: (metadata: Metadata) => void };
 
 export type AdminReply =
   | { readonly response: object; readonly error?: undefined }
@@ -334,7 +336,7 @@ export function notProposed(failure: Partial<OutcomeDetail>): Reply {
   return { type: 'fail', failure: { outcome, status: status.FAILED_PRECONDITION, ...failure } };
 }
 
-function notHere(_call: unknown, done: sendUnaryData<never>): void {
+function unimplemented(_call: unknown, done: sendUnaryData<never>): void {
   done({ code: status.UNIMPLEMENTED, details: 'the fake server supports only Session streams' });
 }
 

@@ -117,7 +117,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
     needs: ['group', 'peer'],
     run: async (client, { peer }) => {
       const status = await client.getStatus(peer);
-      const lines = Object.entries(status).map(([name, value]) => `${name}: ${shown(value)}`);
+      const lines = Object.entries(status).map(([name, value]) => `${name}: ${valueText(value)}`);
       return { text: lines.join('\n'), json: status };
     },
   },
@@ -193,7 +193,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
 };
 
 /** Flags that are declared only on the commands that require them. */
-const FURTHER_FLAGS = {
+const EXTRA_FLAGS = {
   mode: ['--mode <on|off>', 'on or off'],
   clusterId: ['--cluster-id <id>', 'ID of the new cluster, stored on its disks'],
   incarnation: [
@@ -203,10 +203,10 @@ const FURTHER_FLAGS = {
 } as const;
 
 /** Server functionality that the admin commands need. */
-export type AdminPorts = { readonly inspect: InspectDataPath };
+export type AdminDependencies = { readonly inspect: InspectDataPath };
 
 /** Creates `atomic admin`, a superset of braft_cli's commands and flags. */
-export function adminCommand(terminal: Terminal, { inspect }: AdminPorts): Command {
+export function adminCommand(terminal: Terminal, { inspect }: AdminDependencies): Command {
   const admin = new Command('admin').description(
     'Administer a group with the commands and flags of braft_cli (--group --conf --peer ' +
       '--new_peers --timeout_ms --max_retry). Exit code 255 on failure.',
@@ -236,7 +236,7 @@ function commandOf(name: string, { description, needs, run }: AdminCommand, term
     )
     .option('--json', 'print JSON');
   withTlsFlags(withSecretFlag(command));
-  for (const [flag, [usage, text]] of Object.entries(FURTHER_FLAGS)) {
+  for (const [flag, [usage, text]] of Object.entries(EXTRA_FLAGS)) {
     if (needs.some((need) => need === flag)) command.option(usage, text);
   }
   if (name.includes('_')) command.alias(name.replaceAll('_', '-'));
@@ -252,7 +252,7 @@ function commandOf(name: string, { description, needs, run }: AdminCommand, term
       authSecretFile,
       tls: tlsOf(flags),
     });
-    const report = await explaining(name, () => run(client, required));
+    const report = await withCommandError(name, () => run(client, required));
     if (flags.json === true) terminal.print(jsonOf(report.json));
     else if (report.text !== undefined) terminal.print(report.text);
   });
@@ -269,7 +269,7 @@ function requiredOf(name: string, needs: readonly FlagName[], flags: AdminFlags)
   return { group, conf, peer, newPeers, mode, clusterId, incarnation };
 }
 
-async function explaining(name: string, run: () => Promise<Report>): Promise<Report> {
+async function withCommandError(name: string, run: () => Promise<Report>): Promise<Report> {
   try {
     return await run();
   } catch (error) {
@@ -278,6 +278,6 @@ async function explaining(name: string, run: () => Promise<Report>): Promise<Rep
   }
 }
 
-function shown(value: unknown): string {
+function valueText(value: unknown): string {
   return typeof value === 'string' || typeof value === 'number' ? String(value) : jsonOf(value);
 }

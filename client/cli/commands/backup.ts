@@ -37,7 +37,7 @@ export function backupCommand(terminal: Terminal): Command {
     const stream = pool
       .to(address)
       .maintenance.backup({ group: flags.group }, new Metadata(), { deadline });
-    const manifest = await explaining(() => receive(stream, flags));
+    const manifest = await withCommandError(() => receive(stream, flags));
     const bytes = manifest.files.reduce((sum, file) => sum + file.size, 0);
     terminal.print(
       flags.json === true
@@ -175,7 +175,7 @@ async function writeManifest(folder: string, manifest: BackupManifest): Promise<
   await directory.close();
 }
 
-async function explaining<T>(run: () => Promise<T>): Promise<T> {
+async function withCommandError<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {

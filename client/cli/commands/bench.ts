@@ -6,7 +6,7 @@ import { historyToJson, type History } from '../../testing/history.ts';
 import { latencyText } from '../../testing/latencies.ts';
 import { runLoad, type LoadKind, type LoadReport } from '../../testing/load.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
-import { judge, operationText, type Verdict } from '../../testing/verdict.ts';
+import { checkHistory, operationText, type Verdict } from '../../testing/verdict.ts';
 import { int64, seconds, wholeNumber } from './arguments.ts';
 import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
 
@@ -71,7 +71,7 @@ async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
     stop: terminal.stopSignal(),
   });
   if (history !== undefined) await save(flags.history, history);
-  const verdict = verify && history !== undefined ? judge(history) : undefined;
+  const verdict = verify && history !== undefined ? checkHistory(history) : undefined;
   const { inFlight, json } = flags;
   if (json === true) terminal.print(jsonOf({ inFlight, ...report, verdict }));
   else terminal.print([reportText(inFlight, report), ...verdictLines(verdict)].join('\n'));

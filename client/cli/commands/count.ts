@@ -16,9 +16,9 @@ type CountFlags = CounterFlags & {
 
 const REPORT_EVERY_MS = 1_000;
 /** With --log-each-request, each worker pauses this long after a response, as in braft. */
-const LOGGED_REST_MS = 1_000;
+const LOGGED_PAUSE_MS = 1_000;
 /** Pause after an immediate failure, to avoid a busy loop. */
-const FAILURE_REST_MS = 50;
+const FAILURE_PAUSE_MS = 50;
 /** Maximum failures printed per report interval. Further failures are only counted. */
 const WARNINGS_PER_REPORT_MAX = 3;
 
@@ -99,7 +99,7 @@ class CountRun {
       const start = performance.now();
       try {
         const step = await counter.step();
-        await this.#note(counter, step, performance.now() - start);
+        await this.#recordStep(counter, step, performance.now() - start);
       } catch (error) {
         if (!(error instanceof CounterBroken)) throw error;
         this.#brokenReason ??= error;
@@ -108,21 +108,21 @@ class CountRun {
     }
   }
 
-  async #note(counter: Counter, step: CountStep, ms: number): Promise<void> {
+  async #recordStep(counter: Counter, step: CountStep, ms: number): Promise<void> {
     if (step.type === 'failed') {
       this.#failures += 1;
-      this.#warnOf(counter, step.error.message);
-      if (ms < FAILURE_REST_MS) await pauseFor(FAILURE_REST_MS, this.#stop);
+      this.#warnFailure(counter, step.error.message);
+      if (ms < FAILURE_PAUSE_MS) await pauseFor(FAILURE_PAUSE_MS, this.#stop);
       return;
     }
     if (step.type === 'adopted') this.#adopted += 1;
     this.#latencies.record(ms);
     if (this.#flags.logEachRequest !== true) return;
-    this.#logAnswer(counter, step, ms);
-    await pauseFor(LOGGED_REST_MS, this.#stop);
+    this.#logResponse(counter, step, ms);
+    await pauseFor(LOGGED_PAUSE_MS, this.#stop);
   }
 
-  #logAnswer(counter: Counter, step: Exclude<CountStep, { type: 'failed' }>, ms: number): void {
+  #logResponse(counter: Counter, step: Exclude<CountStep, { type: 'failed' }>, ms: number): void {
     const { oldValue, newValue } = step;
     const server = this.#client.leader ?? '';
     const latencyUs = Math.round(ms * 1_000);
@@ -133,7 +133,7 @@ class CountRun {
     );
   }
 
-  #warnOf(counter: Counter, message: string): void {
+  #warnFailure(counter: Counter, message: string): void {
     this.#warnings += 1;
     if (this.#warnings > WARNINGS_PER_REPORT_MAX) return;
     this.#terminal.warn(`Fail to count id=${counter.id}: ${message}`);

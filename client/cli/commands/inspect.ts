@@ -19,7 +19,7 @@ type InspectFlags = {
 
 /** Maximum size of a container's termination message in Kubernetes. */
 const TERMINATION_BYTES_MAX = 4_096;
-const DAMAGE_LENGTH_MAX = 512;
+const CORRUPTION_LENGTH_MAX = 512;
 
 /** Creates `atomic admin inspect`, which summarizes a data directory offline. */
 export function inspectCommand(terminal: Terminal, inspect: InspectDataPath): Command {
@@ -40,7 +40,7 @@ export function inspectCommand(terminal: Terminal, inspect: InspectDataPath): Co
     const { json = false, output, terminationLog } = command.opts<InspectFlags>();
     try {
       const groups = await inspect(dataPath);
-      if (terminationLog !== undefined) await writeFile(terminationLog, shortened(groups));
+      if (terminationLog !== undefined) await writeFile(terminationLog, terminationMessage(groups));
       terminal.print(json || output === 'json' ? jsonOf(groups) : groups.map(textOf).join('\n\n'));
     } catch (error) {
       if (!(error instanceof Error)) throw error;
@@ -58,9 +58,9 @@ function textOf({ group, ...replica }: InspectedGroup): string {
  *
  * @throws Error if it still exceeds the size of a termination message.
  */
-function shortened(groups: readonly InspectedGroup[]): string {
+function terminationMessage(groups: readonly InspectedGroup[]): string {
   const text = jsonOf(
-    groups.map((one) => ({ ...one, corruption: one.corruption.slice(0, DAMAGE_LENGTH_MAX) })),
+    groups.map((one) => ({ ...one, corruption: one.corruption.slice(0, CORRUPTION_LENGTH_MAX) })),
   );
   const bytes = Buffer.byteLength(text);
   if (bytes <= TERMINATION_BYTES_MAX) return text;

@@ -37,7 +37,7 @@ export function restoreCommand(terminal: Terminal): Command {
     .option('--json', 'print JSON');
   return command.action(async () => {
     const flags = command.opts<RestoreFlags>();
-    const manifest = await explaining(() => restore(flags));
+    const manifest = await withCommandError(() => restore(flags));
     terminal.print(
       flags.json === true
         ? jsonOf({ dataPath: flags.dataPath, ...manifest })
@@ -62,12 +62,12 @@ async function restore({ from, dataPath, group }: RestoreFlags): Promise<BackupM
     await sync(join(folder, name));
   }
   await sync(folder);
-  await writeOrder(dataPath, manifest);
+  await writeMarker(dataPath, manifest);
   return manifest;
 }
 
 /** Writes the marker last. Without it, the server rejects the incomplete directory. */
-async function writeOrder(dataPath: string, manifest: BackupManifest): Promise<void> {
+async function writeMarker(dataPath: string, manifest: BackupManifest): Promise<void> {
   const temporary = join(dataPath, `${RESTORE_FILE}.tmp`);
   const file = await open(temporary, 'w');
   await file.writeFile(manifestBytes(manifest));
@@ -83,7 +83,7 @@ async function sync(path: string): Promise<void> {
   await handle.close();
 }
 
-async function explaining<T>(run: () => Promise<T>): Promise<T> {
+async function withCommandError<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {

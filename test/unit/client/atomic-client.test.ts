@@ -314,16 +314,16 @@ describe('leaders', () => {
   });
 
   it('does not follow a redirect to a non-member', async () => {
-    const stranger = await serve();
+    const nonMember = await serve();
     let redirects = 0;
     const first = await serve({
       script: () => {
         redirects += 1;
-        return redirects < 4 ? notProposed({ leader: stranger.peerId }) : { type: 'apply' };
+        return redirects < 4 ? notProposed({ leader: nonMember.peerId }) : { type: 'apply' };
       },
     });
     expect(await clientOf([first]).exchange(1n, 5n)).toBe(0n);
-    expect(stranger.messages).toHaveLength(0);
+    expect(nonMember.messages).toHaveLength(0);
     expect(first.batches).toHaveLength(4);
   });
 
@@ -342,7 +342,7 @@ describe('leaders', () => {
     await first[Symbol.asyncDispose]();
     // The followers report the dead leader until they have elected a new one.
     const read = client.get(1n);
-    await until(() => second.leaderQuestions + third.leaderQuestions > 6);
+    await until(() => second.leaderQueries + third.leaderQueries > 6);
     leader = third;
     expect(await read).toBe(5n);
     expect(client.leader).toBe(third.peerId);
@@ -457,15 +457,15 @@ describe('exactly-once', () => {
 
   it('omits a write that timed out as notProposed when its batch is retried', async () => {
     const busy = notProposed({ status: status.RESOURCE_EXHAUSTED, reason: 'EBUSY' });
-    let room = false;
-    const server = await serve({ script: () => (room ? { type: 'apply' } : busy) });
+    let hasCapacity = false;
+    const server = await serve({ script: () => (hasCapacity ? { type: 'apply' } : busy) });
     const client = clientOf([server], { exactlyOnce: true });
     const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 150 }));
-    const patient = client.exchange(2n, 5n);
+    const waiting = client.exchange(2n, 5n);
     expect(await abandoned).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
     expect(server.batches[0]?.kinds).toHaveLength(2);
-    room = true;
-    await patient;
+    hasCapacity = true;
+    await waiting;
     expect([...server.state.values.keys()]).toEqual([2n]);
   });
 

@@ -12,9 +12,9 @@ const MAIN = programFile('server/cli/main.ts');
 const PORT = 23_500;
 const CONF = `--conf=127.0.0.1:${PORT}`;
 /** An address on which no server listens. */
-const NOBODY = '--conf=127.0.0.1:23990';
+const UNREACHABLE_CONF = '--conf=127.0.0.1:23990';
 
-type Ended = { readonly code: number; readonly stdout: string; readonly stderr: string };
+type Exit = { readonly code: number; readonly stdout: string; readonly stderr: string };
 
 let server: FakeAtomicServer;
 let folder: string;
@@ -40,11 +40,11 @@ afterEach(() => {
   server.adminCalls.length = 0;
 });
 
-function atomic(...args: string[]): Promise<Ended> {
+function atomic(...args: string[]): Promise<Exit> {
   return atomicIn({}, ...args);
 }
 
-function atomicIn(more: Readonly<Record<string, string>>, ...args: string[]): Promise<Ended> {
+function atomicIn(more: Readonly<Record<string, string>>, ...args: string[]): Promise<Exit> {
   return new Promise((resolve) => {
     const env = { ...process.env, ...more };
     execFile(process.execPath, [MAIN, ...args], { env }, (error, stdout, stderr) => {
@@ -74,23 +74,23 @@ describe('get, exchange and cas', () => {
 
   it('exit with 5 on a compare-exchange mismatch', async () => {
     server.state.values.set(1n, 9n);
-    const ended = await atomic('cas', '1', '4', '5', CONF, '--json');
-    expect(ended.code).toBe(5);
-    expect(JSON.parse(ended.stdout)).toEqual({
+    const exit = await atomic('cas', '1', '4', '5', CONF, '--json');
+    expect(exit.code).toBe(5);
+    expect(JSON.parse(exit.stdout)).toEqual({
       id: '1',
       exchanged: false,
       oldValue: '9',
       newValue: '9',
     });
-    expect(ended.stderr).toContain('nothing was changed');
+    expect(exit.stderr).toContain('nothing was changed');
   });
 
   it('reject servers whose lineage differs from --lineage, which overrides ATOMIC_LINEAGE', async () => {
     server.origin = { lineage: 'a1' };
     const environment = { ATOMIC_LINEAGE: 'b2' };
-    const refused = await atomicIn(environment, 'exchange', '1', '5', CONF);
-    expect(refused).toMatchObject({ code: 3, stdout: '' });
-    expect(refused.stderr).toContain('expected lineage b2');
+    const rejected = await atomicIn(environment, 'exchange', '1', '5', CONF);
+    expect(rejected).toMatchObject({ code: 3, stdout: '' });
+    expect(rejected.stderr).toContain('expected lineage b2');
     const served = await atomicIn(environment, 'exchange', '1', '5', CONF, '--lineage=a1');
     expect(served).toEqual({ code: 0, stdout: '0', stderr: '' });
   });
@@ -100,7 +100,7 @@ describe('get, exchange and cas', () => {
     const unknown = await atomic('exchange', '1', '5', CONF);
     expect(unknown.code).toBe(4);
     expect(unknown.stderr).toContain('may have taken effect');
-    expect((await atomic('exchange', '1', '5', NOBODY, '--timeout_ms=100')).code).toBe(3);
+    expect((await atomic('exchange', '1', '5', UNREACHABLE_CONF, '--timeout_ms=100')).code).toBe(3);
   });
 
   it('retry safely with --exactly_once', async () => {
@@ -134,10 +134,10 @@ describe('invalid input', () => {
     [['test', '--atomic_op=put'], 255, 'Allowed choices are get, set, cas'],
     [['test', '--conf=nonsense'], 255, 'is not a peer id'],
   ])('%j exits with %i and a one-line error', async (args, code, message) => {
-    const ended = await atomic(...args);
-    expect(ended).toMatchObject({ code, stdout: '' });
-    expect(ended.stderr).toContain(message);
-    expect(ended.stderr.split('\n')).toHaveLength(1);
+    const exit = await atomic(...args);
+    expect(exit).toMatchObject({ code, stdout: '' });
+    expect(exit.stderr).toContain(message);
+    expect(exit.stderr.split('\n')).toHaveLength(1);
   });
 
   it('--help lists the exit codes and exits with 0', async () => {
@@ -179,9 +179,9 @@ describe('test', () => {
 describe('count', () => {
   it('counts for --duration and ends with a summary', async () => {
     server.state.values.set(2n, 40n);
-    const ended = await atomic('count', CONF, '--thread_num=2', '--duration=1.2', '--json');
-    expect(ended).toMatchObject({ code: 0, stderr: '' });
-    const lines = ended.stdout.split('\n').map((line): unknown => JSON.parse(line));
+    const exit = await atomic('count', CONF, '--thread_num=2', '--duration=1.2', '--json');
+    expect(exit).toMatchObject({ code: 0, stderr: '' });
+    const lines = exit.stdout.split('\n').map((line): unknown => JSON.parse(line));
     const summary = lines.at(-1);
     const successes =
       (server.state.values.get(1n) ?? 0n) + (server.state.values.get(2n) ?? 0n) - 40n;
@@ -208,8 +208,8 @@ describe('count', () => {
   });
 
   it('prints each response with --log_each_request', async () => {
-    const ended = await atomic('count', CONF, '--log_each_request', '--duration=0.3');
-    expect(ended.stdout).toMatch(
+    const exit = await atomic('count', CONF, '--log_each_request', '--duration=0.3');
+    expect(exit.stdout).toMatch(
       /^Received response from 127\.0\.0\.1:23500:0:0 old_value=0 new_value=1 latency=\d+\nCounter client/,
     );
   });
@@ -217,9 +217,9 @@ describe('count', () => {
   it('continues after a successful write whose response was lost', async () => {
     let batches = 0;
     server.script = () => ({ type: ++batches % 20 === 0 ? 'applyThenUnknown' : 'apply' });
-    const ended = await atomic('count', CONF, '--duration=1', '--json');
-    const summary: unknown = JSON.parse(ended.stdout.split('\n').at(-1) ?? '');
-    expect(ended.code).toBe(0);
+    const exit = await atomic('count', CONF, '--duration=1', '--json');
+    const summary: unknown = JSON.parse(exit.stdout.split('\n').at(-1) ?? '');
+    expect(exit.code).toBe(0);
     expect(summary).toMatchObject({ broken: null });
     expect(summary).not.toMatchObject({ adopted: 0 });
   });
@@ -230,9 +230,9 @@ describe('count', () => {
       if (++batches === 50) server.state.values.set(1n, 3n);
       return { type: 'apply' };
     };
-    const ended = await atomic('count', CONF, '--duration=20');
-    expect(ended.code).toBe(255);
-    expect(ended.stderr).toContain('counter 1 holds 3, but must hold 49');
+    const exit = await atomic('count', CONF, '--duration=20');
+    expect(exit.code).toBe(255);
+    expect(exit.stderr).toContain('counter 1 holds 3, but must hold 49');
   });
 });
 
@@ -247,9 +247,9 @@ describe('bench', () => {
       '--warm_up=0.1',
       '--mix=cas=2,get,exchange',
     ];
-    const ended = await atomic('bench', CONF, ...args, '--verify', '--json', `--history=${file}`);
-    expect(ended).toMatchObject({ code: 0, stderr: '' });
-    const report: unknown = JSON.parse(ended.stdout);
+    const exit = await atomic('bench', CONF, ...args, '--verify', '--json', `--history=${file}`);
+    expect(exit).toMatchObject({ code: 0, stderr: '' });
+    const report: unknown = JSON.parse(exit.stdout);
     expect(report).toMatchObject({ inFlight: 8, failures: 0, verdict: { ok: true, registers: 2 } });
     expect(JSON.parse(await readFile(file, 'utf8'))).toMatchObject({ version: 1 });
   });
@@ -260,26 +260,26 @@ describe('bench', () => {
       if (++batches % 30 === 0) server.state.values.clear();
       return { type: 'apply' };
     };
-    const ended = await atomic('bench', CONF, '-n=2', '--keys=1', '--duration=0.5', '--verify');
-    expect(ended.code).toBe(6);
-    expect(ended.stdout).toContain('NOT verified as linearizable');
+    const exit = await atomic('bench', CONF, '-n=2', '--keys=1', '--duration=0.5', '--verify');
+    expect(exit.code).toBe(6);
+    expect(exit.stdout).toContain('NOT verified as linearizable');
   });
 });
 
 describe('status', () => {
   it('shows all members, including those that only the leader lists', async () => {
     server.peers = () => [server.peerId, '127.0.0.1:23990:0:0'];
-    const ended = await atomic('status', CONF);
+    const exit = await atomic('status', CONF);
     server.peers = () => [server.peerId];
-    expect(ended.code).toBe(0);
-    const [head, first, second] = ended.stdout.split('\n');
+    expect(exit.code).toBe(0);
+    const [head, first, second] = exit.stdout.split('\n');
     expect(head).toMatch(/^PEER +STATE +TERM +LEADER/);
     expect(first).toMatch(/^127\.0\.0\.1:23500:0:0 +LEADER +3 /);
     expect(second).toMatch(/^127\.0\.0\.1:23990:0:0 +UNREACHABLE/);
   });
 
   it('exits with 3 when there is no leader', async () => {
-    expect((await atomic('status', NOBODY)).code).toBe(3);
+    expect((await atomic('status', UNREACHABLE_CONF)).code).toBe(3);
   });
 });
 
@@ -299,11 +299,11 @@ describe('admin', () => {
     for (const method of ['addPeer', 'removePeer', 'changePeers']) {
       server.adminReplies.set(method, () => ({ response: change }));
     }
-    const ended = await atomic('admin', command, '--group=G', CONF, ...args);
-    expect(ended.stdout).toBe(
+    const exit = await atomic('admin', command, '--group=G', CONF, ...args);
+    expect(exit.stdout).toBe(
       "Configuration of replication group `G' changed from a:1:0:0 to a:1:0:0,b:1:0:0",
     );
-    expect(ended.code).toBe(0);
+    expect(exit.code).toBe(0);
     expect(server.adminCalls.at(-1)?.request).toMatchObject({
       groupId: 'G',
       leaderId: server.peerId,
@@ -325,8 +325,8 @@ describe('admin', () => {
     ['vote', [`--peer=127.0.0.1:${PORT}`], {}],
     ['readonly', [`--peer=127.0.0.1:${PORT}`, '--mode=on'], { readonly: true }],
   ])('%s prints nothing on success', async (command, args, request) => {
-    const ended = await atomic('admin', command, '--group=G', ...args);
-    expect(ended).toEqual({ code: 0, stdout: '', stderr: '' });
+    const exit = await atomic('admin', command, '--group=G', ...args);
+    expect(exit).toEqual({ code: 0, stdout: '', stderr: '' });
     expect(server.adminCalls.at(-1)?.request).toMatchObject({ groupId: 'G', ...request });
   });
 
@@ -348,9 +348,9 @@ describe('admin', () => {
     server.adminReplies.set('addPeer', () => ({
       error: { code: 'EBUSY', number: 16, message: 'another change is in progress' },
     }));
-    const ended = await atomic('admin', 'add_peer', '--group=G', CONF, '--peer=127.0.0.1:23501');
-    expect(ended.code).toBe(255);
-    expect(ended.stderr).toBe('atomic: Fail to add_peer : another change is in progress');
+    const exit = await atomic('admin', 'add_peer', '--group=G', CONF, '--peer=127.0.0.1:23501');
+    expect(exit.code).toBe(255);
+    expect(exit.stderr).toBe('atomic: Fail to add_peer : another change is in progress');
     expect(server.adminCalls).toHaveLength(1);
   });
 
@@ -413,9 +413,9 @@ describe('backup and restore', () => {
   ])('reject a backup that %s', async (name, chunks, message) => {
     server.backup = chunks;
     const to = join(folder, `rejected ${name}`);
-    const ended = await atomic('admin', 'backup', '--group=G', CONF, `--to=${to}`);
-    expect(ended.code).toBe(255);
-    expect(ended.stderr).toContain(message);
+    const exit = await atomic('admin', 'backup', '--group=G', CONF, `--to=${to}`);
+    expect(exit.code).toBe(255);
+    expect(exit.stderr).toContain(message);
     expect(await readdir(to)).not.toContain('manifest.json');
   });
 
@@ -434,13 +434,13 @@ describe('backup and restore', () => {
     const text = await readFile(join(backup, name), 'utf8');
     expect(text).toContain(before);
     await writeFile(join(backup, name), text.replace(before, after));
-    const ended = await atomic(
+    const exit = await atomic(
       'admin',
       'restore',
       `--from=${backup}`,
       `--data_path=${folder}/never`,
     );
-    expect(ended.code).toBe(255);
-    expect(ended.stderr).toContain(why);
+    expect(exit.code).toBe(255);
+    expect(exit.stderr).toContain(why);
   });
 });

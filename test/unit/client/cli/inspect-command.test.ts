@@ -49,6 +49,8 @@ it('fits the report of the largest cluster into a termination message', async ()
 
 it('fails instead of truncating a report that is too large', async () => {
   const replica = GetReplicaResponse.fromPartial({ lineage: 'l'.repeat(5_000) });
-  const told = inspect([{ group: 'Atomic', ...replica }]);
-  await expect(told).rejects.toThrow(/the report has \d+ bytes, but Kubernetes keeps at most 4096/);
+  const result = inspect([{ group: 'Atomic', ...replica }]);
+  await expect(result).rejects.toThrow(
+    /the report has \d+ bytes, but Kubernetes keeps at most 4096/,
+  );
 });

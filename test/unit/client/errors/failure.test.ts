@@ -30,8 +30,8 @@ describe('noConnectionText', () => {
   });
 
   it('returns undefined for calls that reached the server', () => {
-    const refused = { code: status.UNAVAILABLE, details: 'the server is stopping' };
-    expect(noConnectionText(refused)).toBeUndefined();
+    const rejected = { code: status.UNAVAILABLE, details: 'the server is stopping' };
+    expect(noConnectionText(rejected)).toBeUndefined();
     expect(noConnectionText({ code: status.INTERNAL, details: 'connect' })).toBeUndefined();
   });
 });

@@ -1,12 +1,12 @@
 import { Metadata } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import type { Told } from '../../../../client/connection/call-metadata.ts';
-import { LineageGuard, type Objection } from '../../../../client/routing/lineage-guard.ts';
+import type { ReportedOrigin } from '../../../../client/connection/call-metadata.ts';
+import { LineageGuard, type LineageMismatch } from '../../../../client/routing/lineage-guard.ts';
 
 const NOTHING = { lineage: '', clusterId: '' };
 
-function metadataOf(reported: Partial<Told>): Metadata {
+function metadataOf(reported: Partial<ReportedOrigin>): Metadata {
   const metadata = new Metadata();
   if (reported.lineage) metadata.set('atomic-lineage', reported.lineage);
   if (reported.clusterId) metadata.set('atomic-cluster-id', reported.clusterId);
@@ -16,11 +16,11 @@ function metadataOf(reported: Partial<Told>): Metadata {
 }
 
 /** Simulates a call that gets an immediate response, and returns the guard's result. */
-const heard = (
+const respond = (
   guard: LineageGuard,
-  reported: Partial<Told>,
+  reported: Partial<ReportedOrigin>,
   from = 'server',
-): Objection | undefined => guard.ask(from)(metadataOf(reported));
+): LineageMismatch | undefined => guard.beginCall(from)(metadataOf(reported));
 
 /** A lineage as its root and resets. Some roots and hashes are prefixes of others. */
 const path = fc
@@ -43,14 +43,14 @@ describe('a client that calls many servers', () => {
       let cluster = '';
       for (const { path: reported, clusterId } of servers) {
         const sameCluster = clusterId === '' || cluster === '' || clusterId === cluster;
-        const objection = heard(guard, { lineage: reported.join(''), clusterId });
-        expect(objection === undefined).toBe(sameCluster && contains(reported, newest));
-        if (objection === undefined) {
+        const mismatch = respond(guard, { lineage: reported.join(''), clusterId });
+        expect(mismatch === undefined).toBe(sameCluster && contains(reported, newest));
+        if (mismatch === undefined) {
           newest = reported;
           cluster ||= clusterId;
         } else {
-          const outlived = sameCluster && contains(newest, reported);
-          expect(objection.type).toBe(outlived ? 'superseded' : 'foreign');
+          const isSuperseded = sameCluster && contains(newest, reported);
+          expect(mismatch.type).toBe(isSuperseded ? 'superseded' : 'foreign');
         }
         expect(guard.seen).toEqual({ lineage: newest.join(''), clusterId: cluster });
       }
@@ -63,7 +63,7 @@ describe('a client that calls many servers', () => {
     const changes: string[] = [];
     guard.onChange((message) => changes.push(message));
     for (const lineage of ['a1', 'a1', 'a1.c0', 'a1', 'a1.c0', 'a1.c0~d1.e2']) {
-      heard(guard, { lineage });
+      respond(guard, { lineage });
     }
     expect(changes).toEqual([
       'the group has changed from lineage a1 to a1.c0',
@@ -120,22 +120,22 @@ describe('rollback of a recovery', () => {
     const rule = fc.property(fc.array(event, { minLength: 40, maxLength: 80 }), (events) => {
       const world = new Recoveries();
       const guard = new LineageGuard(NOTHING);
-      const asked: { disk: number; check: ReturnType<LineageGuard['beginCall']> }[] = [];
-      const answered: { reported: Metadata; check: ReturnType<LineageGuard['beginCall']> }[] = [];
+      const requests: { disk: number; check: ReturnType<LineageGuard['beginCall']> }[] = [];
+      const responses: { reported: Metadata; check: ReturnType<LineageGuard['beginCall']> }[] = [];
       for (const one of events) {
         if ('keep' in one) world.step(one.keep);
-        else if ('disk' in one) asked.push({ disk: one.disk, check: guard.ask('server') });
+        else if ('disk' in one) requests.push({ disk: one.disk, check: guard.beginCall('server') });
         else if (one.type === 'respond') {
-          for (const { disk: of, check } of taken(asked, one.at)) {
+          for (const { disk: of, check } of taken(requests, one.at)) {
             const lineage = world.disks[of] ?? '';
-            answered.push({
+            responses.push({
               reported: metadataOf({ lineage, incarnation: `d${String(of)}` }),
               check,
             });
           }
         } else {
           const { lineage: before } = guard.seen;
-          for (const { reported, check } of taken(answered, one.at)) check(reported);
+          for (const { reported, check } of taken(responses, one.at)) check(reported);
           if (guard.seen.lineage.length >= before.length) continue;
           wentBack++;
           expect(world.alive).not.toContain(before);
@@ -148,32 +148,32 @@ describe('rollback of a recovery', () => {
 
   it('is trusted from a disk that held the new lineage, but not from a superseded one', () => {
     const guard = new LineageGuard(NOTHING);
-    heard(guard, { lineage: 'a1.c0', incarnation: 'survivor' });
-    heard(guard, { lineage: 'a1.c0', superseded: 'superseded' });
-    expect(heard(guard, { lineage: 'a1', incarnation: 'superseded' })?.type).toBe('superseded');
-    expect(heard(guard, { lineage: 'a1', incarnation: 'survivor' })).toBeUndefined();
-    expect(heard(guard, { lineage: 'a1', incarnation: 'superseded' })).toBeUndefined();
-    expect(heard(guard, { lineage: 'a1.d0', incarnation: 'survivor' })).toBeUndefined();
+    respond(guard, { lineage: 'a1.c0', incarnation: 'survivor' });
+    respond(guard, { lineage: 'a1.c0', superseded: 'superseded' });
+    expect(respond(guard, { lineage: 'a1', incarnation: 'superseded' })?.type).toBe('superseded');
+    expect(respond(guard, { lineage: 'a1', incarnation: 'survivor' })).toBeUndefined();
+    expect(respond(guard, { lineage: 'a1', incarnation: 'superseded' })).toBeUndefined();
+    expect(respond(guard, { lineage: 'a1.d0', incarnation: 'survivor' })).toBeUndefined();
   });
 
   it('rejects a disk that is still superseded, until the plan is applied again', () => {
     const guard = new LineageGuard(NOTHING);
-    heard(guard, { lineage: 'a1.c0', incarnation: 'survivor' });
-    heard(guard, { lineage: 'a1', incarnation: 'survivor' });
-    expect(heard(guard, { lineage: 'a1.c0', superseded: 'late' })?.type).toBe('superseded');
-    expect(heard(guard, { lineage: 'a1', incarnation: 'survivor' })).toBeUndefined();
-    expect(heard(guard, { lineage: 'a1.c0', incarnation: 'survivor' })).toBeUndefined();
-    expect(heard(guard, { lineage: 'a1.c0', superseded: 'late' })).toBeUndefined();
-    expect(heard(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('superseded');
+    respond(guard, { lineage: 'a1.c0', incarnation: 'survivor' });
+    respond(guard, { lineage: 'a1', incarnation: 'survivor' });
+    expect(respond(guard, { lineage: 'a1.c0', superseded: 'late' })?.type).toBe('superseded');
+    expect(respond(guard, { lineage: 'a1', incarnation: 'survivor' })).toBeUndefined();
+    expect(respond(guard, { lineage: 'a1.c0', incarnation: 'survivor' })).toBeUndefined();
+    expect(respond(guard, { lineage: 'a1.c0', superseded: 'late' })).toBeUndefined();
+    expect(respond(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('superseded');
   });
 
   it('is trusted from a superseded disk if no member of the new lineage has responded', () => {
     const guard = new LineageGuard(NOTHING);
-    heard(guard, { lineage: 'a1', incarnation: 'late' });
-    heard(guard, { lineage: 'a1.c0', superseded: 'late' });
-    expect(heard(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('superseded');
-    expect(heard(guard, { lineage: 'a1', incarnation: 'late' })).toBeUndefined();
-    expect(heard(guard, { lineage: 'a1', incarnation: 'other' })).toBeUndefined();
+    respond(guard, { lineage: 'a1', incarnation: 'late' });
+    respond(guard, { lineage: 'a1.c0', superseded: 'late' });
+    expect(respond(guard, { lineage: 'a1', incarnation: 'other' })?.type).toBe('superseded');
+    expect(respond(guard, { lineage: 'a1', incarnation: 'late' })).toBeUndefined();
+    expect(respond(guard, { lineage: 'a1', incarnation: 'other' })).toBeUndefined();
   });
 });
 
@@ -193,10 +193,10 @@ describe('a server that does not report its lineage', () => {
       '',
       'unreported',
     ],
-  ])('%s', (_, demanded, lineage, type) => {
-    const guard = new LineageGuard(demanded);
-    if (lineage !== '') heard(guard, { lineage });
-    expect(heard(guard, NOTHING)?.type).toBe(type);
+  ])('%s', (_, required, lineage, type) => {
+    const guard = new LineageGuard(required);
+    if (lineage !== '') respond(guard, { lineage });
+    expect(respond(guard, NOTHING)?.type).toBe(type);
   });
 });
 
@@ -204,13 +204,13 @@ describe('the mismatch message', () => {
   const guard = new LineageGuard({ lineage: 'a1.c0', clusterId: 'one' });
 
   it('names the lineage that superseded an older one', () => {
-    expect(heard(guard, { lineage: 'a1', clusterId: 'one' }, 'old:8100')?.message).toBe(
+    expect(respond(guard, { lineage: 'a1', clusterId: 'one' }, 'old:8100')?.message).toBe(
       'old:8100 has a superseded lineage: it holds lineage a1 of cluster one, but the group has continued as a1.c0',
     );
   });
 
   it('names the expected and the actual origin of an unrelated server', () => {
-    expect(heard(guard, { lineage: 'b2', clusterId: 'two' }, 'other:8100')?.message).toBe(
+    expect(respond(guard, { lineage: 'b2', clusterId: 'two' }, 'other:8100')?.message).toBe(
       'other:8100 belongs to another lineage: expected lineage a1.c0 of cluster one or a descendant, found lineage b2 of cluster two',
     );
   });

@@ -40,7 +40,7 @@ async function errorOf(promise: Promise<unknown>): Promise<AtomicError> {
 }
 
 /** Retries a call until its timeout message contains `why`. A short call may reach no server. */
-async function refused(call: () => Promise<unknown>, why: string): Promise<void> {
+async function expectRejection(call: () => Promise<unknown>, why: string): Promise<void> {
   for (let message = ''; !message.includes(why);) {
     const error = await errorOf(call());
     expect(error).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
@@ -66,8 +66,8 @@ describe('a client that has seen the new lineage', () => {
     await survivor[Symbol.asyncDispose]();
     old.leader = () => old.peerId;
     const why = `${old.address} has a superseded lineage: it holds lineage a1`;
-    await refused(() => client.get(1n, { timeoutMs: 500 }), why);
-    await refused(() => client.exchange(1n, 6n, { timeoutMs: 500 }), why);
+    await expectRejection(() => client.get(1n, { timeoutMs: 500 }), why);
+    await expectRejection(() => client.exchange(1n, 6n, { timeoutMs: 500 }), why);
     expect(old.sessionsOpened).toBe(0);
   });
 
@@ -87,16 +87,16 @@ describe('a client that has seen the new lineage', () => {
   });
 
   it('reports an unknown outcome when an old member applies the write anyway', async () => {
-    const liar = await serve({ origin: NEW });
-    liar.refusesOthers = false;
-    const client = clientOf([liar], { lineage: NEW.lineage });
+    const unchecked = await serve({ origin: NEW });
+    unchecked.rejectsOtherLineages = false;
+    const client = clientOf([unchecked], { lineage: NEW.lineage });
     // The origin changes after leader discovery.
-    liar.leader = () => {
-      liar.origin = { ...OLD, incarnation: 'another disk' };
-      return liar.peerId;
+    unchecked.leader = () => {
+      unchecked.origin = { ...OLD, incarnation: 'another disk' };
+      return unchecked.peerId;
     };
     expect(await errorOf(client.exchange(1n, 5n))).toMatchObject({ outcome: 'unknown' });
-    expect(liar.state.values.get(1n)).toBe(5n);
+    expect(unchecked.state.values.get(1n)).toBe(5n);
   });
 });
 
@@ -124,11 +124,11 @@ describe('a client that learns of the new lineage', () => {
     await client.exchange(1n, 1n);
     old.script = () => ({ type: 'applyThenBreak' });
     old.leader = () => undefined;
-    const doubtful = errorOf(client.exchange(1n, 2n));
+    const ambiguous = errorOf(client.exchange(1n, 2n));
     survivor.state.nextSession = 7;
     survivor.origin = NEW;
     survivor.leader = () => survivor.peerId;
-    expect(await doubtful).toMatchObject({ code: 'sessionExpired', outcome: 'unknown' });
+    expect(await ambiguous).toMatchObject({ code: 'sessionExpired', outcome: 'unknown' });
     await client.exchange(1n, 3n);
     expect(survivor.batches.map(({ firstWriteId }) => firstWriteId?.sessionId)).toEqual([7]);
   });
@@ -154,23 +154,26 @@ describe('a client of another cluster or a restored group', () => {
   it.each([
     [{ lineage: 'a1' }, { lineage: 'b2', clusterId: 'one' }, 'expected lineage a1'],
     [{ clusterId: 'one' }, { lineage: 'a1', clusterId: 'two' }, 'found lineage a1 of cluster two'],
-  ])('fails immediately with the expected and the actual origin', async (asked, origin, text) => {
-    const servers = [await serve({ origin }), await serve({ origin })];
-    const client = clientOf(servers, asked);
-    const errors = [await errorOf(client.exchange(1n, 5n)), await errorOf(client.get(1n))];
-    for (const error of errors) {
-      expect(error).toMatchObject({ code: 'lineageMismatch', outcome: 'notProposed' });
-      expect(error.message).toContain(text);
-    }
-    expect(servers.map(({ sessionsOpened }) => sessionsOpened)).toEqual([0, 0]);
-  });
+  ])(
+    'fails immediately with the expected and the actual origin',
+    async (required, origin, text) => {
+      const servers = [await serve({ origin }), await serve({ origin })];
+      const client = clientOf(servers, required);
+      const errors = [await errorOf(client.exchange(1n, 5n)), await errorOf(client.get(1n))];
+      for (const error of errors) {
+        expect(error).toMatchObject({ code: 'lineageMismatch', outcome: 'notProposed' });
+        expect(error.message).toContain(text);
+      }
+      expect(servers.map(({ sessionsOpened }) => sessionsOpened)).toEqual([0, 0]);
+    },
+  );
 
   it('finds its group among unrelated servers', async () => {
-    const [stranger, member] = [
+    const [foreign, member] = [
       await serve({ origin: { lineage: 'b2' } }),
       await serve({ origin: OLD }),
     ];
-    const client = clientOf([stranger, member], { lineage: OLD.lineage });
+    const client = clientOf([foreign, member], { lineage: OLD.lineage });
     await client.exchange(1n, 5n);
     expect(member.state.values.get(1n)).toBe(5n);
   });
@@ -187,7 +190,7 @@ describe('servers of an older version that do not report their lineage', () => {
     const server = await serve();
     const client = clientOf([server], { lineage: 'a1' });
     const why = 'does not report its lineage; expected lineage a1';
-    await refused(() => client.exchange(1n, 5n, { timeoutMs: 500 }), why);
+    await expectRejection(() => client.exchange(1n, 5n, { timeoutMs: 500 }), why);
     expect(server.sessionsOpened).toBe(0);
   });
 });

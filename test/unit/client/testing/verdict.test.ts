@@ -8,7 +8,7 @@ import {
   type HistoryOperation,
   type HistoryResult,
 } from '../../../../client/testing/history.ts';
-import { judge } from '../../../../client/testing/verdict.ts';
+import { checkHistory } from '../../../../client/testing/verdict.ts';
 
 const get: HistoryCall = { kind: 'get' };
 const exchange = (newValue: bigint): HistoryCall => ({ kind: 'exchange', newValue });
@@ -254,25 +254,29 @@ const BAD: [string, string, Row[]][] = [
 
 describe('checkHistory', () => {
   it.each(GOOD)('accepts %s', (_, rows) => {
-    expect(judge(historyOf(rows))).toMatchObject({ ok: true, violations: [], undecided: [] });
+    expect(checkHistory(historyOf(rows))).toMatchObject({
+      ok: true,
+      violations: [],
+      undecided: [],
+    });
   });
 
   it.each(BAD)('rejects %s', (_, rule, rows) => {
-    const verdict = judge(historyOf(rows));
+    const verdict = checkHistory(historyOf(rows));
     expect(verdict.ok).toBe(false);
     expect(verdict.violations.map((violation) => violation.rule)).toEqual([rule]);
   });
 
   it('checks each register separately, starting from its initial value', () => {
     const operations = historyOf([[0, 1, get, saw(7n)]]).operations;
-    expect(judge({ initialValues: new Map([[1n, 7n]]), operations }).ok).toBe(true);
+    expect(checkHistory({ initialValues: new Map([[1n, 7n]]), operations }).ok).toBe(true);
     const other = operations.map((operation) => ({ ...operation, key: 2n }));
-    const verdict = judge({ initialValues: new Map([[1n, 7n]]), operations: other });
+    const verdict = checkHistory({ initialValues: new Map([[1n, 7n]]), operations: other });
     expect(verdict.violations.map(({ key }) => key)).toEqual([2n]);
   });
 
   it('reports a register as undecided at the step limit', () => {
-    const verdict = judge(historyOf(GOOD.at(-1)?.[1] ?? []), { stepsMax: 1 });
+    const verdict = checkHistory(historyOf(GOOD.at(-1)?.[1] ?? []), { stepsMax: 1 });
     expect(verdict).toMatchObject({ ok: false, undecided: [1n], violations: [] });
   });
 
@@ -281,7 +285,7 @@ describe('checkHistory', () => {
     for (let seed = 1; seed <= 3_000; seed++) {
       const history = randomHistory(seed);
       const expected = someOrderExplains(history.operations);
-      expect({ seed, ok: judge(history).ok }).toEqual({ seed, ok: expected });
+      expect({ seed, ok: checkHistory(history).ok }).toEqual({ seed, ok: expected });
       good += Number(expected);
     }
     // The comparison is meaningful only if both verdicts are common.
@@ -291,10 +295,10 @@ describe('checkHistory', () => {
 
   it('decides long histories of counters with ambiguous increments', () => {
     const history = counterHistory({ operations: 100_000, clients: 8, seed: 5 });
-    expect(judge(history)).toMatchObject({ ok: true, operations: 100_000 });
+    expect(checkHistory(history)).toMatchObject({ ok: true, operations: 100_000 });
     const last = history.operations.findLast(({ result }) => result.outcome === 'ok');
     const stale = { ...history, operations: [...history.operations, ...staleReadAfter(last)] };
-    expect(judge(stale).violations.map(({ rule }) => rule)).toEqual(['notLinearizable']);
+    expect(checkHistory(stale).violations.map(({ rule }) => rule)).toEqual(['notLinearizable']);
   });
 });
 
@@ -304,14 +308,14 @@ describe('HistoryRecorder', () => {
     const first = recorder.invoke(0, 1n, exchange(4n));
     recorder.return(first, saw(0n));
     recorder.return(recorder.invoke(0, 1n, get), saw(0n));
-    expect(judge(recorder.history()).ok).toBe(false);
+    expect(checkHistory(recorder.history()).ok).toBe(false);
   });
 
   it('counts calls that never returned as ambiguous', () => {
     const recorder = new HistoryRecorder();
     recorder.invoke(0, 1n, exchange(4n));
     recorder.return(recorder.invoke(1, 1n, get), saw(4n));
-    expect(judge(recorder.history())).toMatchObject({ ok: true, ambiguous: 1 });
+    expect(checkHistory(recorder.history())).toMatchObject({ ok: true, ambiguous: 1 });
   });
 
   it('round-trips through JSON', () => {
@@ -360,8 +364,8 @@ function randomHistory(seed: number): History {
 
 /** Brute-force linearizability check: tries every order and every subset of ambiguous writes. */
 function someOrderExplains(operations: readonly HistoryOperation[], value = 0n): boolean {
-  const answered = operations.filter(({ result }) => result.outcome === 'ok');
-  if (answered.length === 0) return true;
+  const successful = operations.filter(({ result }) => result.outcome === 'ok');
+  if (successful.length === 0) return true;
   return operations.some((first) => {
     const others = operations.filter((other) => other !== first);
     const precedes = (other: HistoryOperation): boolean =>
