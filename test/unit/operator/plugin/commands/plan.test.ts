@@ -31,12 +31,12 @@ describe('plan', () => {
 
   it('shows a rolling update, including the leadership transfer', async () => {
     expect((await planned('--version', '2.0.0')).slice(2)).toEqual([
-      'STEP  OPERATION  ACTION          DESCRIPTION                                    LEADER  VOTERS  TOLERANCE',
-      '   1  Roll       ApplyTemplate   applying the new template to the StatefulSet    c0-0         3          1',
-      '   2  Roll       EvictPod        restarting c0-2 with the new template          c0-0         3  0, then 1',
-      '   3  Roll       EvictPod        restarting c0-1 with the new template          c0-0         3  0, then 1',
-      '   4  Roll       TransferLeader  leadership moves to c0-1, which is up to date  c0-1         3          1',
-      '   5  Roll       EvictPod        restarting c0-0 with the new template          c0-1         3  0, then 1',
+      'STEP  OPERATION  ACTION          DESCRIPTION                                           LEADER  VOTERS  TOLERANCE',
+      '   1  Roll       ApplyTemplate   applying the new template to the StatefulSet          c0-0         3          1',
+      '   2  Roll       EvictPod        restarting c0-2 with the new template                 c0-0         3  0, then 1',
+      '   3  Roll       EvictPod        restarting c0-1 with the new template                 c0-0         3  0, then 1',
+      '   4  Roll       TransferLeader  transferring leadership to c0-1, which is up to date  c0-1         3          1',
+      '   5  Roll       EvictPod        restarting c0-0 with the new template                 c0-1         3  0, then 1',
       '',
       '5 steps, assuming nothing else changes; nothing was changed',
     ]);
@@ -81,8 +81,8 @@ describe('plan', () => {
   it('shows where the operator would be blocked', async () => {
     run.down.add('c0-2');
     expect((await planned('--replicas', '5')).slice(2)).toEqual([
-      'STEP  OPERATION  ACTION  DESCRIPTION                                              LEADER  VOTERS  TOLERANCE',
-      'wait  ScaleUp    -       only 2 of 3 voters take part: waiting for a quorum of 5  c0-0         3          0',
+      'STEP  OPERATION  ACTION  DESCRIPTION                                                      LEADER  VOTERS  TOLERANCE',
+      'wait  ScaleUp    -       only 2 of 3 voters are participating: waiting for a quorum of 5  c0-0         3          0',
       '',
       'after 0 steps the operator would be blocked until this is resolved',
     ]);

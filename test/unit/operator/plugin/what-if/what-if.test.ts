@@ -66,9 +66,9 @@ describe('whatIf', () => {
   it('scales from five to three, moving leadership first and quarantining the volumes', () => {
     const start = scaled(5, 3, { group: group([0, 1, 2, 3, 4], { leader: 4 }) });
     expect(steps(start)).toEqual([
-      'leadership moves to c-0 (5 voters, 2/2)',
+      'transferring leadership to c-0 (5 voters, 2/2)',
       'removing c-3, c-4 (3 voters, 1/1)',
-      'stopping pods from c-3 on (3 voters, 1/1)',
+      'stopping c-3 and higher pods (3 voters, 1/1)',
       'data-c-3 is quarantined: a scale-down removed its member (3 voters, 1/1)',
       'data-c-4 is quarantined: a scale-down removed its member (3 voters, 1/1)',
     ]);
@@ -96,7 +96,7 @@ describe('whatIf', () => {
       'applying the new template to the StatefulSet (3 voters, 1/1)',
       'restarting c-2 with the new template (3 voters, 0/1)',
       'restarting c-1 with the new template (3 voters, 0/1)',
-      'leadership moves to c-1, which is up to date (3 voters, 1/1)',
+      'transferring leadership to c-1, which is up to date (3 voters, 1/1)',
       'restarting c-0 with the new template (3 voters, 0/1)',
     ]);
     const { end, blockedBy } = whatIf(start);
@@ -169,7 +169,7 @@ describe('whatIf with a missing member', () => {
   it('blocks a scale-up without a quorum of the larger group', () => {
     const { steps: found, blockedBy } = whatIf(scaled(3, 5, { pods, group: missing }));
     expect(found.map(({ type }) => type)).toEqual(['wait']);
-    expect(blockedBy).toBe('only 2 of 3 voters take part: waiting for a quorum of 5');
+    expect(blockedBy).toBe('only 2 of 3 voters are participating: waiting for a quorum of 5');
   });
 
   it('blocks a rolling update before it applies the template', () => {
