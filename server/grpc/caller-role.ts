@@ -4,7 +4,7 @@ import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
 import type { NameRule } from '../../proto/security/name-rule.ts';
 import { refusingService } from './rejecting-service.ts';
 
-/** What callers may do, from those who may do all to those who may do nothing. */
+/** The caller roles, from the most to the least privileged. */
 export const PLANES = ['peer', 'admin', 'client', 'stranger'] as const;
 export type Plane = (typeof PLANES)[number];
 
@@ -12,25 +12,25 @@ const PLANE_TEXTS: Readonly<Record<Plane, string>> = {
   peer: 'a server',
   admin: 'an administrator',
   client: 'a client',
-  stranger: 'nobody who is known here',
+  stranger: 'an unknown caller',
 };
 
-/** Which names in certificates lead to which plane. */
+/** The certificate names that grant each role. */
 export type PlaneRules = {
   readonly peers: NameRule;
   readonly admins: NameRule;
-  /** Empty: every certificate that is believed. */
+  /** If empty, every trusted certificate grants the client role. */
   readonly clients: NameRule;
 };
 
-/** The plane of whoever has shown a certificate with `names`, signed by an authority that is believed. */
+/** Returns the role of a caller whose trusted certificate has `names`. */
 export function planeOf(names: readonly string[], { peers, admins, clients }: PlaneRules): Plane {
   if (peers.matches(names)) return 'peer';
   if (admins.matches(names)) return 'admin';
   return clients.isEmpty || clients.matches(names) ? 'client' : 'stranger';
 }
 
-/** The last plane that may call a method, or every method of a service. */
+/** The least privileged role that may call a service, or each of its methods. */
 export type LastPlane = Plane | ((method: string) => Plane);
 
 export type ServiceForPlanes = {
@@ -39,7 +39,7 @@ export type ServiceForPlanes = {
   readonly lastPlane: LastPlane;
 };
 
-/** What callers of `plane` find of a service: the methods that are not for them say so. */
+/** Returns a service's handlers for `role`. Methods that it may not call are rejected. */
 export function servedOn(
   plane: Plane,
   { definition, implementation, lastPlane }: ServiceForPlanes,
@@ -56,8 +56,10 @@ export function servedOn(
   return served;
 }
 
-/** What a caller of `plane` is told that may not call a method. */
+/** Returns the PERMISSION_DENIED status for a caller of `role`. */
 export function notFor(plane: Plane): StatusObject {
-  const text = `this is not for a caller whose certificate is that of ${PLANE_TEXTS[plane]}`;
+  const text =
+    `permission denied: the certificate identifies the caller as ${PLANE_TEXTS[plane]}, who ` +
+    'may not call this method';
   return grpcErrorOf(new RaftError('EACCES', text));
 }

@@ -2,8 +2,8 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../raft/node/clock.ts';
 
 /**
- * Tells what a connection begins with, before anything is taken from it. One that ends without a word, or
- * says nothing within `timeoutMs`, is closed.
+ * Passes a connection's first byte to `onByte` without consuming it. Closes the connection if it
+ * ends or sends nothing within `timeoutMs`.
  */
 export function tellFirstByte(
   socket: Socket,

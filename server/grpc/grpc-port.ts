@@ -16,18 +16,18 @@ import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
 import type { UnaryHandlers } from './unary-calls.ts';
 import { UnfinishedMessages } from './unfinished-messages.ts';
 
-/** So that clients never keep the members of a group from each other. */
+/** The share of connections that clients may use. The rest is reserved for peers. */
 const CLIENTS_SHARE = 0.9;
 
 export type GrpcPortOptions = {
   readonly clock: Clock;
   readonly logger?: Logger;
   readonly limits?: Partial<GrpcPortLimits>;
-  /** Absent: everybody comes without TLS and finds all services. */
+  /** If absent, connections are plaintext and every caller may use every service. */
   readonly tls?: ServerTls | undefined;
 };
 
-/** The first byte of a TLS handshake; HTTP/2 begins with a letter. */
+/** The first byte of a TLS handshake. Plaintext HTTP/2 starts with a letter. */
 const HANDSHAKE = 22;
 
 /**
@@ -38,7 +38,7 @@ export class GrpcPort {
   readonly #clock: Clock;
   readonly #traffic: TrafficLog;
   readonly #servers: ReadonlyMap<Plane, PlaneServer>;
-  /** With more connections than these only peers are admitted. */
+  /** Above this many connections, only peers are admitted. */
   readonly #clientsMax: number;
   readonly #listener: Listener;
   readonly #sockets = new Set<Socket>();
@@ -51,7 +51,10 @@ export class GrpcPort {
     const newBudget = (): UnfinishedMessages =>
       new UnfinishedMessages(
         new HeldBytes<Http2Session>(all.unfinishedBytesMax, ({ socket }) => {
-          this.#warn(socket.remoteAddress, 'it held the most of too many unfinished messages');
+          this.#warn(
+            socket.remoteAddress,
+            'too many bytes of unfinished messages are buffered, and this connection had the most',
+          );
         }),
       );
     const ofPeers = newBudget();
@@ -80,13 +83,16 @@ export class GrpcPort {
     });
     this.#listener.maxConnections = all.connectionsMax;
     this.#listener.on('drop', (caller) => {
-      this.#warn(caller?.remoteAddress, `there are ${all.connectionsMax} connections already`);
+      this.#warn(
+        caller?.remoteAddress,
+        `the limit of ${all.connectionsMax} connections is reached`,
+      );
     });
   }
 
   /**
-   * Serves a service to everybody up to `lastPlane`, without TLS to all. Before `listen`. In the form
-   * that packages want which bring services of their own.
+   * Adds a service for callers with at least `requiredRole`; without TLS, for all callers. Call it
+   * before `listen`. The signature matches grpc-js, so that health and reflection can register.
    */
   addService(
     definition: ServiceDefinition,
@@ -98,20 +104,20 @@ export class GrpcPort {
     }
   }
 
-  /** Gives unary calls of a service that was added for all clients a shorter way to the same handlers. */
+  /** Registers the unary fast path for a service that is open to all clients. */
   addUnaryCalls(definition: ServiceDefinition, handlers: UnaryHandlers): void {
     for (const server of this.#servers.values()) server.addUnaryCalls(definition, handlers);
   }
 
   /**
-   * Begins to serve; resolves with the port.
+   * Starts to listen and resolves with the port number.
    *
-   * @throws RaftError EBUSY when the port is taken, EINVAL when the address cannot be used.
+   * @throws RaftError EBUSY if the port is in use; EINVAL if the address cannot be used.
    */
   async listen(host: string, port: number): Promise<number> {
     this.#listener.listen(port, host);
     try {
-      // Rejects with the error event if that comes first.
+      // `once` rejects if the listener emits an error first.
       await once(this.#listener, 'listening');
     } catch (error) {
       throw listenError(error, host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
@@ -121,8 +127,8 @@ export class GrpcPort {
   }
 
   /**
-   * Takes no new calls and waits for the running ones; what still runs after `graceMs` is ended.
-   * Peer streams never end by themselves: close the transport first.
+   * Stops accepting calls and waits up to `graceMs` for running calls before closing their
+   * connections. Close the transport first, because peer streams do not end by themselves.
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#listener.listening ? once(this.#listener, 'close') : undefined;
@@ -131,7 +137,7 @@ export class GrpcPort {
     const cancel = this.#clock.after(graceMs, () => {
       late.resolve(undefined);
     });
-    // An answer has left only when its connection has ended, not yet when its call has.
+    // Wait for the connections too: a finished call's response may still be buffered.
     const ended = Promise.all([
       ...[...this.#servers.values()].map((server) => server.drained()),
       closed,
@@ -142,7 +148,7 @@ export class GrpcPort {
     await closed;
   }
 
-  /** Finds out what is spoken on a new connection, and hands it on. */
+  /** Returns the connection handler, which detects TLS or plaintext as the mode requires. */
   #sorter(tls: ServerTls | undefined, timeoutMs: number): (socket: Socket) => void {
     const entrance =
       tls &&
@@ -167,24 +173,27 @@ export class GrpcPort {
     };
   }
 
-  /** Without TLS nothing but the secret tells callers apart. */
+  /** A plaintext caller gets the peer role; only the shared secret restricts it. */
   #admitPlain(socket: Socket, { isExpected }: { readonly isExpected: boolean }): void {
     if (!isExpected) {
       const caller = socket.remoteAddress ?? 'somebody';
-      const why = 'it would be refused if TLS were required';
-      this.#traffic.warn('unencrypted', 'serves a connection without TLS', caller, why);
+      const why = 'it would be rejected with --tls_mode=require';
+      this.#traffic.warn('unencrypted', 'accepted a connection without TLS', caller, why);
     }
     this.#admit(socket, 'peer');
   }
 
-  /** Hands a connection to whoever serves its plane, if there is room for it. */
+  /** Passes a connection to the server for its role, unless the connection limit is reached. */
   #admit(socket: Socket, plane: Plane): void {
     if (plane === 'peer' || this.#sockets.size <= this.#clientsMax) {
       this.#servers.get(plane)?.take(socket);
       return;
     }
     const max = this.#clientsMax;
-    this.#refuse(socket, `there are ${max} connections already, and the rest is for servers`);
+    this.#refuse(
+      socket,
+      `the limit of ${max} client connections is reached; the rest is reserved for servers`,
+    );
   }
 
   #refuse(socket: Socket, reason: string): void {
@@ -193,7 +202,7 @@ export class GrpcPort {
   }
 
   #warn(address: string | undefined, reason: string): void {
-    this.#traffic.warn('denied', 'refused a connection', address ?? 'somebody', reason);
+    this.#traffic.warn('denied', 'rejected a connection', address ?? 'somebody', reason);
   }
 }
 

@@ -1,11 +1,11 @@
-/** About what a piece costs beside its bytes: many small ones cost most by that. */
+/** The approximate memory overhead of one buffered chunk, which dominates for small chunks. */
 export const PIECE_BYTES = 128;
 
 type Connection = { readonly destroyed: boolean; destroy(): unknown };
 
 /**
- * Bounds what callers have sent of messages that are not whole yet, all together: until a message is
- * whole nobody can see who calls, and what for.
+ * Limits the total size of partly received messages. They are buffered before a handler can
+ * authenticate or reject the call.
  */
 export class HeldBytes<Caller extends Connection> {
   readonly #bytesMax: number;
@@ -13,13 +13,13 @@ export class HeldBytes<Caller extends Connection> {
   readonly #heldBy = new Map<Caller, number>();
   #held = 0;
 
-  /** `ended` is told whose connection was closed, that which held the most when all held too much. */
+  /** Above `bytesMax`, the connection that holds the most is closed and passed to `ended`. */
   constructor(bytesMax: number, ended: (caller: Caller) => void) {
     this.#bytesMax = bytesMax;
     this.#ended = ended;
   }
 
-  /** A caller has sent `by` bytes more, or as many less are held for it. */
+  /** Adjusts the bytes held for a caller. `by` is negative when bytes are released. */
   change(caller: Caller, by: number): void {
     this.#held += by;
     const held = (this.#heldBy.get(caller) ?? 0) + by;
@@ -31,7 +31,7 @@ export class HeldBytes<Caller extends Connection> {
   #endLargest(): void {
     const [most] = [...this.#heldBy].sort(([, a], [, b]) => b - a);
     const caller = most?.[0];
-    // What it holds is forgotten as its connection closes, a moment later.
+    // A destroyed connection's bytes are released shortly, when its streams close.
     if (caller === undefined || caller.destroyed) return;
     this.#ended(caller);
     caller.destroy();

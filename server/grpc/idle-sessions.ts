@@ -3,7 +3,9 @@ import type { Clock } from '../raft/node/clock.ts';
 
 type Use = { openCalls: number; lastAt: number };
 
-/** Closes connections that nobody uses. grpc-js could do so, but does not see all calls. */
+/**
+ * Closes idle connections. grpc-js's own idle timeout does not see calls on the unary fast path.
+ */
 export class IdleSessions {
   readonly #clock: Clock;
   readonly #idleMaxMs: number;
@@ -14,7 +16,7 @@ export class IdleSessions {
     this.#idleMaxMs = idleMaxMs;
   }
 
-  /** Closes a new connection once it has had no call for too long. */
+  /** Closes `session` once it has had no calls for `idleMaxMs`. */
   watch(session: Http2Session): void {
     const use = { openCalls: 0, lastAt: this.#clock.now() };
     this.#uses.set(session, use);
@@ -29,7 +31,7 @@ export class IdleSessions {
     });
   }
 
-  /** A call begins. */
+  /** Records the start of a call. */
   called(stream: ServerHttp2Stream): void {
     const use = stream.session && this.#uses.get(stream.session);
     if (use === undefined) return;

@@ -7,7 +7,7 @@ import type {
 
 type StreamingCall = { emit(event: 'error', error: StatusObject): boolean };
 
-/** Handlers that refuse every call of a service for one reason. */
+/** Returns handlers that reject every call of a service with the same status. */
 export function refusingService(
   definition: ServiceDefinition,
   refusal: StatusObject,

@@ -16,28 +16,31 @@ import { servedOn, type Plane, type ServiceForPlanes } from './caller-role.ts';
 import { UnaryCalls, type UnaryHandlers } from './unary-calls.ts';
 import type { UnfinishedMessages } from './unfinished-messages.ts';
 
-/** Limits of a port. Durations are milliseconds and end in `Ms`. */
+/** The limits of a gRPC port. Names that end in `Ms` are in milliseconds. */
 export type GrpcPortLimits = {
-  /** Largest message taken in; peers send up to one frame or one large entry. */
+  /** The maximum message size for peers, and for all callers without TLS. */
   readonly receiveBytesMax: number;
-  /** Largest message of those who are told apart from peers by their certificates. */
+  /** The maximum message size for callers whose certificate is not a peer's. */
   readonly clientBytesMax: number;
-  /** Bytes of partly received messages. Peer streams, other calls of peers and all the rest each have this budget. */
+  /**
+   * The budget for partly received messages. Peer streams, other peer calls and other callers each
+   * have their own.
+   */
   readonly unfinishedBytesMax: number;
   readonly sendBytesMax: number;
-  /** Headers of one call, as HTTP/2 counts them. */
+  /** The maximum HTTP/2 header list size of one call. */
   readonly headerBytesMax: number;
-  /** Connections at once; more are closed as they come. The last tenth is for peers alone. */
+  /** The maximum number of connections. The last tenth is reserved for peers. */
   readonly connectionsMax: number;
-  /** Calls at once on one connection. */
+  /** The maximum number of concurrent calls per connection. */
   readonly concurrentStreamsMax: number;
-  /** A connection is probed after being quiet this long, so that vanished clients are noticed. */
+  /** The interval of keepalive pings, which detect clients that have disappeared. */
   readonly keepaliveTimeMs: number;
-  /** Longer than any stall of a loop that is still alive. */
+  /** The timeout for a keepalive ping. It must exceed any event loop stall of a live process. */
   readonly keepaliveTimeoutMs: number;
   /** A connection that has had no call for this long is closed. */
   readonly idleMaxMs: number;
-  /** For the first byte, and for a TLS handshake. */
+  /** The timeout for a connection's first byte and for its TLS handshake. */
   readonly handshakeTimeoutMs: number;
 };
 
@@ -55,7 +58,7 @@ export const DEFAULT_GRPC_PORT_LIMITS: GrpcPortLimits = {
   handshakeTimeoutMs: 10_000,
 };
 
-/** How often a caller may give up all its calls in a row before it is taken for an attacker. */
+/** How often in a row a caller may cancel all its calls before its connection is closed. */
 const RESETS_PER_STREAM = 10;
 
 type PlaneServerTools = {
@@ -66,7 +69,7 @@ type PlaneServerTools = {
   readonly onPeerStream: (stream: ServerHttp2Stream) => void;
 };
 
-/** The gRPC server for the callers of one plane. */
+/** The grpc-js server for the callers with one role. */
 export class PlaneServer {
   readonly #plane: Plane;
   readonly #server: Server;
@@ -83,9 +86,9 @@ export class PlaneServer {
       idle.watch(session);
     });
     http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-      // An error that nobody listens to would end the process.
+      // An unhandled error event would crash the process.
       stream.on('error', () => undefined);
-      // What is over before it is looked at would make grpc-js throw.
+      // grpc-js throws if it receives a stream that is already closed.
       if (stream.destroyed || stream.closed) return;
       idle.called(stream);
       if (this.#unaryCalls.take(stream, headers)) return;
@@ -108,7 +111,7 @@ export class PlaneServer {
     this.#injector.injectConnection(socket);
   }
 
-  /** Takes no new calls; resolves when the running ones have ended. */
+  /** Stops accepting calls and resolves when the running ones have ended. */
   drained(): Promise<void> {
     return new Promise((resolve) => {
       this.#server.tryShutdown(() => {
@@ -118,7 +121,7 @@ export class PlaneServer {
   }
 }
 
-/** Of those who are told apart from peers by their certificates, and of peers. */
+/** Returns the maximum message size in bytes for a caller role. */
 function largestMessage({ receiveBytesMax, clientBytesMax }: GrpcPortLimits, plane: Plane): number {
   return plane === 'peer' ? receiveBytesMax : clientBytesMax;
 }

@@ -1,7 +1,7 @@
-/** Clients find the leader by these. */
+/** Clients need these methods to find the leader. */
 const OPEN_CLI_METHODS: ReadonlySet<string> = new Set(['getLeader', 'listPeers']);
 
-/** The last plane that may call a service, of those that are not for every client. */
+/** The least privileged role that may call each service that is not open to all clients. */
 export const LAST_PLANE = {
   raft: 'peer',
   cli: (method: string) => (OPEN_CLI_METHODS.has(method) ? 'client' : 'admin'),

@@ -5,11 +5,11 @@ import { planeOf, type Plane, type PlaneRules } from './caller-role.ts';
 import { systemErrorCode } from '../../proto/security/system-error.ts';
 import type { TlsIdentity, TlsSource } from '../../proto/security/tls-identity.ts';
 
-/** How a server speaks TLS, with those who call it and those it calls. */
+/** A server's TLS settings for incoming and outgoing connections. */
 export type ServerTls = {
   readonly identity: TlsSource;
   readonly rules: PlaneRules;
-  /** `prefer`: also without TLS, while a cluster changes over. */
+  /** `prefer` also allows plaintext, for migrating a running cluster to TLS. */
   readonly mode: 'prefer' | 'require';
 };
 
@@ -19,8 +19,8 @@ export type EntranceEvents = {
 };
 
 /**
- * Shakes hands with whoever connects, by the certificates in force at that moment, and finds the plane
- * of each. Connections that exist outlive a change of certificates.
+ * Performs the TLS handshake with the active certificate and determines the caller's role.
+ * Established connections are not affected by a certificate rotation.
  */
 export class TlsEntrance {
   readonly #tls: ServerTls;
@@ -36,7 +36,7 @@ export class TlsEntrance {
       {
         ...this.#identity.serving,
         requestCert: true,
-        // Whoever is not believed is turned away in `#admit`, where it is known who it is.
+        // `#admit` rejects untrusted certificates, where the caller's address can be logged.
         rejectUnauthorized: false,
         ALPNProtocols: ['h2'],
         handshakeTimeout: timeoutMs,
@@ -52,7 +52,7 @@ export class TlsEntrance {
     });
   }
 
-  /** Takes over a new connection. */
+  /** Starts the handshake on a new connection. */
   take(socket: Socket): void {
     const identity = this.#tls.identity.current();
     if (identity !== this.#identity) {
@@ -65,7 +65,7 @@ export class TlsEntrance {
   #admit(socket: TLSSocket): void {
     if (!socket.authorized) {
       const reason = String(socket.authorizationError);
-      this.#events.refused(socket, `its certificate is missing or not believed: ${reason}`);
+      this.#events.refused(socket, `its certificate is missing or not trusted: ${reason}`);
       socket.destroy();
       return;
     }
@@ -74,9 +74,9 @@ export class TlsEntrance {
   }
 }
 
-/** Why a handshake failed; undefined when the caller only hung up, as those do who look for a port. */
+/** Returns why a handshake failed, or undefined if the caller just disconnected, as probes do. */
 function reasonOf(error: Error): string | undefined {
   const code = systemErrorCode(error);
   if (code === 'ECONNRESET') return undefined;
-  return code === 'ERR_SSL_WRONG_VERSION_NUMBER' ? 'it speaks without TLS' : code || error.message;
+  return code === 'ERR_SSL_WRONG_VERSION_NUMBER' ? 'it does not use TLS' : code || error.message;
 }

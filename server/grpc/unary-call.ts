@@ -2,13 +2,13 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from
 import { status, type Metadata, type MethodDefinition, type StatusObject } from '@grpc/grpc-js';
 import { PREFIX_BYTES } from './unfinished-messages.ts';
 
-/** What handlers find of a unary call. */
+/** The view of a unary call that handlers receive. */
 export type HandledCall<Request> = {
   readonly request: Request;
   readonly metadata: Pick<Metadata, 'get'>;
-  /** How long the caller waits; undefined: it does not say. */
+  /** The caller's timeout from the grpc-timeout header, if any. */
   readonly timeoutMs: number | undefined;
-  /** Goes out before the answer. */
+  /** Sets the metadata that is sent before the response. */
   sendMetadata(metadata: Metadata): void;
 };
 
@@ -16,7 +16,7 @@ type UnaryAnswer = (error: StatusObject | null, response?: unknown) => void;
 export type UnaryHandler = (call: HandledCall<never>, answer: UnaryAnswer) => void;
 export type UnaryMethod = MethodDefinition<unknown, unknown> & { readonly handler: UnaryHandler };
 
-/** Far more than any call needs: what has come of a call that has not ended is bounded by nothing else. */
+/** Far above any valid request. Nothing else limits the buffer of an unfinished unary call. */
 const REQUEST_BYTES_MAX = 1_024;
 
 const TIMEOUT = /^(\d{1,8})([HMSmun])$/;
@@ -35,7 +35,7 @@ const OK_TRAILERS = { 'grpc-status': '0' } as const;
 
 const NOTHING = Buffer.alloc(0);
 
-/** Whether a call uses nothing of gRPC that is optional, but for a deadline. */
+/** Whether a call uses no optional gRPC feature other than a deadline. */
 export function isPlain(headers: IncomingHttpHeaders): boolean {
   const { 'content-type': type = '', 'grpc-encoding': encoding, 'grpc-timeout': timeout } = headers;
   return (
@@ -45,7 +45,7 @@ export function isPlain(headers: IncomingHttpHeaders): boolean {
   );
 }
 
-/** One call on its stream: a message, then an answer and a status. */
+/** One unary gRPC call on an HTTP/2 stream: a request, then a response and a status. */
 export class UnaryCall implements HandledCall<never> {
   request!: never;
   readonly metadata = { get: (key: string) => textOf(this.#headers[key]) };
@@ -79,24 +79,27 @@ export class UnaryCall implements HandledCall<never> {
 
   #receive(piece: Buffer): void {
     if (this.#isAnswered) return;
-    // A copy: the piece is a part of all that was read at once.
+    // Copy, because the chunk is a view that would keep the whole socket read buffer alive.
     this.#received = Buffer.concat([this.#received, piece]);
     if (this.#received.length <= REQUEST_BYTES_MAX) return;
-    this.#refuse(status.RESOURCE_EXHAUSTED, `a request of more than ${REQUEST_BYTES_MAX} bytes`);
+    this.#refuse(
+      status.RESOURCE_EXHAUSTED,
+      `the request is larger than ${REQUEST_BYTES_MAX} bytes`,
+    );
   }
 
   #serve(): void {
     if (this.#isAnswered) return;
     const message = messageIn(this.#received);
     if (message === undefined) {
-      this.#refuse(status.INTERNAL, 'expected one message, not compressed');
+      this.#refuse(status.INTERNAL, 'expected exactly one uncompressed message');
       return;
     }
     try {
-      // What a method's definition makes of bytes is what its handler wants.
+      // The method's deserializer returns the request type of its handler.
       this.request = this.#method.requestDeserialize(message) as never;
     } catch {
-      this.#refuse(status.INTERNAL, 'the request cannot be read');
+      this.#refuse(status.INTERNAL, 'cannot decode the request');
       return;
     }
     try {
@@ -125,7 +128,7 @@ export class UnaryCall implements HandledCall<never> {
   }
 }
 
-/** The one message of a call, if that is what has come. */
+/** Returns the message if `received` holds exactly one uncompressed gRPC message. */
 function messageIn(received: Buffer): Buffer | undefined {
   if (received.length < PREFIX_BYTES || received[0] !== 0) return undefined;
   const message = received.subarray(PREFIX_BYTES);

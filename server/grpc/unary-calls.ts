@@ -2,12 +2,12 @@ import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import { isPlain, UnaryCall, type UnaryHandler, type UnaryMethod } from './unary-call.ts';
 
-/** Handlers by the names that their methods have in a service definition. */
+/** Handlers by method name in the service definition. */
 export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
 
 /**
- * Answers unary calls from the streams of HTTP/2 themselves. Through grpc-js a call costs its server half
- * as much again. It still gets all streaming calls, and those that ask for more than most do.
+ * The unary fast path: serves simple unary calls directly from their HTTP/2 streams, which takes a
+ * third less CPU than grpc-js. Streaming and compressed calls still go to grpc-js.
  */
 export class UnaryCalls {
   readonly #methods = new Map<string, UnaryMethod>();
@@ -19,7 +19,7 @@ export class UnaryCalls {
     }
   }
 
-  /** Answers a call, or returns false: it is for grpc-js. */
+  /** Handles a call, or returns false if grpc-js must handle it. */
   take(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
     const method = this.#methods.get(headers[':path'] ?? '');
     if (method === undefined || !isPlain(headers)) return false;

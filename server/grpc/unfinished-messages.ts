@@ -1,7 +1,7 @@
 import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import { PIECE_BYTES, type HeldBytes } from './held-bytes.ts';
 
-/** Before each gRPC message: whether it is compressed, and its length in four bytes. */
+/** The prefix of a gRPC message: a compression flag and a four-byte length. */
 export const PREFIX_BYTES = 5;
 
 /** Whether the server has ended the call with a trailers-only response. */
@@ -9,7 +9,7 @@ export function isRejected(stream: ServerHttp2Stream): boolean {
   return stream.headersSent && 'grpc-status' in stream.sentHeaders;
 }
 
-/** Bounds what grpc-js keeps of messages that their callers have not finished. */
+/** Limits the bytes that grpc-js buffers for partly received messages. */
 export class UnfinishedMessages {
   readonly #held: Pick<HeldBytes<Http2Session>, 'change'>;
 
@@ -20,7 +20,7 @@ export class UnfinishedMessages {
   /** Watches a call that grpc-js has begun to read. */
   watch(stream: ServerHttp2Stream): void {
     const { session } = stream;
-    // A call that it has refused is read by nobody.
+    // grpc-js does not read a call that it has rejected.
     if (session === undefined || stream.readableFlowing === null) return;
     const message = new PartialMessage();
     let isHeld = false;
@@ -40,15 +40,15 @@ export class UnfinishedMessages {
   }
 }
 
-/** How much of a message has come on one stream. */
+/** Tracks how much of the current message has arrived on one stream. */
 class PartialMessage {
-  /** 0 when the last message is whole. */
+  /** The buffered bytes, including overhead; 0 between messages. */
   held = 0;
   #prefixBytes = 0;
   #length = 0;
   #left = 0;
 
-  /** Takes the next piece, which may end several messages; returns by how much `held` has changed. */
+  /** Consumes a chunk, which may complete several messages, and returns the change in `held`. */
   add(piece: Buffer): number {
     const before = this.held;
     let begin = 0;

@@ -1,4 +1,4 @@
-/** The IP address that a call comes from, without its port. */
+/** Returns the caller's IP address, without the port. */
 export function callerAddress(call: { getPeer(): string }): string {
   return call
     .getPeer()

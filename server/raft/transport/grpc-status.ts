@@ -13,9 +13,9 @@ export const RAFT_ERROR_TRAILERS = {
 } as const;
 
 /**
- * The status of an operation that certainly did not happen. Where the answer may be another later,
- * or elsewhere, it is FAILED_PRECONDITION (go to the leader), RESOURCE_EXHAUSTED (come back) or
- * UNAVAILABLE (this server cannot now); never one that clients take for an unknown outcome.
+ * The gRPC status of an operation that was not executed. Retryable errors map to
+ * FAILED_PRECONDITION (retry at the leader), RESOURCE_EXHAUSTED (retry later) or UNAVAILABLE (retry
+ * at another server), never to a status that clients treat as an unknown outcome.
  */
 const STATUS_WHEN_NOT_PROPOSED: Readonly<Record<RaftErrorCode, status>> = {
   EPERM: status.FAILED_PRECONDITION,
@@ -54,12 +54,14 @@ const STATUS_WHEN_NOT_PROPOSED: Readonly<Record<RaftErrorCode, status>> = {
   EREADONLY: status.FAILED_PRECONDITION,
 };
 
-/** The gRPC status of a failure; UNKNOWN, which no proxy retries, when it may have happened. */
+/** Returns an error's gRPC status. An unknown outcome is UNKNOWN, which proxies do not retry. */
 export function grpcStatusOf(error: Pick<RaftError, 'code' | 'outcome'>): status {
   return error.outcome === 'unknown' ? status.UNKNOWN : STATUS_WHEN_NOT_PROPOSED[error.code];
 }
 
-/** A failure as gRPC reports it. What is no RaftError becomes INTERNAL without details. */
+/**
+ * Converts an error to a gRPC status with trailers. Other errors than RaftError become INTERNAL.
+ */
 export function grpcErrorOf(error: unknown): StatusObject {
   const metadata = new Metadata();
   if (!(error instanceof RaftError)) {
@@ -72,7 +74,9 @@ export function grpcErrorOf(error: unknown): StatusObject {
   return { code: grpcStatusOf(error), details: error.message, metadata };
 }
 
-/** The RaftError behind a failed call; a broken connection becomes EHOSTUNREACH or ETIMEDOUT. */
+/**
+ * Converts a failed call to a RaftError. A connection failure becomes EHOSTUNREACH or ETIMEDOUT.
+ */
 export function raftErrorFrom(error: ServiceError): RaftError {
   const code = trailer(error, RAFT_ERROR_TRAILERS.code);
   const leader = trailer(error, RAFT_ERROR_TRAILERS.leader);

@@ -17,7 +17,7 @@ import type { NetworkTransport } from './peer/network-transport.ts';
 import { missingSecret, type SharedSecret } from './shared-secret.ts';
 import type { SnapshotCopySource } from './transport.ts';
 
-/** Most bytes of one snapshot chunk. */
+/** The maximum size of a snapshot chunk in bytes. */
 export const COPY_CHUNK_BYTES_MAX = 1_048_576;
 
 /** The definition of raft.v1.RaftService that `raftService` implements: frames stay encoded. */
@@ -60,8 +60,8 @@ export function raftService(transport: NetworkTransport) {
 }
 
 /**
- * A gRPC handler of a function that resolves with the answer or rejects with a RaftError; callers
- * must show `secret`, if there is one. `caller` is the address of the machine that calls.
+ * Adapts an async function to a unary gRPC handler. Requires `secret` from callers if it is set,
+ * and converts a RaftError to a status. `serve` receives the caller's IP address.
  */
 export function unaryHandler<Request, Response>(
   serve: (request: Request, caller: string) => Promise<Response>,
@@ -94,7 +94,7 @@ function offeredCopy(
   const { group, copyId } = request;
   const source = transport.findCopy({ group, peer: parsed.peer, copyId, reader });
   if (source === undefined) {
-    throw new RaftError('ENOENT', 'this snapshot is not offered here, or no longer');
+    throw new RaftError('ENOENT', 'this snapshot is not offered, or the offer has expired');
   }
   return source;
 }
@@ -102,10 +102,13 @@ function offeredCopy(
 function checkRead(source: SnapshotCopySource, request: ReadSnapshotFileRequest): void {
   const { name, offset, bytesMax } = request;
   if (bytesMax < 1 || bytesMax > COPY_CHUNK_BYTES_MAX) {
-    throw new RaftError('EINVAL', `a chunk has 1 to ${COPY_CHUNK_BYTES_MAX} bytes`);
+    throw new RaftError(
+      'EINVAL',
+      `the chunk size must be between 1 and ${COPY_CHUNK_BYTES_MAX} bytes`,
+    );
   }
   const file = source.files.find((listed) => listed.name === name);
-  // Only listed names reach the file system: no path can lead anywhere else.
+  // Only names from the snapshot's file list reach the file system, which prevents path traversal.
   if (file === undefined) throw new RaftError('EACCES', 'this file is not part of the snapshot');
   if (offset < 0 || offset > file.size) {
     throw new RaftError('EINVAL', `the offset is outside of ${name}`);

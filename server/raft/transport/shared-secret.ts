@@ -2,26 +2,26 @@ import { Metadata } from '@grpc/grpc-js';
 import { RaftError } from '../../../proto/model/error.ts';
 import { SECRET_METADATA } from '../../../proto/security/secret-file.ts';
 
-/** What the servers of a cluster and those who administer them have in common. */
+/** The secret with which a cluster's servers and administrators authenticate. */
 export type SharedSecret = {
-  /** The one to send. */
+  /** Returns the secret to send. */
   current(): string;
-  /** Whether `given` is one of those in force. */
+  /** Whether `given` is one of the active secrets. */
   accepts(given: string): boolean;
 };
 
-/** Said to whoever does not show it. */
+/** The error message for a caller whose secret is missing or wrong. */
 export const MISSING_SECRET =
-  'this server asks for its secret: give --auth_secret_file with the file that the servers of its cluster use';
+  'authentication failed: pass --auth_secret_file with the secret that the servers of this cluster use';
 
-/** The metadata of a call to another server. */
+/** Returns gRPC metadata that carries the secret, if there is one. */
 export function metadataWith(secret: SharedSecret | undefined): Metadata {
   const metadata = new Metadata();
   if (secret !== undefined) metadata.set(SECRET_METADATA, secret.current());
   return metadata;
 }
 
-/** Why a call is not served; undefined when it shows the secret, or none is asked for. */
+/** Returns EACCES if a secret is required and the metadata does not carry a valid one. */
 export function missingSecret(
   secret: SharedSecret | undefined,
   metadata: Metadata,

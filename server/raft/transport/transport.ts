@@ -2,16 +2,16 @@ import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
 import type { Message } from '../core/message.ts';
 import type { SnapshotFile } from '../storage/snapshot/snapshot-storage.ts';
 
-/** A message on its way, with what the receiver checks before its core sees it. */
+/** A Raft message with the fields that the receiving node validates before handling it. */
 export type AddressedMessage = {
   readonly group: string;
   readonly clusterId: string;
-  /** The sender's history; undefined while it has none (a joining disk's answers). */
+  /** The sender's lineage; undefined for a new member that has none yet. */
   readonly lineage: Lineage | undefined;
   readonly message: Message;
 };
 
-/** Why a receiver did not take a message; counted, logged with a rate limit, told to the sender. */
+/** Why a node rejected a message. The reason is counted, logged and returned to the sender. */
 export type ReceiveRefusal =
   | 'unknownGroup'
   | 'clusterMismatch'
@@ -20,16 +20,16 @@ export type ReceiveRefusal =
   | 'notActive'
   | 'superseded';
 
-/** What a node that did not take a message says of itself, beside why. */
+/** A node's rejection of a message. `lineage` is set for a lineage mismatch. */
 export type Refusal = { readonly reason: ReceiveRefusal; readonly lineage?: Lineage | undefined };
 
-/** What a transport delivers to the node that registered for a (group, peer). */
+/** The callbacks of a node that is registered with a transport. */
 export type Receiver = {
-  /** Takes a message or says why not; never throws, never waits. */
+  /** Accepts a message or returns why it is rejected. Must not throw or block. */
   receive(message: AddressedMessage): Refusal | undefined;
-  /** A node that this one had sent messages to did not take them. */
+  /** A peer rejected messages from this node's group. */
   refused(refusal: Refusal): void;
-  /** The connection to `peer` broke, or could not be made. */
+  /** The connection to `peer` broke or could not be established. */
   unreachable(peer: PeerId): void;
   /** Whether this node is a follower of `peer`. */
   follows(peer: PeerId): boolean;
@@ -38,8 +38,8 @@ export type Receiver = {
   /** A handshake with `peer` finished. */
   announced(peer: PeerId, announcement: PeerAnnouncement): void;
   /**
-   * Files of a snapshot this node offered under `copyId`; undefined when it is not (any more), or not
-   * to `reader`: the machine that asked first is the only one that is served.
+   * Returns the snapshot that this node offers under `copyId`. Undefined if the offer has expired
+   * or a host other than `reader` used it first.
    */
   openCopy(copyId: string, reader: string): SnapshotCopySource | undefined;
 };
@@ -50,13 +50,13 @@ export type PeerAnnouncement = {
   readonly formatVersionMax: number;
 };
 
-/** What the owner of an offered snapshot serves to the follower that fetches it. */
+/** The files of an offered snapshot, as served to a follower. */
 export type SnapshotCopySource = {
   readonly files: readonly SnapshotFile[];
   read(name: string, offset: number, bytesMax: number): Promise<Uint8Array>;
 };
 
-/** Fetches files offered by `peer`: each call is one bounded, checksummed chunk. */
+/** Downloads the files of an offered snapshot in bounded, checksummed chunks. */
 export type SnapshotCopyClient = {
   list(signal: AbortSignal): Promise<readonly SnapshotFile[]>;
   read(
@@ -69,7 +69,7 @@ export type SnapshotCopyClient = {
 
 /** Carries messages between the nodes of a group. Several groups share one transport and port. */
 export type Transport = {
-  /** Takes part for one node; the returned function ends that. */
+  /** Registers a node and returns the function that unregisters it. */
   register(
     local: {
       readonly group: string;
@@ -79,14 +79,14 @@ export type Transport = {
     receiver: Receiver,
   ): () => void;
   /**
-   * Queues messages to be sent; never waits, never throws. Requests go over a stream this side
-   * opens; responses go back over the stream the request came on. What cannot be sent is dropped:
-   * Raft repeats. Messages to one peer given in one turn leave in one write, in order.
+   * Queues messages without blocking or throwing. Requests use a stream that this side opens, and
+   * responses use the stream of their request. Undeliverable messages are dropped, because Raft
+   * retries. Messages queued for one peer in the same turn of the event loop share one write.
    *
-   * @param atOnce - before this returns, unless another group may have something for the same peers.
+   * @param immediately - flush before returning, unless several groups share this transport.
    */
   send(messages: readonly AddressedMessage[], atOnce?: boolean): void;
-  /** Opens a channel of its own (never the one heartbeats use) to fetch a snapshot. */
+  /** Opens a separate channel for downloading a snapshot. */
   openCopy(from: {
     readonly group: string;
     readonly local: PeerId;

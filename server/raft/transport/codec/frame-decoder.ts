@@ -9,17 +9,17 @@ import { WireError } from './wire-error.ts';
 import { WireReader } from './wire-reader.ts';
 import { envelopeFromWire, messageFromWire, name, peer } from './wire.ts';
 
-/** More nodes than one process can have. */
+/** Further nodes in a Hello are ignored. No process runs this many. */
 const HELLO_NODES_MAX = 1024;
 const ENVELOPES_CACHED_MAX = 64;
-/** No envelope of ours is longer; a longer one is not kept. */
+/** Longer envelopes are decoded but not cached. */
 const ENVELOPE_BYTES_MAX = 4_096;
 /**
- * Fields of a frame and of what is right inside it. No frame of ours comes near; an empty one takes
- * two bytes on the wire and a hundred times that in memory.
+ * The maximum number of fields in the first two levels of a frame. An empty field takes two bytes
+ * on the wire but about a hundred times as much once decoded.
  */
 const FIELDS_MAX = 131_072;
-/** Faults named; what follows so many of them is not read. */
+/** After this many errors, the rest of a frame is dropped. */
 const FAULTS_MAX = 64;
 const REASONS: readonly string[] = [
   'unknownGroup',
@@ -32,16 +32,16 @@ const REASONS: readonly string[] = [
 
 type KnownEnvelope = { readonly bytes: Uint8Array; readonly envelope: BatchEnvelope };
 
-/** Reads frames; one decoder serves one connection. */
+/** Decodes the frames of one stream. */
 export class FrameDecoder {
-  /** Envelopes repeat from frame to frame: they are read once. */
+  /** Envelopes repeat in every frame, so decoded ones are cached. */
   readonly #envelopes: KnownEnvelope[] = [];
-  /** Looked at first: with one group there is no other. */
+  /** The most recently used envelope. With a single group it is the only one. */
   #latest: KnownEnvelope | undefined;
 
   /**
-   * Reads one frame. Never throws: what cannot be read is left out and named in `malformed`.
-   * Entries hold views of `bytes`, which must not change any more.
+   * Decodes one frame. Never throws: invalid parts are dropped and described in `malformed`.
+   * Entries are views of `bytes`, which must not be modified afterwards.
    */
   decode(bytes: Uint8Array): ReceivedFrame {
     const malformed: string[] = [];
@@ -64,7 +64,7 @@ export class FrameDecoder {
     };
   }
 
-  /** @throws WireError when its parts cannot be told apart; a message that cannot be read is only left out. */
+  /** Decodes a batch and drops its invalid messages. Throws WireError if the framing is invalid. */
   #batchFrom(reader: WireReader, malformed: string[]): ReceivedBatch {
     const start = reader.position;
     let end = start;
@@ -88,7 +88,7 @@ export class FrameDecoder {
     return { envelope, messages };
   }
 
-  /** What stands before the messages of a batch. */
+  /** Decodes the envelope, which consists of the fields before a batch's messages. */
   #envelopeOf(reader: WireReader, start: number, end: number): BatchEnvelope {
     const latest = this.#latest;
     if (latest !== undefined && reader.holds(latest.bytes, start, end)) return latest.envelope;
@@ -106,10 +106,10 @@ export class FrameDecoder {
   }
 }
 
-/** The messages' field in a batch: the last one. */
+/** The field number of the messages in a PeerBatch. It is the last field. */
 const MESSAGES = 8;
 
-/** The fields of a frame, unread. */
+/** The fields of a frame before decoding. */
 type FrameParts = {
   hello: Uint8Array | undefined;
   readonly batches: WireReader[];
@@ -120,7 +120,7 @@ function noParts(): FrameParts {
   return { hello: undefined, batches: [], refused: [] };
 }
 
-/** @throws WireError when the frame has too many parts, or none that can be told apart. */
+/** @throws WireError if the frame has too many fields or invalid framing. */
 function partsOf(bytes: Uint8Array): FrameParts {
   checkFields(bytes);
   const parts = noParts();
@@ -146,7 +146,7 @@ function helloFrom({ formatVersionMin, formatVersionMax, nodes }: wire.Hello): H
   };
 }
 
-/** A reason of a newer version than ours is left out: it says nothing to us. */
+/** Ignores a rejection with an unknown reason, which a newer version may send. */
 function noticesFrom(notice: wire.Refused): RefusedNotice[] {
   const { reason } = notice;
   if (!isRefusal(reason)) return [];
@@ -159,7 +159,9 @@ function isRefusal(reason: string): reason is ReceiveRefusal {
   return REASONS.includes(reason);
 }
 
-/** Looks at a frame before memory is spent on it. @throws WireError when it has too many parts. */
+/**
+ * Counts the fields of a large frame before decoding it. Throws WireError if there are too many.
+ */
 function checkFields(bytes: Uint8Array): void {
   // The shortest field takes a byte for its tag and one for its value.
   if (bytes.length <= 2 * FIELDS_MAX) return;
@@ -167,7 +169,7 @@ function checkFields(bytes: Uint8Array): void {
   let fields = 0;
   const skimTo = (end: number, skimField: (wireType: WireType) => void): void => {
     while (reader.pos < end) {
-      if (++fields > FIELDS_MAX) throw new WireError('a frame of too many parts');
+      if (++fields > FIELDS_MAX) throw new WireError('the frame has too many fields');
       const [, wireType] = reader.tag();
       skimField(wireType);
     }
@@ -181,7 +183,7 @@ function checkFields(bytes: Uint8Array): void {
   });
 }
 
-/** Whatever a stranger sends must end here as a counted sentence, not in the loop as a throw. */
+/** Records an error from untrusted input in `malformed` instead of throwing it. */
 function attempt<T>(read: () => T, malformed: string[]): T | undefined {
   if (malformed.length >= FAULTS_MAX) return undefined;
   try {

@@ -12,24 +12,24 @@ import type { Frame, Hello } from './wire-frame.ts';
 import { WireWriter } from './wire-writer.ts';
 import { messageToWire } from './wire.ts';
 
-/** Upper bounds of what surrounds the variable part of a message, a batch and a frame. */
+/** Upper bounds of the fixed overhead of a message, a batch and a frame. */
 const MESSAGE_OVERHEAD_BYTES = 96;
 const BATCH_OVERHEAD_BYTES = 16;
 const FRAME_OVERHEAD_BYTES = 16;
 const ENVELOPES_CACHED_MAX = 64;
 const NOTHING = new Uint8Array(0);
 
-/** About how many bytes a message takes on the wire; what limits count. */
+/** Estimates the encoded size of a message in bytes, for the send queue's limits. */
 export function wireBytes(message: Message): number {
   return MESSAGE_OVERHEAD_BYTES + (message.type === 'appendRequest' ? recordsBytes(message) : 0);
 }
 
 /**
- * Makes the bytes of frames. Entries are copied once, from their storage records; the generated
- * code would copy them once for every level of nesting. One encoder serves one connection.
+ * Encodes the frames of one stream. Copies each entry once, from its storage record, whereas the
+ * generated code would copy it once per level of nesting.
  */
 export class FrameEncoder {
-  /** Envelopes repeat from frame to frame: their bytes are made once. */
+  /** Envelopes repeat in every frame, so encoded ones are cached. */
   readonly #envelopes: { readonly first: AddressedMessage; readonly bytes: Uint8Array }[] = [];
 
   encode(frame: Frame): Buffer {
@@ -73,7 +73,7 @@ export class FrameEncoder {
   }
 }
 
-/** A message ready to be written: either its seldom body or the frequent message itself. */
+/** A message's maximum encoded size and the function that writes it. */
 type PreparedMessage = { readonly bytesMax: number; readonly write: (writer: WireWriter) => void };
 
 type PreparedBatch = {
@@ -82,7 +82,7 @@ type PreparedBatch = {
   readonly bytesMax: number;
 };
 
-/** Splits into runs of one envelope each; the order between the same two nodes is kept. */
+/** Groups messages by envelope and preserves their order between any two nodes. */
 function batchesOf(messages: readonly AddressedMessage[]): AddressedMessage[][] {
   const batches: AddressedMessage[][] = [];
   for (const message of messages) {
@@ -155,7 +155,7 @@ function frequent<M extends Message>(
   return { bytesMax: MESSAGE_OVERHEAD_BYTES + variableBytes, write };
 }
 
-// Each writes the fields of a body, last first, and returns the body's field in PeerMessage.
+// These functions write a body's fields in reverse order and return its PeerMessage field number.
 
 function writeAppendRequest(writer: WireWriter, message: AppendRequest): number {
   const { previous, entries, commitIndex } = message;

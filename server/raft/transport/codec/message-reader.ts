@@ -4,10 +4,10 @@ import type { WireReader } from './wire-reader.ts';
 const NOTHING = new Uint8Array(0);
 
 /**
- * Reads a message. Those that are sent all the time are read here, the rest by the generated code, which
- * takes several times as long.
+ * Decodes a PeerMessage. Appends and heartbeats are decoded here; the slower generated code decodes
+ * the other kinds.
  *
- * @throws WireError (or another Error of the generated code) when it is not valid.
+ * @throws WireError, or an Error from the generated code, if the message is invalid.
  */
 export function readPeerMessage(reader: WireReader): wire.PeerMessage {
   let term = 0;

@@ -1,4 +1,4 @@
-/** What came over the network is no valid message; it is dropped and counted, never acted on. */
+/** Data from the network is not a valid message. The message is dropped and counted. */
 export class WireError extends Error {
   override readonly name = 'WireError';
 }

@@ -2,7 +2,7 @@ import type { Incarnation, Lineage, PeerId } from '../../../../proto/model/ids.t
 import type { AddressedMessage, ReceiveRefusal } from '../transport.ts';
 import type { BatchEnvelope } from './wire.ts';
 
-/** Who speaks on a connection and which formats it reads; both versions 0: no node there yet. */
+/** The handshake: a server's nodes and supported formats. Both versions are 0 without nodes. */
 export type Hello = {
   readonly formatVersionMin: number;
   readonly formatVersionMax: number;
@@ -15,16 +15,16 @@ export type HelloNode = {
   readonly incarnation: Incarnation;
 };
 
-/** Tells a sender that `peer` did not take its messages, and why. */
+/** Notifies a sender that `peer` rejected its messages, and why. */
 export type RefusedNotice = {
   readonly group: string;
   readonly peer: PeerId;
   readonly reason: ReceiveRefusal;
-  /** The history of the one that refused, when that is why. */
+  /** The rejecting peer's lineage, if the reason is a lineage mismatch. */
   readonly lineage?: Lineage | undefined;
 };
 
-/** What one side writes at once. */
+/** The contents of one gRPC message on a peer stream. */
 export type Frame = {
   readonly hello?: Hello;
   readonly messages?: readonly AddressedMessage[];
@@ -37,11 +37,11 @@ export type ReceivedBatch = {
   readonly messages: readonly AddressedMessage[];
 };
 
-/** A frame as received: what could be read, and what was wrong with the rest. */
+/** The valid parts of a received frame, and the errors in the rest. */
 export type ReceivedFrame = {
   readonly hello: Hello | undefined;
   readonly batches: readonly ReceivedBatch[];
   readonly refused: readonly RefusedNotice[];
-  /** One sentence for each part that was dropped. */
+  /** One error message for each dropped part. */
   readonly malformed: readonly string[];
 };

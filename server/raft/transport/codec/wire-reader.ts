@@ -5,14 +5,12 @@ const FIXED_64 = 1;
 const LENGTH_DELIMITED = 2;
 const FIXED_32 = 5;
 const CONTINUE = 0x80;
-/** A number has ten bytes at most, of seven bits each. */
+/** A varint has at most ten bytes of seven bits each. */
 const UNIT_MAX = 2 ** 70;
 
 /**
- * Reads protobuf field by field, from bytes that anybody may have sent. Only for what comes all the time:
- * the generated code reads the rest.
- *
- * All methods throw a WireError where the bytes are none of a valid message.
+ * Reads protobuf fields from untrusted bytes. Used only for frequent messages. Every method throws
+ * WireError on invalid input.
  */
 export class WireReader {
   readonly #bytes: Uint8Array;
@@ -28,22 +26,22 @@ export class WireReader {
     this.#end = end;
   }
 
-  /** Where the next field begins. */
+  /** The offset of the next field. */
   get position(): number {
     return this.#at;
   }
 
-  /** All that this reader is for. A view. */
+  /** Returns a view of the whole message. */
   whole(): Uint8Array {
     return this.slice(this.#start, this.#end);
   }
 
-  /** What lies between two positions. A view. */
+  /** Returns a view of the bytes between two offsets. */
   slice(start: number, end: number): Uint8Array {
     return this.#bytes.subarray(start, end);
   }
 
-  /** Whether that is what lies between two positions. */
+  /** Whether the bytes between two offsets equal `content`. */
   holds(content: Uint8Array, start: number, end: number): boolean {
     if (content.length !== end - start) return false;
     for (let at = 0; at < content.length; at++) {
@@ -52,19 +50,21 @@ export class WireReader {
     return true;
   }
 
-  /** The number of the next field, whose value must be taken before the next call; 0 at the end. */
+  /**
+   * Returns the next field number, or 0 at the end. Read or skip its value before the next call.
+   */
   field(): number {
     if (this.#at >= this.#end) return 0;
     const tag = this.#varint();
     this.#wireType = tag & 7;
     const field = Math.floor(tag / 8);
-    if (field === 0) throw new WireError('a field without a number');
+    if (field === 0) throw new WireError('field number 0 is invalid');
     return field;
   }
 
-  /** A non-negative safe integer. */
+  /** Reads a non-negative safe integer. */
   integer(): number {
-    if (this.#wireType !== VARINT) throw new WireError('a number is of another type');
+    if (this.#wireType !== VARINT) throw new WireError('expected a varint field');
     return this.#varint();
   }
 
@@ -72,7 +72,7 @@ export class WireReader {
     return this.integer() !== 0;
   }
 
-  /** A view. */
+  /** Reads a length-delimited field as a view. */
   bytes(): Uint8Array {
     const end = this.#endOfBytes();
     const bytes = this.#bytes.subarray(this.#at, end);
@@ -80,7 +80,7 @@ export class WireReader {
     return bytes;
   }
 
-  /** A message within this one, which is read through its own reader. */
+  /** Returns a reader for a nested message. */
   nested(): WireReader {
     const end = this.#endOfBytes();
     const nested = new WireReader(this.#bytes, this.#at, end);
@@ -103,24 +103,25 @@ export class WireReader {
         this.#advance(4);
         return;
       default:
-        throw new WireError('a field of no known type');
+        throw new WireError('unknown wire type');
     }
   }
 
   #endOfBytes(): number {
-    if (this.#wireType !== LENGTH_DELIMITED) throw new WireError('bytes are of another type');
+    if (this.#wireType !== LENGTH_DELIMITED)
+      throw new WireError('expected a length-delimited field');
     const length = this.#varint();
-    if (length > this.#end - this.#at) throw new WireError('a field that ends too early');
+    if (length > this.#end - this.#at) throw new WireError('a field is truncated');
     return this.#at + length;
   }
 
   #advance(by: number): void {
-    if (by > this.#end - this.#at) throw new WireError('a field that ends too early');
+    if (by > this.#end - this.#at) throw new WireError('a field is truncated');
     this.#at += by;
   }
 
   #byte(): number {
-    if (this.#at >= this.#end) throw new WireError('a number that ends too early');
+    if (this.#at >= this.#end) throw new WireError('a varint is truncated');
     return this.#bytes[this.#at++] ?? 0;
   }
 
@@ -134,7 +135,7 @@ export class WireReader {
       value += (byte % CONTINUE) * unit;
       unit *= CONTINUE;
       if (value > Number.MAX_SAFE_INTEGER || unit > UNIT_MAX) {
-        throw new WireError('a number that is out of range');
+        throw new WireError('a varint is out of range');
       }
     } while (byte >= CONTINUE);
     return value;

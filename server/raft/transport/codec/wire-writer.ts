@@ -5,35 +5,35 @@ const LENGTH_DELIMITED = 2;
 const CONTINUE = 0x80;
 
 /**
- * Writes protobuf from its end to its start: the length of a nested message is known by the time
- * its prefix is written, so nothing is measured or copied twice.
+ * Writes protobuf backwards. A nested message's length is then known when its prefix is written, so
+ * nothing is measured or copied twice.
  */
 export class WireWriter {
   readonly #bytes: Buffer;
   #at: number;
 
-  /** `bytesMax`: at least as much as will be written. */
+  /** `bytesMax` is an upper bound of the encoded size. */
   constructor(bytesMax: number) {
     this.#bytes = Buffer.allocUnsafe(bytesMax);
     this.#at = bytesMax;
   }
 
-  /** How much was written so far; taken before a nested message, handed to `endNested` after. */
+  /** The bytes written so far. Read it before a nested message and pass it to `endNested`. */
   get length(): number {
     return this.#bytes.length - this.#at;
   }
 
-  /** What was written; the writer is of no further use. */
+  /** Returns the encoded bytes. Do not use the writer afterwards. */
   finish(): Buffer {
     return this.#bytes.subarray(this.#at);
   }
 
-  /** A non-negative safe integer; left out when 0, as proto3 does. */
+  /** Writes a non-negative safe integer, unless it is 0 (the proto3 default). */
   integer(field: number, value: number): void {
     if (value !== 0) this.presentInteger(field, value);
   }
 
-  /** An integer whose presence means something: written also when 0. */
+  /** Writes an integer with explicit presence, also if it is 0. */
   presentInteger(field: number, value: number): void {
     this.#varint(value);
     this.#tag(field, VARINT);
@@ -43,7 +43,7 @@ export class WireWriter {
     if (value) this.presentInteger(field, 1);
   }
 
-  /** A field of ready-made content: bytes, text or an encoded message; left out when empty. */
+  /** Writes bytes, a string or an encoded message as a field, unless it is empty. */
   bytes(field: number, content: Uint8Array): void {
     if (content.length === 0) return;
     this.raw(content);
@@ -51,20 +51,20 @@ export class WireWriter {
     this.#tag(field, LENGTH_DELIMITED);
   }
 
-  /** Bytes that are already whole fields, or part of a field ended by `endNested`. */
+  /** Writes bytes without a tag or a length. */
   raw(content: Uint8Array): void {
     this.#at -= content.length;
     this.#bytes.set(content, this.#at);
   }
 
-  /** Turns all that was written since `lengthBefore` into the nested message `field`. */
+  /** Wraps everything written since `lengthBefore` in the nested message `field`. */
   endNested(field: number, lengthBefore: number): void {
     this.#varint(this.length - lengthBefore);
     this.#tag(field, LENGTH_DELIMITED);
   }
 
   #tag(field: number, wireType: number): void {
-    // Field numbers here are below 16: one byte.
+    // All field numbers are below 16, so a tag is one byte.
     this.#bytes[--this.#at] = (field << 3) | wireType;
   }
 

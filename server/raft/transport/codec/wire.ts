@@ -22,17 +22,17 @@ import { decodeRecords, RECORD_HEADER_BYTES } from '../../encoding/record.ts';
 import type { AddressedMessage } from '../transport.ts';
 import { WireError } from './wire-error.ts';
 
-/** Kinds that go back over the stream their request came on. */
+/** The message kinds that are sent on the stream of their request. */
 export type Response = Extract<Message, { readonly type: `${string}Response` }>;
 
-/** Kinds sent all the time; wire-frame.ts assembles their bytes itself. */
+/** The message kinds that frame-encoder.ts encodes without the generated code. */
 type FrequentMessage = AppendRequest | AppendResponse | HeartbeatRequest | HeartbeatResponse;
 
-/** What all messages of a batch have in common. */
+/** The fields that all messages of a batch share. */
 export type BatchEnvelope = Pick<AddressedMessage, 'group' | 'clusterId' | 'lineage'> &
   Pick<Message, 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'>;
 
-/** Longest group name, cluster id, lineage and incarnation taken from the network. */
+/** The maximum length of a received group name, cluster ID, lineage or incarnation. */
 const NAME_LENGTH_MAX = 256;
 const COPY_ID_LENGTH_MAX = 64;
 
@@ -56,7 +56,7 @@ export function isResponse(message: Message): message is Response {
   }
 }
 
-/** A seldom message in its generated form. */
+/** Converts an infrequent message to its generated protobuf type. */
 export function messageToWire(message: Exclude<Message, FrequentMessage>): wire.PeerMessage {
   return { term: message.term, body: bodyToWire(message) };
 }
@@ -96,7 +96,7 @@ function bodyToWire(message: Exclude<Message, FrequentMessage>): wire.PeerMessag
   }
 }
 
-/** @throws WireError when a field is missing, too long or no peer id. */
+/** @throws WireError if a field is missing or too long, or a peer ID is invalid. */
 export function envelopeFromWire(batch: wire.PeerBatch): BatchEnvelope {
   const { lineage, toIncarnation } = batch;
   return {
@@ -114,15 +114,15 @@ export function envelopeFromWire(batch: wire.PeerBatch): BatchEnvelope {
 }
 
 /**
- * A message as the core knows it, everything in it checked.
+ * Validates a decoded message and converts it to the core's type.
  *
- * @throws WireError (or RangeError, or RaftError EIO for damaged records) when it is not valid.
+ * @throws WireError, RangeError, or RaftError EIO for corrupt records.
  */
 export function messageFromWire(envelope: BatchEnvelope, message: wire.PeerMessage): Message {
   const { from, fromIncarnation, to, toIncarnation } = envelope;
   const ends = { term: Term(message.term), from, fromIncarnation, to, toIncarnation };
   const { body } = message;
-  if (body === undefined) throw new WireError('a message of no known kind');
+  if (body === undefined) throw new WireError('unknown message kind');
   switch (body.$case) {
     case 'appendRequest':
       return appendRequest(ends, body.appendRequest);
@@ -143,7 +143,7 @@ export function messageFromWire(envelope: BatchEnvelope, message: wire.PeerMessa
   }
 }
 
-/** What all messages say. */
+/** The fields that every message has. */
 type Ends = Pick<Message, 'term' | 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'>;
 
 type SeldomBody = Extract<
@@ -185,7 +185,7 @@ function appendRequest(ends: Ends, request: wire.AppendRequest): AppendRequest {
   return { ...ends, type: 'appendRequest', previous, entries, commitIndex };
 }
 
-/** What every log guarantees: terms do not fall along it, nor go beyond the leader's (§5.3). */
+/** Checks that entry terms never decrease and do not exceed the leader's term (§5.3). */
 function checkEntries(
   entries: readonly LogEntry[],
   expected: { readonly previous: LogId; readonly term: Term; readonly recordsBytes: number },
@@ -193,12 +193,13 @@ function checkEntries(
   let term = expected.previous.term;
   let bytes = 0;
   for (const { id, record } of entries) {
-    if (id.term < term) throw new WireError(`the term falls at entry ${id.index}`);
+    if (id.term < term) throw new WireError(`the term decreases at entry ${id.index}`);
     term = id.term;
     bytes += record?.length ?? RECORD_HEADER_BYTES;
   }
-  if (term > expected.term) throw new WireError('an entry of a term above its leader');
-  if (bytes !== expected.recordsBytes) throw new WireError('bytes after the last record');
+  if (term > expected.term) throw new WireError('an entry has a higher term than its leader');
+  if (bytes !== expected.recordsBytes)
+    throw new WireError('unexpected bytes after the last record');
 }
 
 function appendResponse(ends: Ends, response: wire.AppendResponse): AppendResponse {
@@ -261,7 +262,7 @@ function voteResponse(response: wire.VoteResponse) {
 
 function installSnapshot({ meta, copyId }: wire.InstallSnapshotRequest) {
   if (copyId === '' || copyId.length > COPY_ID_LENGTH_MAX) {
-    throw new WireError('an install-snapshot request without a usable copy id');
+    throw new WireError('an install-snapshot request has an invalid copy ID');
   }
   return { meta: snapshotMetaFromMessage(required(meta, 'snapshot meta')), copyId };
 }
@@ -289,7 +290,7 @@ function counter(value: number): number {
   return value;
 }
 
-/** A peer id from the network; only the canonical text is taken, so that equal means equal. */
+/** Parses a received peer ID. Requires the canonical form, so that IDs compare as strings. */
 export function peer(text: string): PeerId {
   const parsed = parsePeerId(text);
   if (!parsed.ok) throw new WireError(parsed.reason);
@@ -297,7 +298,7 @@ export function peer(text: string): PeerId {
   return parsed.peer;
 }
 
-/** A text that must be there and not be long. @throws WireError. */
+/** Validates a required name. Throws WireError if it is empty or too long. */
 export function name(text: string, what: string): string {
   if (text === '') throw new WireError(`the ${what} is missing`);
   return shortText(text, what);

@@ -35,16 +35,16 @@ import type {
 import type { ReceivedBatch, ReceivedFrame, RefusedNotice } from '../codec/wire-frame.ts';
 import { isResponse } from '../codec/wire.ts';
 
-/** Answers find their way back by who asked whom; strangers choose their name, so it is bounded. */
+/** Bounds the map from requests to their streams, because callers can claim any peer ID. */
 const RETURN_PATHS_MAX = 4_096;
 
 export type NetworkTransportOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits?: Partial<TransportLimits>;
-  /** Shown to other servers and asked of them; absent: none. */
+  /** The secret that is sent to other servers and required from them, if any. */
   readonly secret?: SharedSecret | undefined;
-  /** For connections to other servers; absent: they are not encrypted. */
+  /** TLS for outgoing connections. If absent, they are plaintext. */
   readonly tls?: DialingTls | undefined;
 };
 
@@ -56,7 +56,7 @@ export type NetworkTransportOptions = {
 export class NetworkTransport implements Transport, AsyncDisposable {
   readonly #context: TransportContext;
   readonly #links = new Map<string, OutgoingLink>();
-  /** The same links by each peer met, to save the cutting of addresses. */
+  /** The links by peer ID, which avoids parsing the address for each message. */
   readonly #linkOf = new Map<PeerId, OutgoingLink>();
   readonly #incoming = new Set<IncomingStream>();
   readonly #returnPaths = new PairMap<IncomingStream>();
@@ -97,7 +97,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     return this.#context.secret;
   }
 
-  /** What happened on the wire since start, for metrics. */
+  /** Returns the traffic counters since startup. */
   counts(): Readonly<Partial<Record<TrafficEvent, number>>> {
     return this.#context.traffic.counts();
   }
@@ -176,7 +176,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     this.#incoming.add(stream);
   }
 
-  /** The files that a node here offers under `copyId` to the machine `reader`. */
+  /** Returns the snapshot that a local node offers to the host `reader` under `copyId`, if any. */
   findCopy(offer: {
     readonly group: string;
     readonly peer: PeerId;
@@ -246,9 +246,8 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   }
 
   /**
-   * Sends after the running callback, or, if that is one of a promise, after those of all promises that were
-   * resolved; but before the loop looks at other sockets. Later would add latency, earlier would split what
-   * belongs into one write.
+   * Flushes after the current callback and its microtasks, but before the event loop polls other
+   * sockets. Flushing later would add latency; flushing earlier would split a batch.
    */
   #planFlush(): void {
     if (this.#flushPlanned) return;
@@ -269,7 +268,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     const notices: RefusedNotice[] = [];
     for (const batch of frame.batches) {
       const { group, from, to } = batch.envelope;
-      // Known before delivery: a receiver may answer within it.
+      // Set the return path first, because the receiver may respond synchronously.
       if (this.#context.registry.receiverOf(group, to) !== undefined) {
         this.#setReturnPath(batch.envelope, stream);
       }
@@ -278,7 +277,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
       const { reason } = refusal;
       notices.push({ group, peer: to, ...refusal });
       const about = `${group} ${from}`;
-      this.#context.traffic.warn('refusedByUs', 'refused messages of a peer', about, reason);
+      this.#context.traffic.warn('refusedByUs', 'rejected messages from a peer', about, reason);
     }
     return notices;
   }
@@ -286,19 +285,19 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   #receiveAnswers(frame: ReceivedFrame, address: string): void {
     const { traffic, registry } = this.#context;
     for (const { group, peer, reason, lineage } of frame.refused) {
-      // Whom it was meant for is not said: who holds another history knows by that.
+      // A rejection does not name the sender, so notify every local node of the group.
       for (const receiver of registry.receiversOf(group)) receiver.refused({ reason, lineage });
-      traffic.warn('refusedByPeer', 'a peer refused our messages', `${group} ${peer}`, reason);
+      traffic.warn('refusedByPeer', 'a peer rejected our messages', `${group} ${peer}`, reason);
     }
     for (const batch of frame.batches) {
       const refusal = this.#deliver(batch, 'response');
       if (refusal !== undefined) {
-        traffic.warn('refusedByUs', 'refused answers of a peer', address, refusal.reason);
+        traffic.warn('refusedByUs', 'rejected responses from a peer', address, refusal.reason);
       }
     }
   }
 
-  /** Hands a batch to its node; the reason of the first refusal, if any. */
+  /** Delivers a batch to its node and returns the first rejection, if any. */
   #deliver(
     { envelope, messages }: ReceivedBatch,
     expected: 'request' | 'response',
@@ -310,7 +309,12 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     for (const message of messages) {
       if (isResponse(message.message) !== (expected === 'response')) {
         const { type } = message.message;
-        traffic.warn('malformed', 'dropped a message sent the wrong way', envelope.from, type);
+        traffic.warn(
+          'malformed',
+          'dropped a message that was sent in the wrong direction',
+          envelope.from,
+          type,
+        );
         continue;
       }
       traffic.count('messagesReceived');

@@ -18,9 +18,9 @@ export class OutgoingLink {
   readonly #peer: PeerId;
   readonly #received: (frame: ReceivedFrame) => void;
   readonly #queue: SendQueue;
-  /** Who has sent since unreachable was last reported. */
+  /** The node pairs that have sent messages since the peer was last reported unreachable. */
   readonly #pairs = new PairMap<Pair>();
-  /** Whose appends did not fit the buffer in this turn. */
+  /** The node pairs whose appends were dropped since the last flush because the queue was full. */
   readonly #dropped = new PairMap<Pair>();
   #stream: OutgoingStream | undefined;
   #cancelRetry: (() => void) | undefined;
@@ -44,7 +44,7 @@ export class OutgoingLink {
     return this.#lastUsedAt;
   }
 
-  /** Queues; `flush` at the end of the turn sends. */
+  /** Queues a message for the next `flush`. */
   push(addressed: AddressedMessage): void {
     const { from, to } = addressed.message;
     const { group } = addressed;

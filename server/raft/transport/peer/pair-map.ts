@@ -3,7 +3,7 @@ import type { PeerId } from '../../../../proto/model/ids.ts';
 /** Two nodes of a group. */
 export type Pair = { readonly group: string; readonly from: PeerId; readonly to: PeerId };
 
-/** A map by two nodes of a group. Nested, since joining texts to a key costs more than looking up. */
+/** A map keyed by a pair of nodes. Nested maps are faster than building a string key. */
 export class PairMap<Value> {
   readonly #values = new Map<string, Map<PeerId, Map<PeerId, Value>>>();
   #size = 0;
@@ -29,7 +29,7 @@ export class PairMap<Value> {
     return this.#entries().map(([, value]) => value);
   }
 
-  /** Removes all entries with this value; returns whose they were. */
+  /** Removes all entries with this value and returns their keys. */
   deleteValue(value: Value): Pair[] {
     const pairs = this.#entries().flatMap(([pair, each]) => (each === value ? [pair] : []));
     for (const { group, from, to } of pairs) this.#values.get(group)?.get(from)?.delete(to);

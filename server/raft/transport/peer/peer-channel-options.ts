@@ -3,7 +3,7 @@ import type { ChannelOptions } from '@grpc/grpc-js';
 /** The HTTP/2 flow-control window between peers, for a stream and for a connection. */
 export const PEER_WINDOW_BYTES = 2_097_152;
 
-/** Channels to peers: one connection each, straight there, nothing looked up behind our back. */
+/** Returns the options for a channel to a peer: its own connection, no HTTP proxy, no retries. */
 export function peerChannelOptions(authority: string, messageBytesMax: number): ChannelOptions {
   return {
     'grpc.default_authority': authority,

@@ -9,12 +9,12 @@ type Registration = {
   readonly receiver: Receiver;
 };
 
-/** The nodes of this process that take part in a transport, by group and peer. */
+/** The local nodes that use a transport, by group and peer ID. */
 export class Registry {
   readonly #byGroup = new Map<string, Map<PeerId, Registration>>();
   readonly #changed: () => void;
 
-  /** `changed` is called when a node comes or goes: greetings name all nodes. */
+  /** `changed` is called when a node is added or removed, because a Hello lists all nodes. */
   constructor(changed: () => void) {
     this.#changed = changed;
   }
@@ -31,14 +31,14 @@ export class Registry {
     };
   }
 
-  /** Nodes of all groups in this process. */
+  /** The number of nodes in all groups. */
   get size(): number {
     let size = 0;
     for (const members of this.#byGroup.values()) size += members.size;
     return size;
   }
 
-  /** Of all nodes of a group in this process. */
+  /** Returns the receivers of a group's local nodes. */
   receiversOf(group: string): readonly Receiver[] {
     return [...(this.#byGroup.get(group)?.values() ?? [])].map(({ receiver }) => receiver);
   }
@@ -47,7 +47,7 @@ export class Registry {
     return this.#byGroup.get(group)?.get(peer)?.receiver;
   }
 
-  /** What this process says of itself; its versions are those that all its nodes share. */
+  /** Returns this process's Hello, with the format versions that all of its nodes support. */
   hello(): Hello {
     const all = [...this.#byGroup.values()].flatMap((members) => [...members.values()]);
     const announcements = all.map(({ announcement }) => announcement);
@@ -63,7 +63,7 @@ export class Registry {
     };
   }
 
-  /** Tells the nodes of each announced group which members greeted. */
+  /** Passes each node in a received Hello to the local nodes of its group. */
   announce({ nodes, formatVersionMin, formatVersionMax }: Hello): void {
     for (const { group, peer, incarnation } of nodes) {
       const announcement = { incarnation, formatVersionMin, formatVersionMax };
@@ -75,8 +75,8 @@ export class Registry {
 }
 
 /**
- * Why two processes cannot talk: no format version that both know. Undefined when they can, or
- * when one has no node yet and thus no version.
+ * Returns an error message if two servers share no format version. A server without nodes is
+ * compatible with every version.
  */
 export function incompatibility(ours: Hello, theirs: Hello): string | undefined {
   if (ours.formatVersionMax === 0 || theirs.formatVersionMax === 0) return undefined;

@@ -15,9 +15,9 @@ type Item = {
 };
 
 /**
- * Messages that wait to be written to one peer. In order, as long as they fit one frame; when they
- * do not, appends wait and all else overtakes them, since a heartbeat or a vote must not queue
- * behind megabytes. Raft takes messages in any order.
+ * The messages waiting to be sent to one server. They keep their order while they fit in one frame.
+ * Otherwise other messages overtake appends, so that heartbeats and votes do not wait behind
+ * megabytes of entries. Raft tolerates reordering.
  */
 export class SendQueue {
   readonly #limits: QueueLimits;
@@ -33,7 +33,7 @@ export class SendQueue {
     return this.#items.length === 0;
   }
 
-  /** Takes a message; false: it was an append and the buffer is full, so it is dropped. */
+  /** Queues a message. Drops an append and returns false if the queue is full. */
   push(message: AddressedMessage, now: MonotonicMs): boolean {
     const bytes = wireBytes(message.message);
     const urgent = isUrgent(message);
@@ -45,7 +45,7 @@ export class SendQueue {
     return true;
   }
 
-  /** Takes out what one frame may hold: at least one message, unless there is none. */
+  /** Removes and returns the messages for one frame: at least one, unless the queue is empty. */
   takeFrame(): AddressedMessage[] {
     const { frameBytesMax } = this.#limits;
     const items = this.#items;
@@ -69,7 +69,7 @@ export class SendQueue {
     return taken.map(({ message }) => message);
   }
 
-  /** Drops every append, and what was queued before `since`. */
+  /** Drops all appends, and other messages that were queued before `since`. */
   dropStale(since: MonotonicMs): void {
     this.#replace(
       this.#items.filter(({ message, queuedAt }) => isUrgent(message) && queuedAt >= since),
@@ -92,7 +92,7 @@ export class SendQueue {
   }
 }
 
-/** Everything but the bulk of the traffic. An append without entries is a probe: small. */
+/** Every message except an append is small and urgent. */
 function isUrgent({ message }: AddressedMessage): boolean {
   return message.type !== 'appendRequest';
 }

@@ -2,13 +2,13 @@ import type { MonotonicMs } from '../../../../proto/model/ids.ts';
 import type { Clock } from '../../node/clock.ts';
 import type { Logger } from '../../node/logger.ts';
 
-/** One line for the same matter at most this often. */
+/** The minimum interval between identical warnings. */
 const REPEAT_AFTER_MS = 10_000;
-/** Matters told apart; strangers choose the names in them, so their number is bounded. */
+/** Bounds the number of distinct warnings, because remote callers control their text. */
 const MATTERS_MAX = 512;
 const TEXT_LENGTH_MAX = 200;
 
-/** What is counted about a transport's traffic, for metrics. */
+/** The transport's traffic counters. */
 export type TrafficEvent =
   | 'framesSent'
   | 'framesReceived'
@@ -28,7 +28,7 @@ export type TrafficEvent =
   | 'cut'
   | 'disconnected';
 
-/** Counts what happens on the wire and logs what people should know, each matter rarely. */
+/** Counts traffic events and logs warnings with a rate limit. */
 export class TrafficLog {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #logger: Logger;
@@ -49,13 +49,13 @@ export class TrafficLog {
     return Object.fromEntries(this.#counts);
   }
 
-  /** Counts and warns; `about` says with whom, `why` comes from the network and is escaped. */
+  /** Counts an event and logs a warning about the peer `about`. Remote text is escaped. */
   warn(event: TrafficEvent, message: string, about: string, why: string): void {
     this.count(event);
     this.#logRarely(event, { message, about, why });
   }
 
-  /** A line that people need when they look for it. */
+  /** Counts an event and logs it without a rate limit. */
   info(event: TrafficEvent, message: string, about: string): void {
     this.count(event);
     this.#logger.info(message, { peer: printable(about) });
@@ -83,7 +83,7 @@ export class TrafficLog {
     });
   }
 
-  /** False when all matters are fresh: then a new one is only counted. */
+  /** Evicts expired warnings. Returns false if there is still no space for a new one. */
   #forgetOld(now: MonotonicMs): boolean {
     for (const [key, { loggedAt }] of this.#matters) {
       if (now - loggedAt >= REPEAT_AFTER_MS) this.#matters.delete(key);
@@ -92,7 +92,7 @@ export class TrafficLog {
   }
 }
 
-/** Text from the network must not forge log lines. */
+/** Truncates and escapes remote text, so that it cannot forge log lines. */
 function printable(text: string): string {
   return text.slice(0, TEXT_LENGTH_MAX).replace(/[^\x20-\x7e]/g, '?');
 }

@@ -7,16 +7,16 @@ import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
 import type { TrafficLog } from './traffic-log.ts';
 import type { TransportLimits } from './transport-limits.ts';
 
-/** What the connections of a transport have in common. */
+/** The state that all streams of a transport share. */
 export type TransportContext = {
   readonly clock: Clock;
   readonly limits: TransportLimits;
   readonly addresses: AddressBook;
   readonly registry: Registry;
   readonly traffic: TrafficLog;
-  /** Shown to other servers and asked of them; undefined: none. */
+  /** The secret that is sent to other servers and required from them, if any. */
   readonly secret: SharedSecret | undefined;
-  /** For connections to other servers; undefined: they are not encrypted. */
+  /** TLS for outgoing connections. If undefined, they are plaintext. */
   readonly tls: DialingTls | undefined;
   /** The same settings as gRPC channel credentials. */
   readonly credentials: ChannelCredentials;

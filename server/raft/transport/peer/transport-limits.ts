@@ -1,32 +1,32 @@
-/** Bounds and timing of a transport. Durations are milliseconds and end in `Ms`. */
+/** The limits and timeouts of a transport. Names that end in `Ms` are in milliseconds. */
 export type TransportLimits = {
-  /** An attempt to connect that has led to no greeting after this long is given up. */
+  /** The timeout for connecting and completing the handshake. */
   readonly connectTimeoutMs: number;
-  /** Pause before the second attempt to connect; doubles up to the maximum. */
+  /** The delay before the first reconnect. It doubles up to the maximum. */
   readonly reconnectDelayMinMs: number;
-  /** Short, since an attempt is cheap and a restarted peer should be heard of soon. */
+  /** Kept short, because attempts are cheap and a restarted peer should be reached quickly. */
   readonly reconnectDelayMaxMs: number;
-  /** A connection on which nothing comes back for this long while messages go out is broken. */
+  /** A stream is considered broken if it receives nothing for this long while it is sending. */
   readonly silenceMaxMs: number;
-  /** A server that has been silent on a connection for this long answers the next frame at once. */
+  /** After this long without a write, the server responds to the next frame with an empty one. */
   readonly echoAfterMs: number;
   /** An incoming stream that has sent no Hello after this long is ended. */
   readonly handshakeTimeoutMs: number;
-  /** Bytes in one frame, unless a single message is larger. */
+  /** The maximum frame size, unless a single message is larger. */
   readonly frameBytesMax: number;
-  /** Bytes waiting for one peer; an append above it is dropped and the peer reported. */
+  /** Queued bytes per server. Further appends are dropped, and the peer is reported unreachable. */
   readonly bufferedBytesMax: number;
-  /** Messages other than appends waiting for one peer; above it the oldest are dropped. */
+  /** Queued messages other than appends, per server. Above this, the oldest are dropped. */
   readonly bufferedUrgentMax: number;
-  /** A message that waited this long for a connection is dropped: Raft has repeated it. */
+  /** Messages that waited this long for a connection are dropped; Raft has resent them by then. */
   readonly messageLifeMs: number;
-  /** Peers connected to at once; above it the one longest unused is closed. */
+  /** The maximum number of outgoing links. Above it, the least recently used one is closed. */
   readonly linksMax: number;
-  /** Connections of peers served at once; more are refused. */
+  /** The maximum number of incoming streams. Further streams are rejected. */
   readonly incomingMax: number;
-  /** Snapshot chunks read at once for all peers; more are refused with EBUSY. */
+  /** Concurrent snapshot chunk reads for all peers. Further reads are rejected with EBUSY. */
   readonly copyReadsMax: number;
-  /** A snapshot chunk that has not come after this long never will. */
+  /** The timeout for one snapshot chunk. */
   readonly copyTimeoutMs: number;
 };
 

@@ -11,17 +11,17 @@ import type {
 import { pause } from '../pause.ts';
 import type { SnapshotCopyClient } from '../transport.ts';
 
-/** Bounds and pace of a copy. */
+/** The limits and retry settings of a snapshot download. */
 export type CopyLimits = {
   readonly filesMax: number;
   readonly totalBytesMax: number;
-  /** Bytes asked for at once; at most 1 MiB. */
+  /** The size of one request in bytes; at most 1 MiB. */
   readonly chunkBytes: number;
-  /** Chunks asked for before the first has come. */
+  /** The maximum number of concurrent chunk requests. */
   readonly chunksInFlight: number;
-  /** Failed attempts in a row, over all chunks, without any chunk arriving. */
+  /** The maximum number of consecutive failed requests, counted across all chunks. */
   readonly failuresMax: number;
-  /** Pause after the first failure; doubles up to the maximum. */
+  /** The delay after the first failure. It doubles up to the maximum. */
   readonly retryDelayMinMs: number;
   readonly retryDelayMaxMs: number;
 };
@@ -43,7 +43,7 @@ type CopyTools = {
   readonly limits?: Partial<CopyLimits>;
 };
 
-/** Failures that the next attempt may not meet; all others end the copy. */
+/** Transient errors, which are retried. Any other error ends the download. */
 const PASSING: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'EAGAIN',
   'EBUSY',
@@ -54,11 +54,11 @@ const PASSING: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
 ]);
 
 /**
- * Asks which files an offered snapshot has, and checks names and sizes: the names become paths on
- * this disk.
+ * Lists the files of an offered snapshot and validates their names and sizes, because the names
+ * become local paths.
  *
- * @throws RaftError EINVAL for a hostile or oversized list; ENOENT when the offer is gone;
- *   ECANCELED when aborted; the last failure when the peer stays out of reach.
+ * @throws RaftError EINVAL for an invalid or oversized list; ENOENT if the offer has expired;
+ * ECANCELED if aborted; the last error if the peer stays unreachable.
  */
 export async function listSnapshotFiles(tools: CopyTools): Promise<readonly SnapshotFile[]> {
   const limits = { ...DEFAULT_COPY_LIMITS, ...tools.limits };
@@ -69,12 +69,11 @@ export async function listSnapshotFiles(tools: CopyTools): Promise<readonly Snap
 }
 
 /**
- * Fetches the files into `receiver`, going on where an earlier copy broke off, with several chunks
- * on the way at once. Resolves when all are complete, checked and synced; otherwise the receiver
- * is abandoned and keeps what came.
+ * Downloads the files into `receiver` with several chunks in flight, resuming an earlier download.
+ * Resolves when all files are verified and synced. On failure the receiver keeps the partial data.
  *
- * @throws RaftError as `listSnapshotFiles`; EIO when a file is shorter than listed, or from the
- *   receiver.
+ * @throws RaftError as `listSnapshotFiles`; EIO if a file is shorter than listed or the receiver
+ * fails.
  */
 export async function copySnapshot(
   tools: CopyTools & {
@@ -84,7 +83,7 @@ export async function copySnapshot(
 ): Promise<void> {
   const { files, receiver, signal } = tools;
   const limits = { ...DEFAULT_COPY_LIMITS, ...tools.limits };
-  // One chunk that fails for good ends the others.
+  // A permanent failure of one chunk aborts the others.
   const failed = new AbortController();
   const bounded = { ...tools, signal: AbortSignal.any([signal, failed.signal]) };
   const copy = new Copy(bounded, limits);
@@ -103,8 +102,8 @@ export async function copySnapshot(
 }
 
 /**
- * Fetches an offered snapshot into `snapshots`, complete and synced but not yet the newest: what
- * NodeOptions.copySnapshot wants.
+ * Downloads an offered snapshot into `snapshots` without installing it. Implements
+ * `NodeOptions.copySnapshot`.
  *
  * @throws RaftError as `copySnapshot`.
  */
@@ -116,7 +115,7 @@ export async function fetchSnapshot(
   await copySnapshot({ ...tools, files, receiver });
 }
 
-/** The chunks on their way, first asked first written. */
+/** Pipelines chunk requests and writes the chunks in request order. */
 class Copy {
   readonly #tools: CopyTools;
   readonly #limits: CopyLimits;
@@ -141,19 +140,19 @@ class Copy {
       const length = Math.min(chunkBytes, file.size - start);
       if (this.#chunks.length >= chunksInFlight) await this.#writeFirst();
       const bytes = this.#readChunk(file, start, length);
-      // A failure is met when its turn comes; until then it is not unhandled.
+      // The error is thrown when this chunk is written; avoid an unhandled rejection until then.
       bytes.catch(() => undefined);
       this.#chunks.push({ bytes, write: (chunk) => receiver.write(file, start, chunk) });
       offset += length;
     }
   }
 
-  /** Writes all that is still on its way. */
+  /** Writes all chunks that are still in flight. */
   async drain(): Promise<void> {
     while (this.#chunks.length > 0) await this.#writeFirst();
   }
 
-  /** Waits until nothing is on its way any more, whatever came of it. */
+  /** Waits until every request in flight has succeeded or failed. */
   async settle(): Promise<void> {
     await Promise.allSettled(this.#chunks.map(({ bytes }) => bytes));
   }
@@ -175,7 +174,10 @@ class Copy {
       const bytesMax = length - received;
       const part = await this.#retries.run(() => client.read(file.name, at, { bytesMax, signal }));
       if (part.length === 0 || part.length > bytesMax) {
-        throw new RaftError('EIO', `${file.name} is not as long as listed: wrong chunk at ${at}`);
+        throw new RaftError(
+          'EIO',
+          `the size of ${file.name} differs from the file list: unexpected chunk length at offset ${at}`,
+        );
       }
       parts.push(part);
       received += part.length;
@@ -185,7 +187,7 @@ class Copy {
   }
 }
 
-/** Repeats what fails in passing, with growing pauses, as long as something gets through. */
+/** Retries transient errors with exponential backoff. Any success resets the failure count. */
 class Retries {
   readonly #tools: CopyTools;
   readonly #limits: CopyLimits;
@@ -222,7 +224,7 @@ class Retries {
   }
 }
 
-/** @throws RaftError EINVAL when a list of files is hostile or too large. */
+/** @throws RaftError EINVAL if the file list is invalid or too large. */
 function checkFiles(files: readonly SnapshotFile[], limits: CopyLimits): void {
   if (files.length > limits.filesMax) {
     throw new RaftError('EINVAL', `the snapshot lists ${files.length} files, more than allowed`);
@@ -233,7 +235,7 @@ function checkFiles(files: readonly SnapshotFile[], limits: CopyLimits): void {
     checkFileName(name);
     if (names.has(name)) throw new RaftError('EINVAL', `the snapshot lists ${name} twice`);
     if (!Number.isSafeInteger(size) || size < 0) {
-      throw new RaftError('EINVAL', `the snapshot lists a wrong size for ${name}`);
+      throw new RaftError('EINVAL', `the snapshot lists an invalid size for ${name}`);
     }
     names.add(name);
     totalBytes += size;

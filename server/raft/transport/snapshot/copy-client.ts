@@ -25,7 +25,7 @@ export type CopyTarget = {
 
 type Callback<T> = (error: ServiceError | null, response: T) => void;
 
-/** Fetches snapshot files over a connection of its own, so that heartbeats never wait behind it. */
+/** Downloads snapshot files over a separate connection, so that they do not delay heartbeats. */
 export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
   readonly #target: CopyTarget;
   readonly #client: RaftServiceClient;
@@ -59,8 +59,11 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
         this.#client.readSnapshotFile(request, metadataWith(this.#target.secret), callback),
     );
     if (crc32c(data) !== checksum || data.length > bytesMax) {
-      // EAGAIN: the file on the other side is checked as a whole; this is about one transfer.
-      throw new RaftError('EAGAIN', `a chunk of ${name} at ${offset} arrived damaged`);
+      // EAGAIN makes the copier retry: only this transfer is known to be corrupt, not the file.
+      throw new RaftError(
+        'EAGAIN',
+        `the chunk of ${name} at offset ${offset} was corrupted in transit`,
+      );
     }
     return data;
   }
@@ -78,9 +81,9 @@ export class GrpcSnapshotCopyClient implements SnapshotCopyClient {
       if (error === null) resolve(response);
       else reject(signal.aborted ? cancelled() : raftErrorFrom(error));
     });
-    // Not gRPC's deadline, which is a wall time.
+    // A gRPC deadline would depend on the wall clock.
     const cancelTimeout = clock.after(timeoutMs, () => {
-      reject(new RaftError('ETIMEDOUT', `no answer from ${peer} within ${timeoutMs} ms`));
+      reject(new RaftError('ETIMEDOUT', `no response from ${peer} within ${timeoutMs} ms`));
       call.cancel();
     });
     const cancel = (): void => {

@@ -2,18 +2,18 @@ import type { Clock } from '../../node/clock.ts';
 import { pause } from '../pause.ts';
 import type { SnapshotCopyClient } from '../transport.ts';
 
-/** Whoever needs another snapshot so soon after the last one is not catching up. */
+/** A node that needs another snapshot within this time is not catching up. */
 export const BEHIND_AGAIN_MS = 60_000;
 const MILLISECONDS = 1_000;
 
 type Copy = { readonly client: SnapshotCopyClient; readonly clock: Clock };
 
 /**
- * Has `fetch` ask for no more than `bytesPerSecond`, so that the leader has time for its callers (braft
- * ThroughputSnapshotThrottle); 0: no limit. For one node.
+ * Limits one node's snapshot downloads to `bytesPerSecond`, so that the leader keeps capacity for
+ * clients (braft ThroughputSnapshotThrottle). 0 disables the limit.
  *
- * While a snapshot is on its way its leader may go, or compact its log past it. The next one then comes at full
- * speed: a throttle never keeps a member behind for good.
+ * During a download the leader may change or compact its log, which requires another snapshot. That
+ * one is not throttled, so that the limit cannot keep a member behind forever.
  */
 export function throttled<Tools>(
   fetch: (copy: Tools & Copy) => Promise<void>,
