@@ -28,7 +28,7 @@ import { PEER_MESSAGE_BYTES_MAX } from './raft/transport/peer/peer-channel-optio
 import { RAFT_SERVICE, raftService } from './raft/transport/raft-service.ts';
 import type { SharedSecret } from './raft/transport/shared-secret.ts';
 import { openSecret } from './config/secret.ts';
-import { LAST_PLANE } from './grpc/service-roles.ts';
+import { REQUIRED_ROLE } from './grpc/service-roles.ts';
 import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
@@ -187,7 +187,7 @@ export class AtomicServer {
   }
 
   async #addServices(): Promise<void> {
-    this.#port.addService(RAFT_SERVICE, raftService(this.#transport), LAST_PLANE.raft);
+    this.#port.addService(RAFT_SERVICE, raftService(this.#transport), REQUIRED_ROLE.raft);
     const findNodes = (group: string) =>
       this.#groups.filter((one) => one.group === group).map(({ node }) => node);
     const admin = cliService({
@@ -202,9 +202,9 @@ export class AtomicServer {
         this.#requestStop(`group ${group}: ${reason}`);
       },
     });
-    this.#port.addService(CliServiceService, admin, LAST_PLANE.cli);
+    this.#port.addService(CliServiceService, admin, REQUIRED_ROLE.cli);
     const monitoring = monitoringService(this.#monitored());
-    this.#port.addService(MonitoringServiceService, monitoring, LAST_PLANE.monitoring);
+    this.#port.addService(MonitoringServiceService, monitoring, REQUIRED_ROLE.monitoring);
     addCounterServices(this.#port, this.#groups);
     this.#health.addToServer(this.#port);
     if (!this.#options.reflection) return;

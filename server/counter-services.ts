@@ -7,14 +7,14 @@ import { createAtomicCalls, createAtomicStreams } from './atomic/grpc/service.ts
 import { ATOMIC_SERVICE } from './atomic/service/session-request.ts';
 import type { GroupServer } from './group-server.ts';
 import type { GrpcPort } from './grpc/grpc-port.ts';
-import { LAST_PLANE } from './grpc/service-roles.ts';
+import { REQUIRED_ROLE } from './grpc/service-roles.ts';
 
 /** Registers atomic.v1.AtomicService, braft's example service and the maintenance service. */
 export function addCounterServices(port: GrpcPort, groups: readonly GroupServer[]): void {
   addServedGroups(port, new ServedGroups(new Map(groups.map((one) => [one.group, one.service]))));
   const maintained = new Map(groups.map((group) => [group.group, group]));
   const maintenance = createMaintenanceService(maintained);
-  port.addService(MaintenanceServiceService, maintenance, LAST_PLANE.maintenance);
+  port.addService(MaintenanceServiceService, maintenance, REQUIRED_ROLE.maintenance);
 }
 
 /** Registers the services that any client may call. */

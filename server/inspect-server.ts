@@ -17,10 +17,10 @@ import { Incarnation, RaftError, systemClock, type Logger } from './raft/index.t
 import { checkMayLeave, guardedBy } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './grpc/grpc-port.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
-import { refusingService } from './grpc/rejecting-service.ts';
+import { rejectingService } from './grpc/rejecting-service.ts';
 import { RAFT_SERVICE } from './raft/transport/raft-service.ts';
 import { openSecret } from './config/secret.ts';
-import { LAST_PLANE } from './grpc/service-roles.ts';
+import { REQUIRED_ROLE } from './grpc/service-roles.ts';
 import { serverTls } from './config/tls.ts';
 
 /**
@@ -108,22 +108,22 @@ export class InspectServer {
     );
     const { disableCli: disabled } = this.#options;
     const guarded = guardedBy({ disabled }, openSecret(this.#options, this.#logger));
-    const raft = refusingService(RAFT_SERVICE, rejection);
-    this.#port.addService(RAFT_SERVICE, raft, LAST_PLANE.raft);
+    const raft = rejectingService(RAFT_SERVICE, rejection);
+    this.#port.addService(RAFT_SERVICE, raft, REQUIRED_ROLE.raft);
     const admin = {
-      ...refusingService(CliServiceService, rejection),
+      ...rejectingService(CliServiceService, rejection),
       getReplica: guarded(async ({ groupId }: GetReplicaRequest) => {
         await Promise.resolve();
         return this.#find(groupId).replica;
       }),
       joinFresh: guarded((request: JoinFreshRequest) => this.#joinFresh(request)),
     };
-    this.#port.addService(CliServiceService, admin, LAST_PLANE.cli);
+    this.#port.addService(CliServiceService, admin, REQUIRED_ROLE.cli);
     for (const service of [ATOMIC_SERVICE, BraftServiceService, MaintenanceServiceService]) {
-      this.#port.addService(service, refusingService(service, counterRejection));
+      this.#port.addService(service, rejectingService(service, counterRejection));
     }
-    const monitoring = refusingService(MonitoringServiceService, rejection);
-    this.#port.addService(MonitoringServiceService, monitoring, LAST_PLANE.monitoring);
+    const monitoring = rejectingService(MonitoringServiceService, rejection);
+    this.#port.addService(MonitoringServiceService, monitoring, REQUIRED_ROLE.monitoring);
     new HealthImplementation({ '': 'NOT_SERVING' }).addToServer(this.#port);
   }
 

@@ -5,26 +5,26 @@ import type { Clock } from '../raft/node/clock.ts';
  * Passes a connection's first byte to `onByte` without consuming it. Closes the connection if it
  * ends or sends nothing within `timeoutMs`.
  */
-export function tellFirstByte(
+export function peekFirstByte(
   socket: Socket,
   { clock, timeoutMs }: { readonly clock: Pick<Clock, 'after'>; readonly timeoutMs: number },
-  tell: (byte: number) => void,
+  onByte: (byte: number) => void,
 ): void {
-  const giveUp = (): void => {
+  const close = (): void => {
     socket.destroy();
   };
-  const cancelTimeout = clock.after(timeoutMs, giveUp);
-  socket.once('error', giveUp);
+  const cancelTimeout = clock.after(timeoutMs, close);
+  socket.once('error', close);
   socket.once('close', cancelTimeout);
   socket.once('readable', () => {
     const bytes: unknown = socket.read();
     cancelTimeout();
-    socket.off('error', giveUp);
+    socket.off('error', close);
     if (!(bytes instanceof Buffer)) {
       socket.destroy();
       return;
     }
     socket.unshift(bytes);
-    tell(bytes[0] ?? 0);
+    onByte(bytes[0] ?? 0);
   });
 }

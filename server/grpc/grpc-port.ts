@@ -5,13 +5,13 @@ import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc
 import { RaftError } from '../../proto/model/error.ts';
 import type { Clock } from '../raft/node/clock.ts';
 import { silentLogger, type Logger } from '../raft/node/logger.ts';
-import { tellFirstByte } from './first-byte.ts';
+import { peekFirstByte } from './first-byte.ts';
 import { HeldBytes } from './held-bytes.ts';
-import { PLANES, type LastPlane, type Plane } from './caller-role.ts';
-import { DEFAULT_GRPC_PORT_LIMITS, PlaneServer, type GrpcPortLimits } from './role-server.ts';
+import { CALLER_ROLES, type RequiredRole, type CallerRole } from './caller-role.ts';
+import { DEFAULT_GRPC_PORT_LIMITS, RoleServer, type GrpcPortLimits } from './role-server.ts';
 import { PeerStreams } from './peer-streams.ts';
 import { systemErrorCode } from '../../proto/security/system-error.ts';
-import { TlsEntrance, type ServerTls } from './tls-acceptor.ts';
+import { TlsAcceptor, type ServerTls } from './tls-acceptor.ts';
 import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
 import type { UnaryHandlers } from './unary-calls.ts';
 import { UnfinishedMessages } from './unfinished-messages.ts';
@@ -37,7 +37,7 @@ const HANDSHAKE = 22;
 export class GrpcPort {
   readonly #clock: Clock;
   readonly #traffic: TrafficLog;
-  readonly #servers: ReadonlyMap<Plane, PlaneServer>;
+  readonly #servers: ReadonlyMap<CallerRole, RoleServer>;
   /** Above this many connections, only peers are admitted. */
   readonly #clientsMax: number;
   readonly #listener: Listener;
@@ -47,7 +47,7 @@ export class GrpcPort {
     const all = { ...DEFAULT_GRPC_PORT_LIMITS, ...limits };
     this.#clock = clock;
     this.#traffic = new TrafficLog(clock, logger);
-    const planes: readonly Plane[] = tls === undefined ? ['peer'] : PLANES;
+    const roles: readonly CallerRole[] = tls === undefined ? ['peer'] : CALLER_ROLES;
     const newBudget = (): UnfinishedMessages =>
       new UnfinishedMessages(
         new HeldBytes<Http2Session>(all.unfinishedBytesMax, ({ socket }) => {
@@ -60,10 +60,10 @@ export class GrpcPort {
     const ofPeers = newBudget();
     const ofOthers = newBudget();
     const peerStreams = new PeerStreams(newBudget());
-    const serverOf = (plane: Plane): PlaneServer => {
-      const unfinished = plane === 'peer' ? ofPeers : ofOthers;
+    const serverOf = (role: CallerRole): RoleServer => {
+      const unfinished = role === 'peer' ? ofPeers : ofOthers;
       const onPeerStream = (stream: ServerHttp2Stream): void => {
-        if (plane === 'peer') {
+        if (role === 'peer') {
           peerStreams.watch(stream);
           return;
         }
@@ -71,15 +71,15 @@ export class GrpcPort {
         const reason = 'the certificate of the caller does not match --tls_peer_names';
         this.#traffic.warn('denied', 'rejected a peer stream', caller, reason);
       };
-      return new PlaneServer(plane, { clock, limits: all, unfinished, onPeerStream });
+      return new RoleServer(role, { clock, limits: all, unfinished, onPeerStream });
     };
-    this.#servers = new Map(planes.map((plane) => [plane, serverOf(plane)]));
+    this.#servers = new Map(roles.map((role) => [role, serverOf(role)]));
     this.#clientsMax = Math.floor(all.connectionsMax * CLIENTS_SHARE);
-    const take = this.#sorter(tls, all.handshakeTimeoutMs);
+    const handleConnection = this.#connectionHandler(tls, all.handshakeTimeoutMs);
     this.#listener = createServer((socket) => {
       this.#sockets.add(socket);
       socket.once('close', () => this.#sockets.delete(socket));
-      take(socket);
+      handleConnection(socket);
     });
     this.#listener.maxConnections = all.connectionsMax;
     this.#listener.on('drop', (caller) => {
@@ -97,10 +97,10 @@ export class GrpcPort {
   addService(
     definition: ServiceDefinition,
     implementation: UntypedServiceImplementation,
-    lastPlane: LastPlane = 'client',
+    requiredRole: RequiredRole = 'client',
   ): void {
     for (const server of this.#servers.values()) {
-      server.addService({ definition, implementation, lastPlane });
+      server.addService({ definition, implementation, requiredRole });
     }
   }
 
@@ -149,26 +149,26 @@ export class GrpcPort {
   }
 
   /** Returns the connection handler, which detects TLS or plaintext as the mode requires. */
-  #sorter(tls: ServerTls | undefined, timeoutMs: number): (socket: Socket) => void {
-    const entrance =
+  #connectionHandler(tls: ServerTls | undefined, timeoutMs: number): (socket: Socket) => void {
+    const acceptor =
       tls &&
-      new TlsEntrance(tls, timeoutMs, {
-        admitted: (socket, plane) => {
-          this.#admit(socket, plane);
+      new TlsAcceptor(tls, timeoutMs, {
+        admitted: (socket, role) => {
+          this.#admit(socket, role);
         },
-        refused: (socket, reason) => {
+        rejected: (socket, reason) => {
           this.#warn(socket.remoteAddress, reason);
         },
       });
-    if (entrance !== undefined && tls?.mode === 'require') {
+    if (acceptor !== undefined && tls?.mode === 'require') {
       return (socket) => {
-        entrance.take(socket);
+        acceptor.accept(socket);
       };
     }
     return (socket) => {
-      tellFirstByte(socket, { clock: this.#clock, timeoutMs }, (byte) => {
-        if (entrance !== undefined && byte === HANDSHAKE) entrance.take(socket);
-        else this.#admitPlain(socket, { isExpected: entrance === undefined });
+      peekFirstByte(socket, { clock: this.#clock, timeoutMs }, (byte) => {
+        if (acceptor !== undefined && byte === HANDSHAKE) acceptor.accept(socket);
+        else this.#admitPlain(socket, { isExpected: acceptor === undefined });
       });
     };
   }
@@ -176,7 +176,7 @@ export class GrpcPort {
   /** A plaintext caller gets the peer role; only the shared secret restricts it. */
   #admitPlain(socket: Socket, { isExpected }: { readonly isExpected: boolean }): void {
     if (!isExpected) {
-      const caller = socket.remoteAddress ?? 'somebody';
+      const caller = socket.remoteAddress ?? 'unknown';
       const why = 'it would be rejected with --tls_mode=require';
       this.#traffic.warn('unencrypted', 'accepted a connection without TLS', caller, why);
     }
@@ -184,25 +184,25 @@ export class GrpcPort {
   }
 
   /** Passes a connection to the server for its role, unless the connection limit is reached. */
-  #admit(socket: Socket, plane: Plane): void {
-    if (plane === 'peer' || this.#sockets.size <= this.#clientsMax) {
-      this.#servers.get(plane)?.take(socket);
+  #admit(socket: Socket, role: CallerRole): void {
+    if (role === 'peer' || this.#sockets.size <= this.#clientsMax) {
+      this.#servers.get(role)?.accept(socket);
       return;
     }
     const max = this.#clientsMax;
-    this.#refuse(
+    this.#reject(
       socket,
       `the limit of ${max} client connections is reached; the rest is reserved for servers`,
     );
   }
 
-  #refuse(socket: Socket, reason: string): void {
+  #reject(socket: Socket, reason: string): void {
     this.#warn(socket.remoteAddress, reason);
     socket.destroy();
   }
 
   #warn(address: string | undefined, reason: string): void {
-    this.#traffic.warn('denied', 'rejected a connection', address ?? 'somebody', reason);
+    this.#traffic.warn('denied', 'rejected a connection', address ?? 'unknown', reason);
   }
 }
 

@@ -1,5 +1,5 @@
 /** The approximate memory overhead of one buffered chunk, which dominates for small chunks. */
-export const PIECE_BYTES = 128;
+export const CHUNK_OVERHEAD_BYTES = 128;
 
 type Connection = { readonly destroyed: boolean; destroy(): unknown };
 

@@ -20,12 +20,12 @@ export class IdleSessions {
   watch(session: Http2Session): void {
     const use = { openCalls: 0, lastAt: this.#clock.now() };
     this.#uses.set(session, use);
-    const look = (): void => {
+    const check = (): void => {
       const idleMs = use.openCalls > 0 ? 0 : this.#clock.now() - use.lastAt;
       if (idleMs >= this.#idleMaxMs) session.close();
-      else cancel = this.#clock.after(this.#idleMaxMs - idleMs, look);
+      else cancel = this.#clock.after(this.#idleMaxMs - idleMs, check);
     };
-    let cancel = this.#clock.after(this.#idleMaxMs, look);
+    let cancel = this.#clock.after(this.#idleMaxMs, check);
     session.once('close', () => {
       cancel();
     });

@@ -8,15 +8,15 @@ import type {
 type StreamingCall = { emit(event: 'error', error: StatusObject): boolean };
 
 /** Returns handlers that reject every call of a service with the same status. */
-export function refusingService(
+export function rejectingService(
   definition: ServiceDefinition,
-  refusal: StatusObject,
+  rejection: StatusObject,
 ): UntypedServiceImplementation {
   const unary = (_call: unknown, done: sendUnaryData<unknown>): void => {
-    done(refusal);
+    done(rejection);
   };
   const streaming = (call: StreamingCall): void => {
-    call.emit('error', refusal);
+    call.emit('error', rejection);
   };
   return Object.fromEntries(
     Object.entries(definition).map(([name, { responseStream }]) => [

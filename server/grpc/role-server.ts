@@ -12,7 +12,7 @@ import type { Clock } from '../raft/node/clock.ts';
 import { STREAM_FRAMES } from '../raft/transport/peer/frame-stream.ts';
 import { addHttp2Options, detachHttp2Server } from './grpc-internals.ts';
 import { IdleSessions } from './idle-sessions.ts';
-import { servedOn, type Plane, type ServiceForPlanes } from './caller-role.ts';
+import { handlersFor, type CallerRole, type RestrictedService } from './caller-role.ts';
 import { UnaryCalls, type UnaryHandlers } from './unary-calls.ts';
 import type { UnfinishedMessages } from './unfinished-messages.ts';
 
@@ -61,7 +61,7 @@ export const DEFAULT_GRPC_PORT_LIMITS: GrpcPortLimits = {
 /** How often in a row a caller may cancel all its calls before its connection is closed. */
 const RESETS_PER_STREAM = 10;
 
-type PlaneServerTools = {
+type RoleServerDependencies = {
   readonly clock: Clock;
   readonly limits: GrpcPortLimits;
   readonly unfinished: UnfinishedMessages;
@@ -70,15 +70,18 @@ type PlaneServerTools = {
 };
 
 /** The grpc-js server for the callers with one role. */
-export class PlaneServer {
-  readonly #plane: Plane;
+export class RoleServer {
+  readonly #role: CallerRole;
   readonly #server: Server;
   readonly #injector: ConnectionInjector;
   readonly #unaryCalls = new UnaryCalls();
 
-  constructor(plane: Plane, { clock, limits, unfinished, onPeerStream }: PlaneServerTools) {
-    this.#plane = plane;
-    this.#server = createGrpcServer(limits, plane);
+  constructor(
+    role: CallerRole,
+    { clock, limits, unfinished, onPeerStream }: RoleServerDependencies,
+  ) {
+    this.#role = role;
+    this.#server = createGrpcServer(limits, role);
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     const idle = new IdleSessions(clock, limits.idleMaxMs);
     const { http2, serve } = detachHttp2Server(this.#server);
@@ -91,23 +94,23 @@ export class PlaneServer {
       // grpc-js throws if it receives a stream that is already closed.
       if (stream.destroyed || stream.closed) return;
       idle.called(stream);
-      if (this.#unaryCalls.take(stream, headers)) return;
+      if (this.#unaryCalls.tryHandle(stream, headers)) return;
       serve(stream, headers);
       if (headers[':path'] === STREAM_FRAMES.path) onPeerStream(stream);
       else unfinished.watch(stream);
     });
   }
 
-  addService(service: ServiceForPlanes): void {
-    this.#server.addService(service.definition, servedOn(this.#plane, service));
+  addService(service: RestrictedService): void {
+    this.#server.addService(service.definition, handlersFor(this.#role, service));
   }
 
   addUnaryCalls(definition: ServiceDefinition, handlers: UnaryHandlers): void {
-    if (this.#plane !== 'stranger') this.#unaryCalls.add(definition, handlers);
+    if (this.#role !== 'unknown') this.#unaryCalls.add(definition, handlers);
   }
 
   /** Serves a new connection. */
-  take(socket: Socket): void {
+  accept(socket: Socket): void {
     this.#injector.injectConnection(socket);
   }
 
@@ -122,15 +125,18 @@ export class PlaneServer {
 }
 
 /** Returns the maximum message size in bytes for a caller role. */
-function largestMessage({ receiveBytesMax, clientBytesMax }: GrpcPortLimits, plane: Plane): number {
-  return plane === 'peer' ? receiveBytesMax : clientBytesMax;
+function messageBytesMaxFor(
+  { receiveBytesMax, clientBytesMax }: GrpcPortLimits,
+  role: CallerRole,
+): number {
+  return role === 'peer' ? receiveBytesMax : clientBytesMax;
 }
 
-function createGrpcServer(limits: GrpcPortLimits, plane: Plane): Server {
+function createGrpcServer(limits: GrpcPortLimits, role: CallerRole): Server {
   // grpc-js prints to standard error by itself what reaches us as errors anyway.
   setLogVerbosity(logVerbosity.NONE);
   const server = new Server({
-    'grpc.max_receive_message_length': largestMessage(limits, plane),
+    'grpc.max_receive_message_length': messageBytesMaxFor(limits, role),
     'grpc.max_send_message_length': limits.sendBytesMax,
     'grpc.max_concurrent_streams': limits.concurrentStreamsMax,
     'grpc.keepalive_time_ms': limits.keepaliveTimeMs,

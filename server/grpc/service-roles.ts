@@ -2,7 +2,7 @@
 const OPEN_CLI_METHODS: ReadonlySet<string> = new Set(['getLeader', 'listPeers']);
 
 /** The least privileged role that may call each service that is not open to all clients. */
-export const LAST_PLANE = {
+export const REQUIRED_ROLE = {
   raft: 'peer',
   cli: (method: string) => (OPEN_CLI_METHODS.has(method) ? 'client' : 'admin'),
   monitoring: 'admin',

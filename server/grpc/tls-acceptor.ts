@@ -1,34 +1,34 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../proto/security/name-rule.ts';
-import { planeOf, type Plane, type PlaneRules } from './caller-role.ts';
+import { roleOf, type CallerRole, type RoleRules } from './caller-role.ts';
 import { systemErrorCode } from '../../proto/security/system-error.ts';
 import type { TlsIdentity, TlsSource } from '../../proto/security/tls-identity.ts';
 
 /** A server's TLS settings for incoming and outgoing connections. */
 export type ServerTls = {
   readonly identity: TlsSource;
-  readonly rules: PlaneRules;
+  readonly rules: RoleRules;
   /** `prefer` also allows plaintext, for migrating a running cluster to TLS. */
   readonly mode: 'prefer' | 'require';
 };
 
-export type EntranceEvents = {
-  readonly admitted: (socket: TLSSocket, plane: Plane) => void;
-  readonly refused: (socket: Socket, reason: string) => void;
+export type AcceptorEvents = {
+  readonly admitted: (socket: TLSSocket, role: CallerRole) => void;
+  readonly rejected: (socket: Socket, reason: string) => void;
 };
 
 /**
  * Performs the TLS handshake with the active certificate and determines the caller's role.
  * Established connections are not affected by a certificate rotation.
  */
-export class TlsEntrance {
+export class TlsAcceptor {
   readonly #tls: ServerTls;
-  readonly #events: EntranceEvents;
+  readonly #events: AcceptorEvents;
   readonly #server: Server;
   #identity: TlsIdentity;
 
-  constructor(tls: ServerTls, timeoutMs: number, events: EntranceEvents) {
+  constructor(tls: ServerTls, timeoutMs: number, events: AcceptorEvents) {
     this.#tls = tls;
     this.#events = events;
     this.#identity = tls.identity.current();
@@ -47,13 +47,13 @@ export class TlsEntrance {
     );
     this.#server.on('tlsClientError', (error, socket) => {
       const reason = reasonOf(error);
-      if (reason !== undefined) events.refused(socket, reason);
+      if (reason !== undefined) events.rejected(socket, reason);
       socket.destroy();
     });
   }
 
   /** Starts the handshake on a new connection. */
-  take(socket: Socket): void {
+  accept(socket: Socket): void {
     const identity = this.#tls.identity.current();
     if (identity !== this.#identity) {
       this.#server.setSecureContext(identity.serving);
@@ -65,12 +65,12 @@ export class TlsEntrance {
   #admit(socket: TLSSocket): void {
     if (!socket.authorized) {
       const reason = String(socket.authorizationError);
-      this.#events.refused(socket, `its certificate is missing or not trusted: ${reason}`);
+      this.#events.rejected(socket, `its certificate is missing or not trusted: ${reason}`);
       socket.destroy();
       return;
     }
     const names = namesIn(socket.getPeerCertificate().subjectaltname);
-    this.#events.admitted(socket, planeOf(names, this.#tls.rules));
+    this.#events.admitted(socket, roleOf(names, this.#tls.rules));
   }
 }
 

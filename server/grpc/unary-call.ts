@@ -12,8 +12,8 @@ export type HandledCall<Request> = {
   sendMetadata(metadata: Metadata): void;
 };
 
-type UnaryAnswer = (error: StatusObject | null, response?: unknown) => void;
-export type UnaryHandler = (call: HandledCall<never>, answer: UnaryAnswer) => void;
+type UnaryCallback = (error: StatusObject | null, response?: unknown) => void;
+export type UnaryHandler = (call: HandledCall<never>, respond: UnaryCallback) => void;
 export type UnaryMethod = MethodDefinition<unknown, unknown> & { readonly handler: UnaryHandler };
 
 /** Far above any valid request. Nothing else limits the buffer of an unfinished unary call. */
@@ -54,14 +54,14 @@ export class UnaryCall implements HandledCall<never> {
   readonly #method: UnaryMethod;
   #received: Buffer = NOTHING;
   #responseHeaders: OutgoingHttpHeaders = RESPONSE_HEADERS;
-  #isAnswered = false;
+  #hasResponded = false;
 
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, method: UnaryMethod) {
     this.#stream = stream;
     this.#headers = headers;
     this.#method = method;
-    stream.on('data', (piece: Buffer) => {
-      this.#receive(piece);
+    stream.on('data', (chunk: Buffer) => {
+      this.#receive(chunk);
     });
     stream.on('end', () => {
       this.#serve();
@@ -77,29 +77,29 @@ export class UnaryCall implements HandledCall<never> {
     this.#responseHeaders = { ...RESPONSE_HEADERS, ...metadata.toHttp2Headers() };
   }
 
-  #receive(piece: Buffer): void {
-    if (this.#isAnswered) return;
+  #receive(chunk: Buffer): void {
+    if (this.#hasResponded) return;
     // Copy, because the chunk is a view that would keep the whole socket read buffer alive.
-    this.#received = Buffer.concat([this.#received, piece]);
+    this.#received = Buffer.concat([this.#received, chunk]);
     if (this.#received.length <= REQUEST_BYTES_MAX) return;
-    this.#refuse(
+    this.#reject(
       status.RESOURCE_EXHAUSTED,
       `the request is larger than ${REQUEST_BYTES_MAX} bytes`,
     );
   }
 
   #serve(): void {
-    if (this.#isAnswered) return;
+    if (this.#hasResponded) return;
     const message = messageIn(this.#received);
     if (message === undefined) {
-      this.#refuse(status.INTERNAL, 'expected exactly one uncompressed message');
+      this.#reject(status.INTERNAL, 'expected exactly one uncompressed message');
       return;
     }
     try {
       // The method's deserializer returns the request type of its handler.
       this.request = this.#method.requestDeserialize(message) as never;
     } catch {
-      this.#refuse(status.INTERNAL, 'cannot decode the request');
+      this.#reject(status.INTERNAL, 'cannot decode the request');
       return;
     }
     try {
@@ -108,17 +108,17 @@ export class UnaryCall implements HandledCall<never> {
         else this.#send(OK_TRAILERS, framed(this.#method.responseSerialize(response)));
       });
     } catch {
-      this.#refuse(status.UNKNOWN, 'internal error');
+      this.#reject(status.UNKNOWN, 'internal error');
     }
   }
 
-  #refuse(code: status, details: string): void {
+  #reject(code: status, details: string): void {
     this.#send(trailersOf({ code, details }));
   }
 
   #send(trailers: OutgoingHttpHeaders, message?: Buffer): void {
     const stream = this.#stream;
-    this.#isAnswered = true;
+    this.#hasResponded = true;
     if (stream.destroyed || stream.closed) return;
     stream.respond(this.#responseHeaders, WITH_TRAILERS);
     stream.once('wantTrailers', () => {

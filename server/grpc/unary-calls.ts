@@ -20,7 +20,7 @@ export class UnaryCalls {
   }
 
   /** Handles a call, or returns false if grpc-js must handle it. */
-  take(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
+  tryHandle(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
     const method = this.#methods.get(headers[':path'] ?? '');
     if (method === undefined || !isPlain(headers)) return false;
     new UnaryCall(stream, headers, method);

@@ -1,5 +1,5 @@
 import type { Http2Session, ServerHttp2Stream } from 'node:http2';
-import { PIECE_BYTES, type HeldBytes } from './held-bytes.ts';
+import { CHUNK_OVERHEAD_BYTES, type HeldBytes } from './held-bytes.ts';
 
 /** The prefix of a gRPC message: a compression flag and a four-byte length. */
 export const PREFIX_BYTES = 5;
@@ -24,10 +24,10 @@ export class UnfinishedMessages {
     if (session === undefined || stream.readableFlowing === null) return;
     const message = new PartialMessage();
     let isHeld = false;
-    stream.on('data', (piece: Buffer) => {
+    stream.on('data', (chunk: Buffer) => {
       // grpc-js discards the data of a rejected call.
       if (!isHeld && isRejected(stream)) return;
-      const more = message.add(piece);
+      const more = message.add(chunk);
       if (more === 0) return;
       if (!isHeld) {
         isHeld = true;
@@ -49,15 +49,15 @@ class PartialMessage {
   #left = 0;
 
   /** Consumes a chunk, which may complete several messages, and returns the change in `held`. */
-  add(piece: Buffer): number {
+  add(chunk: Buffer): number {
     const before = this.held;
     let begin = 0;
     let at = 0;
-    while (at < piece.length) {
+    while (at < chunk.length) {
       if (this.#left === 0) {
-        this.#readPrefix(piece[at++] ?? 0);
+        this.#readPrefix(chunk[at++] ?? 0);
       } else {
-        const taken = Math.min(this.#left, piece.length - at);
+        const taken = Math.min(this.#left, chunk.length - at);
         at += taken;
         this.#left -= taken;
       }
@@ -65,7 +65,7 @@ class PartialMessage {
       this.held = 0;
       begin = at;
     }
-    if (begin < piece.length) this.held += piece.length - begin + PIECE_BYTES;
+    if (begin < chunk.length) this.held += chunk.length - begin + CHUNK_OVERHEAD_BYTES;
     return this.held - before;
   }
 

@@ -6,7 +6,7 @@ import { validateCertificate, tlsFromFolder } from '../../proto/security/tls-ide
 import { isLoopback } from '../config/loopback.ts';
 import { dialingTls } from '../config/tls.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
-import { LAST_PLANE } from '../grpc/service-roles.ts';
+import { REQUIRED_ROLE } from '../grpc/service-roles.ts';
 import type { ServerTls } from '../grpc/tls-acceptor.ts';
 import {
   Node,
@@ -100,7 +100,7 @@ export async function startNode<Context = unknown>(
   const transport = new NetworkTransport({ clock, logger, secret, tls: dialingTls(tls) });
   const limits = { receiveBytesMax: PEER_MESSAGE_BYTES_MAX };
   const listener = new GrpcPort({ clock, logger, limits, tls });
-  listener.addService(RAFT_SERVICE, raftService(transport), LAST_PLANE.raft);
+  listener.addService(RAFT_SERVICE, raftService(transport), REQUIRED_ROLE.raft);
   const node = new ListeningNode<Context>(group, peer, async () => {
     await transport.close();
     await listener.close(SHUTDOWN_GRACE_MS);

@@ -106,7 +106,10 @@ describe('servers managed through the admin API, as by the operator', () => {
     expect(written.code).toBe(0);
     const flags = ['--group=Atomic', `--peer=${peer(0)}`];
     const without = await cluster.atomic('admin', 'get_status', ...flags);
-    expect(without).toMatchObject({ code: 255, stderr: expect.stringContaining('its secret') });
+    expect(without).toMatchObject({
+      code: 255,
+      stderr: expect.stringContaining('authentication failed'),
+    });
     const given = [...flags, `--auth_secret_file=${secretFile}`];
     expect(await cluster.atomic('admin', 'get_status', ...given)).toMatchObject({ code: 0 });
   });
@@ -167,7 +170,7 @@ describe('servers managed through the admin API, as by the operator', () => {
       text.split('no connection to a server').length - 1;
     // The leader cannot replicate to this server, so it keeps requesting votes.
     await cluster.until('the server logs the authentication failure', () =>
-      Promise.resolve(readFileSync(server.log, 'utf8').includes('asks for its secret')),
+      Promise.resolve(readFileSync(server.log, 'utf8').includes('authentication failed')),
     );
     await using client = new MembershipClient({
       group: 'Atomic',

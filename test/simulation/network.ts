@@ -215,7 +215,7 @@ export class SimulatedNetwork {
   #receive(sender: Endpoint, target: Endpoint, message: AddressedMessage): void {
     const refusal = target.receiver?.receive(message);
     if (refusal !== undefined) {
-      this.carry(target.peer, sender.peer, ({ receiver }) => receiver?.refused(refusal));
+      this.carry(target.peer, sender.peer, ({ receiver }) => receiver?.rejected(refusal));
     }
     this.#trace.event(target.peer, () => {
       const answer = refusal === undefined ? '' : `, refused: ${refusal.reason}`;
@@ -254,7 +254,7 @@ export class SimulatedNetwork {
   #hangUp(to: PeerId, about: PeerId): void {
     this.#scheduler.after(RESET_NOTICE_MS, () => {
       this.#tell(to, (receiver) => {
-        receiver.hungUp(about);
+        receiver.disconnected(about);
       });
     });
   }

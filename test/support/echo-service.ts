@@ -8,7 +8,7 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js';
 import type { GrpcPort } from '../../server/grpc/grpc-port.ts';
-import type { Plane } from '../../server/grpc/caller-role.ts';
+import type { CallerRole } from '../../server/grpc/caller-role.ts';
 
 const DEADLINE_MS = 20_000;
 
@@ -18,7 +18,7 @@ const same = (bytes: Buffer): Buffer => bytes;
 export function addEcho(
   port: GrpcPort,
   name: string,
-  { lastPlane, answered }: { readonly lastPlane?: Plane; readonly answered?: () => void } = {},
+  { lastPlane, answered }: { readonly lastPlane?: CallerRole; readonly answered?: () => void } = {},
 ): void {
   const method: MethodDefinition<Buffer, Buffer> = {
     path: `/${name}/echo`,

@@ -3,7 +3,7 @@ import { RaftError } from '../../proto/model/error.ts';
 import type {
   AddressedMessage,
   Receiver,
-  Refusal,
+  MessageRejection,
   SnapshotCopyClient,
   Transport,
 } from '../../server/raft/transport/transport.ts';
@@ -77,9 +77,9 @@ export class MemoryNetwork {
   }
 
   /** The sender is told, as long as the way back is not cut. */
-  #refuse({ group, message }: AddressedMessage, refusal: Refusal | undefined): void {
+  #refuse({ group, message }: AddressedMessage, refusal: MessageRejection | undefined): void {
     if (refusal === undefined || this.isCut(message.to, message.from)) return;
-    this.#receivers.get(`${group} ${message.from}`)?.refused(refusal);
+    this.#receivers.get(`${group} ${message.from}`)?.rejected(refusal);
   }
 
   #reportUnreachable(group: string, from: PeerId, to: PeerId): void {

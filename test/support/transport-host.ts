@@ -14,8 +14,8 @@ import type { TransportLimits } from '../../server/raft/transport/peer/transport
 import type {
   AddressedMessage,
   PeerAnnouncement,
-  ReceiveRefusal,
-  Refusal,
+  RejectionReason,
+  MessageRejection,
   Receiver,
   SnapshotCopySource,
 } from '../../server/raft/transport/transport.ts';
@@ -48,23 +48,23 @@ export class RecordingReceiver implements Receiver {
   readonly announcements: { readonly peer: PeerId; readonly announcement: PeerAnnouncement }[] = [];
   readonly copies = new Map<string, SnapshotCopySource>();
   /** Refuses everything with this while set. */
-  refusal: ReceiveRefusal | undefined;
+  refusal: RejectionReason | undefined;
   /** Told with a refusal. */
   lineage: Lineage | undefined;
   /** Called with each message taken. */
   onMessage: (message: AddressedMessage) => void = () => undefined;
 
   isFollower = true;
-  readonly refusals: Refusal[] = [];
+  readonly refusals: MessageRejection[] = [];
 
-  receive(message: AddressedMessage): Refusal | undefined {
+  receive(message: AddressedMessage): MessageRejection | undefined {
     if (this.refusal !== undefined) return { reason: this.refusal, lineage: this.lineage };
     this.messages.push(message);
     this.onMessage(message);
     return undefined;
   }
 
-  refused(refusal: Refusal): void {
+  rejected(refusal: MessageRejection): void {
     this.refusals.push(refusal);
   }
 
@@ -76,7 +76,7 @@ export class RecordingReceiver implements Receiver {
     return this.isFollower;
   }
 
-  hungUp(peer: PeerId): void {
+  disconnected(peer: PeerId): void {
     this.hungUpPeers.push(peer);
   }
 

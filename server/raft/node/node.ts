@@ -344,14 +344,14 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   #receiver(engine: NodeEngine<Context>): Receiver {
     return {
       receive: (message) => engine.messages.receive(message),
-      refused: (rejection) => {
+      rejected: (rejection) => {
         engine.messages.handleRejection(rejection);
       },
       unreachable: (peer) => {
         engine.driver.submit({ type: 'peerUnreachable', peer });
       },
       follows: (peer) => engine.state.role.type === 'follower' && engine.state.leader === peer,
-      hungUp: (peer) => {
+      disconnected: (peer) => {
         engine.driver.submit({ type: 'peerDisconnected', peer });
       },
       announced: (peer, announcement) => {

@@ -2,7 +2,7 @@ import type { Lineage } from '../../../proto/model/ids.ts';
 import { supersedes } from '../../../proto/model/lineage-path.ts';
 import type { Message } from '../core/message.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
-import type { AddressedMessage, ReceiveRefusal } from '../transport/transport.ts';
+import type { AddressedMessage, RejectionReason } from '../transport/transport.ts';
 import { closedReasonOf } from './closed-disk.ts';
 
 /** Identity fields that must be durable before the core may handle a message. */
@@ -14,7 +14,7 @@ export type IdentityChange = Partial<
 >;
 
 export type GateVerdict =
-  | { readonly type: 'reject'; readonly reason: ReceiveRefusal }
+  | { readonly type: 'reject'; readonly reason: RejectionReason }
   /** Rejects the message, and closes this disk because the sender's lineage supersedes ours. */
   | { readonly type: 'supersede'; readonly by: Lineage }
   | { readonly type: 'pass' }
@@ -74,6 +74,6 @@ function isFromLeader({ type }: Message): boolean {
   );
 }
 
-function reject(reason: ReceiveRefusal): GateVerdict {
+function reject(reason: RejectionReason): GateVerdict {
   return { type: 'reject', reason };
 }

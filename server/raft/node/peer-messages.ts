@@ -5,8 +5,8 @@ import { RaftError } from '../../../proto/model/error.ts';
 import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import type {
   AddressedMessage,
-  ReceiveRefusal,
-  Refusal,
+  RejectionReason,
+  MessageRejection,
   Transport,
 } from '../transport/transport.ts';
 import { closedReasonOf } from './closed-disk.ts';
@@ -35,7 +35,7 @@ export type PeerMessagesDependencies = {
 
 /** Validates incoming peer messages against the disk's identity and adds it to outgoing ones. */
 export class PeerMessages {
-  readonly rejections: Record<ReceiveRefusal, number> = {
+  readonly rejections: Record<RejectionReason, number> = {
     unknownGroup: 0,
     clusterMismatch: 0,
     lineageMismatch: 0,
@@ -53,7 +53,7 @@ export class PeerMessages {
   }
 
   /** Accepts a message from the transport, or returns why it is rejected. */
-  receive(addressed: AddressedMessage): Refusal | undefined {
+  receive(addressed: AddressedMessage): MessageRejection | undefined {
     if (!this.#deps.isActive()) return this.#reject('notActive');
     if (this.#held !== undefined) {
       // An identity change is being synced. Buffer the message to preserve the order.
@@ -80,7 +80,7 @@ export class PeerMessages {
   }
 
   /** Handles a peer's rejection, which may reveal that its lineage supersedes ours. */
-  handleRejection({ lineage }: Refusal): void {
+  handleRejection({ lineage }: MessageRejection): void {
     if (lineage === undefined || !this.#deps.isActive()) return;
     const own = this.#deps.identity.current();
     if (closedReasonOf(own) !== undefined || own.lineage === undefined) return;
@@ -155,7 +155,7 @@ export class PeerMessages {
     for (const addressed of held) this.receive(addressed);
   }
 
-  #reject(reason: ReceiveRefusal): Refusal {
+  #reject(reason: RejectionReason): MessageRejection {
     this.rejections[reason]++;
     // Report only our own lineage. The lineage that superseded this disk may have been rolled back
     // since, and reporting it would close valid members.

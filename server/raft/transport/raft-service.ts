@@ -68,9 +68,9 @@ export function unaryHandler<Request, Response>(
   secret?: SharedSecret,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
-    const refusal = missingSecret(secret, call.metadata);
-    if (refusal !== undefined) {
-      callback(grpcErrorOf(refusal));
+    const rejection = missingSecret(secret, call.metadata);
+    if (rejection !== undefined) {
+      callback(grpcErrorOf(rejection));
       return;
     }
     serve(call.request, callerAddress(call)).then(

@@ -12,7 +12,7 @@ export type AddressedMessage = {
 };
 
 /** Why a node rejected a message. The reason is counted, logged and returned to the sender. */
-export type ReceiveRefusal =
+export type RejectionReason =
   | 'unknownGroup'
   | 'clusterMismatch'
   | 'lineageMismatch'
@@ -21,20 +21,23 @@ export type ReceiveRefusal =
   | 'superseded';
 
 /** A node's rejection of a message. `lineage` is set for a lineage mismatch. */
-export type Refusal = { readonly reason: ReceiveRefusal; readonly lineage?: Lineage | undefined };
+export type MessageRejection = {
+  readonly reason: RejectionReason;
+  readonly lineage?: Lineage | undefined;
+};
 
 /** The callbacks of a node that is registered with a transport. */
 export type Receiver = {
   /** Accepts a message or returns why it is rejected. Must not throw or block. */
-  receive(message: AddressedMessage): Refusal | undefined;
+  receive(message: AddressedMessage): MessageRejection | undefined;
   /** A peer rejected messages from this node's group. */
-  refused(refusal: Refusal): void;
+  rejected(rejection: MessageRejection): void;
   /** The connection to `peer` broke or could not be established. */
   unreachable(peer: PeerId): void;
   /** Whether this node is a follower of `peer`. */
   follows(peer: PeerId): boolean;
   /** The stream from the leader `peer` ended, and an immediate attempt to connect to it failed. */
-  hungUp(peer: PeerId): void;
+  disconnected(peer: PeerId): void;
   /** A handshake with `peer` finished. */
   announced(peer: PeerId, announcement: PeerAnnouncement): void;
   /**
@@ -85,7 +88,7 @@ export type Transport = {
    *
    * @param immediately - flush before returning, unless several groups share this transport.
    */
-  send(messages: readonly AddressedMessage[], atOnce?: boolean): void;
+  send(messages: readonly AddressedMessage[], immediately?: boolean): void;
   /** Opens a separate channel for downloading a snapshot. */
   openCopy(from: {
     readonly group: string;

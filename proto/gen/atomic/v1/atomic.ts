@@ -253,15 +253,13 @@ export const WriteId: MessageFns<WriteId> = {
     }
     if (message.sequence !== 0) {
       if (BigInt.asUintN(64, BigInt(message.sequence)) !== BigInt(message.sequence)) {
-        throw new globalThis.Error("value provided for field BigInt(message.serial) of type uint64 too large");
+        throw new globalThis.Error("value provided for field BigInt(message.sequence) of type uint64 too large");
       }
       writer.uint32(16).uint64(BigInt(message.sequence));
     }
     if (message.lowestPending !== 0) {
       if (BigInt.asUintN(64, BigInt(message.lowestPending)) !== BigInt(message.lowestPending)) {
-        throw new globalThis.Error(
-          "value provided for field BigInt(message.lowestPending) of type uint64 too large",
-        );
+        throw new globalThis.Error("value provided for field BigInt(message.lowestPending) of type uint64 too large");
       }
       writer.uint32(24).uint64(BigInt(message.lowestPending));
     }

@@ -33,10 +33,10 @@ export interface PeerFrame {
   /** Sent again whenever a node starts or stops. */
   hello: Hello | undefined;
   batches: PeerBatch[];
-  refused: Refused[];
+  rejections: Rejection[];
 }
 
-/** Says who speaks and which format versions it reads and writes; both 0 while it has no node. */
+/** The handshake: the sender's nodes and supported format versions. Both versions are 0 without nodes. */
 export interface Hello {
   formatVersionMin: number;
   formatVersionMax: number;
@@ -51,15 +51,15 @@ export interface HelloNode {
 }
 
 /**
- * A message was not taken; the reason is one of unknownGroup, clusterMismatch, lineageMismatch,
+ * A node rejected messages. The reason is one of unknownGroup, clusterMismatch, lineageMismatch,
  * incarnationMismatch, notActive, superseded.
  */
-export interface Refused {
+export interface Rejection {
   group: string;
-  /** The node that refused. */
+  /** The node that rejected them. */
   peer: string;
   reason: string;
-  /** The lineage of the node that refused, with lineageMismatch. */
+  /** That node's lineage, if the reason is lineageMismatch. */
   lineage?: string | undefined;
 }
 
@@ -121,7 +121,7 @@ export interface VoteResponse {
 export interface AppendRequest {
   previous: LogId | undefined;
   commitIndex: number;
-  /** The entries as they stand in a log segment, one record after another, from previous + 1 on. */
+  /** The entries from previous + 1 on, as consecutive records in the log's storage format. */
   records: Uint8Array;
 }
 
@@ -131,7 +131,7 @@ export interface AppendResponse {
   matchIndex?:
     | number
     | undefined;
-  /** Set when refused. */
+  /** Set when rejected. */
   previousIndex?: number | undefined;
   hint?: LogId | undefined;
 }
@@ -147,9 +147,9 @@ export interface HeartbeatResponse {
   transferId: number;
   readonly: boolean;
   installing: boolean;
-  /** For so long after the round was sent the voter elects nobody else: a lease may count on it. */
+  /** The follower votes for no other candidate for this long after the round was sent. */
   followerLeaseMs: number;
-  /** Its disk has room for more: it may take over from a leader that has none. */
+  /** The follower has free disk space, so a leader with a full disk may transfer leadership to it. */
   hasSpace: boolean;
 }
 
@@ -173,7 +173,7 @@ export interface ReadIndexRequest {
   epoch: number;
 }
 
-/** What the member must have applied. */
+/** The index that the member must have applied before it serves the read. */
 export interface ReadIndexResponse {
   requestId: number;
   epoch: number;
@@ -214,7 +214,7 @@ export interface ReadSnapshotFileResponse {
 }
 
 function createBasePeerFrame(): PeerFrame {
-  return { hello: undefined, batches: [], refused: [] };
+  return { hello: undefined, batches: [], rejections: [] };
 }
 
 export const PeerFrame: MessageFns<PeerFrame> = {
@@ -225,8 +225,8 @@ export const PeerFrame: MessageFns<PeerFrame> = {
     for (const v of message.batches) {
       PeerBatch.encode(v!, writer.uint32(18).fork()).join();
     }
-    for (const v of message.refused) {
-      Refused.encode(v!, writer.uint32(26).fork()).join();
+    for (const v of message.rejections) {
+      Rejection.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -265,7 +265,7 @@ export const PeerFrame: MessageFns<PeerFrame> = {
               break;
             }
 
-            message.refused.push(Refused.decode(reader, reader.uint32()));
+            message.rejections.push(Rejection.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -287,7 +287,7 @@ export const PeerFrame: MessageFns<PeerFrame> = {
     const message = createBasePeerFrame();
     message.hello = (object.hello !== undefined && object.hello !== null) ? Hello.fromPartial(object.hello) : undefined;
     message.batches = object.batches?.map((e) => PeerBatch.fromPartial(e)) || [];
-    message.refused = object.refused?.map((e) => Refused.fromPartial(e)) || [];
+    message.rejections = object.rejections?.map((e) => Rejection.fromPartial(e)) || [];
     return message;
   },
 };
@@ -450,12 +450,12 @@ export const HelloNode: MessageFns<HelloNode> = {
   },
 };
 
-function createBaseRefused(): Refused {
+function createBaseRejection(): Rejection {
   return { group: "", peer: "", reason: "", lineage: undefined };
 }
 
-export const Refused: MessageFns<Refused> = {
-  encode(message: Refused, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+export const Rejection: MessageFns<Rejection> = {
+  encode(message: Rejection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.group !== "") {
       writer.uint32(10).string(message.group);
     }
@@ -471,7 +471,7 @@ export const Refused: MessageFns<Refused> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Refused {
+  decode(input: BinaryReader | Uint8Array, length?: number): Rejection {
     const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
@@ -480,7 +480,7 @@ export const Refused: MessageFns<Refused> = {
     (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseRefused();
+      const message = createBaseRejection();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
@@ -528,11 +528,11 @@ export const Refused: MessageFns<Refused> = {
     }
   },
 
-  create<I extends Exact<DeepPartial<Refused>, I>>(base?: I): Refused {
-    return Refused.fromPartial(base ?? ({} as any));
+  create<I extends Exact<DeepPartial<Rejection>, I>>(base?: I): Rejection {
+    return Rejection.fromPartial(base ?? ({} as any));
   },
-  fromPartial<I extends Exact<DeepPartial<Refused>, I>>(object: I): Refused {
-    const message = createBaseRefused();
+  fromPartial<I extends Exact<DeepPartial<Rejection>, I>>(object: I): Rejection {
+    const message = createBaseRejection();
     message.group = object.group ?? "";
     message.peer = object.peer ?? "";
     message.reason = object.reason ?? "";
@@ -2438,7 +2438,7 @@ export const RaftServiceService = {
     responseSerialize: (value: PeerFrame): Buffer => Buffer.from(PeerFrame.encode(value).finish()),
     responseDeserialize: (value: Buffer): PeerFrame => PeerFrame.decode(value),
   },
-  /** The files of an offered snapshot. */
+  /** Lists the files of an offered snapshot. */
   listSnapshotFiles: {
     path: "/raft.v1.RaftService/ListSnapshotFiles" as const,
     requestStream: false as const,
@@ -2450,7 +2450,7 @@ export const RaftServiceService = {
       Buffer.from(ListSnapshotFilesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListSnapshotFilesResponse => ListSnapshotFilesResponse.decode(value),
   },
-  /** One chunk of one file; asking again from an offset resumes a broken copy. */
+  /** Reads one chunk of a file. An interrupted download resumes from an offset. */
   readSnapshotFile: {
     path: "/raft.v1.RaftService/ReadSnapshotFile" as const,
     requestStream: false as const,
@@ -2472,9 +2472,9 @@ export interface RaftServiceServer extends UntypedServiceImplementation {
    * stream when this one ends, whatever the status.
    */
   streamFrames: handleBidiStreamingCall<PeerFrame, PeerFrame>;
-  /** The files of an offered snapshot. */
+  /** Lists the files of an offered snapshot. */
   listSnapshotFiles: handleUnaryCall<ListSnapshotFilesRequest, ListSnapshotFilesResponse>;
-  /** One chunk of one file; asking again from an offset resumes a broken copy. */
+  /** Reads one chunk of a file. An interrupted download resumes from an offset. */
   readSnapshotFile: handleUnaryCall<ReadSnapshotFileRequest, ReadSnapshotFileResponse>;
 }
 
@@ -2488,7 +2488,7 @@ export interface RaftServiceClient extends Client {
   streamFrames(): ClientDuplexStream<PeerFrame, PeerFrame>;
   streamFrames(options: Partial<CallOptions>): ClientDuplexStream<PeerFrame, PeerFrame>;
   streamFrames(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<PeerFrame, PeerFrame>;
-  /** The files of an offered snapshot. */
+  /** Lists the files of an offered snapshot. */
   listSnapshotFiles(
     request: ListSnapshotFilesRequest,
     callback: (error: ServiceError | null, response: ListSnapshotFilesResponse) => void,
@@ -2504,7 +2504,7 @@ export interface RaftServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListSnapshotFilesResponse) => void,
   ): ClientUnaryCall;
-  /** One chunk of one file; asking again from an offset resumes a broken copy. */
+  /** Reads one chunk of a file. An interrupted download resumes from an offset. */
   readSnapshotFile(
     request: ReadSnapshotFileRequest,
     callback: (error: ServiceError | null, response: ReadSnapshotFileResponse) => void,

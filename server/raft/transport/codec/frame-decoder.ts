@@ -2,8 +2,8 @@ import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import * as wire from '../../../../proto/gen/raft/v1/raft.ts';
 import { Incarnation, Lineage } from '../../../../proto/model/ids.ts';
 import { readPeerMessage } from './message-reader.ts';
-import type { AddressedMessage, ReceiveRefusal } from '../transport.ts';
-import type { Hello, ReceivedBatch, ReceivedFrame, RefusedNotice } from './wire-frame.ts';
+import type { AddressedMessage, RejectionReason } from '../transport.ts';
+import type { Hello, ReceivedBatch, ReceivedFrame, RejectionNotice } from './wire-frame.ts';
 import type { BatchEnvelope } from './wire.ts';
 import { WireError } from './wire-error.ts';
 import { WireReader } from './wire-reader.ts';
@@ -20,7 +20,7 @@ const ENVELOPE_BYTES_MAX = 4_096;
  */
 const FIELDS_MAX = 131_072;
 /** After this many errors, the rest of a frame is dropped. */
-const FAULTS_MAX = 64;
+const ERRORS_MAX = 64;
 const REASONS: readonly string[] = [
   'unknownGroup',
   'clusterMismatch',
@@ -28,7 +28,7 @@ const REASONS: readonly string[] = [
   'incarnationMismatch',
   'notActive',
   'superseded',
-] satisfies readonly ReceiveRefusal[];
+] satisfies readonly RejectionReason[];
 
 type KnownEnvelope = { readonly bytes: Uint8Array; readonly envelope: BatchEnvelope };
 
@@ -52,14 +52,16 @@ export class FrameDecoder {
       const read = attempt(() => this.#batchFrom(batch, malformed), malformed);
       if (read !== undefined) batches.push(read);
     }
-    const refused: RefusedNotice[] = [];
-    for (const notice of parts.refused) {
-      refused.push(...(attempt(() => noticesFrom(wire.Refused.decode(notice)), malformed) ?? []));
+    const rejections: RejectionNotice[] = [];
+    for (const notice of parts.rejections) {
+      rejections.push(
+        ...(attempt(() => noticesFrom(wire.Rejection.decode(notice)), malformed) ?? []),
+      );
     }
     return {
       hello: hello && attempt(() => helloFrom(wire.Hello.decode(hello)), malformed),
       batches,
-      refused,
+      rejections,
       malformed,
     };
   }
@@ -113,11 +115,11 @@ const MESSAGES = 8;
 type FrameParts = {
   hello: Uint8Array | undefined;
   readonly batches: WireReader[];
-  readonly refused: Uint8Array[];
+  readonly rejections: Uint8Array[];
 };
 
 function noParts(): FrameParts {
-  return { hello: undefined, batches: [], refused: [] };
+  return { hello: undefined, batches: [], rejections: [] };
 }
 
 /** @throws WireError if the frame has too many fields or invalid framing. */
@@ -128,7 +130,7 @@ function partsOf(bytes: Uint8Array): FrameParts {
   for (let field = reader.field(); field !== 0; field = reader.field()) {
     if (field === 1) parts.hello = reader.bytes();
     else if (field === 2) parts.batches.push(reader.nested());
-    else if (field === 3) parts.refused.push(reader.bytes());
+    else if (field === 3) parts.rejections.push(reader.bytes());
     else reader.skip();
   }
   return parts;
@@ -147,15 +149,15 @@ function helloFrom({ formatVersionMin, formatVersionMax, nodes }: wire.Hello): H
 }
 
 /** Ignores a rejection with an unknown reason, which a newer version may send. */
-function noticesFrom(notice: wire.Refused): RefusedNotice[] {
+function noticesFrom(notice: wire.Rejection): RejectionNotice[] {
   const { reason } = notice;
-  if (!isRefusal(reason)) return [];
+  if (!isRejectionReason(reason)) return [];
   const { lineage } = notice;
   const about = { group: name(notice.group, 'group'), peer: peer(notice.peer), reason };
   return [{ ...about, ...(lineage !== undefined && { lineage: Lineage(lineage) }) }];
 }
 
-function isRefusal(reason: string): reason is ReceiveRefusal {
+function isRejectionReason(reason: string): reason is RejectionReason {
   return REASONS.includes(reason);
 }
 
@@ -185,7 +187,7 @@ function checkFields(bytes: Uint8Array): void {
 
 /** Records an error from untrusted input in `malformed` instead of throwing it. */
 function attempt<T>(read: () => T, malformed: string[]): T | undefined {
-  if (malformed.length >= FAULTS_MAX) return undefined;
+  if (malformed.length >= ERRORS_MAX) return undefined;
   try {
     return read();
   } catch (error) {

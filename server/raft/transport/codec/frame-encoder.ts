@@ -34,13 +34,15 @@ export class FrameEncoder {
 
   encode(frame: Frame): Buffer {
     const hello = frame.hello === undefined ? NOTHING : encodeHello(frame.hello);
-    const refused = (frame.refused ?? []).map((notice) => wire.Refused.encode(notice).finish());
+    const rejections = (frame.rejections ?? []).map((notice) =>
+      wire.Rejection.encode(notice).finish(),
+    );
     const batches = batchesOf(frame.messages ?? []).map((messages) => this.#prepare(messages));
     let bytesMax = hello.length + FRAME_OVERHEAD_BYTES;
-    for (const notice of refused) bytesMax += notice.length + BATCH_OVERHEAD_BYTES;
+    for (const notice of rejections) bytesMax += notice.length + BATCH_OVERHEAD_BYTES;
     for (const batch of batches) bytesMax += batch.bytesMax;
     const writer = new WireWriter(bytesMax);
-    for (const notice of refused.reverse()) writer.bytes(3, notice);
+    for (const notice of rejections.reverse()) writer.bytes(3, notice);
     for (const batch of batches.reverse()) writeBatch(writer, batch);
     writer.bytes(1, hello);
     return writer.finish();

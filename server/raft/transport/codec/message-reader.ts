@@ -31,9 +31,12 @@ function readBody(field: number, reader: WireReader): wire.PeerMessage['body'] {
     case 5:
       return { $case: 'appendResponse', appendResponse: readAppendResponse(reader.nested()) };
     case 6:
-      return { $case: 'heartbeatRequest', heartbeatRequest: readHeartbeat(reader.nested()) };
+      return { $case: 'heartbeatRequest', heartbeatRequest: readHeartbeatRequest(reader.nested()) };
     case 7:
-      return { $case: 'heartbeatResponse', heartbeatResponse: readAnswer(reader.nested()) };
+      return {
+        $case: 'heartbeatResponse',
+        heartbeatResponse: readHeartbeatResponse(reader.nested()),
+      };
     default:
       return undefined;
   }
@@ -62,7 +65,7 @@ function readAppendResponse(reader: WireReader): wire.AppendResponse {
   return response;
 }
 
-function readHeartbeat(reader: WireReader): wire.HeartbeatRequest {
+function readHeartbeatRequest(reader: WireReader): wire.HeartbeatRequest {
   const request = { commitIndex: 0, round: 0, transferId: 0 };
   for (let field = reader.field(); field !== 0; field = reader.field()) {
     if (field === 1) request.commitIndex = reader.integer();
@@ -73,7 +76,7 @@ function readHeartbeat(reader: WireReader): wire.HeartbeatRequest {
   return request;
 }
 
-function readAnswer(reader: WireReader): wire.HeartbeatResponse {
+function readHeartbeatResponse(reader: WireReader): wire.HeartbeatResponse {
   const response: wire.HeartbeatResponse = {
     round: 0,
     transferId: 0,

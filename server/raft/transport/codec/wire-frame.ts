@@ -1,5 +1,5 @@
 import type { Incarnation, Lineage, PeerId } from '../../../../proto/model/ids.ts';
-import type { AddressedMessage, ReceiveRefusal } from '../transport.ts';
+import type { AddressedMessage, RejectionReason } from '../transport.ts';
 import type { BatchEnvelope } from './wire.ts';
 
 /** The handshake: a server's nodes and supported formats. Both versions are 0 without nodes. */
@@ -16,10 +16,10 @@ export type HelloNode = {
 };
 
 /** Notifies a sender that `peer` rejected its messages, and why. */
-export type RefusedNotice = {
+export type RejectionNotice = {
   readonly group: string;
   readonly peer: PeerId;
-  readonly reason: ReceiveRefusal;
+  readonly reason: RejectionReason;
   /** The rejecting peer's lineage, if the reason is a lineage mismatch. */
   readonly lineage?: Lineage | undefined;
 };
@@ -28,7 +28,7 @@ export type RefusedNotice = {
 export type Frame = {
   readonly hello?: Hello;
   readonly messages?: readonly AddressedMessage[];
-  readonly refused?: readonly RefusedNotice[];
+  readonly rejections?: readonly RejectionNotice[];
 };
 
 /** Messages that share an envelope, as received. */
@@ -41,7 +41,7 @@ export type ReceivedBatch = {
 export type ReceivedFrame = {
   readonly hello: Hello | undefined;
   readonly batches: readonly ReceivedBatch[];
-  readonly refused: readonly RefusedNotice[];
+  readonly rejections: readonly RejectionNotice[];
   /** One error message for each dropped part. */
   readonly malformed: readonly string[];
 };

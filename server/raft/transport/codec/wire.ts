@@ -120,33 +120,33 @@ export function envelopeFromWire(batch: wire.PeerBatch): BatchEnvelope {
  */
 export function messageFromWire(envelope: BatchEnvelope, message: wire.PeerMessage): Message {
   const { from, fromIncarnation, to, toIncarnation } = envelope;
-  const ends = { term: Term(message.term), from, fromIncarnation, to, toIncarnation };
+  const header = { term: Term(message.term), from, fromIncarnation, to, toIncarnation };
   const { body } = message;
   if (body === undefined) throw new WireError('unknown message kind');
   switch (body.$case) {
     case 'appendRequest':
-      return appendRequest(ends, body.appendRequest);
+      return appendRequest(header, body.appendRequest);
     case 'appendResponse':
-      return appendResponse(ends, body.appendResponse);
+      return appendResponse(header, body.appendResponse);
     case 'heartbeatRequest':
-      return heartbeatRequest(ends, body.heartbeatRequest);
+      return heartbeatRequest(header, body.heartbeatRequest);
     case 'heartbeatResponse':
-      return heartbeatResponse(ends, body.heartbeatResponse);
+      return heartbeatResponse(header, body.heartbeatResponse);
     case 'readIndexRequest':
-      return { ...ends, type: body.$case, ...readIndexQuestion(body.readIndexRequest) };
+      return { ...header, type: body.$case, ...readIndexFields(body.readIndexRequest) };
     case 'readIndexResponse': {
       const index = LogIndex(body.readIndexResponse.index);
-      return { ...ends, type: body.$case, ...readIndexQuestion(body.readIndexResponse), index };
+      return { ...header, type: body.$case, ...readIndexFields(body.readIndexResponse), index };
     }
     default:
-      return seldomFromWire(ends, body);
+      return infrequentFromWire(header, body);
   }
 }
 
 /** The fields that every message has. */
-type Ends = Pick<Message, 'term' | 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'>;
+type Header = Pick<Message, 'term' | 'from' | 'fromIncarnation' | 'to' | 'toIncarnation'>;
 
-type SeldomBody = Extract<
+type InfrequentBody = Extract<
   wire.PeerMessage['body'],
   {
     $case:
@@ -158,31 +158,31 @@ type SeldomBody = Extract<
   }
 >;
 
-function seldomFromWire(ends: Ends, body: SeldomBody): Message {
+function infrequentFromWire(header: Header, body: InfrequentBody): Message {
   switch (body.$case) {
     case 'voteRequest':
-      return { type: body.$case, ...ends, ...voteRequest(body.voteRequest) };
+      return { type: body.$case, ...header, ...voteRequest(body.voteRequest) };
     case 'voteResponse':
-      return { type: body.$case, ...ends, ...voteResponse(body.voteResponse) };
+      return { type: body.$case, ...header, ...voteResponse(body.voteResponse) };
     case 'installSnapshotRequest':
-      return { type: body.$case, ...ends, ...installSnapshot(body.installSnapshotRequest) };
+      return { type: body.$case, ...header, ...installSnapshot(body.installSnapshotRequest) };
     case 'installSnapshotResponse': {
       const { accepted, matchIndex } = body.installSnapshotResponse;
-      return { type: body.$case, ...ends, accepted, matchIndex: LogIndex(matchIndex) };
+      return { type: body.$case, ...header, accepted, matchIndex: LogIndex(matchIndex) };
     }
     case 'timeoutNow':
-      return { type: body.$case, ...ends, transferId: counter(body.timeoutNow.transferId) };
+      return { type: body.$case, ...header, transferId: counter(body.timeoutNow.transferId) };
     default:
       return unreachable(body);
   }
 }
 
-function appendRequest(ends: Ends, request: wire.AppendRequest): AppendRequest {
+function appendRequest(header: Header, request: wire.AppendRequest): AppendRequest {
   const previous = logId(request.previous, 'previous entry');
   const entries = decodeRecords(request.records, LogIndex(previous.index + 1));
-  checkEntries(entries, { previous, term: ends.term, recordsBytes: request.records.length });
+  checkEntries(entries, { previous, term: header.term, recordsBytes: request.records.length });
   const commitIndex = LogIndex(request.commitIndex);
-  return { ...ends, type: 'appendRequest', previous, entries, commitIndex };
+  return { ...header, type: 'appendRequest', previous, entries, commitIndex };
 }
 
 /** Checks that entry terms never decrease and do not exceed the leader's term (§5.3). */
@@ -202,9 +202,9 @@ function checkEntries(
     throw new WireError('unexpected bytes after the last record');
 }
 
-function appendResponse(ends: Ends, response: wire.AppendResponse): AppendResponse {
+function appendResponse(header: Header, response: wire.AppendResponse): AppendResponse {
   const outcome = appendOutcome(response);
-  return { ...ends, type: 'appendResponse', outcome, readonly: response.readonly };
+  return { ...header, type: 'appendResponse', outcome, readonly: response.readonly };
 }
 
 function appendOutcome({ matchIndex, previousIndex, hint }: wire.AppendResponse): AppendOutcome {
@@ -217,9 +217,9 @@ function appendOutcome({ matchIndex, previousIndex, hint }: wire.AppendResponse)
   };
 }
 
-function heartbeatRequest(ends: Ends, request: wire.HeartbeatRequest): HeartbeatRequest {
+function heartbeatRequest(header: Header, request: wire.HeartbeatRequest): HeartbeatRequest {
   return {
-    ...ends,
+    ...header,
     type: 'heartbeatRequest',
     commitIndex: LogIndex(request.commitIndex),
     round: counter(request.round),
@@ -227,9 +227,9 @@ function heartbeatRequest(ends: Ends, request: wire.HeartbeatRequest): Heartbeat
   };
 }
 
-function heartbeatResponse(ends: Ends, response: wire.HeartbeatResponse): HeartbeatResponse {
+function heartbeatResponse(header: Header, response: wire.HeartbeatResponse): HeartbeatResponse {
   return {
-    ...ends,
+    ...header,
     type: 'heartbeatResponse',
     round: counter(response.round),
     transferId: counter(response.transferId),
@@ -267,7 +267,7 @@ function installSnapshot({ meta, copyId }: wire.InstallSnapshotRequest) {
   return { meta: snapshotMetaFromMessage(required(meta, 'snapshot meta')), copyId };
 }
 
-function readIndexQuestion({ requestId, epoch }: wire.ReadIndexRequest) {
+function readIndexFields({ requestId, epoch }: wire.ReadIndexRequest) {
   return { requestId: counter(requestId), epoch: counter(epoch) };
 }
 

@@ -2,7 +2,7 @@ import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { RaftError } from '../../../../proto/model/error.ts';
 import { peerFields } from '../../../../proto/model/peer-id.ts';
 import { callerAddress } from '../caller-address.ts';
-import type { Frame, Hello, ReceivedFrame, RefusedNotice } from '../codec/wire-frame.ts';
+import type { Frame, Hello, ReceivedFrame, RejectionNotice } from '../codec/wire-frame.ts';
 import { grpcErrorOf } from '../grpc-status.ts';
 import type { AddressedMessage } from '../transport.ts';
 import { FrameStream } from './frame-stream.ts';
@@ -17,7 +17,7 @@ export type IncomingEvents = {
   /** Whether another stream may complete its handshake. */
   hasCapacity(): boolean;
   /** Handles a frame and returns the rejections to send back. */
-  received(frame: ReceivedFrame): readonly RefusedNotice[];
+  received(frame: ReceivedFrame): readonly RejectionNotice[];
   /** Called once, whichever side ended the stream. */
   ended(): void;
 };
@@ -101,12 +101,13 @@ export class IncomingStream {
     if (frame.hello !== undefined) this.#receiveHello(frame.hello);
     else if (!this.isOpen) this.close(new RaftError('EINVAL', 'a stream must begin with a Hello'));
     if (!this.isOpen) return;
-    const refused = this.#events.received(frame);
+    const rejections = this.#events.received(frame);
     // The caller treats a long silence as a broken stream.
     const { clock, limits } = this.#context;
     const isSilent = clock.now() - this.#lastWriteAt > limits.echoAfterMs;
     // A caller that sends without reading must not make the write buffer grow.
-    if ((refused.length > 0 || isSilent) && !this.#call.writableNeedDrain) this.#write({ refused });
+    if ((rejections.length > 0 || isSilent) && !this.#call.writableNeedDrain)
+      this.#write({ rejections });
   }
 
   #receiveHello(hello: Hello): void {

@@ -35,7 +35,7 @@ export class LeaderProbes {
     if (registry.receiverOf(group, to)?.follows(from) !== true) return;
     const probe = this.#probes.get(peerAddress(from)) ?? this.#start(pair);
     probe.onFailure.set(pair, () => {
-      if (!isReopened()) registry.receiverOf(group, to)?.hungUp(from);
+      if (!isReopened()) registry.receiverOf(group, to)?.disconnected(from);
     });
   }
 

@@ -26,13 +26,13 @@ import type { TransportLimits } from './transport-limits.ts';
 import type {
   AddressedMessage,
   PeerAnnouncement,
-  Refusal,
+  MessageRejection,
   Receiver,
   SnapshotCopyClient,
   SnapshotCopySource,
   Transport,
 } from '../transport.ts';
-import type { ReceivedBatch, ReceivedFrame, RefusedNotice } from '../codec/wire-frame.ts';
+import type { ReceivedBatch, ReceivedFrame, RejectionNotice } from '../codec/wire-frame.ts';
 import { isResponse } from '../codec/wire.ts';
 
 /** Bounds the map from requests to their streams, because callers can claim any peer ID. */
@@ -63,7 +63,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   readonly #copies = new Set<SnapshotCopyClient>();
   readonly #touched = new Set<OutgoingLink | IncomingStream>();
   readonly #probes: LeaderProbes;
-  #flushPlanned = false;
+  #isFlushScheduled = false;
   #closed = false;
 
   constructor({ clock, logger, limits: given, secret, tls }: NetworkTransportOptions) {
@@ -113,19 +113,21 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     return this.#context.registry.add({ ...local, receiver });
   }
 
-  send(messages: readonly AddressedMessage[], atOnce = false): void {
+  send(messages: readonly AddressedMessage[], immediately = false): void {
     if (this.#closed) return;
     for (const message of messages) {
-      const way = isResponse(message.message) ? this.#wayBack(message) : this.#linkTo(message);
-      if (way === undefined) {
+      const route = isResponse(message.message)
+        ? this.#returnPathOf(message)
+        : this.#linkTo(message);
+      if (route === undefined) {
         this.#context.traffic.count('responsesDropped');
         continue;
       }
-      way.push(message);
-      this.#touched.add(way);
+      route.push(message);
+      this.#touched.add(route);
     }
-    if (atOnce && this.#context.registry.size === 1) this.#flush();
-    else this.#planFlush();
+    if (immediately && this.#context.registry.size === 1) this.#flush();
+    else this.#scheduleFlush();
   }
 
   openCopy(from: {
@@ -215,8 +217,8 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   }
 
   #linkTo({ message }: AddressedMessage): OutgoingLink {
-    const met = this.#linkOf.get(message.to);
-    if (met !== undefined) return met;
+    const known = this.#linkOf.get(message.to);
+    if (known !== undefined) return known;
     const address = peerAddress(message.to);
     const link = this.#links.get(address) ?? this.#addLink(address, message.to);
     this.#linkOf.set(message.to, link);
@@ -226,7 +228,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   #addLink(address: string, peer: PeerId): OutgoingLink {
     if (this.#links.size >= this.#context.limits.linksMax) this.#closeOldestLink();
     const link = new OutgoingLink(this.#context, peer, (frame) => {
-      this.#receiveAnswers(frame, address);
+      this.#receiveResponses(frame, address);
     });
     this.#links.set(address, link);
     return link;
@@ -241,7 +243,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     this.#linkOf.clear();
   }
 
-  #wayBack({ group, message }: AddressedMessage): IncomingStream | undefined {
+  #returnPathOf({ group, message }: AddressedMessage): IncomingStream | undefined {
     return this.#returnPaths.get({ group, from: message.to, to: message.from });
   }
 
@@ -249,11 +251,11 @@ export class NetworkTransport implements Transport, AsyncDisposable {
    * Flushes after the current callback and its microtasks, but before the event loop polls other
    * sockets. Flushing later would add latency; flushing earlier would split a batch.
    */
-  #planFlush(): void {
-    if (this.#flushPlanned) return;
-    this.#flushPlanned = true;
+  #scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     process.nextTick(() => {
-      this.#flushPlanned = false;
+      this.#isFlushScheduled = false;
       this.#flush();
     });
   }
@@ -261,38 +263,38 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   #flush(): void {
     const touched = [...this.#touched];
     this.#touched.clear();
-    for (const way of touched) way.flush();
+    for (const route of touched) route.flush();
   }
 
-  #receiveRequests(frame: ReceivedFrame, stream: IncomingStream): RefusedNotice[] {
-    const notices: RefusedNotice[] = [];
+  #receiveRequests(frame: ReceivedFrame, stream: IncomingStream): RejectionNotice[] {
+    const notices: RejectionNotice[] = [];
     for (const batch of frame.batches) {
       const { group, from, to } = batch.envelope;
       // Set the return path first, because the receiver may respond synchronously.
       if (this.#context.registry.receiverOf(group, to) !== undefined) {
         this.#setReturnPath(batch.envelope, stream);
       }
-      const refusal = this.#deliver(batch, 'request');
-      if (refusal === undefined) continue;
-      const { reason } = refusal;
-      notices.push({ group, peer: to, ...refusal });
+      const rejection = this.#deliver(batch, 'request');
+      if (rejection === undefined) continue;
+      const { reason } = rejection;
+      notices.push({ group, peer: to, ...rejection });
       const about = `${group} ${from}`;
-      this.#context.traffic.warn('refusedByUs', 'rejected messages from a peer', about, reason);
+      this.#context.traffic.warn('rejectedByUs', 'rejected messages from a peer', about, reason);
     }
     return notices;
   }
 
-  #receiveAnswers(frame: ReceivedFrame, address: string): void {
+  #receiveResponses(frame: ReceivedFrame, address: string): void {
     const { traffic, registry } = this.#context;
-    for (const { group, peer, reason, lineage } of frame.refused) {
+    for (const { group, peer, reason, lineage } of frame.rejections) {
       // A rejection does not name the sender, so notify every local node of the group.
-      for (const receiver of registry.receiversOf(group)) receiver.refused({ reason, lineage });
-      traffic.warn('refusedByPeer', 'a peer rejected our messages', `${group} ${peer}`, reason);
+      for (const receiver of registry.receiversOf(group)) receiver.rejected({ reason, lineage });
+      traffic.warn('rejectedByPeer', 'a peer rejected our messages', `${group} ${peer}`, reason);
     }
     for (const batch of frame.batches) {
-      const refusal = this.#deliver(batch, 'response');
-      if (refusal !== undefined) {
-        traffic.warn('refusedByUs', 'rejected responses from a peer', address, refusal.reason);
+      const rejection = this.#deliver(batch, 'response');
+      if (rejection !== undefined) {
+        traffic.warn('rejectedByUs', 'rejected responses from a peer', address, rejection.reason);
       }
     }
   }
@@ -301,11 +303,11 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   #deliver(
     { envelope, messages }: ReceivedBatch,
     expected: 'request' | 'response',
-  ): Refusal | undefined {
+  ): MessageRejection | undefined {
     const { registry, traffic } = this.#context;
     const receiver = registry.receiverOf(envelope.group, envelope.to);
     if (receiver === undefined) return { reason: 'unknownGroup' };
-    let refusal: Refusal | undefined;
+    let rejection: MessageRejection | undefined;
     for (const message of messages) {
       if (isResponse(message.message) !== (expected === 'response')) {
         const { type } = message.message;
@@ -318,15 +320,15 @@ export class NetworkTransport implements Transport, AsyncDisposable {
         continue;
       }
       traffic.count('messagesReceived');
-      refusal ??= receiver.receive(message);
+      rejection ??= receiver.receive(message);
     }
-    return refusal;
+    return rejection;
   }
 
-  #setReturnPath(asked: Pair, stream: IncomingStream): void {
-    if (this.#returnPaths.get(asked) === stream) return;
+  #setReturnPath(pair: Pair, stream: IncomingStream): void {
+    if (this.#returnPaths.get(pair) === stream) return;
     if (this.#returnPaths.size >= RETURN_PATHS_MAX) this.#returnPaths.clear();
-    this.#returnPaths.set(asked, stream);
+    this.#returnPaths.set(pair, stream);
   }
 
   #sendHellos(): void {

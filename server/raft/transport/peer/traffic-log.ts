@@ -5,7 +5,7 @@ import type { Logger } from '../../node/logger.ts';
 /** The minimum interval between identical warnings. */
 const REPEAT_AFTER_MS = 10_000;
 /** Bounds the number of distinct warnings, because remote callers control their text. */
-const MATTERS_MAX = 512;
+const WARNINGS_MAX = 512;
 const TEXT_LENGTH_MAX = 200;
 
 /** The transport's traffic counters. */
@@ -19,8 +19,8 @@ export type TrafficEvent =
   | 'appendsDropped'
   | 'responsesDropped'
   | 'malformed'
-  | 'refusedByUs'
-  | 'refusedByPeer'
+  | 'rejectedByUs'
+  | 'rejectedByPeer'
   | 'incompatible'
   | 'denied'
   | 'unencrypted'
@@ -33,7 +33,7 @@ export class TrafficLog {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #logger: Logger;
   readonly #counts = new Map<TrafficEvent, number>();
-  readonly #matters = new Map<string, { readonly loggedAt: MonotonicMs; suppressed: number }>();
+  readonly #warnings = new Map<string, { readonly loggedAt: MonotonicMs; suppressed: number }>();
 
   constructor(clock: Pick<Clock, 'now'>, logger: Logger) {
     this.#clock = clock;
@@ -52,7 +52,7 @@ export class TrafficLog {
   /** Counts an event and logs a warning about the peer `about`. Remote text is escaped. */
   warn(event: TrafficEvent, message: string, about: string, why: string): void {
     this.count(event);
-    this.#logRarely(event, { message, about, why });
+    this.#logWithRateLimit(event, { message, about, why });
   }
 
   /** Counts an event and logs it without a rate limit. */
@@ -61,21 +61,21 @@ export class TrafficLog {
     this.#logger.info(message, { peer: printable(about) });
   }
 
-  #logRarely(
+  #logWithRateLimit(
     event: TrafficEvent,
     line: { readonly message: string; readonly about: string; readonly why: string },
   ): void {
     const now = this.#clock.now();
     const key = `${event} ${line.about} ${line.why}`;
-    const known = this.#matters.get(key);
+    const known = this.#warnings.get(key);
     if (known !== undefined && now - known.loggedAt < REPEAT_AFTER_MS) {
       known.suppressed++;
       return;
     }
-    if (known === undefined && this.#matters.size >= MATTERS_MAX) {
-      if (!this.#forgetOld(now)) return;
+    if (known === undefined && this.#warnings.size >= WARNINGS_MAX) {
+      if (!this.#evictExpired(now)) return;
     }
-    this.#matters.set(key, { loggedAt: now, suppressed: 0 });
+    this.#warnings.set(key, { loggedAt: now, suppressed: 0 });
     this.#logger.warn(line.message, {
       peer: printable(line.about),
       reason: printable(line.why),
@@ -84,11 +84,11 @@ export class TrafficLog {
   }
 
   /** Evicts expired warnings. Returns false if there is still no space for a new one. */
-  #forgetOld(now: MonotonicMs): boolean {
-    for (const [key, { loggedAt }] of this.#matters) {
-      if (now - loggedAt >= REPEAT_AFTER_MS) this.#matters.delete(key);
+  #evictExpired(now: MonotonicMs): boolean {
+    for (const [key, { loggedAt }] of this.#warnings) {
+      if (now - loggedAt >= REPEAT_AFTER_MS) this.#warnings.delete(key);
     }
-    return this.#matters.size < MATTERS_MAX;
+    return this.#warnings.size < WARNINGS_MAX;
   }
 }
 

@@ -36,7 +36,7 @@ export const DEFAULT_COPY_LIMITS: CopyLimits = {
   retryDelayMaxMs: 1_000,
 };
 
-type CopyTools = {
+type CopyOptions = {
   readonly client: SnapshotCopyClient;
   readonly clock: Pick<Clock, 'after'>;
   readonly signal: AbortSignal;
@@ -44,7 +44,7 @@ type CopyTools = {
 };
 
 /** Transient errors, which are retried. Any other error ends the download. */
-const PASSING: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
+const TRANSIENT_ERRORS: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'EAGAIN',
   'EBUSY',
   'EHOSTUNREACH',
@@ -60,10 +60,10 @@ const PASSING: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
  * @throws RaftError EINVAL for an invalid or oversized list; ENOENT if the offer has expired;
  * ECANCELED if aborted; the last error if the peer stays unreachable.
  */
-export async function listSnapshotFiles(tools: CopyTools): Promise<readonly SnapshotFile[]> {
-  const limits = { ...DEFAULT_COPY_LIMITS, ...tools.limits };
-  const retries = new Retries(tools, limits);
-  const files = await retries.run(() => tools.client.list(tools.signal));
+export async function listSnapshotFiles(options: CopyOptions): Promise<readonly SnapshotFile[]> {
+  const limits = { ...DEFAULT_COPY_LIMITS, ...options.limits };
+  const retries = new Retries(options, limits);
+  const files = await retries.run(() => options.client.list(options.signal));
   checkFiles(files, limits);
   return files;
 }
@@ -76,16 +76,16 @@ export async function listSnapshotFiles(tools: CopyTools): Promise<readonly Snap
  * fails.
  */
 export async function copySnapshot(
-  tools: CopyTools & {
+  options: CopyOptions & {
     readonly files: readonly SnapshotFile[];
     readonly receiver: SnapshotReceiver;
   },
 ): Promise<void> {
-  const { files, receiver, signal } = tools;
-  const limits = { ...DEFAULT_COPY_LIMITS, ...tools.limits };
+  const { files, receiver, signal } = options;
+  const limits = { ...DEFAULT_COPY_LIMITS, ...options.limits };
   // A permanent failure of one chunk aborts the others.
   const failed = new AbortController();
-  const bounded = { ...tools, signal: AbortSignal.any([signal, failed.signal]) };
+  const bounded = { ...options, signal: AbortSignal.any([signal, failed.signal]) };
   const copy = new Copy(bounded, limits);
   try {
     checkFiles(files, limits);
@@ -108,16 +108,16 @@ export async function copySnapshot(
  * @throws RaftError as `copySnapshot`.
  */
 export async function fetchSnapshot(
-  tools: CopyTools & { readonly meta: SnapshotMeta; readonly snapshots: SnapshotStorage },
+  options: CopyOptions & { readonly meta: SnapshotMeta; readonly snapshots: SnapshotStorage },
 ): Promise<void> {
-  const files = await listSnapshotFiles(tools);
-  const receiver = await tools.snapshots.receive(tools.meta, files);
-  await copySnapshot({ ...tools, files, receiver });
+  const files = await listSnapshotFiles(options);
+  const receiver = await options.snapshots.receive(options.meta, files);
+  await copySnapshot({ ...options, files, receiver });
 }
 
 /** Pipelines chunk requests and writes the chunks in request order. */
 class Copy {
-  readonly #tools: CopyTools;
+  readonly #options: CopyOptions;
   readonly #limits: CopyLimits;
   readonly #retries: Retries;
   readonly #chunks: {
@@ -125,10 +125,10 @@ class Copy {
     write(bytes: Uint8Array): Promise<void>;
   }[] = [];
 
-  constructor(tools: CopyTools, limits: CopyLimits) {
-    this.#tools = tools;
+  constructor(options: CopyOptions, limits: CopyLimits) {
+    this.#options = options;
     this.#limits = limits;
-    this.#retries = new Retries(tools, limits);
+    this.#retries = new Retries(options, limits);
   }
 
   async fetch(file: SnapshotFile, receiver: SnapshotReceiver): Promise<void> {
@@ -166,7 +166,7 @@ class Copy {
   }
 
   async #readChunk(file: SnapshotFile, start: number, length: number): Promise<Uint8Array> {
-    const { client, signal } = this.#tools;
+    const { client, signal } = this.#options;
     const parts: Uint8Array[] = [];
     let received = 0;
     while (received < length) {
@@ -189,24 +189,24 @@ class Copy {
 
 /** Retries transient errors with exponential backoff. Any success resets the failure count. */
 class Retries {
-  readonly #tools: CopyTools;
+  readonly #options: CopyOptions;
   readonly #limits: CopyLimits;
   #failures = 0;
 
-  constructor(tools: CopyTools, limits: CopyLimits) {
-    this.#tools = tools;
+  constructor(options: CopyOptions, limits: CopyLimits) {
+    this.#options = options;
     this.#limits = limits;
   }
 
   async run<T>(attempt: () => Promise<T>): Promise<T> {
     for (;;) {
-      throwIfAborted(this.#tools.signal);
+      throwIfAborted(this.#options.signal);
       try {
         const result = await attempt();
         this.#failures = 0;
         return result;
       } catch (error) {
-        if (!(error instanceof RaftError) || !PASSING.has(error.code)) throw error;
+        if (!(error instanceof RaftError) || !TRANSIENT_ERRORS.has(error.code)) throw error;
         if (++this.#failures > this.#limits.failuresMax) throw error;
       }
       await this.#pause();
@@ -214,7 +214,7 @@ class Retries {
   }
 
   #pause(): Promise<void> {
-    const { signal, clock } = this.#tools;
+    const { signal, clock } = this.#options;
     const { retryDelayMinMs, retryDelayMaxMs } = this.#limits;
     const delayMs = Math.min(
       retryDelayMinMs * 2 ** Math.min(this.#failures - 1, 20),

@@ -15,8 +15,8 @@ type Copy = { readonly client: SnapshotCopyClient; readonly clock: Clock };
  * During a download the leader may change or compact its log, which requires another snapshot. That
  * one is not throttled, so that the limit cannot keep a member behind forever.
  */
-export function throttled<Tools>(
-  fetch: (copy: Tools & Copy) => Promise<void>,
+export function throttled<Options>(
+  fetch: (copy: Options & Copy) => Promise<void>,
   bytesPerSecond: number,
 ): typeof fetch {
   if (bytesPerSecond === 0) return fetch;

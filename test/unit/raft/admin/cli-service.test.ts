@@ -341,7 +341,7 @@ describe('CliService', () => {
         await expect(failed).rejects.toMatchObject({
           code: 'EACCES',
           cause: { code: status.PERMISSION_DENIED },
-          message: expect.stringContaining('asks for its secret: give --auth_secret_file'),
+          message: expect.stringContaining('authentication failed: pass --auth_secret_file'),
         });
       }
     });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { NameRule } from '../../../../proto/security/name-rule.ts';
-import { planeOf } from '../../../../server/grpc/caller-role.ts';
+import { roleOf } from '../../../../server/grpc/caller-role.ts';
 
 const peers = new NameRule('peer-*');
 const admins = new NameRule('ada, peer-1');
@@ -13,9 +13,9 @@ describe('planeOf', () => {
     [['app'], 'app', 'client'],
     [['other'], '', 'client'],
     [[], '', 'client'],
-    [['other'], 'app', 'stranger'],
-    [[], 'app', 'stranger'],
+    [['other'], 'app', 'unknown'],
+    [[], 'app', 'unknown'],
   ])('of names %j, with clients "%s", is that of a %s', (names, clients, plane) => {
-    expect(planeOf(names, { peers, admins, clients: new NameRule(clients) })).toBe(plane);
+    expect(roleOf(names, { peers, admins, clients: new NameRule(clients) })).toBe(plane);
   });
 });

@@ -158,7 +158,7 @@ describe('GrpcPort', () => {
     const second = await stranger(port);
     second.resume();
     await once(second, 'close');
-    expect(logger.lines).toContainEqual(expect.stringContaining('1 connections already'));
+    expect(logger.lines).toContainEqual(expect.stringContaining('limit of 1 connections'));
     expect(await client.ask('x')).toHaveLength(1);
   });
 

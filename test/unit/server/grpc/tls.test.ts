@@ -166,13 +166,13 @@ describe('a port with TLS', () => {
   ])('hangs up on a certificate of %s, and says so in the log', async (_what, wishes) => {
     const port = await serve(await folderOf([PEERS]));
     expect(await answers(port, shown(await folderOf([PEERS], wishes)))).toEqual(NOBODY);
-    expect(logger.lines).toContainEqual(expect.stringContaining('not believed'));
+    expect(logger.lines).toContainEqual(expect.stringContaining('not trusted'));
   });
 
   it('hangs up on those without TLS, and says so in the log', async () => {
     const port = await serve(await folderOf([PEERS]));
     expect(await answers(port, credentials.createInsecure())).toEqual(NOBODY);
-    expect(logger.lines).toContainEqual(expect.stringContaining('speaks without TLS'));
+    expect(logger.lines).toContainEqual(expect.stringContaining('does not use TLS'));
   });
 
   it.each(['prefer', 'require'] as const)('hangs up on silence (%s)', async (mode) => {

@@ -292,7 +292,7 @@ describe('a message that is not valid', () => {
     const head = within === '' ? [] : [Buffer.from(within, 'hex'), length];
     const bytes = Buffer.concat([...head, parts]);
     const { batches, hello, malformed } = received(bytes);
-    expect(malformed).toEqual(['a frame of too many parts']);
+    expect(malformed).toEqual(['the frame has too many fields']);
     expect({ batches, hello }).toEqual({ batches: [], hello: undefined });
   });
 

@@ -51,7 +51,7 @@ describe('NetworkTransport with TLS', () => {
 
   it.each([
     ['with the certificate of a client', { name: 'app-1' }, /does not match --tls_peer_names/],
-    ['of another authority', { name: PEERS, signer: otherAuthority }, /not believed/],
+    ['of another authority', { name: PEERS, signer: otherAuthority }, /not trusted/],
   ])('takes nothing from a server %s, and says why', async (_who, { name, ...wishes }, why) => {
     await using a = await TransportHost.start({ port: 21112, tls: await tlsOf(name, wishes) });
     await using b = await TransportHost.start({ port: 21113, tls: await tlsOf(PEERS) });

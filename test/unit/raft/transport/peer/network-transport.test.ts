@@ -227,9 +227,9 @@ describe('NetworkTransport between two servers', () => {
     await using b = await TransportHost.start({ port: port + 1 });
     b.receiver.refusal = reason;
     a.send(heartbeat(a.peer, b.peer));
-    await until(() => (a.transport.counts().refusedByPeer ?? 0) > 0, 'the refusal came back');
-    expect(a.logger.lines).toContain(`warn a peer refused our messages: ${reason}`);
-    expect(b.logger.lines).toContain(`warn refused messages of a peer: ${reason}`);
+    await until(() => (a.transport.counts().rejectedByPeer ?? 0) > 0, 'the refusal came back');
+    expect(a.logger.lines).toContain(`warn a peer rejected our messages: ${reason}`);
+    expect(b.logger.lines).toContain(`warn rejected messages from a peer: ${reason}`);
   });
 
   it('tells the sender that no such group or peer is here', async () => {
@@ -237,16 +237,16 @@ describe('NetworkTransport between two servers', () => {
     await using b = await TransportHost.start({ port: 21039 });
     a.transport.send([addressed(heartbeat(a.peer, b.peer), 'elsewhere')]);
     a.send(heartbeat(a.peer, peerId('127.0.0.1:21039:5')));
-    await until(() => (a.transport.counts().refusedByPeer ?? 0) === 2, 'both refusals came back');
-    expect(a.logger.lines).toContain('warn a peer refused our messages: unknownGroup');
+    await until(() => (a.transport.counts().rejectedByPeer ?? 0) === 2, 'both refusals came back');
+    expect(a.logger.lines).toContain('warn a peer rejected our messages: unknownGroup');
   });
 
   it('logs a refusal that repeats only once, and counts each', async () => {
     await using a = await TransportHost.start({ port: 21040 });
     await using b = await TransportHost.start({ port: 21041 });
     b.receiver.refusal = 'lineageMismatch';
-    await beatUntil(a, b.peer, () => (a.transport.counts().refusedByPeer ?? 0) >= 20);
-    const lines = a.logger.lines.filter((line) => line.includes('refused our messages'));
+    await beatUntil(a, b.peer, () => (a.transport.counts().rejectedByPeer ?? 0) >= 20);
+    const lines = a.logger.lines.filter((line) => line.includes('rejected our messages'));
     expect(lines).toHaveLength(1);
   });
 });
@@ -454,7 +454,7 @@ describe('NetworkTransport with a secret', () => {
     expect(b.receiver.messages).toEqual([]);
     expect(b.receiver.announcements).toEqual([]);
     expect(a.logger.lines).toEqual([
-      expect.stringMatching(/^warn no connection to a server: this server asks for its secret/),
+      expect.stringMatching(/^warn no connection to a server: authentication failed/),
     ]);
     expect(b.logger.lines).toEqual([
       'warn rejected a peer stream: the shared secret is missing or wrong',
