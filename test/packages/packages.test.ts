@@ -111,7 +111,8 @@ describe.each([
 
   for (const program of PROGRAMS) {
     test(`${program} prints its version`, async () => {
-      const { stdout, stderr } = await root.run(node, root.bin(program), '--version');
+      const argument = program === 'kubectl-atomic' ? 'version' : '--version';
+      const { stdout, stderr } = await root.run(node, root.bin(program), argument);
       expect({ stdout, stderr }).toEqual({
         stdout: expect.stringContaining(packageVersion()),
         stderr: '',
