@@ -85,7 +85,7 @@ describe('a group with certificates', () => {
     expect(await cluster.atomic('exchange', '7', '42', ...client)).toMatchObject({ code: 0 });
     const snapshot = ['admin', 'snapshot', '--group=Atomic', `--peer=${peer}`];
     const denied = await cluster.atomic(...snapshot, ...client);
-    expect(denied).toMatchObject({ code: 255, stderr: expect.stringContaining('of a client') });
+    expect(denied).toMatchObject({ code: 255, stderr: expect.stringContaining('as a client') });
     const done = await cluster.atomic(...snapshot, `--tls-path=${asAdmin}`);
     expect(done).toMatchObject({ code: 0 });
     expect(await asPeer(peer, asClient)).toBe('PERMISSION_DENIED');
