@@ -26,6 +26,9 @@ export class SocketTarget {
   constructor({ host, port, lookup, signal }: SocketOptions) {
     const readSignal = (): AbortSignal => {
       this.#wasApplied = true;
+      // Given a signal that is already aborted, net.connect() reports an error but still connects,
+      // and nothing would close that socket.
+      signal.throwIfAborted();
       return signal;
     };
     const address = {
