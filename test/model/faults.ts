@@ -8,11 +8,11 @@ type Fault = {
 };
 
 const IMAGES = ['v1', 'v2', 'v3'];
-/** Templates with which a server does not start, and with which it starts and never takes part. */
+/** Image that fails to start. `LAME` starts but never participates in the group. */
 const BROKEN = 'broken';
 const LAME = 'lame';
 
-/** Faults, and what people do meanwhile. Each says what it did, or nothing when it could not. */
+/** Faults and user actions. Each returns a description, or undefined if it was not applicable. */
 const FAULTS: readonly Fault[] = [
   { weight: 6, strike: crashPod },
   { weight: 4, strike: deletePod },
@@ -45,7 +45,7 @@ export function strikeOnce(schedule: Schedule): void {
   if (text !== undefined) schedule.note(`  FAULT ${text}`);
 }
 
-/** Everything comes back that can. */
+/** Heals all faults that can be healed. */
 export function calmDown(schedule: Schedule): void {
   const { world, operators, random } = schedule;
   world.crashed.clear();
@@ -74,7 +74,7 @@ function deletePod({ world, random }: Schedule): string | undefined {
   const pod = random.pick(world.objects.pods);
   if (pod === undefined) return undefined;
   world.patchPod(pod.uid, { deleting: true });
-  return `somebody deletes pod ${String(pod.ordinal)}`;
+  return `a user deletes pod ${String(pod.ordinal)}`;
 }
 
 function crashNode({ world, random }: Schedule): string | undefined {
@@ -99,21 +99,21 @@ function loseNode({ world, judge, random }: Schedule): string | undefined {
   for (const pod of world.objects.pods) if (pod.node === node) world.group.stop(pod.uid);
   const nodes = [...world.objects.nodes.filter((one) => one !== node), world.name('n')];
   world.objects = { ...world.objects, nodes };
-  return `node ${node} is gone for good`;
+  return `node ${node} is lost permanently`;
 }
 
-/** The volume comes back empty under the same name. */
+/** Replaces a volume with an empty one of the same name. */
 function loseDisk({ world, judge, random }: Schedule): string | undefined {
   const claim = random.pick(world.objects.claims);
   if (claim?.disk === undefined || !judge.survivesLossOf([claim.disk])) return undefined;
   return emptyDisk({ world }, claim.ordinal, claim.disk);
 }
 
-/** Noticed when the server starts the next time. */
+/** Corrupts a disk. The server detects the corruption at its next start. */
 function damageDisk({ world, judge, random }: Schedule): string | undefined {
   const claim = random.pick(world.objects.claims);
   const disk = claim?.disk;
-  // Before there is a group, a person has to look after its first disk.
+  // Before the group exists, corruption of its first disk needs an administrator.
   const isUsed = disk !== undefined && disk.incarnation !== '' && world.group.voters().size > 0;
   if (!isUsed || !judge.survivesLossOf([disk])) return undefined;
   disk.damaged = true;
@@ -123,7 +123,7 @@ function damageDisk({ world, judge, random }: Schedule): string | undefined {
   return `a bit flips on the disk of ${String(claim?.ordinal)}`;
 }
 
-/** As if the volume of a member were made anew. */
+/** Simulates recreating the volume of a member. */
 export function loseDiskOf(schedule: Schedule, ordinal: number): void {
   const disk = schedule.world.claim(ordinal)?.disk;
   if (disk !== undefined) schedule.note(`  FAULT ${emptyDisk(schedule, ordinal, disk)}`);
@@ -137,10 +137,10 @@ function emptyDisk({ world }: Pick<Schedule, 'world'>, ordinal: number, disk: Di
   return `the disk of ${String(ordinal)} is lost`;
 }
 
-/** A majority of the disks goes at once. */
+/** Destroys a majority of the disks at once. */
 export function strikeDisaster(schedule: Schedule): void {
   const { world, judge } = schedule;
-  // Nobody can tell a group that was lost before anybody had seen it from none.
+  // A group that is lost before the operator observes it is indistinguishable from no group.
   if (world.objects.claims.every(({ clusterId }) => clusterId === undefined)) return;
   const bound = [...world.group.voters()];
   judge.disaster = bound.length > 0;
@@ -184,7 +184,7 @@ function changeVersion({ world, random }: Schedule): string | undefined {
   const version = random.chance(0.3) ? random.pick([BROKEN, LAME]) : random.pick(IMAGES);
   world.brokenImages.add(BROKEN).add(LAME);
   world.patchCluster({ spec: { ...spec, version } });
-  return `the user wants version ${version ?? ''} (${hashOf(version ?? '')})`;
+  return `the user sets version ${version ?? ''} (${hashOf(version ?? '')})`;
 }
 
 function enlarge({ world, random }: Schedule): string | undefined {
@@ -192,7 +192,7 @@ function enlarge({ world, random }: Schedule): string | undefined {
   if (spec === undefined) return undefined;
   const size = `${String(Number.parseInt(spec.storage.size) + random.integer(1, 4))}Gi`;
   world.patchCluster({ spec: { ...spec, storage: { ...spec.storage, size } } });
-  return `the user wants volumes of ${size}`;
+  return `the user requests volumes of ${size}`;
 }
 
 function allowGrowth({ world }: Schedule): string {
@@ -204,14 +204,14 @@ function hibernate({ world }: Schedule): string | undefined {
   const { spec } = world.objects.cluster ?? {};
   if (spec === undefined) return undefined;
   world.patchCluster({ spec: { ...spec, hibernate: !spec.hibernate } });
-  return spec.hibernate ? 'the user wakes it' : 'the user hibernates it';
+  return spec.hibernate ? 'the user resumes the cluster' : 'the user hibernates the cluster';
 }
 
 function pause({ world }: Schedule): string | undefined {
   const { spec } = world.objects.cluster ?? {};
   if (spec === undefined) return undefined;
   world.patchCluster({ spec: { ...spec, paused: !spec.paused } });
-  return spec.paused ? 'the user lets the operator go on' : 'the user pauses the operator';
+  return spec.paused ? 'the user unpauses the operator' : 'the user pauses the operator';
 }
 
 function wipeStatus({ world }: Schedule): string {
@@ -232,7 +232,7 @@ function deleteSet({ world }: Schedule): string {
 function scaleByHand({ world, random }: Schedule): string {
   const replicas = random.integer(0, 6);
   world.patchSet({ replicas });
-  return `somebody scales the StatefulSet to ${String(replicas)}`;
+  return `a user scales the StatefulSet to ${String(replicas)}`;
 }
 
 function recreate({ world, random }: Schedule): string | undefined {
@@ -242,5 +242,5 @@ function recreate({ world, random }: Schedule): string | undefined {
   const { clusterID } = cluster?.status ?? {};
   const adopted = random.chance(0.5) ? clusterID : undefined;
   world.objects = { ...world.objects, cluster: { ...made, adoptClusterId: adopted } };
-  return `the cluster is deleted and made again with ${String(replicas)}, adopting ${adopted ?? 'nothing'}`;
+  return `the cluster is recreated with ${String(replicas)} replicas, adopting ${adopted ?? 'nothing'}`;
 }

@@ -5,10 +5,10 @@ import type { Disk } from './raft-group.ts';
 import { holds } from './raft-group.ts';
 import type { ClaimObject, ClusterObject, PodObject, SetObject, World } from './kubernetes.ts';
 
-/** Nobody can know of a silence that has only just begun. */
+/** Time that an operator may need to notice that a member is unresponsive. */
 const SILENCE_SEEN_MS = 6_000;
 
-/** What is looked at: the model's own world, or one that is played on a real API server. */
+/** The state that is checked: either the model's world or a fake one on a real API server. */
 export type JudgedWorld = Pick<
   World,
   'group' | 'disks' | 'nowMs' | 'stuckAtMs' | 'answeredAtMs' | 'diskOf' | 'isIntact' | 'taking'
@@ -24,18 +24,18 @@ export type JudgedWorld = Pick<
   };
 };
 
-/** Watches that no act of an operator does harm; says what did. */
+/** Checks that operator actions are safe, and collects the violations. */
 export class Judge {
   readonly #world: JudgedWorld;
   readonly violations: string[] = [];
-  /** Faults alone have taken a majority of the disks. */
+  /** Whether faults alone have destroyed a majority of the disks. */
   disaster = false;
 
   constructor(world: JudgedWorld) {
     this.#world = world;
   }
 
-  /** Called before the effect of an action that all its preconditions let through. */
+  /** Checks an action after its preconditions pass and before it takes effect. */
   judge(action: Action): void {
     switch (action.type) {
       case 'deletePod':
@@ -62,11 +62,11 @@ export class Judge {
     }
   }
 
-  /** Called after every step. */
+  /** Checks the invariants of the group. Called after every step. */
   watch(): void {
     const { group } = this.#world;
     const { committed } = group;
-    if (group.founded.length > 1) this.#say('more than one group was begun');
+    if (group.founded.length > 1) this.#say('more than one group was bootstrapped');
     if (committed === undefined || this.disaster) return;
     const voters = [...committed.configuration.voters];
     const holders = voters.filter(([, bound]) => {
@@ -74,13 +74,13 @@ export class Judge {
       return disk !== undefined && holds(disk.tail, committed);
     });
     if (holders.length < quorumOf(voters.length))
-      this.#say('what was committed is not on a majority of the disks');
+      this.#say('committed entries are not on a majority of the disks');
   }
 
-  /** A fault takes a disk for good: whether a majority still holds everything without it. */
+  /** Returns whether a majority would still have all committed entries after losing `disks`. */
   survivesLossOf(disks: readonly Disk[]): boolean {
     const { committed, founded } = this.#world.group;
-    // What has just begun is on one disk only.
+    // A newly bootstrapped group exists on only one disk.
     if (committed === undefined) return founded.length === 0;
     const { voters, outgoing } = committed.configuration;
     const planned = this.#world.group.plannedVoters();
@@ -96,14 +96,14 @@ export class Judge {
     });
   }
 
-  /** Faults took a majority of a membership that had just been written. */
+  /** Returns whether faults destroyed a majority of the latest configuration, committed or not. */
   isLost(): boolean {
     const voters = [...this.#latestVoters().values()];
     const intact = voters.filter((bound) => this.#world.isIntact(bound));
     return intact.length < quorumOf(voters.length);
   }
 
-  /** The voters of the newest configuration anywhere. */
+  /** Returns the voters of the latest configuration on any disk. */
   #latestVoters(): ReadonlyMap<number, string> {
     const { group, disks } = this.#world;
     let latest = group.committed?.configuration;
@@ -119,7 +119,7 @@ export class Judge {
     const { cluster } = this.#world.objects;
     const { nowMs, stuckAtMs } = this.#world;
     const stuck = nowMs - stuckAtMs <= SILENCE_SEEN_MS;
-    // A group of three that has shrunk to two for a while is not meant to stand still.
+    // A group of three that has temporarily shrunk to two must still remain available.
     const size = Math.max(voters.size, cluster?.spec.replicas ?? 0);
     if (cluster?.spec.hibernate === true || stuck || size < SPARE_VOTERS_MIN) return;
     const up = [...voters].filter(([, bound]) => this.#answered(bound)).map(([at]) => at);
@@ -134,14 +134,14 @@ export class Judge {
     const { cluster, pods, set } = this.#world.objects;
     if (cluster?.spec.hibernate === true) return;
     const voters = this.#world.group.voters();
-    // What somebody else has scaled away or stopped already is not the operator's doing.
+    // Ignore pods that a user has already scaled away or deleted.
     const until = set?.replicas ?? Infinity;
     const stopped = pods.filter(
       ({ ordinal, deleting }) => ordinal >= replicas && ordinal < until && !deleting,
     );
     const voting = stopped.filter(({ ordinal }) => voters.has(ordinal));
     if (voting.length > 0)
-      this.#say(`${type} ${String(replicas)} stops voters, pods ended before peers were removed`);
+      this.#say(`${type} ${String(replicas)} terminates pods that are still voters`);
   }
 
   #judgeChange(next: readonly number[]): void {
@@ -164,7 +164,7 @@ export class Judge {
     const bound = this.#world.group.voters().get(ordinal);
     const latest = this.#latestVoters().get(ordinal);
     if (bound === incarnation || latest === incarnation)
-      this.#say(`${what} of ${String(ordinal)}, whose disk is a voter's`);
+      this.#say(`${what} of ${String(ordinal)}, whose disk belongs to a voter`);
   }
 
   #judgeClaim(ordinal: number): void {
@@ -184,21 +184,23 @@ export class Judge {
     const pods = others.filter(({ ordinal: at, quarantinedAt }) => {
       return quarantinedAt === undefined && this.#world.group.voters().has(at);
     });
-    if (pods.length > 0) this.#say('growClaim while another volume still grows');
+    if (pods.length > 0) this.#say('growClaim while another volume is still growing');
   }
 
-  /** For a while nobody replaces a pod, and the next set has the template of the spec. */
+  /**
+   * While the StatefulSet is absent no pod is replaced, and the new one uses the spec's template.
+   */
   #judgeOrphans(): void {
     const { set, pods, cluster, claims } = this.#world.objects;
     const voters = [...this.#world.group.voters()];
     if (voters.some(([, bound]) => !this.#answered(bound)))
-      this.#say('the StatefulSet is made anew while a voter is missing');
+      this.#say('the StatefulSet is recreated while a voter is missing');
     if (set?.image !== cluster?.spec.version || pods.some(({ image }) => image !== set?.image))
-      this.#say('the StatefulSet is made anew during a roll');
+      this.#say('the StatefulSet is recreated during a rolling update');
     const size = quantityBytes(cluster?.spec.storage.size ?? '');
     const used = claims.filter(({ ordinal }) => voters.some(([at]) => at === ordinal));
     if (used.some(({ capacityBytes }) => capacityBytes < size))
-      this.#say('the StatefulSet is made anew before the volumes have grown');
+      this.#say('the StatefulSet is recreated before the volumes have grown');
   }
 
   #answered(incarnation: string): boolean {

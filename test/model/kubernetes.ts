@@ -23,12 +23,12 @@ export type SetObject = {
   readonly observedGeneration: number;
   readonly ownerUid: string;
   readonly replicas: number;
-  /** Hash of the template as its annotation has it. */
+  /** The template hash from the StatefulSet's annotation. */
   readonly templateHash: string;
-  /** All that differs between templates here. */
+  /** The only part of the pod template that the model varies. */
   readonly image: string;
   readonly updateRevision: string | undefined;
-  /** Size of the volumes that it makes. */
+  /** The size in the volume claim template. */
   readonly claimSize: string;
 };
 
@@ -51,12 +51,12 @@ export type ClaimObject = {
   readonly deleting: boolean;
   readonly clusterId: string | undefined;
   readonly quarantinedAt: string | undefined;
-  /** What was asked for, and what it has. */
+  /** The requested size, which may exceed `capacityBytes`. */
   readonly requestedBytes: number;
   readonly capacityBytes: number;
 };
 
-/** What the API server has: every kind is replaced as a whole, so that old ones can be kept. */
+/** The objects in the API server. They are immutable, so that caches can keep stale versions. */
 export type Objects = {
   readonly cluster: ClusterObject | undefined;
   readonly set: SetObject | undefined;
@@ -65,39 +65,39 @@ export type Objects = {
   readonly nodes: readonly string[];
 };
 
-/** Settings of a world that stay. */
+/** Settings that are fixed for the lifetime of a world. */
 export type WorldOptions = {
   readonly replicas: number;
-  /** Volumes live on one node each. */
+  /** Whether each volume is bound to one node. */
   readonly nodeBound: boolean;
 };
 
-/** A group that had no leader for so long is as good as down. */
+/** Time without a leader after which a group is considered down. */
 const STUCK_MS = 20_000;
 
 export const revisionOf = (image: string): string => `rev-${image}`;
 export const hashOf = (image: string): string => `hash-${image}`;
 
-/** Kubernetes and the group on it; one step is a second. */
+/** A model of Kubernetes and the Raft group running on it. One step is one second. */
 export class World {
   readonly random: SimulationRandom;
   readonly group: RaftGroup;
   readonly nodeBound: boolean;
   objects: Objects;
   nowMs = 0;
-  /** Nodes that are down and come back. */
+  /** Nodes that are temporarily down. */
   readonly crashed = new Set<string>();
-  /** Pods whose processes stand still. */
+  /** Pods whose processes are frozen. */
   readonly frozen = new Set<string>();
   readonly brokenImages = new Set<string>();
-  /** Whether Kubernetes grows volumes at present. */
+  /** Whether volume expansion is currently allowed. */
   volumesMayGrow = true;
   readonly disks: Disk[] = [];
   /** Revisions that the StatefulSet controller still has. */
   readonly revisions = new Map<string, string>();
-  /** When a disk was last seen to answer: what an operator may rely on. */
+  /** The time of each disk's last response, by incarnation. */
   readonly answeredAtMs = new Map<string, number>();
-  /** Since when nobody leads, and when that had last held for long. */
+  /** The last time that the group had a confirmed leader. */
   #leaderlessSinceMs = 0;
   stuckAtMs = -Infinity;
   #names = 0;
@@ -199,7 +199,7 @@ export class World {
     return this.objects.claims.find((claim) => claim.ordinal === ordinal);
   }
 
-  /** Servers that answer at this moment. */
+  /** Returns the servers that currently respond. */
   reachable(): Server[] {
     return this.objects.pods.flatMap((pod) => {
       const server = this.group.get(pod.uid);
@@ -207,7 +207,7 @@ export class World {
     });
   }
 
-  /** The disk that the server of a pod only tells of, since it cannot start from it. */
+  /** Returns the pod's disk if it is corrupt, in which case the server only reports on it. */
   inspectedBy(pod: PodObject): Disk | undefined {
     const disk = this.claim(pod.ordinal)?.disk;
     return pod.running && disk?.damaged === true && !this.#isIsolated(pod) ? disk : undefined;
@@ -217,7 +217,7 @@ export class World {
     return this.frozen.has(uid) || (node !== undefined && this.crashed.has(node));
   }
 
-  /** Those of them that can also talk to each other. */
+  /** Returns the reachable servers that can also communicate with each other. */
   taking(): Server[] {
     const lame = new Set(
       this.objects.pods.filter(({ image }) => image === 'lame').map(({ uid }) => uid),
@@ -231,7 +231,7 @@ export class World {
     );
   }
 
-  /** Whether the disk can still be used: it exists, and so does its node. */
+  /** Returns whether the disk is still usable: both it and its node exist. */
   isIntact(incarnation: string): boolean {
     const disk = this.diskOf(incarnation);
     return disk !== undefined && (disk.node === undefined || this.hasNode(disk.node));
@@ -259,7 +259,7 @@ export class World {
     this.#tellReadiness(reachable);
   }
 
-  /** The StatefulSet controller with Parallel and OnDelete. */
+  /** Models the StatefulSet controller with the Parallel and OnDelete policies. */
   #controlSet(): void {
     const { set } = this.objects;
     if (set === undefined || this.random.chance(0.2)) return;
@@ -320,21 +320,21 @@ export class World {
     this.objects = { ...this.objects, claims: [...this.objects.claims, claim] };
   }
 
-  /** What belonged to a cluster that was deleted ends, but for its claims. */
+  /** Deletes the objects owned by a deleted cluster, except for its claims. */
   #collectGarbage(): void {
     const { set, cluster } = this.objects;
     if (set === undefined || set.ownerUid === cluster?.uid) return;
     if (this.random.chance(0.5)) this.endSet();
   }
 
-  /** The StatefulSet goes, and its pods and revisions with it. */
+  /** Deletes the StatefulSet with its pods and revisions. */
   endSet(): void {
     this.objects = { ...this.objects, set: undefined };
     this.revisions.clear();
     for (const { uid } of this.objects.pods) this.patchPod(uid, { deleting: true });
   }
 
-  /** Scheduler and kubelet. */
+  /** Models the scheduler and the kubelet. */
   #runPod(pod: PodObject): void {
     const { uid, node, deleting } = pod;
     if (node !== undefined && !this.hasNode(node)) {
@@ -346,7 +346,7 @@ export class World {
     else if (this.group.get(uid) === undefined && this.random.chance(0.6)) this.#startServer(pod);
   }
 
-  /** The node of a pod is down: nobody but the API server can say anything of it. */
+  /** Models a pod whose node is down: it becomes unready and is eventually evicted. */
   #standStill({ uid, ready, deleting }: PodObject): void {
     this.group.stop(uid);
     if (ready) this.patchPod(uid, { ready: false });
@@ -394,7 +394,7 @@ export class World {
     if (!disk.damaged) this.group.start(uid, ordinal, disk, this.nowMs);
   }
 
-  /** A claim in use outlives its deletion. */
+  /** Removes deleted claims once no pod uses them. */
   #endClaims(): void {
     for (const { uid, ordinal, deleting, disk } of this.objects.claims) {
       if (!deleting || this.pod(ordinal)?.node !== undefined) continue;
@@ -404,7 +404,7 @@ export class World {
     }
   }
 
-  /** The storage driver, and the node, which grows a file system only while a pod uses it. */
+  /** Models volume expansion. The node resizes a file system only while a pod uses it. */
   #growVolumes(): void {
     for (const { uid, ordinal, requestedBytes, capacityBytes } of this.objects.claims) {
       const used = this.pod(ordinal)?.running === true;

@@ -2,7 +2,7 @@ import { argv } from 'node:process';
 import { plan } from '../../operator/cluster/plan/plan.ts';
 import { runSeed } from './random-schedule.ts';
 
-// `node test/model/main.ts 7` shows one run step by step; `1 10000` counts what goes wrong in many.
+// `node test/model/main.ts 7` traces one seed. `1 10000` counts the failures in a range of seeds.
 const [first = '1', last = first] = argv.slice(2);
 const traced = first === last;
 const seedsByFailure = new Map<string, number[]>();

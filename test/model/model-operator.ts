@@ -14,12 +14,12 @@ import type { Judge } from './judge.ts';
 import { hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
 import { Refused, wipe, type Server } from './raft-group.ts';
 
-/** The operator's process ends here. */
+/** Thrown to simulate the termination of the operator's process. */
 export class Killed extends Error {
   override readonly name = 'Killed';
 }
 
-/** As in execute.ts: something changed since the pass looked. */
+/** An object changed after the reconciliation observed it, as in execute.ts. */
 class Stale extends Error {
   override readonly name = 'Stale';
 }
@@ -29,7 +29,7 @@ export type ModelOperatorOptions = {
   readonly judge: Judge;
   readonly name: string;
   readonly plan: (observed: Observed) => Plan;
-  /** Called after each effect outside of the operator; may throw Killed. */
+  /** Called after each external side effect. May throw Killed. */
   readonly called: (what: string) => void;
   readonly trace: (line: string) => void;
 };
@@ -46,15 +46,17 @@ type ServerAction = (typeof SERVER_ACTIONS)[number];
 type PodAction = (typeof POD_ACTIONS)[number];
 type ClaimAction = (typeof CLAIM_ACTIONS)[number];
 
-/** As in reconcile.ts, but sooner. */
+/** Delay before retrying a rejected volume expansion. Shorter than in the real reconciler. */
 const GROW_AGAIN_MS = 20_000;
 const CONTACT_MAX_MS = 3_000;
 const LAG_MAX_ENTRIES = 10;
-/** How many calls succeed without the operator hearing of it. */
+/** Probability that a call succeeds but its response is lost. */
 const LOST_ANSWERS = 0.05;
 const OWNER = { apiVersion: '', kind: '', name: '', uid: '' };
 
-/** The loop of reconcile.ts and execute.ts around the real plan, status and memory of facts. */
+/**
+ * Models the loop of reconcile.ts and execute.ts around the real planner, status and fact memory.
+ */
 export class ModelOperator {
   readonly #options: ModelOperatorOptions;
   #facts = new FactMemory();
@@ -63,9 +65,9 @@ export class ModelOperator {
   #cache: Objects;
   #growthRefusedUntilMs = -Infinity;
   #clusterUid: string | undefined;
-  /** The status that was compared last, as text. */
+  /** Caches the JSON text of the last compared status. */
   #told: { readonly status: Observed['status']; readonly text: string } | undefined;
-  /** Pods that this operator cannot reach, though others can. */
+  /** Pods that only this operator cannot reach. */
   readonly blindTo = new Set<string>();
   last: Plan | undefined;
 
@@ -87,14 +89,17 @@ export class ModelOperator {
     this.#instance = this.#options.world.name(this.#options.name);
   }
 
-  /** Hears of some kinds of objects now, and of the others later. */
+  /** Refreshes the cache for some kinds of objects. The other kinds stay stale. */
   hear(kinds: readonly (keyof Objects)[]): void {
     const { objects } = this.#options.world;
     const news = Object.fromEntries(kinds.map((kind) => [kind, objects[kind]]));
     this.#cache = { ...this.#cache, ...news };
   }
 
-  /** One pass. @throws Killed */
+  /**
+   * Runs one reconciliation.
+   * @throws Killed
+   */
   pass(): void {
     const { cluster } = this.#cache;
     const { trace, plan, world, name } = this.#options;
@@ -176,7 +181,7 @@ export class ModelOperator {
     return { ordinal, uid, bound, deleting, clusterId, quarantinedAt, lost, ...sizes };
   }
 
-  /** As maintain.ts: a volume tells whose data it holds. */
+  /** Marks each claim with the ID of the cluster whose data it holds, as in maintain.ts. */
   #mark({ group, claims }: Observed): void {
     const clusterId = group?.clusterId;
     for (const { uid, clusterId: noted, deleting } of claims) {
@@ -191,9 +196,9 @@ export class ModelOperator {
     const { cluster, set } = world.objects;
     const cached = this.#cache;
     if (!isSame(cluster, cached.cluster) || !isSame(set, cached.set)) throw new Stale(action.type);
-    if (action.type === 'growClaim' && !this.#knowsSizes()) throw new Stale('a volume grows');
+    if (action.type === 'growClaim' && !this.#knowsSizes()) throw new Stale('a claim was resized');
     const isOther = isOneOf(POD_ACTIONS, action) && world.pod(action.ordinal)?.uid !== action.uid;
-    if (isOther) throw new Stale('another pod');
+    if (isOther) throw new Stale('the pod was replaced');
     trace(`  ${name}: ${describe(action)}`);
     judge.judge(action);
     this.#carryOut(action, observed);
@@ -208,9 +213,9 @@ export class ModelOperator {
     );
   }
 
-  /** What was asked for has happened, and the operator is told that it failed. */
+  /** Occasionally reports a failure for a call that succeeded. */
   #loseAnswer(): void {
-    if (this.#options.world.random.chance(LOST_ANSWERS)) throw new Refused('no answer in time');
+    if (this.#options.world.random.chance(LOST_ANSWERS)) throw new Refused('the call timed out');
   }
 
   #carryOut(action: Action, observed: Observed): void {
@@ -222,24 +227,26 @@ export class ModelOperator {
   }
 
   #growthRefused(): string | undefined {
-    return this.#options.world.nowMs < this.#growthRefusedUntilMs ? 'it may not grow' : undefined;
+    return this.#options.world.nowMs < this.#growthRefusedUntilMs
+      ? 'expansion is not allowed'
+      : undefined;
   }
 
   #orphanPods({ uid }: ActionOf<'orphanPods'>): void {
     const { world } = this.#options;
-    if (world.objects.set?.uid !== uid) throw new Stale('another StatefulSet');
+    if (world.objects.set?.uid !== uid) throw new Stale('the StatefulSet was replaced');
     world.objects = { ...world.objects, set: undefined };
   }
 
   #changeClaim(action: ActionOf<ClaimAction>, now: string): void {
     const { type, ordinal, uid } = action;
     const { world } = this.#options;
-    if (world.claim(ordinal)?.uid !== uid) throw new Stale('another claim');
+    if (world.claim(ordinal)?.uid !== uid) throw new Stale('the claim was replaced');
     if (type === 'growClaim') {
       if (world.volumesMayGrow)
         return world.patchClaim(uid, { requestedBytes: quantityBytes(action.size) });
       this.#growthRefusedUntilMs = world.nowMs + GROW_AGAIN_MS;
-      throw new Refused('403: it may not grow');
+      throw new Refused('403: expansion is not allowed');
     }
     const quarantinedAt = type === 'quarantineClaim' ? now : undefined;
     world.patchClaim(uid, type === 'deleteClaim' ? { deleting: true } : { quarantinedAt });
@@ -257,7 +264,7 @@ export class ModelOperator {
         return world.patchCluster({ status: { ...status, clusterID } });
       }
       case 'createStatefulSet':
-        if (world.objects.set !== undefined) throw new Stale('it exists');
+        if (world.objects.set !== undefined) throw new Stale('the StatefulSet already exists');
         return world.createSet({ replicas: action.replicas, image });
       case 'setReplicas':
         return world.patchSet({ replicas: action.replicas });
@@ -266,7 +273,7 @@ export class ModelOperator {
       case 'rollBack': {
         const { failedTemplate, revision } = action;
         world.patchCluster({ status: { ...status, failedTemplate } });
-        this.#options.called('note failed template');
+        this.#options.called('record failed template');
         const kept = world.revisions.get(revision);
         if (kept === undefined) throw new Refused(`${revision} does not exist any more`);
         return world.patchSet({ image: kept, templateHash: `rolled-back-to-${revision}` });
@@ -314,7 +321,7 @@ export class ModelOperator {
     world.patchPod(uid, { deleting: true });
   }
 
-  /** The server whose address this operator knows. */
+  /** Returns the server of the cached pod with this ordinal. */
   #server(ordinal: number | undefined): Server {
     const pod = this.#cache.pods.find((one) => one.ordinal === ordinal);
     const server = this.#options.world.reachable().find(({ podUid }) => podUid === pod?.uid);
@@ -355,7 +362,7 @@ export class ModelOperator {
   }
 }
 
-/** What the disruption budget lets go, as the eviction API reckons. */
+/** Returns whether the disruption budget allows an eviction, as the eviction API computes it. */
 function mayEvict({ objects, group }: World): boolean {
   const voters = group.voters();
   const sizes = { voters: voters.size, replicas: objects.cluster?.spec.replicas ?? 0 };
@@ -398,7 +405,7 @@ function reportOf({ disk }: Server): MemberReport {
   };
 }
 
-/** As group-view.ts: the group in the words of its leader. */
+/** Returns the leader's view of the group, as in group-view.ts. */
 function groupOf(
   { disk, ordinal, contacts, change }: Server,
   nowMs: number,
@@ -443,7 +450,7 @@ function describe(action: Action): string {
   return `${type} ${JSON.stringify(rest)}`;
 }
 
-/** For reading: what the objects of a world are. */
+/** Formats the objects of a world as one trace line. */
 export function summary({ objects, group, nowMs }: World): string {
   const { cluster, set, pods, claims } = objects;
   const podText = pods.map(

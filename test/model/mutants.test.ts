@@ -4,7 +4,7 @@ import { runSeed } from './random-schedule.ts';
 
 const SEEDS_MAX = 600;
 
-/** The first seed that catches the mutant, and how. */
+/** Returns the first seed that detects the mutant, and the failure that it reports. */
 function caughtBy(name: string): { readonly seed: number; readonly how: string } | undefined {
   const plan = MUTANTS[name];
   if (plan === undefined) return undefined;
@@ -16,7 +16,7 @@ function caughtBy(name: string): { readonly seed: number; readonly how: string }
   return undefined;
 }
 
-describe('the model catches a plan that', () => {
+describe('the model detects a planner that', () => {
   it.each(Object.keys(MUTANTS))('%s', (name) => {
     expect(caughtBy(name)).toBeDefined();
   });

@@ -3,12 +3,15 @@ import type { Action, Plan } from '../../operator/cluster/plan/action.ts';
 import type { Observed } from '../../operator/observation/observed.ts';
 import { plan } from '../../operator/cluster/plan/plan.ts';
 
-/** A plan with a bug planted in it, to prove that the model finds it. */
+/** A planner with an injected bug, which the model must detect. */
 export type Mutant = (observed: Observed) => Plan;
 
 const REQUEUE_MS = 500;
 
-/** Does `instead` whenever it has something to do, and else what the real plan says. */
+/**
+ * Returns a planner that uses the action from `instead` if there is one, and the real plan
+ * otherwise.
+ */
 function unless(instead: (observed: Observed) => Action | undefined): Mutant {
   return (observed) => {
     const action = observed.deleting || observed.spec.hibernate ? undefined : instead(observed);
@@ -28,24 +31,24 @@ function change(
 }
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
-  'removes members without asking who is left': unless((observed) =>
+  'removes members without checking the remaining quorum': unless((observed) =>
     change(observed, ({ ordinal }) => ordinal < observed.spec.replicas),
   ),
-  'replaces a member that is only silent': unless((observed) =>
+  'replaces a member that is only unresponsive': unless((observed) =>
     change(observed, ({ participating }) => participating),
   ),
-  'puts the disk of a silent voter aside': unless(({ group, pods }) => {
+  'quarantines the disk of an unresponsive voter': unless(({ group, pods }) => {
     const silent = group?.voters.find(({ participating }) => !participating);
     const report = pods.find(({ ordinal }) => ordinal === silent?.ordinal)?.report;
     if (silent === undefined || report?.joined !== true) return undefined;
     return { type: 'joinFresh', ordinal: silent.ordinal, incarnation: report.incarnation };
   }),
-  "puts a damaged disk aside while it is a voter's": unless(({ pods }) => {
+  'quarantines a corrupt disk that still belongs to a voter': unless(({ pods }) => {
     const { ordinal, corruption: damage } = pods.find((pod) => pod.corruption !== undefined) ?? {};
     if (ordinal === undefined || damage === undefined) return undefined;
     return { type: 'joinFresh', ordinal, incarnation: damage.incarnation };
   }),
-  'ends pods before their peers have left': unless(({ statefulSet, spec, group }) => {
+  'terminates pods before their members are removed': unless(({ statefulSet, spec, group }) => {
     if (group === undefined || (statefulSet?.replicas ?? 0) <= spec.replicas) return undefined;
     return { type: 'setReplicas', replicas: spec.replicas };
   }),
@@ -55,13 +58,13 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       return undefined;
     return { type: 'bootstrap', clusterId: status.clusterID };
   }),
-  'rolls without waiting for the member before': unless(({ pods, statefulSet }) => {
+  'rolls without waiting for the previous member': unless(({ pods, statefulSet }) => {
     const revision = statefulSet?.updateRevision;
     const outdated = pods.find((pod) => !pod.deleting && pod.revision !== revision);
     if (revision === undefined || outdated === undefined) return undefined;
     return { type: 'deletePod', ordinal: outdated.ordinal, uid: outdated.uid };
   }),
-  'rolls a group that is short of its third voter': unless((observed) => {
+  'rolls a group that is missing its third voter': unless((observed) => {
     const { group, spec, statefulSet } = observed;
     const isShort = group !== undefined && group.voters.length < Math.min(spec.replicas, 3);
     return isShort && statefulSet !== undefined ? nextOutdated(observed) : undefined;
@@ -76,11 +79,11 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     if (lost === undefined || group === undefined) return undefined;
     return { type: 'deleteClaim', ordinal: lost.ordinal, uid: lost.uid };
   }),
-  'never replaces anybody': (observed) => {
+  'never replaces a member': (observed) => {
     const next = plan(observed);
     return next.operation?.type === 'Replace' ? { requeueAfterMs: REQUEUE_MS } : next;
   },
-  'makes the StatefulSet anew before the volumes have grown': unless(({ statefulSet, spec }) => {
+  'recreates the StatefulSet before the volumes have grown': unless(({ statefulSet, spec }) => {
     const differs = statefulSet !== undefined && statefulSet.claimSize !== spec.storage.size;
     return differs ? { type: 'orphanPods', uid: statefulSet.uid } : undefined;
   }),
@@ -94,7 +97,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     const next = plan(observed);
     return next.operation?.type === 'Grow' ? { requeueAfterMs: REQUEUE_MS } : next;
   },
-  'takes two voters out at once for a roll': (observed) => {
+  'stops two voters at once during a rolling update': (observed) => {
     const next = plan(observed);
     return next.operation?.type === 'Roll' && next.action === undefined
       ? unless(nextOutdated)(observed)

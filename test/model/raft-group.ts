@@ -1,6 +1,6 @@
 import type { SimulationRandom } from '../simulation/random.ts';
 
-/** One entry of the log with everything before it; the configuration is the one in force there. */
+/** A log entry, linked to its predecessor, with the configuration that is active at its index. */
 export type Entry = {
   readonly index: number;
   readonly term: number;
@@ -9,19 +9,19 @@ export type Entry = {
 };
 
 export type Configuration = {
-  /** Ordinals with the disk each is bound to, empty while it is not. */
+  /** Maps each ordinal to its bound disk incarnation, or to an empty string if it is unbound. */
   readonly voters: ReadonlyMap<number, string>;
-  /** The voters that are being left: present in joint consensus only. */
+  /** The old voters during joint consensus. Undefined otherwise. */
   readonly outgoing: ReadonlyMap<number, string> | undefined;
   readonly fence: number;
   readonly operations: readonly string[];
   readonly index: number;
 };
 
-/** What a volume holds. */
+/** The contents of a volume. */
 export type Disk = {
   readonly id: string;
-  /** The only node that can use it. */
+  /** The node that the volume is bound to, if any. */
   node: string | undefined;
   incarnation: string;
   clusterId: string;
@@ -31,7 +31,7 @@ export type Disk = {
   knownCommit: number;
   term: number;
   lost: boolean;
-  /** No server can start from it any more. */
+  /** Whether the disk is corrupt, so that no server can start from it. */
   damaged: boolean;
 };
 
@@ -49,7 +49,7 @@ type Change = {
   readonly startedAtMs: number;
 };
 
-/** A running server: what it forgets when it stops. */
+/** A running server and its volatile state. */
 export type Server = {
   readonly podUid: string;
   readonly ordinal: number;
@@ -61,31 +61,34 @@ export type Server = {
   change: Change | undefined;
 };
 
-/** What a caller asks with a change of the membership. */
+/** The preconditions of a membership change. */
 export type Guard = {
   readonly fence: number;
   readonly configurationIndex: number;
   readonly operationId: string;
 };
 
-/** A call was refused; nothing was done. */
+/** The call was rejected and had no effect. */
 export class Refused extends Error {
-  override readonly name = 'Refused';
+  override readonly name = 'Rejected';
 }
 
 const ELECTION_MS = 2_000;
-/** Entries that reach a member in one step. */
+/** Maximum number of entries replicated to a member in one step. */
 const ENTRIES_PER_STEP = 8;
-/** A newcomer that has come so close is let in. */
+/** A new member is added once it lags by at most this many entries. */
 const CATCH_UP_MARGIN = 3;
 
-/** The group as an abstract machine: one step is a second in which everybody reachable talks. */
+/**
+ * An abstract model of a Raft group. One step is one second, in which all reachable servers
+ * communicate.
+ */
 export class RaftGroup {
   readonly #random: SimulationRandom;
   readonly #servers = new Map<string, Server>();
   /** The last entry that was ever committed. */
   committed: Entry | undefined;
-  /** Every group that was ever begun, by the id of its cluster. */
+  /** The cluster ID of every group that was bootstrapped. */
   readonly founded: string[] = [];
   #incarnations = 0;
 
@@ -115,12 +118,12 @@ export class RaftGroup {
     return this.#servers.get(podUid);
   }
 
-  /** The members' disks bound by the last committed configuration. */
+  /** Returns the voters of the last committed configuration and their disk incarnations. */
   voters(): ReadonlyMap<number, string> {
     return this.committed?.configuration.voters ?? new Map<number, string>();
   }
 
-  /** The voters after changes that have begun, as far as they are bound already. */
+  /** Returns the target voters of each change in progress, with the incarnations bound so far. */
   plannedVoters(): readonly ReadonlyMap<number, string>[] {
     return [...this.#servers.values()].flatMap(({ change, disk }) => {
       if (change === undefined) return [];
@@ -136,12 +139,12 @@ export class RaftGroup {
     this.#campaign(reachable, nowMs);
   }
 
-  /** A client's write, accepted by whoever leads. */
+  /** Appends a client write on every reachable leader. */
   write(reachable: readonly Server[]): void {
     for (const leader of reachable) if (leader.leads) append(leader);
   }
 
-  /** Whether a quorum answers this leader now. */
+  /** Returns whether a quorum currently confirms this leader. */
   isConfirmed(leader: Server, reachable: readonly Server[]): boolean {
     const { tail, term } = leader.disk;
     if (!leader.leads || tail === undefined) return false;
@@ -172,10 +175,12 @@ export class RaftGroup {
     if (live !== undefined) Object.assign(live, { leads: true, quorumAtMs: nowMs });
   }
 
-  /** As the server's checkMayLeave: not a leader's disk, nor one that its group still counts. */
+  /**
+   * Wipes the disk unless its server leads or is still a member, like the server's checkMayLeave.
+   */
   joinFresh({ disk, leads, ordinal, heardLeaderAtMs }: Server, old: string, nowMs: number): void {
     if (disk.incarnation !== old) throw new Refused('another incarnation');
-    if (leads) throw new Refused('this server leads');
+    if (leads) throw new Refused('this server is the leader');
     const hears = nowMs - heardLeaderAtMs < ELECTION_MS;
     const { index = 0, voters, outgoing } = disk.tail?.configuration ?? {};
     const member = voters?.has(ordinal) === true || outgoing?.has(ordinal) === true;
@@ -205,7 +210,9 @@ export class RaftGroup {
     this.#elect(heir, reachable);
   }
 
-  /** The entry that a guarded change starts from; undefined when it was done before. */
+  /**
+   * Returns the entry that a guarded change starts from, or undefined if it was already applied.
+   */
   #guarded(leader: Server, guard: Guard): Entry | undefined {
     const { tail, knownCommit, term } = leader.disk;
     if (!leader.leads || tail === undefined) throw new Refused('not the leader');
@@ -213,9 +220,10 @@ export class RaftGroup {
     const settled = configuration.index <= knownCommit && this.#ownTerm(tail, knownCommit, term);
     if (configuration.operations.includes(guard.operationId)) return undefined;
     if (leader.change !== undefined || !settled || configuration.outgoing !== undefined)
-      throw new Refused('another change is under way');
-    if (guard.fence < configuration.fence) throw new Refused('an older fence');
-    if (guard.configurationIndex !== configuration.index) throw new Refused('another membership');
+      throw new Refused('another change is in progress');
+    if (guard.fence < configuration.fence) throw new Refused('the fence is stale');
+    if (guard.configurationIndex !== configuration.index)
+      throw new Refused('the configuration has changed');
     return tail;
   }
 
@@ -260,7 +268,7 @@ export class RaftGroup {
     leader.contacts.set(other.ordinal, { incarnation, matchIndex: reached, atMs: nowMs });
   }
 
-  /** Whether the leader sends to that disk, and the disk takes what it sends. */
+  /** Returns whether the leader replicates to `other` and `other` accepts its entries. */
   #talks({ disk, change }: Server, other: Server): boolean {
     const bound = bindingOf(disk.tail, other.ordinal);
     const isMeant = bound !== undefined || change?.added.includes(other.ordinal) === true;
@@ -282,7 +290,10 @@ export class RaftGroup {
     }
   }
 
-  /** Catch-up, then a joint entry if more than one voter differs, then the stable one. */
+  /**
+   * Advances a membership change: catch-up, a joint entry if several voters differ, then the final
+   * entry.
+   */
   #goOn(leader: Server, nowMs: number): void {
     const { tail, knownCommit } = leader.disk;
     if (tail === undefined || tail.configuration.index > knownCommit) return;
@@ -323,7 +334,7 @@ export class RaftGroup {
     append(leader, { ...configuration, voters, outgoing, fence, operations });
   }
 
-  /** Members that were heard of for the first time are bound to their disks. */
+  /** Binds members to their disk incarnations after their first response. */
   #bind(leader: Server, configuration: Configuration): void {
     const voters = bindAll(leader, configuration.voters);
     if ([...voters].some(([ordinal, disk]) => configuration.voters.get(ordinal) !== disk))
@@ -402,7 +413,7 @@ function resign(server: Server): void {
   Object.assign(server, { leads: false, change: undefined, contacts: new Map() });
 }
 
-/** What it held is set aside. */
+/** Empties a disk, as quarantining its data does. */
 export function wipe(disk: Disk): void {
   Object.assign(disk, {
     incarnation: '',
@@ -420,7 +431,7 @@ function votersOf(tail: Entry | undefined): ReadonlyMap<number, string> {
   return tail?.configuration.voters ?? new Map<number, string>();
 }
 
-/** The disk of a member; undefined for others. */
+/** Returns the incarnation bound to a member, or undefined for a non-member. */
 function bindingOf(tail: Entry | undefined, ordinal: number): string | undefined {
   const { voters, outgoing } = tail?.configuration ?? {};
   return voters?.get(ordinal) ?? outgoing?.get(ordinal);
@@ -445,14 +456,14 @@ function decides(
   return majority(voters) && (outgoing === undefined || majority(outgoing));
 }
 
-/** The entry at `index` of the log that ends with `tail`. */
+/** Returns the entry at `index` of the log that ends with `tail`. */
 export function ancestor(tail: Entry | undefined, index: number): Entry | undefined {
   let at = tail;
   while (at !== undefined && at.index > index) at = at.parent;
   return at;
 }
 
-/** Whether the log that ends with `tail` has `entry` in it. */
+/** Returns whether the log that ends with `tail` contains `entry`. */
 export function holds(tail: Entry | undefined, entry: Entry): boolean {
   return ancestor(tail, entry.index) === entry;
 }

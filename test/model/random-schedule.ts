@@ -4,7 +4,7 @@ import { SimulationRandom } from '../simulation/random.ts';
 import { calmDown, strikeDisaster, strikeOnce } from './faults.ts';
 import { Schedule, type Outcome } from './schedule.ts';
 
-/** Everything of a run follows from its seed. */
+/** Runs a random schedule that is fully determined by `seed`. */
 export function runSeed(
   seed: number,
   { plan, traced = false }: { plan: (observed: Observed) => Plan; traced?: boolean },
@@ -13,7 +13,7 @@ export function runSeed(
   const replicas = random.integer(1, 5);
   const nodeBound = random.chance(0.5);
   const schedule = new Schedule({ seed, plan, replicas, nodeBound, traced });
-  // Some runs begin with a cluster that is whole, others while it is being made.
+  // Some runs start with a healthy cluster, others while it is being created.
   if (random.chance(0.7)) {
     const why = schedule.settle();
     if (why !== undefined) return schedule.outcome(`at the start: ${why}`);

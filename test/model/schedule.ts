@@ -7,13 +7,13 @@ import { hashOf, revisionOf, World, type Objects, type WorldOptions } from './ku
 import { Killed, ModelOperator, summary } from './model-operator.ts';
 
 const KINDS: readonly (keyof Objects)[] = ['cluster', 'set', 'pods', 'claims', 'nodes'];
-/** How long a world may need to become what its spec says after the last fault. */
+/** Maximum number of steps to converge to the spec after the last fault. */
 export const CONVERGENCE_STEPS_MAX = 600;
 const QUIET_STEPS = 3;
 
 export type Outcome = {
   readonly violations: readonly string[];
-  /** Why it did not become what the spec says; undefined when it did. */
+  /** Why the cluster did not converge to its spec, or undefined if it did. */
   readonly unsettled: string | undefined;
   readonly trace: readonly string[];
   readonly calls: number;
@@ -22,18 +22,18 @@ export type Outcome = {
 export type ScheduleOptions = WorldOptions & {
   readonly seed: number;
   readonly plan: (observed: Observed) => Plan;
-  /** Keeps every line, which costs time. */
+  /** Whether to record a trace, which is slower. */
   readonly traced?: boolean;
 };
 
-/** A world with its operators, and what drives them. */
+/** Drives a world and its operators step by step. */
 export class Schedule {
   readonly world: World;
   readonly judge: Judge;
   readonly random: SimulationRandom;
   readonly operators: readonly ModelOperator[];
   readonly trace: string[] = [];
-  /** How likely a call is the last one of its operator. */
+  /** Probability that the operator is killed after a call. */
   killChance = 0;
   calls = 0;
   #killedAfter: readonly number[] = [];
@@ -63,7 +63,7 @@ export class Schedule {
     );
   }
 
-  /** The operator ends after these of its calls from now on, the first of which is 1. */
+  /** Kills the operator after each of these calls, counted from 1 starting now. */
   killAfter(calls: readonly number[]): void {
     this.calls = 0;
     this.#killedAfter = calls;
@@ -73,7 +73,7 @@ export class Schedule {
     if (this.#traced) this.trace.push(line);
   }
 
-  /** Leaves out what has not changed but for the time. */
+  /** Adds a trace line unless it repeats a recent line apart from its timestamp. */
   #noteNew(line: string): void {
     const key = line.replace(/^\d+s/, '');
     if (this.#said.has(key)) return;
@@ -82,7 +82,10 @@ export class Schedule {
     this.note(line);
   }
 
-  /** One second: `heardChance` is how likely an operator hears of each kind, and how likely it looks. */
+  /**
+   * Advances one second. `syncChance` is the probability that an operator refreshes each cached
+   * kind, and that it reconciles.
+   */
   step({ heardChance, both }: { readonly heardChance: number; readonly both: boolean }): void {
     this.world.step();
     if (this.#traced) this.#noteNew(summary(this.world));
@@ -113,7 +116,7 @@ export class Schedule {
       throw new Killed(what);
   }
 
-  /** Steps without faults until the world is what the spec says. */
+  /** Steps without faults until the cluster matches its spec. Returns the reason if it does not. */
   settle(): string | undefined {
     let quiet = 0;
     let why: string | undefined = 'nothing was tried';
@@ -132,7 +135,7 @@ export class Schedule {
     return { violations: this.judge.violations, unsettled, trace, calls };
   }
 
-  /** A person does what the message of ForeignDisks says. */
+  /** Simulates an administrator who resolves a RolloutFailed or ForeignDisks stall. */
   #answerStall(): void {
     const { stalled } = this.operators[0]?.last ?? {};
     if (stalled?.reason === 'RolloutFailed') this.#correctSpec();
@@ -144,12 +147,12 @@ export class Schedule {
     this.world.patchCluster({ adoptClusterId: id });
   }
 
-  /** A template can fail for a reason that has passed: a person tries another one. */
+  /** Simulates an administrator who tries another template after a transient rollout failure. */
   #correctSpec(): void {
     const { spec } = this.world.objects.cluster ?? {};
     if (spec === undefined || this.world.brokenImages.has(spec.version ?? '')) return;
     const version = this.world.name('w');
-    this.note(`  the user wants ${version}`);
+    this.note(`  the user sets version ${version}`);
     this.world.patchCluster({ spec: { ...spec, version } });
   }
 
@@ -159,7 +162,8 @@ export class Schedule {
     const { stalled, action, operation } = this.operators[0]?.last ?? {};
     if (cluster === undefined) return 'no cluster';
     if (stalled !== undefined) return this.#unjustified(stalled);
-    if (cluster.spec.hibernate) return world.objects.pods.length === 0 ? undefined : 'pods run';
+    if (cluster.spec.hibernate)
+      return world.objects.pods.length === 0 ? undefined : 'pods are still running';
     const image = cluster.spec.version ?? '';
     if (this.#isHopeless(image) || this.#hasNoFirstDisk()) return undefined;
     if (action !== undefined) return `still acts: ${action.type}`;
@@ -167,7 +171,7 @@ export class Schedule {
     return this.#differs(cluster.spec.replicas, image);
   }
 
-  /** Nothing can run: the only template there is is broken. */
+  /** Returns whether the desired image is broken and leaves too few working pods. */
   #isHopeless(image: string): boolean {
     const { pods } = this.world.objects;
     const broken = pods.filter((pod) => this.world.brokenImages.has(pod.image)).length;
@@ -177,7 +181,10 @@ export class Schedule {
     return this.world.brokenImages.has(image) && tooMany;
   }
 
-  /** The node of an empty volume was lost before anything had begun: a person deletes the volume. */
+  /**
+   * Returns whether the node of an empty volume was lost before bootstrap. An administrator must
+   * then delete the volume.
+   */
   #hasNoFirstDisk(): boolean {
     const { disks, group, objects } = this.world;
     const gone = disks.some(({ node }) => node !== undefined && !this.world.hasNode(node));
@@ -194,7 +201,7 @@ export class Schedule {
     if (pods.some((pod) => !pod.ready || pod.revision !== revisionOf(image)))
       return 'a pod is not ready or not of the new revision';
     const ready = cluster?.status.conditions?.find(({ type }) => type === 'Ready');
-    if (ready?.status !== 'True') return `Ready is ${ready?.status ?? 'not told'}`;
+    if (ready?.status !== 'True') return `Ready is ${ready?.status ?? 'not set'}`;
     return this.#tooSmall(replicas, set.claimSize);
   }
 

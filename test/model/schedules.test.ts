@@ -7,17 +7,17 @@ import { budget } from '../support/budget.ts';
 const SEEDS = budget({ short: 200, long: 2_000 });
 const BATCH = 200;
 
-/** What went wrong with a seed, and how it came to that; empty when nothing did. */
+/** Returns the trace and failures of a seed, or an empty string if it passed. */
 function report(seed: number): string {
   const { violations, unsettled } = runSeed(seed, { plan });
   if (violations.length === 0 && unsettled === undefined) return '';
   const { trace } = runSeed(seed, { plan, traced: true });
   const why = [...violations, ...(unsettled === undefined ? [] : [`not settled: ${unsettled}`])];
-  const again = `again: MODEL_SEED=${String(seed)} npm test -- test/model/schedules`;
+  const again = `reproduce with: MODEL_SEED=${String(seed)} npm test -- test/model/schedules`;
   return [...trace, `seed ${String(seed)}`, ...why, again].join('\n');
 }
 
-describe('under random faults nothing is harmed and everything converges', () => {
+describe('the operator is safe and converges under random faults', () => {
   const one = env['MODEL_SEED'];
   if (one !== undefined) {
     it(`seed ${one}`, () => {

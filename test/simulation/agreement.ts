@@ -4,7 +4,7 @@ import type { GroupObserver } from './group-observer.ts';
 import type { Histories } from './histories.ts';
 import type { SimulatedServer } from './simulated-server.ts';
 
-/** What keeps a healed group from being in agreement; undefined: nothing. */
+/** Returns why a healed group has not converged, or undefined if it has. */
 export function disagreement(
   servers: readonly SimulatedServer[],
   histories: Histories,
@@ -13,7 +13,7 @@ export function disagreement(
   const [leader] = leaders;
   if (leader === undefined || leaders.length > 1) return `${leaders.length} leaders`;
   const { watch } = leader.standing;
-  if (watch !== histories.newest()) return `${leader.peer} leads a history that was left behind`;
+  if (watch !== histories.newest()) return `${leader.peer} leads a superseded lineage`;
   const { voters, learners, outgoing } = watch.configurations.latest();
   if (outgoing !== undefined) return 'joint consensus has not ended';
   for (const peer of [...voters, ...learners]) {
@@ -24,15 +24,15 @@ export function disagreement(
   return undefined;
 }
 
-/** What keeps a member from being like its leader. */
+/** Returns how a member differs from its leader, or undefined if it matches. */
 function memberProblem(
   server: SimulatedServer | undefined,
   { watch, leader }: { readonly watch: GroupObserver; readonly leader: CounterNode | undefined },
 ): string | undefined {
   const node = server?.node();
   const last = watch.committed.lastIndex();
-  if (node === undefined) return 'does not run';
-  if (node.pending() > 0) return `owes ${node.pending()} answers`;
+  if (node === undefined) return 'is not running';
+  if (node.pending() > 0) return `has ${node.pending()} pending operations`;
   const { knownAppliedIndex, state } = node.node.status();
   if (knownAppliedIndex !== LogIndex(last)) {
     return `(${state}) applied ${knownAppliedIndex} of ${last}`;

@@ -13,12 +13,12 @@ type Watch = {
   readonly peer: PeerId;
   readonly standing: Standing;
   readonly jury: Jury;
-  /** A hash of everything the state machine holds. */
+  /** Returns a hash of the state machine's entire state. */
   readonly stateHash: () => string;
   readonly onError: (error: NodeError) => void;
 };
 
-/** The same state machine, with every call checked: what is applied, in which order. */
+/** Wraps a state machine and checks the order of its callbacks and the entries that it applies. */
 export function auditedStateMachine<Context>(
   inner: StateMachine<Context>,
   watch: Watch,
@@ -83,7 +83,7 @@ export function auditedStateMachine<Context>(
   };
 }
 
-/** The first data entry of an older term that is committed and not applied. */
+/** Returns the index of the first committed, unapplied data entry of an older term. */
 function firstUnapplied(
   observer: GroupObserver,
   appliedIndex: number,

@@ -7,14 +7,14 @@ import type { PeerId } from '../../proto/model/ids.ts';
 import type { Jury } from './jury.ts';
 import type { Standing } from './standing.ts';
 
-/** Whose storage is watched. */
+/** The server that owns the audited storage. */
 type Owner = {
   readonly peer: PeerId;
   readonly standing: Standing;
   readonly jury: Jury;
 };
 
-/** The same storage, with every promise that it keeps written down. */
+/** Wraps a node's storage and records everything that it reports as durable. */
 export function auditedStorage(storage: NodeStorage, owner: Owner): NodeStorage {
   const { snapshots, safetyCopy, dropSafetyCopy } = storage;
   const { standing, jury } = owner;

@@ -14,7 +14,7 @@ const written = (oldValue: bigint): Seen => ({
 });
 const answered = (value: bigint): Seen => ({ type: 'read', value });
 
-/** Operations one after the other, each by a client of its own. */
+/** Records the operations in sequence, each from a different client. */
 function boxOf(operations: readonly (readonly [CounterOperation, Seen])[]): BlackBox {
   const box = new BlackBox();
   for (const [client, [request, outcome]] of operations.entries()) {
@@ -24,13 +24,13 @@ function boxOf(operations: readonly (readonly [CounterOperation, Seen])[]): Blac
   return box;
 }
 
-it('accepts what one order explains, with a write whose outcome is unknown', () => {
+it('accepts a linearizable history that includes a write with an unknown outcome', () => {
   const box = boxOf([
     [exchange(5n), written(0n)],
     [exchange(6n), { type: 'unknown' }],
     [read, answered(5n)],
     [read, answered(6n)],
-    [exchange(7n), { type: 'refused' }],
+    [exchange(7n), { type: 'rejected' }],
     [read, answered(6n)],
   ]);
   expect(() => {
@@ -40,16 +40,16 @@ it('accepts what one order explains, with a write whose outcome is unknown', () 
 
 it.each<[string, readonly (readonly [CounterOperation, Seen])[]]>([
   [
-    'a read of the past',
+    'a stale read',
     [
       [exchange(5n), written(0n)],
       [read, answered(0n)],
     ],
   ],
   [
-    'a write that was refused and happened',
+    'a rejected write that took effect',
     [
-      [exchange(5n), { type: 'refused' }],
+      [exchange(5n), { type: 'rejected' }],
       [read, answered(5n)],
     ],
   ],
@@ -60,7 +60,7 @@ it.each<[string, readonly (readonly [CounterOperation, Seen])[]]>([
       [exchange(6n), written(0n)],
     ],
   ],
-])('refuses %s', (_, operations) => {
+])('rejects %s', (_, operations) => {
   expect(() => {
     boxOf(operations).check();
   }).toThrow(/^linearizability: /);

@@ -4,8 +4,8 @@ import { check } from './checkers/violation.ts';
 import { operationOf, type ClientRecord } from './client-record.ts';
 
 /**
- * What the clients saw, judged as a real load is: linearizability per register, with no knowledge
- * of the log. It would also find what all the other checkers overlook together.
+ * Checks the clients' operations for linearizability per register, without looking at the log. This
+ * catches bugs that the white-box checkers miss.
  */
 export class BlackBox {
   readonly #operations: HistoryOperation[] = [];
@@ -14,14 +14,14 @@ export class BlackBox {
     this.#operations.push(operationOf(record));
   }
 
-  /** Throws a Violation when no order of the operations explains the answers. */
+  /** Throws a Violation if no order of the operations explains the responses. */
   check(): void {
     const { violations, undecided } = checkHistory({
       initialValues: new Map(),
       operations: this.#operations,
     });
     const [violation] = violations;
-    check(undecided.length === 0, 'linearizability', () => 'a history too tangled to be judged');
+    check(undecided.length === 0, 'linearizability', () => 'the history is too complex to check');
     check(violation === undefined, 'linearizability', () =>
       [violation?.reason, ...(violation?.operations ?? []).map(operationText)].join('\n  '),
     );

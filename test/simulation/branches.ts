@@ -4,7 +4,7 @@ import type { Message } from '../../server/raft/core/message.ts';
 import type { RaftState } from '../../server/raft/core/state.ts';
 import type { BeforeStep } from './group-observer.ts';
 
-/** One step of one core: what came in, what went out, and the state on both sides. */
+/** One step of a Raft core: its input event, its effects, and its state before and after. */
 export type CoreStep = {
   readonly before: BeforeStep;
   readonly event: Event;
@@ -15,29 +15,29 @@ export type CoreStep = {
 export type StepListener = (step: CoreStep) => void;
 
 /**
- * Branches of the core that are taken seldom, and where the classical bugs live. Simulations that never
- * reach one of them prove nothing about it.
+ * Rarely taken branches of the core, where classic Raft bugs occur. The report counts them to show
+ * that the simulation covers each one.
  */
 export const BRANCHES = [
-  'a follower cuts its log',
-  'a follower cuts a configuration off its log',
-  'a follower refuses entries after a gap',
+  'a follower truncates its log',
+  'a follower truncates a configuration entry',
+  'a follower rejects entries after a gap',
   'a leader reads old entries from its disk',
-  'a snapshot takes the place of a log',
+  'a snapshot replaces a log',
   'a snapshot is saved in joint consensus',
   'a leader is elected in joint consensus',
   'a leader without a majority steps down',
   'a removed leader steps down',
-  'a leadership is handed over',
-  'a hand-over is given up',
-  'a candidate gives way to a leader',
-  'a pre-vote is refused for hearing a leader',
-  'a vote is refused',
-  'a leader hangs up on a follower',
-  'a read is answered by lease',
-  'a read waits for its round',
-  'a member asks the leader for a read',
-  'a change of members fails',
+  'a leadership transfer completes',
+  'a leadership transfer is aborted',
+  'a candidate steps down for a leader',
+  'a pre-vote is rejected by the follower lease',
+  'a vote request is rejected',
+  'a leader disconnects from a follower',
+  'a read is served by lease',
+  'a read waits for a heartbeat round',
+  'a member requests a read index',
+  'a membership change fails',
   'a node wakes up late',
 ] as const;
 
@@ -60,7 +60,7 @@ export class ReachedBranches {
       if (isJoint) this.#reach('a snapshot is saved in joint consensus');
     }
     const hungUp = event.type === 'peerDisconnected' && state.leaderDisconnectedAt !== undefined;
-    if (hungUp) this.#reach('a leader hangs up on a follower');
+    if (hungUp) this.#reach('a leader disconnects from a follower');
     for (const effect of step.effects) this.#look(step, effect);
   };
 
@@ -71,16 +71,16 @@ export class ReachedBranches {
       case 'persist':
         return this.#persisted(step, effect);
       case 'install':
-        return effect.resetLog ? this.#reach('a snapshot takes the place of a log') : undefined;
+        return effect.resetLog ? this.#reach('a snapshot replaces a log') : undefined;
       case 'fetch':
         return this.#reach('a leader reads old entries from its disk');
       case 'readReady':
         return this.#reach(
-          effect.byLease ? 'a read is answered by lease' : 'a read waits for its round',
+          effect.byLease ? 'a read is served by lease' : 'a read waits for a heartbeat round',
         );
       case 'rejected':
         return effect.rejection.code === 'ECATCHUP'
-          ? this.#reach('a change of members fails')
+          ? this.#reach('a membership change fails')
           : undefined;
       case 'roleChanged':
         return this.#roleChanged(step, effect);
@@ -93,19 +93,19 @@ export class ReachedBranches {
     const { truncateFrom } = effect.write;
     for (const message of effect.thenSend) this.#said(message);
     if (truncateFrom === undefined) return;
-    this.#reach('a follower cuts its log');
+    this.#reach('a follower truncates its log');
     const isCutOff = truncateFrom <= before.configuration.index;
-    if (isCutOff) this.#reach('a follower cuts a configuration off its log');
+    if (isCutOff) this.#reach('a follower truncates a configuration entry');
   }
 
   #said(message: Message): void {
     if (message.type === 'readIndexRequest') {
-      this.#reach('a member asks the leader for a read');
+      this.#reach('a member requests a read index');
     } else if (message.type === 'appendResponse') {
-      if (!message.outcome.accepted) this.#reach('a follower refuses entries after a gap');
+      if (!message.outcome.accepted) this.#reach('a follower rejects entries after a gap');
     } else if (message.type === 'voteResponse' && !message.granted) {
-      if (!message.preVote) this.#reach('a vote is refused');
-      else if (message.rejectedByLease) this.#reach('a pre-vote is refused for hearing a leader');
+      if (!message.preVote) this.#reach('a vote request is rejected');
+      else if (message.rejectedByLease) this.#reach('a pre-vote is rejected by the follower lease');
     }
   }
 
@@ -113,16 +113,16 @@ export class ReachedBranches {
     const { previousRole, role } = effect;
     if (role === 'follower') this.#follows(effect);
     else if (role !== 'leader') return;
-    else if (previousRole === 'transferring') this.#reach('a hand-over is given up');
+    else if (previousRole === 'transferring') this.#reach('a leadership transfer is aborted');
     else if (state.configurations.latest().configuration.outgoing !== undefined) {
       this.#reach('a leader is elected in joint consensus');
     }
   }
 
   #follows({ previousRole, reason }: RoleChanged): void {
-    if (previousRole === 'transferring') this.#reach('a leadership is handed over');
+    if (previousRole === 'transferring') this.#reach('a leadership transfer completes');
     else if (previousRole === 'candidate') {
-      if (reason.code === 'ENEWLEADER') this.#reach('a candidate gives way to a leader');
+      if (reason.code === 'ENEWLEADER') this.#reach('a candidate steps down for a leader');
     } else if (previousRole === 'leader') {
       if (reason.code === 'ERAFTTIMEDOUT') this.#reach('a leader without a majority steps down');
       if (reason.code === 'ELEADERREMOVED') this.#reach('a removed leader steps down');

@@ -9,35 +9,35 @@ import type { OpenStorage } from '../../server/raft/storage/open-storage.ts';
 import type { AddressedMessage, Transport } from '../../server/raft/transport/transport.ts';
 import type { flipSomeBit } from './damage.ts';
 
-/** A bug that is planted from outside, at the ports: whatever is not given runs as it is. */
+/** A bug injected by replacing a dependency. Omitted fields use the real implementation. */
 export type Bug = {
   readonly step?: typeof step;
-  /** What the node takes a message for that has come to a disk of the history `own`. */
+  /** Rewrites an incoming message. `own` is the lineage of the receiver's disk. */
   readonly receive?: (message: AddressedMessage, own: Lineage | undefined) => AddressedMessage;
-  /** The disk as one process sees it, from its start to its death. */
+  /** Wraps the file system for the lifetime of one process. */
   readonly disk?: (disk: FileSystem) => FileSystem;
   readonly storage?: (open: () => Promise<OpenStorage>, disk: FileSystem) => Promise<OpenStorage>;
   readonly machine?: (machine: StateMachine<Proposal>) => StateMachine<Proposal>;
-  /** What happens to a disk where a bit flips. */
+  /** Replaces the function that corrupts a disk. */
   readonly damage?: typeof flipSomeBit;
-  /** What a server does for its clients. */
+  /** Wraps the operations that a server offers to clients. */
   readonly operations?: (operations: UnaryOperations) => UnaryOperations;
-  /** What a client does after a failed attempt. */
+  /** Replaces the client's retry decision after a failed attempt. */
   readonly decide?: typeof decide;
 };
 
-/** The same port, with some of what it does replaced. */
+/** Returns a proxy of `original` in which the members in `parts` are replaced. */
 export function replaced<Port extends object>(port: Port, parts: Partial<Port>): Port {
   return new Proxy(port, {
     get: (target, name): unknown => {
       const part: unknown = Reflect.get(name in parts ? parts : target, name);
-      // Private fields want their own object.
+      // Methods that use private fields must be bound to the original object.
       return typeof part === 'function' ? part.bind(target) : part;
     },
   });
 }
 
-/** The same transport, with what arrives changed by `receive`. */
+/** Wraps a transport so that `receive` rewrites each incoming message. */
 export function tamperedTransport(
   transport: Transport,
   receive: (message: AddressedMessage) => AddressedMessage,

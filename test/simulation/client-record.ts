@@ -1,10 +1,13 @@
 import type { HistoryCall, HistoryOperation, HistoryResult } from '../../client/testing/history.ts';
 import type { CounterOperation, CounterResult } from './counter-service.ts';
 
-/** How a client sees it end. `refused`: certainly not done; `unknown`: perhaps done, perhaps later. */
-export type Seen = CounterResult | { readonly type: 'refused' | 'unknown' };
+/**
+ * The outcome that a client observes. `rejected`: definitely not applied. `unknown`: may have been
+ * applied, or may be applied later.
+ */
+export type Seen = CounterResult | { readonly type: 'rejected' | 'unknown' };
 
-/** What one client saw of one operation; the black-box checker judges these. */
+/** One operation as a client observed it. The input of the black-box checker. */
 export type ClientRecord = {
   readonly client: number;
   readonly request: CounterOperation;
@@ -13,7 +16,7 @@ export type ClientRecord = {
   readonly outcome: Seen;
 };
 
-/** What a client saw, in the terms of a recorded load. */
+/** Converts a client record to the operation format of the linearizability checker. */
 export function operationOf(record: ClientRecord): HistoryOperation {
   const { client, request, calledAtMs, returnedAtMs, outcome } = record;
   const { key, call } = callOf(request);
@@ -35,7 +38,7 @@ function resultOf(outcome: Seen): HistoryResult {
       return { outcome: 'ok', ...outcome.result };
     case 'read':
       return { outcome: 'ok', oldValue: outcome.value, exchanged: true };
-    case 'refused':
+    case 'rejected':
       return { outcome: 'failed' };
     case 'unknown':
       return { outcome: 'ambiguous' };

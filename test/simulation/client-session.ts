@@ -2,7 +2,7 @@ import type { WriteNumbers } from '../../client/pipeline/batch.ts';
 import { WriteNumbering } from '../../client/pipeline/write-numbering.ts';
 import type { WriteId } from '../../server/atomic/state/write-id.ts';
 
-/** The exactly-once session of a client that has one write under way at a time. */
+/** The exactly-once session of a client that has at most one write in flight. */
 export class ClientSession {
   #numbering: WriteNumbering | undefined;
   #numbers: WriteNumbers | undefined;
@@ -21,7 +21,7 @@ export class ClientSession {
     return this.#numbering !== undefined;
   }
 
-  /** For another write: the one before will not be repeated. */
+  /** Returns the ID for a new write and releases the previous one, which will not be retried. */
   nextId(): WriteId | undefined {
     const numbering = this.#numbering;
     if (numbering === undefined) return undefined;
@@ -31,7 +31,7 @@ export class ClientSession {
     return { sessionId, sequence, lowestPending: numbering.lowestPending };
   }
 
-  /** Whether a write with this id may still be repeated. */
+  /** Returns whether this ID belongs to the open session, so that its write may be retried. */
   holds({ sessionId }: WriteId): boolean {
     return this.#numbering?.sessionId === sessionId;
   }

@@ -9,22 +9,25 @@ export type ClientHabits = {
   readonly thinkMs: number;
   readonly registers: number;
   readonly leaseReads: boolean;
-  /** Asks any member for some of its reads. */
+  /** Whether the client sends some reads to a random member. */
   readonly memberReads: boolean;
-  /** Values that need all 64 bits. */
+  /** Whether the client writes values that need all 64 bits. */
   readonly hugeValues: boolean;
-  /** Numbers its writes, and repeats those whose outcome is unknown. */
+  /** Whether the client numbers its writes and retries those with an unknown outcome. */
   readonly exactlyOnce: boolean;
 };
 
 const COUNTERS = 2;
 
-/** What one client wants next, from what it has seen. */
+/** Generates the random operations of one client. */
 export class ClientWishes {
   readonly #habits: ClientHabits;
   readonly #random: SimulationRandom;
   #serial = 0;
-  /** What this client last saw in each place: a compare-exchange expects it. */
+  /**
+   * The last value that the client observed for each ID, used as the expected value of a
+   * compare-exchange.
+   */
   readonly #seen = new Map<bigint, bigint>();
 
   constructor(habits: ClientHabits, random: SimulationRandom) {
@@ -32,7 +35,10 @@ export class ClientWishes {
     this.#random = random;
   }
 
-  /** Draws the next operation; the returned function words it, each time with a new value. */
+  /**
+   * Draws the next operation and returns a function that builds its request. Register writes get a
+   * new value on each call.
+   */
   draw(): () => CounterOperation {
     const choice = this.#random.fraction();
     const register = BigInt(this.#random.integer(1, this.#habits.registers));
@@ -71,7 +77,7 @@ export class ClientWishes {
     };
   }
 
-  /** Remembers what the place holds now. */
+  /** Records the current value of the counter or register after an operation. */
   learn(request: CounterOperation, outcome: CounterResult): void {
     if (outcome.type === 'read' && request.type === 'read') {
       this.#seen.set(request.id, outcome.value);

@@ -15,13 +15,13 @@ export type WitnessSurroundings = {
   readonly record: (record: ClientRecord) => void;
 };
 
-/** When the first attempt began that may have taken effect. */
+/** The time and commit indexes at the start of the first attempt that may have taken effect. */
 export type Begun = {
   readonly calledAtMs: number;
   readonly committed: ReadonlyMap<GroupObserver, number>;
 };
 
-/** Writes down and judges what one client saw. */
+/** Records and checks the outcomes that one client observes. */
 export class ClientWitness {
   readonly #surroundings: WitnessSurroundings;
   readonly #client: number;
@@ -33,7 +33,7 @@ export class ClientWitness {
     this.#history = new ClientHistory(`client ${client}`);
   }
 
-  /** An answer came from the history that `watch` is on, or none will come. */
+  /** Records the outcome of an operation. `observer` belongs to the lineage that responded. */
   ended(
     { request, calledAtMs, committed }: Begun & { readonly request: CounterOperation },
     outcome: Seen,
@@ -61,7 +61,7 @@ export class ClientWitness {
       counters.answeredWrite(request.write, outcome.result, span);
     } else if (outcome.type === 'read' && request.type === 'read') {
       counters.answeredRead(request.id, outcome.value, span);
-    } else if (outcome.type === 'refused' && request.type === 'write') {
+    } else if (outcome.type === 'rejected' && request.type === 'write') {
       if (isWrittenOnce(request.write)) counters.refusedWrite(request.write.value);
     }
   }

@@ -5,8 +5,8 @@ import type { Message } from '../../server/raft/core/message.ts';
 import type { CoreStep } from './branches.ts';
 
 /**
- * A step as one line of JSON, for checking what the cores do against a specification from outside (trace
- * validation): the event, the state after it, and what was sent.
+ * Formats a step as one line of JSON (the event, the resulting state and the messages sent), for
+ * trace validation against an external specification.
  */
 export function coreTraceLine({ state, event, effects }: CoreStep): string {
   const { options, hardState, commitIndex, log, role } = state;
@@ -33,7 +33,7 @@ function messageOf(event: Event): { readonly message?: object } {
   return event.type === 'message' ? { message: shortMessage(event.message) } : {};
 }
 
-/** Without the data of entries, which no specification knows. */
+/** Omits entry payloads, which specifications do not model. */
 function shortMessage(message: Message): object {
   if (message.type === 'appendRequest') {
     return { ...message, entries: message.entries.map(({ id, kind }) => ({ ...idOf(id), kind })) };

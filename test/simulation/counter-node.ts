@@ -32,17 +32,17 @@ import type { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const GROUP = 'simulated';
 const DATA_PATH = '/data';
-/** Shorter than clients wait: they are told that a write may still happen. */
+/** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
 const REQUEST_TIMEOUT_MS = 2_000;
 
-/** What a node is started with. */
+/** The dependencies and settings of a node. */
 export type CounterNodeParts = {
   readonly server: {
     readonly peer: PeerId;
     readonly number: number;
     readonly starts: number;
     readonly disk: SimulatedDisk;
-    /** Its disk is empty and it waits to be added. */
+    /** Whether the server has an empty disk and is waiting to be added. */
     readonly isJoining: boolean;
     readonly standing: Standing;
   };
@@ -57,7 +57,7 @@ export type CounterNodeParts = {
   readonly onError: (error: NodeError) => void;
 };
 
-/** A running node, the counters it replicates and their service: what a server process is made of. */
+/** The parts of one server process: a Raft node, its counter state machine and the service. */
 export class CounterNode {
   readonly node: Node<Proposal>;
   readonly machine: AtomicStateMachine;
@@ -88,10 +88,10 @@ export class CounterNode {
     this.#held = parts.held;
   }
 
-  /** Stops in order and leaves nothing behind. */
+  /** Shuts down gracefully and checks that no resources leak. */
   async shutDown(): Promise<void> {
     this.#service.close();
-    // What has come in this turn is still proposed.
+    // Let the service propose the requests that arrived in this event loop turn.
     await new Promise<void>((resolve) => {
       this.#service.clock.afterPendingInput(resolve);
     });
@@ -101,22 +101,22 @@ export class CounterNode {
     });
   }
 
-  /** The incarnation of its disk. */
+  /** Returns the incarnation of the node's disk. */
   disk(): string {
     return this.#identity().incarnation;
   }
 
-  /** Operations not answered yet. */
+  /** Returns the number of operations in flight. */
   pending(): number {
     return this.#service.operationsInFlight;
   }
 
-  /** Answers once what was asked for is done or has failed. */
+  /** Handles a request and calls `respond` when it completes or fails. */
   handle(asked: Asked, respond: (told: Told) => void): void {
     void this.#answer(asked).then((words) => {
       if (words.type === 'written' || words.type === 'read') {
         this.#jury.hear(() => {
-          checkOpen(this.#identity(), 'answers a client');
+          checkOpen(this.#identity(), 'responds to a client');
         });
       }
       respond({ words, server: this.#service.origin.current(), watch: this.#standing.watch });

@@ -9,7 +9,7 @@ import type { GroupObserver } from './group-observer.ts';
 import type { SimulationRandom } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
 
-/** What a client asks of a server. */
+/** A request from a client to a server. */
 export type CounterRequest = CounterOperation | { readonly type: 'registerSession' };
 
 export type CounterOperation =
@@ -20,38 +20,38 @@ export type CounterResult =
   | { readonly type: 'written'; readonly result: WriteResult }
   | { readonly type: 'read'; readonly value: bigint };
 
-/** What it is told. */
+/** A server's response. */
 export type CounterResponse =
   | CounterResult
   | { readonly type: 'registered'; readonly sessionId: number }
   | { readonly type: 'failed'; readonly detail: OutcomeDetail };
 
-/** What came of a call; without an answer nothing is known. */
-export type CallOutcome = CounterResponse | { readonly type: 'noAnswer' };
+/** The outcome of a call. `noResponse` means that the call timed out. */
+export type CallOutcome = CounterResponse | { readonly type: 'noResponse' };
 
-/** A request with what its client has seen of the group, as the product's calls carry it. */
+/** A request with the client's lineage metadata, as in real calls. */
 export type Asked = { readonly request: CounterRequest; readonly caller: Metadata };
 
 export type Told<Words = CounterResponse> = {
   readonly words: Words;
-  /** What the server says of itself; absent when none has answered. */
+  /** The server's origin metadata. Absent if no server responded. */
   readonly server?: Metadata;
-  /** Who watches the history that the answer really came from. */
+  /** The observer of the lineage that produced the response. */
   readonly watch?: GroupObserver;
 };
 
-/** One call of a client: resolves with the answer, or with `noAnswer` after `timeoutMs`. */
+/** Calls a server. Resolves with its response, or with `noResponse` after `timeoutMs`. */
 export type Call = (peer: PeerId, asked: Asked, timeoutMs: number) => Promise<Told<CallOutcome>>;
 
-/** Takes a request on one server; `undefined` when nothing listens there. */
+/** Returns a server's request handler, or `undefined` if the server is not listening. */
 export type ServerLookup = (
   peer: PeerId,
 ) => ((asked: Asked, respond: (told: Told) => void) => void) | undefined;
 
-/** What a client finds where no server listens, or none that is ready. */
+/** The reply that a client gets from a server that is not listening or not ready. */
 export const NOBODY: Told = { words: { type: 'failed', detail: detailOf(STOPPING) } };
 
-/** The way from the clients to the servers and back. */
+/** The simulated network between clients and servers. */
 export class ClientNetwork {
   lossChance = 0;
   readonly #scheduler: Scheduler;
@@ -74,7 +74,7 @@ export class ClientNetwork {
   readonly call: Call = (peer, asked, timeoutMs) =>
     new Promise((resolve) => {
       const cancelTimeout = this.#scheduler.after(timeoutMs, () => {
-        resolve({ words: { type: 'noAnswer' } });
+        resolve({ words: { type: 'noResponse' } });
       });
       const answer = (told: Told): void => {
         this.#carry(() => {

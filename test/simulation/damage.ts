@@ -12,7 +12,8 @@ const OPEN_SEGMENT = /^(.*)\/log_inprogress_(\d+)$/;
 const CLOSED_SEGMENT = /\/log_\d+_\d+$/;
 
 /**
- * Flips one bit of one file, within what is written there and must be proved intact; says where.
+ * Flips a random bit in a file, at a position where corruption must be detected. Returns the
+ * location.
  */
 export function flipSomeBit(disk: SimulatedDisk, random: SimulationRandom): string | undefined {
   const path = random.pick(disk.paths());
@@ -38,8 +39,8 @@ function provenBytes(disk: SimulatedDisk, path: string): number {
 }
 
 /**
- * Flips one bit in the payload of a log record and makes its checksums fit again: what a product
- * that checks none would take for good.
+ * Flips a bit in the payload of a log record and recomputes its checksums. This simulates a server
+ * that does not verify checksums.
  */
 export function forgeSomeRecord(disk: SimulatedDisk, random: SimulationRandom): string | undefined {
   const path = random.pick(disk.paths().filter((one) => CLOSED_SEGMENT.test(one)));
@@ -65,7 +66,7 @@ function recordsWithPayload(bytes: Uint8Array): readonly number[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const starts: number[] = [];
   for (let at = 0; at + RECORD_HEADER_BYTES <= bytes.length;) {
-    // A header of zeros ends the records.
+    // A zeroed header marks the end of the records.
     if (view.getUint32(at + HEADER_CHECKSUM_AT) === 0) break;
     const length = view.getUint32(at + PAYLOAD_LENGTH_AT);
     if (length > 0) starts.push(at);

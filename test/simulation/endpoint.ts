@@ -4,7 +4,7 @@ import type { FrameDecoder } from '../../server/raft/transport/codec/frame-decod
 import type { FrameEncoder } from '../../server/raft/transport/codec/frame-encoder.ts';
 import type { ProcessGate } from './process-gate.ts';
 
-/** One process on the network. */
+/** One process attached to the simulated network. */
 export type Endpoint = {
   readonly peer: PeerId;
   readonly gate: ProcessGate;

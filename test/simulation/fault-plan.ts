@@ -1,9 +1,9 @@
 import { SimulationRandom } from './random.ts';
 import type { FaultKind, Settings } from './settings.ts';
 
-/** One thing that goes wrong, and when. Its details are drawn from a seed of its own. */
+/** A scheduled fault. Its details are drawn from its own seed. */
 export type Fault = {
-  /** Its place in the plan: names it when a failing run is made smaller. */
+  /** Position in the plan, which identifies the fault when a failing run is shrunk. */
   readonly number: number;
   readonly kind: FaultKind;
   readonly atMs: number;
@@ -11,10 +11,10 @@ export type Fault = {
   readonly seed: number;
 };
 
-/** Time for the first leader to be found and some work to be done. */
+/** Fault-free time at the start, for electing a leader and serving some requests. */
 const QUIET_START_MS = 3_000;
 
-/** Everything that goes wrong in the run of `settings`, in order. */
+/** Returns the faults of the run described by `settings`, in time order. */
 export function planFaults(settings: Settings, endMs: number): readonly Fault[] {
   const random = new SimulationRandom(settings.seed, 'faults');
   const kinds = [...settings.faultKinds];

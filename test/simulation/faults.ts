@@ -6,7 +6,7 @@ import type { FaultKind } from './settings.ts';
 import type { SimulatedOperator } from './simulated-operator.ts';
 import { OTHER_MS, type SimulatedServer } from './simulated-server.ts';
 
-/** What faults act upon. */
+/** The parts of the simulation that faults act on. */
 export type FaultTargets = {
   readonly scheduler: Scheduler;
   readonly network: SimulatedNetwork;
@@ -14,21 +14,21 @@ export type FaultTargets = {
   readonly calm: NetworkQuality;
   readonly syncMs: number;
   readonly operator: SimulatedOperator;
-  /** Damages the disk of a server that does not run; says whether it could. */
+  /** Corrupts the disk of a stopped server. Returns whether anything was corrupted. */
   readonly damage: (server: SimulatedServer, random: SimulationRandom) => boolean;
-  /** Starts a server again after `delayMs`, unless it runs. */
+  /** Restarts a server after `delayMs`, unless it is already running. */
   readonly restartAfter: (server: SimulatedServer, delayMs: number) => void;
-  /** Stops a node in order, then its process. */
+  /** Shuts a node down gracefully, then ends its process. */
   readonly shutDown: (server: SimulatedServer) => Promise<void>;
-  /** Counts a fault of which it was not known at once whether it would come about. */
+  /** Counts a fault that took effect asynchronously. */
   readonly count: (kind: FaultKind) => void;
 };
 
 const JOINT_WAIT_MS = 1_000;
-/** What a full disk still has room for: a few entries, or a small file. */
+/** Maximum free space on a "full" disk: enough for a few entries or a small file. */
 const ROOM_BYTES_MAX = 3_000;
 
-/** Carries out one fault and undoes it after its time; says whether it could be, where that is known. */
+/** Injects a fault and schedules its end. Returns true if it took effect immediately. */
 export function inject(fault: Fault, targets: FaultTargets): boolean {
   const random = new SimulationRandom(fault.seed, fault.kind);
   const leader = targets.servers.find((server) => server.node()?.node.isLeader() === true);
@@ -45,7 +45,7 @@ export function inject(fault: Fault, targets: FaultTargets): boolean {
   if (isIn(['slowDisk', 'slowReads', 'syncError', 'diskFull'], fault)) {
     return injectDiskFault(fault, victim, details);
   }
-  if (isIn(['membership', 'diskLoss', 'damage'], fault)) {
+  if (isIn(['membership', 'diskLoss', 'corruption'], fault)) {
     return injectMemberFault(fault, victim, details);
   }
   return injectRequest(fault, victim, { targets, leader });
@@ -118,8 +118,8 @@ function injectMemberFault(
 }
 
 /**
- * Joint consensus lasts milliseconds: what is to go wrong in the middle of it has to wait for it, for up
- * to `waitMs`.
+ * Waits up to `waitMs` for a leader to enter joint consensus, which lasts only milliseconds, and
+ * then injects a fault.
  */
 function strikeInJoint(fault: Fault, details: Details, waitMs: number): void {
   const { targets, random } = details;
@@ -142,7 +142,10 @@ function strikeInJoint(fault: Fault, details: Details, waitMs: number): void {
   });
 }
 
-/** More than once: each server learns at another moment that the configuration is committed. */
+/**
+ * Takes several snapshots, because each server learns of the committed configuration at a different
+ * time.
+ */
 function snapshotEverywhere({ scheduler, servers }: FaultTargets): void {
   for (const delayMs of [0, 1, 2, 4, 8, 16]) {
     scheduler.after(delayMs, () => {
@@ -235,7 +238,10 @@ function injectReadonly(fault: Fault, victim: SimulatedServer, targets: FaultTar
   });
 }
 
-/** What may well be refused: the group goes on without it, and nothing is counted. */
+/**
+ * Calls `done` if the request succeeds and ignores a rejection. Returns false, so that the caller
+ * does not count the fault yet.
+ */
 function request(answer: Promise<unknown> | undefined, done: () => void = () => undefined): false {
   answer?.then(done, () => undefined);
   return false;

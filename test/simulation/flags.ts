@@ -21,29 +21,33 @@ export type Range = { readonly from: number; readonly to: number };
 const SEED_MAX = 2 ** 31;
 const RUN_SECONDS = RUN_MS / 1_000;
 
-/** What `npm run simulate --` was given. */
+/** Parses the arguments of `npm run simulate --`. */
 export function readFlags(): Flags {
   return new Command('npm run simulate --')
     .description(
-      'Runs whole groups on simulated clocks, disks and networks under faults, each from one seed. Fails when a run breaks a promise, and then says what the run can do without.',
+      'Runs Raft groups on simulated clocks, disks and networks with injected faults. Each run is determined by its seed. If a run violates an invariant, prints a minimal run that reproduces it and fails.',
     )
     .addOption(
       new Option('--seeds <A..B>', 'seeds to run, both inclusive')
         .argParser(range)
         .default({ from: 1, to: 100 }, '1..100'),
     )
-    .option('--seed <n>', 'this one alone', wholeNumber(0, SEED_MAX))
-    .option('--cpu-minutes <n>', 'go on after the last seed for so long', wholeNumber(1, 10_000))
+    .option('--seed <n>', 'run only this seed', wholeNumber(0, SEED_MAX))
+    .option(
+      '--cpu-minutes <n>',
+      'continue after the last seed until this much CPU time is used',
+      wholeNumber(1, 10_000),
+    )
     .option(
       '--for <seconds>',
-      'simulated time of a run before it heals',
+      'simulated time before the faults are healed',
       wholeNumber(1, 86_400),
       RUN_SECONDS,
     )
-    .option('--faults <n,n...>', 'only these faults of the seed, or "none"', numbers)
-    .option('--clients <n>', 'so many clients instead of what the seed says', wholeNumber(1, 1_000))
-    .option('--recovery', 'each group loses its majority and is recovered', false)
-    .option('--trace', 'print every message, fault and answer', false)
+    .option('--faults <n,n...>', 'inject only the faults with these numbers, or "none"', numbers)
+    .option('--clients <n>', 'override the number of clients', wholeNumber(1, 1_000))
+    .option('--recovery', 'make each group lose its majority and recover', false)
+    .option('--trace', 'print every message, fault and response', false)
     .option('--core-trace', 'print every step of every core, as a line of JSON', false)
     .option('--json', 'print the report as JSON', false)
     .option('--record', 'add the report to docs/proof.md', false)
@@ -51,7 +55,7 @@ export function readFlags(): Flags {
     .opts<Flags>();
 }
 
-/** What one run depends on. */
+/** The inputs that determine a run. */
 export type Replay = {
   readonly seed: number;
   readonly forMs: number;
@@ -60,7 +64,7 @@ export type Replay = {
   readonly faults?: Iterable<number> | undefined;
 };
 
-/** The flags that run the same again. */
+/** Returns the flags that reproduce a run. */
 export function flagsText({ seed, forMs, recovery, clients, faults }: Replay): string {
   const seconds = forMs / 1_000;
   return [

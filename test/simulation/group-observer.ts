@@ -26,7 +26,7 @@ import type { Jury } from './jury.ts';
 
 type Persist = Extract<Effect, { readonly type: 'persist' }>;
 
-/** What of a core's state is compared before and after a step. */
+/** The parts of a core's state that checkers compare before and after a step. */
 export type BeforeStep = {
   readonly wasLeader: boolean;
   readonly commitIndex: number;
@@ -36,26 +36,23 @@ export type BeforeStep = {
   readonly isHandingOver: boolean;
 };
 
-/** What a history begins with. */
+/** The initial state of a lineage. */
 export type Beginning = {
   readonly voters: ReadonlySet<PeerId>;
-  /** The first term of this history: what was written before belongs to the one it came out of. */
+  /** The first term of this lineage. Entries of earlier terms belong to its parent. */
   readonly sinceTerm: number;
-  /** Undefined: the group starts for the first time. */
+  /** The observer of the parent lineage, or undefined for the group's first lineage. */
   readonly from: GroupObserver | undefined;
-  /** What the plan of the reset has promised; undefined: there was none. */
+  /** The log that the recovery plan claims to keep, if there was a plan. */
   readonly kept?: KeptLog | undefined;
 };
 
-/**
- * Sees every step and every message of the group in one of its histories and has each checker look at
- * its part.
- */
+/** Passes every step and message of one lineage of the group to the checkers. */
 export class GroupObserver {
   readonly beginning: Beginning;
-  /** A disk has gone back to the history before: nobody may go on in this one. */
+  /** Whether a disk has rolled back to the parent lineage, which ends this one. */
   isTakenBack = false;
-  /** Whose disks are in this history now. */
+  /** The servers whose disks currently belong to this lineage. */
   readonly residents = new Set<PeerId>();
   readonly elections = new ElectionSafety();
   readonly answers = new OwnHistory(this.elections);
@@ -91,8 +88,8 @@ export class GroupObserver {
   }
 
   /**
-   * A disk comes over from the history before, with its log up to `lastLog`; up to `committedIndex` it
-   * is known to be committed.
+   * Records that a disk joins from the parent lineage. Its log ends at `lastLog` and is committed
+   * up to `committedIndex`.
    */
   joinedBy(log: { readonly lastLog: LogId; readonly committedIndex: number }): void {
     const { from } = this.beginning;
@@ -103,7 +100,7 @@ export class GroupObserver {
     });
   }
 
-  /** Runs a check; a violation ends the simulation. */
+  /** Runs a check. A violation ends the simulation. */
   judge<T>(body: () => T): T {
     return this.#jury.judge(body);
   }
@@ -155,7 +152,7 @@ export class GroupObserver {
     } else if (effect.type === 'send') {
       if (effect.message.type === 'readIndexResponse') this.#rounds.readAnswered(state);
     } else if (effect.type === 'commit') {
-      // One that commits its own removal has stepped down by the end of the step.
+      // A leader that commits its own removal has stepped down by the end of the step.
       const isLeader = before.wasLeader || state.role.type === 'leader';
       this.committed.committed({ ...committerOf(state), isLeader }, effect.index);
     } else if (effect.type === 'roleChanged' && effect.role === 'leader') {
@@ -172,12 +169,13 @@ export class GroupObserver {
     check(
       truncateFrom === undefined || !(before.wasLeader && isLeader),
       'leader append-only',
-      () => `${peer} cuts its log at ${String(truncateFrom)} while it leads`,
+      () => `${peer} truncates its log at ${String(truncateFrom)} while it is the leader`,
     );
     check(
       truncateFrom === undefined || truncateFrom > before.commitIndex,
       'state machine safety',
-      () => `${peer} cuts at ${String(truncateFrom)}, committed up to ${before.commitIndex}`,
+      () =>
+        `${peer} truncates at ${String(truncateFrom)}, but has committed up to ${before.commitIndex}`,
     );
     let previousTerm = previousTermOf(state, entries[0]);
     for (const entry of entries) {
@@ -215,12 +213,15 @@ function previousTermOf(state: RaftState, first: LogEntry | undefined): number {
   return state.log.termAt(LogIndex(first.id.index - 1)) ?? 0;
 }
 
-/** One change at a time, and none before the leader committed something of its own (§6). */
+/**
+ * Checks that a leader makes one membership change at a time, and only after it commits an entry of
+ * its own term (§6).
+ */
 function checkChange(state: RaftState, before: BeforeStep, entry: LogEntry): void {
   const peer = state.options.id;
   const { configuration: old, index: oldIndex } = before.configuration;
   const next = entry.kind === 'configuration' ? entry.configuration.configuration : old;
-  // The same voters, by a new leader or bound to disks now known: no quorum changes.
+  // Rewriting the same voters (a new leader, or newly bound incarnations) changes no quorum.
   if (votersText(old) === votersText(next)) return;
   check(
     oldIndex <= state.commitIndex,
@@ -240,7 +241,7 @@ function votersText({ voters, outgoing = new Set() }: Configuration): string {
   return `${peersText(voters)}; ${peersText(outgoing)}`;
 }
 
-/** A leader may open its term with a configuration in place of an empty entry (braft). */
+/** A leader may start its term with a configuration entry instead of a no-op (braft). */
 function isFirstOfTerm(state: RaftState, entry: LogEntry): boolean {
   return state.log.termAt(LogIndex(entry.id.index - 1)) !== entry.id.term;
 }

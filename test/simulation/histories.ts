@@ -4,7 +4,7 @@ import type { KeptLog } from './checkers/kept-log.ts';
 import { GroupObserver, type Beginning } from './group-observer.ts';
 import type { Jury } from './jury.ts';
 
-/** Finds what a disk has promised in the history that `watch` is on. */
+/** Returns the durable state of a disk within the lineage of `observer`. */
 export type PromisesOf = (
   watch: GroupObserver,
   peer: PeerId,
@@ -12,12 +12,12 @@ export type PromisesOf = (
 ) => DiskPromises | undefined;
 
 /**
- * The histories of one group, each watched on its own: a reset of the peers begins another one, and
- * the one before may well go on beside it.
+ * The lineages of one group, each with its own observer. A peer reset starts a new lineage, and the
+ * old one may keep running in parallel.
  */
 export class Histories {
   readonly jury: Jury;
-  /** Who watches the history of the group's first start. */
+  /** The observer of the group's first lineage. */
   readonly first: GroupObserver;
   readonly #watches = new Map<Lineage, GroupObserver>();
   readonly #all = new Set<GroupObserver>();
@@ -34,17 +34,19 @@ export class Histories {
     this.first = this.#watch({ voters: options.initialVoters, sinceTerm: 0, from: undefined });
   }
 
-  /** Who watches `lineage`; a disk that has none yet is watched with the first start. */
+  /** Returns the observer of `lineage`. Disks without a lineage use the first observer. */
   of(lineage: Lineage | undefined): GroupObserver {
     return (lineage && this.#watches.get(lineage)) ?? this.first;
   }
 
-  /** A plan is about to begin `lineage`. */
+  /** Records which log a recovery plan claims to keep in the new `lineage`. */
   expect(lineage: Lineage, kept: KeptLog): void {
     this.#promised.set(lineage, kept);
   }
 
-  /** A reset of the peers has begun `lineage`: perhaps anew, after all had left it again. */
+  /**
+   * Creates the observer of a lineage that a peer reset has started, or restarted after a rollback.
+   */
   begin(lineage: Lineage, beginning: Omit<Beginning, 'kept'>): GroupObserver {
     const watch = this.#watch({ ...beginning, kept: this.#promised.get(lineage) });
     this.#watches.set(lineage, watch);
@@ -55,14 +57,14 @@ export class Histories {
     return this.#all;
   }
 
-  /** How far each of them is committed now. */
+  /** Returns the current commit index of each lineage. */
   committedIndexes(): ReadonlyMap<GroupObserver, number> {
     const indexes = new Map<GroupObserver, number>();
     for (const watch of this.#all) indexes.set(watch, watch.committed.lastIndex());
     return indexes;
   }
 
-  /** The newest one that a disk is in: where the group goes on. */
+  /** Returns the observer of the newest lineage that still has a disk. */
   newest(): GroupObserver {
     return [...this.#all].findLast(({ residents }) => residents.size > 0) ?? this.first;
   }

@@ -1,4 +1,4 @@
-/** Hears every checker: the first violation ends the simulation. */
+/** Runs checks and records the first violation, which ends the simulation. */
 export class Jury {
   #failure: Error | undefined;
   readonly #onFailure: () => void;
@@ -8,20 +8,20 @@ export class Jury {
     this.#onFailure = onFailure;
   }
 
-  /** The first violation, when there was one. */
+  /** Returns the first violation, if any. */
   failure(): Error | undefined {
     return this.#failure;
   }
 
-  /** Ends the simulation with `error`; only the first counts. */
+  /** Ends the simulation. Only the first error is kept. */
   fail(error: unknown): void {
     this.#failure ??= error instanceof Error ? error : new Error(String(error));
     this.#onFailure();
   }
 
   /**
-   * Runs a check. A violation ends the simulation and goes on to the caller, though the code under
-   * test may well catch it.
+   * Runs a check. Records a violation before rethrowing it, because the code under test may catch
+   * it.
    */
   judge<T>(body: () => T): T {
     try {
@@ -32,7 +32,7 @@ export class Jury {
     }
   }
 
-  /** As `judge`, where the caller could not bear a violation. */
+  /** Like `verify`, but does not rethrow. For callers that cannot handle an exception. */
   hear(body: () => void): void {
     try {
       body();

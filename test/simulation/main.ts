@@ -8,7 +8,7 @@ import { drawRecoverySettings, type Settings } from './settings.ts';
 import { shrink } from './shrink.ts';
 import { simulate, type SimulationOptions, type SimulationResult } from './simulation.ts';
 
-/** So many runs that count must have been everywhere. */
+/** Number of counted runs after which every rare branch must have been reached. */
 const THOROUGH = 500;
 
 const flags = readFlags();
@@ -36,7 +36,7 @@ async function run(seed: number): Promise<SimulationResult> {
   return result;
 }
 
-/** Says what went wrong and how to see it again, in a run as small as can be found. */
+/** Prints the violation, a command that reproduces it, and a command for a shrunk run. */
 async function explain(options: SimulationOptions, result: SimulationResult): Promise<void> {
   const { seed, violation = '' } = result;
   const { recovery, clients, faults } = flags;
@@ -47,12 +47,12 @@ async function explain(options: SimulationOptions, result: SimulationResult): Pr
   console.error(`replay with: ${commandOf(replay)}`);
   if (flags.trace || flags.coreTrace) return;
   const { runs, ...size } = await shrink(options, result);
-  console.error(`a smaller run, found in ${String(runs)}: ${commandOf({ ...replay, ...size })}`);
+  console.error(`shrunk in ${String(runs)} runs to: ${commandOf({ ...replay, ...size })}`);
 }
 
 const commandOf = (replay: Replay): string => `npm run simulate -- ${flagsText(replay)} --trace`;
 
-/** User and system time of this process. */
+/** Returns the user and system CPU time of this process. */
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;
@@ -88,7 +88,7 @@ function missingOf({ counted, branches }: Report): readonly string[] {
 
 async function main(): Promise<void> {
   if (flags.record && commit().isChanged) {
-    throw new Error('--record wants a commit: there are changes that are not committed');
+    throw new Error('cannot use --record with uncommitted changes; commit them first');
   }
   const tally = new Tally();
   await runAll(tally);
@@ -97,7 +97,7 @@ async function main(): Promise<void> {
   if (flags.record) record(report, flags.recovery ? 'recoveries' : 'simulations');
   const missing = missingOf(report);
   for (const branch of missing)
-    console.error(`never seen in ${String(report.counted)} runs: ${branch}`);
+    console.error(`branch not reached in ${String(report.counted)} runs: ${branch}`);
   if (report.violations.length > 0 || missing.length > 0) process.exitCode = 1;
 }
 

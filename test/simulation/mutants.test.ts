@@ -2,20 +2,20 @@ import { describe, expect, it } from '@jest/globals';
 import { mutantOf } from './mutants/all-mutants.ts';
 import { hunt } from './mutants/hunt.ts';
 
-/** Of each kind one that is found fast; `npm run mutants` hunts them all. */
+/** A sample of mutants that are detected quickly. `npm run mutants` runs all of them. */
 const FAST = [
   'saves its term without its vote',
-  'keeps its own entries where the leader has others',
+  'keeps entries that conflict with the leader',
   'commits entries of older terms by counting',
   'uses a configuration only once it is committed',
-  'answers reads before an entry of its own term is committed',
+  'serves reads before an entry of its own term is committed',
   'does not check its log records',
   'keeps 64-bit values in JavaScript numbers',
-  'obeys the voters of a reset before its history is durable',
+  'uses the voters of a reset before its lineage is durable',
 ];
 
 describe('the simulation', () => {
-  it.each(FAST)('finds a product that %s', async (name) => {
+  it.each(FAST)('detects a mutant that %s', async (name) => {
     expect((await hunt(mutantOf(name), 60)).foundBy).toBeDefined();
   });
 });

@@ -16,39 +16,39 @@ import type { Endpoint } from './endpoint.ts';
 import { copyClient } from './snapshot-copy.ts';
 import { shortName, type Trace } from './trace.ts';
 
-/** How badly the network behaves right now, for all links together. */
+/** The current network conditions, shared by all links. */
 export type NetworkQuality = {
   readonly latencyMs: number;
-  /** Mean of the random part that comes on top. */
+  /** Mean of the random delay that is added to `latencyMs`. */
   readonly jitterMs: number;
   readonly lossChance: number;
   readonly duplicateChance: number;
   readonly reorderChance: number;
 };
 
-/** Who looks at every message as it leaves its node. */
+/** Called for every message that a node sends. */
 export type SendObserver = (from: PeerId, message: AddressedMessage) => void;
 
-/** Cuts of one kind do not mend those of the other. */
+/** The cause of a cut. A link stays cut until all causes are removed. */
 type CutBy = 'fault' | 'loss';
 
 type Link = {
   cut: boolean;
   readonly cutBy: Set<CutBy>;
-  /** Grows when the connection breaks: what was in flight then never arrives. */
+  /** Incremented when the connection breaks, which drops the messages in flight. */
   epoch: number;
   lastArrivalMs: number;
-  /** The receiving node has seen the handshake of the sending process. */
+  /** The sending process whose handshake the receiver has seen. */
   announcedBy: Endpoint | undefined;
   noticePending: boolean;
 };
 
-/** How long a sender needs to find out that a connection is broken. */
+/** Time until a sender detects a broken connection. */
 const RESET_NOTICE_MS = 1;
 const SILENCE_NOTICE_MS = 300;
 const REORDER_SPREAD_MS = 60;
 
-/** The links between all servers, each direction on its own. */
+/** Simulates the links between all servers, with each direction independent. */
 export class SimulatedNetwork {
   quality: NetworkQuality;
   readonly #scheduler: Scheduler;
@@ -72,7 +72,7 @@ export class SimulatedNetwork {
     this.#onSend = options.onSend;
   }
 
-  /** Puts a new process in the place of whatever ran at `peer` before. */
+  /** Attaches a new process at `peer`, replacing the previous one. */
   attach(peer: PeerId, gate: ProcessGate): Transport {
     const endpoint: Endpoint = {
       peer,
@@ -83,7 +83,7 @@ export class SimulatedNetwork {
       receiver: undefined,
     };
     this.#endpoints.set(peer, endpoint);
-    // Nobody has greeted this process yet.
+    // No peer has completed a handshake with the new process yet.
     for (const links of this.#links.values()) {
       const link = links.get(peer);
       if (link !== undefined) link.announcedBy = undefined;
@@ -103,7 +103,7 @@ export class SimulatedNetwork {
     };
   }
 
-  /** Nothing sent from `from` to `to` arrives until it is mended. */
+  /** Cuts or restores the link from `from` to `to`. */
   setCut(
     from: PeerId,
     to: PeerId,
@@ -118,7 +118,7 @@ export class SimulatedNetwork {
     link.epoch++;
   }
 
-  /** Mends every link. */
+  /** Restores every link. */
   mendAll(): void {
     for (const links of this.#links.values()) {
       for (const link of links.values()) {
@@ -132,7 +132,10 @@ export class SimulatedNetwork {
     return this.#link(from, to).cut;
   }
 
-  /** Breaks the connections between two servers; what is in flight is lost, and both notice. */
+  /**
+   * Breaks the connections between two servers. Messages in flight are lost, and both sides are
+   * notified.
+   */
   reset(a: PeerId, b: PeerId): void {
     this.#link(a, b).epoch++;
     this.#link(b, a).epoch++;
@@ -142,7 +145,7 @@ export class SimulatedNetwork {
     this.#hangUp(b, a);
   }
 
-  /** A process died: its connections break. */
+  /** Breaks the connections of a process that has terminated. */
   detach(peer: PeerId): void {
     for (const other of this.#endpoints.keys()) {
       if (other === peer) continue;
@@ -154,14 +157,12 @@ export class SimulatedNetwork {
     }
   }
 
-  /** The present latency of a link: fixed part and chance. */
+  /** Draws a link delay: the fixed latency plus jitter. */
   delayMs(): number {
     return this.quality.latencyMs + this.#random.exponential(this.quality.jitterMs);
   }
 
-  /**
-   * Carries `deliver` from one server to another; `false` when it will certainly not arrive.
-   */
+  /** Schedules `deliver` on the receiving server. Returns `false` if it is dropped immediately. */
   carry(from: PeerId, to: PeerId, deliver: (target: Endpoint) => void): boolean {
     const link = this.#link(from, to);
     const target = this.#endpoints.get(to);
@@ -218,8 +219,8 @@ export class SimulatedNetwork {
       this.carry(target.peer, sender.peer, ({ receiver }) => receiver?.rejected(refusal));
     }
     this.#trace.event(target.peer, () => {
-      const answer = refusal === undefined ? '' : `, refused: ${refusal.reason}`;
-      return `hears ${shortName(sender.peer)}: ${messageText(message.message)}${answer}`;
+      const answer = refusal === undefined ? '' : `, rejected: ${refusal.reason}`;
+      return `receives from ${shortName(sender.peer)}: ${messageText(message.message)}${answer}`;
     });
   }
 
@@ -250,7 +251,7 @@ export class SimulatedNetwork {
     });
   }
 
-  /** The connection on which `about` asked `to` is gone. */
+  /** Notifies `to` that the incoming connection from `about` has closed. */
   #hangUp(to: PeerId, about: PeerId): void {
     this.#scheduler.after(RESET_NOTICE_MS, () => {
       this.#tell(to, (receiver) => {
@@ -301,7 +302,7 @@ export class SimulatedNetwork {
   }
 }
 
-/** Messages to one receiver share a frame, in order. */
+/** Groups messages by receiver, in order. Each group is sent as one batch. */
 function byReceiver(messages: readonly AddressedMessage[]): Iterable<readonly AddressedMessage[]> {
   const [first] = messages;
   if (messages.every(({ message }) => message.to === first?.message.to)) return [messages];

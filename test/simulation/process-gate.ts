@@ -1,14 +1,14 @@
 import type { Scheduler } from './scheduler.ts';
 
-/** What may reach a process, in the order in which its loop handles what piled up. */
+/** The kinds of event that a process handles. `ORDER` lists them in event loop order. */
 export type InputKind = 'timer' | 'input' | 'afterInput';
 
 const ORDER: readonly InputKind[] = ['timer', 'input', 'afterInput'];
 
 /**
- * Everything that enters one simulated process passes here: while it is paused (SIGSTOP, a stalled
- * loop) it piles up, and comes all at once afterwards, timers first as in the real loop; once the
- * process is dead nothing enters any more.
+ * Delivers all events to one simulated process. While the process is paused (SIGSTOP or a stalled
+ * event loop), events are queued and later delivered with timers first, as in Node.js. After the
+ * process is killed, events are dropped.
  */
 export class ProcessGate {
   readonly #scheduler: Scheduler;
@@ -31,7 +31,7 @@ export class ProcessGate {
     return this.#state === 'paused';
   }
 
-  /** Hands `callback` to the process now, or when it runs again; never once it is dead. */
+  /** Runs `callback` now, or when the process resumes. Drops it if the process is dead. */
   enter(kind: InputKind, callback: () => void): void {
     if (this.#state === 'running') callback();
     else if (this.#state !== 'dead') this.#waiting[kind].push(callback);

@@ -4,10 +4,7 @@ import { markdownTable, type Column, type Row } from '../support/markdown-table.
 
 const PAGE = fileURLToPath(new URL('../../docs/proof.md', import.meta.url));
 
-/**
- * Changes a table of docs/proof.md that is written by a program: the one between the comments `name` and
- * `/name`.
- */
+/** Updates the generated table between the comments `name` and `/name` in docs/proof.md. */
 export function updateTable(
   name: string,
   columns: readonly Column[],
@@ -16,7 +13,7 @@ export function updateTable(
   const page = readFileSync(PAGE, 'utf8');
   const found = new RegExp(`(<!-- ${name}: .*? -->)(.*)(<!-- /${name} -->)`, 's').exec(page);
   const [whole, begin = '', table = '', end = ''] = found ?? [];
-  if (whole === undefined) throw new Error(`${PAGE} has no place for the table "${name}"`);
+  if (whole === undefined) throw new Error(`${PAGE} has no markers for the table "${name}"`);
   const rows = change(rowsOf(table));
   writeFileSync(
     PAGE,

@@ -1,6 +1,6 @@
 /**
- * The only source of chance in a simulation: the same seed gives the same run. The generator is
- * sfc32 (Chris Doty-Humphrey's small fast counter), which passes the usual batteries.
+ * The only source of randomness in a simulation, so the same seed gives the same run. Implements
+ * sfc32 (Chris Doty-Humphrey's small fast counter), which passes the usual statistical test suites.
  */
 export class SimulationRandom {
   #a: number;
@@ -8,7 +8,9 @@ export class SimulationRandom {
   #c: number;
   #counter = 1;
 
-  /** `label` separates the streams of one seed: a draw more in one does not shift another. */
+  /**
+   * `label` selects an independent stream, so that an extra draw in one does not affect the others.
+   */
   constructor(seed: number, label = '') {
     this.#a = 0x9e37_79b9 ^ seed;
     this.#b = Math.floor(seed / 0x1_0000_0000) ^ 0x243f_6a88;
@@ -16,7 +18,7 @@ export class SimulationRandom {
     for (let i = 0; i < 15; i++) this.bits();
   }
 
-  /** 32 random bits as an unsigned integer. */
+  /** Returns 32 random bits as an unsigned integer. */
   bits(): number {
     const t = (this.#a + this.#b + this.#counter) | 0;
     this.#counter = (this.#counter + 1) | 0;
@@ -26,17 +28,17 @@ export class SimulationRandom {
     return t >>> 0;
   }
 
-  /** From 0 up to 1, exclusive. */
+  /** Returns a number in [0, 1). */
   fraction(): number {
     return this.bits() / 0x1_0000_0000;
   }
 
-  /** An integer from `low` to `high`, both inclusive. */
+  /** Returns an integer from `low` to `high`, both inclusive. */
   integer(low: number, high: number): number {
     return low + Math.floor(this.fraction() * (high - low + 1));
   }
 
-  /** From `low` up to `high`. */
+  /** Returns a number in [`low`, `high`). */
   between(low: number, high: number): number {
     return low + this.fraction() * (high - low);
   }
@@ -45,12 +47,12 @@ export class SimulationRandom {
     return this.fraction() < probability;
   }
 
-  /** Waiting times of independent events that come `mean` apart. */
+  /** Returns an exponentially distributed number with the given mean. */
   exponential(mean: number): number {
     return -mean * Math.log(1 - this.fraction());
   }
 
-  /** One element; undefined only when there is none. */
+  /** Returns a random element, or undefined if the array is empty. */
   pick<T>(from: readonly T[]): T | undefined {
     return from[Math.floor(this.fraction() * from.length)];
   }
@@ -69,7 +71,7 @@ export class SimulationRandom {
   }
 }
 
-/** FNV-1a of a text, as 32 unsigned bits. */
+/** Returns the FNV-1a hash of `text` as an unsigned 32-bit integer. */
 export function textHash(text: string): number {
   let hash = 0x811c_9dc5;
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x0100_0193);

@@ -8,21 +8,21 @@ const PAGE = 'docs/proof.md';
 const COLUMNS: readonly Column[] = [
   { title: 'Commit' },
   { title: 'Seeds' },
-  { title: 'Of which count', isNumber: true },
+  { title: 'Counted', isNumber: true },
   { title: 'Simulated hours', isNumber: true },
   { title: 'Faults', isNumber: true },
   { title: 'Violations', isNumber: true },
   { title: 'Hash' },
 ];
 
-/** The present commit, and whether the files differ from it. */
+/** Returns the current commit and whether the working tree has uncommitted changes. */
 export function commit(): { readonly name: string; readonly isChanged: boolean } {
   const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8' }).trim();
   const changed = git('status', '--porcelain', '--', '.', `:!${PAGE}`);
   return { name: git('rev-parse', '--short', 'HEAD'), isChanged: changed !== '' };
 }
 
-/** Adds what a range of seeds came to on this commit to docs/proof.md. */
+/** Appends the results of a range of seeds on this commit to docs/proof.md. */
 export function record(report: Report, kind: 'simulations' | 'recoveries'): void {
   const { firstSeed, seeds, counted, countedHours, countedFaults, violations, hash } = report;
   const row = [

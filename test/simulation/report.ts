@@ -5,16 +5,16 @@ const BRANCH_WIDTH = 10;
 const MS_PER_HOUR = 3_600_000;
 const SUMMED = ['faults', 'completed', 'leaderChanges', 'memberChanges'] as const;
 
-/** What many runs came to. */
+/** The aggregated results of many runs. */
 export type Report = {
   readonly firstSeed: number;
   readonly seeds: number;
-  /** Runs in which enough happened to prove something. */
+  /** The number of runs with enough faults and activity to be meaningful. */
   readonly counted: number;
   readonly violations: readonly { readonly seed: number; readonly violation: string }[];
   readonly simulatedHours: number;
   readonly faults: number;
-  /** Those of the runs that count. */
+  /** Simulated hours of the counted runs. */
   readonly countedHours: number;
   readonly countedFaults: number;
   readonly faultsByKind: Readonly<Record<string, number>>;
@@ -23,11 +23,11 @@ export type Report = {
   readonly memberChanges: number;
   /** How often each rare branch of the core was taken. */
   readonly branches: Readonly<Record<string, number>>;
-  /** Of the traces in order: the same for the same seeds and the same program. */
+  /** Hash of all traces in order. The same seeds and code give the same hash. */
   readonly hash: string;
 };
 
-/** Sums up runs as they end. */
+/** Aggregates results as runs finish. */
 export class Tally {
   readonly #hash = createHash('sha256');
   readonly #violations: { seed: number; violation: string }[] = [];
@@ -56,7 +56,7 @@ export class Tally {
     }
   }
 
-  /** How many runs have failed. */
+  /** The number of failed runs. */
   get violations(): number {
     return this.#violations.length;
   }
@@ -82,7 +82,7 @@ function hoursOf(simulatedMs: number): number {
   return Math.round((simulatedMs / MS_PER_HOUR) * 100) / 100;
 }
 
-/** For people; everything is in the report itself. */
+/** Formats a report as human-readable text. */
 export function reportText(report: Report, cpuSeconds: number): string {
   const { seeds, counted, violations, simulatedHours, faults, completed, hash } = report;
   const kinds = Object.entries(report.faultsByKind)
@@ -91,10 +91,10 @@ export function reportText(report: Report, cpuSeconds: number): string {
     .join(', ');
   const perMinute = (simulatedHours / cpuSeconds) * 60;
   return [
-    `${String(seeds)} seeds, ${String(counted)} of which count, with ${String(report.countedHours)} simulated hours and ${String(report.countedFaults)} faults; ${String(violations.length)} violations`,
-    `${String(simulatedHours)} simulated hours in all, ${perMinute.toFixed(1)} in a minute of CPU time`,
+    `${String(seeds)} seeds, ${String(counted)} counted, with ${String(report.countedHours)} simulated hours and ${String(report.countedFaults)} faults; ${String(violations.length)} violations`,
+    `${String(simulatedHours)} simulated hours in total, ${perMinute.toFixed(1)} per CPU minute`,
     `${String(faults)} faults (${kinds})`,
-    `${String(completed)} operations answered, ${String(report.leaderChanges)} changes of leaders, ${String(report.memberChanges)} of members`,
+    `${String(completed)} operations completed, ${String(report.leaderChanges)} leader changes, ${String(report.memberChanges)} membership changes`,
     ...Object.entries(report.branches).map(
       ([branch, count]) => `${String(count).padStart(BRANCH_WIDTH)}  ${branch}`,
     ),

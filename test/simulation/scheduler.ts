@@ -3,7 +3,7 @@ import type { SimulationRandom } from './random.ts';
 
 type Scheduled = {
   readonly at: number;
-  /** Random: events of the same instant come in an order of their own in each seed. */
+  /** Random tie-breaker, so that each seed orders simultaneous events differently. */
   readonly tie: number;
   readonly callback: () => void;
   cancelled: boolean;
@@ -12,9 +12,8 @@ type Scheduled = {
 const EVENTS_PER_TURN = 256;
 
 /**
- * Virtual time and everything that is going to happen in it. One event runs at a time, and all
- * promises it resolved have run their course before the next one starts: a run depends on nothing
- * but its seed. Times are milliseconds.
+ * Runs events in virtual time, in milliseconds. Events run one at a time, and all microtasks finish
+ * before the next event starts, so a run depends only on its seed.
  */
 export class Scheduler {
   readonly #heap: Scheduled[] = [];
@@ -27,12 +26,12 @@ export class Scheduler {
     this.#random = random;
   }
 
-  /** Virtual milliseconds since the start. */
+  /** Returns the virtual milliseconds since the start. */
   now(): number {
     return this.#now;
   }
 
-  /** How many events have run. */
+  /** Returns the number of events that have run. */
   events(): number {
     return this.#events;
   }
@@ -54,12 +53,14 @@ export class Scheduler {
     });
   }
 
-  /** Ends the run under way after the present event. */
+  /** Ends the current `run` call after the current event. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Lets virtual time pass up to `untilMs`, or until `stop`. Rejects with what an event throws. */
+  /**
+   * Advances virtual time until `untilMs` or until `stop` is called. Rejects if an event throws.
+   */
   run(untilMs: number): Promise<void> {
     this.#stopped = false;
     return new Promise((resolve, reject) => {
@@ -74,8 +75,8 @@ export class Scheduler {
           reject(error instanceof Error ? error : new Error(String(error)));
         }
       };
-      // Between two immediates every microtask runs. Queued together, they share one turn of the
-      // real loop, which costs more than most events.
+      // Node.js drains microtasks between immediates. Queuing many immediates at once lets them
+      // share one event loop turn, which costs more than most events.
       const queueMore = (): void => {
         if (isOver) return;
         for (let i = 0; i < EVENTS_PER_TURN; i++) nextTurn(runOne);

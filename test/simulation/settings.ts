@@ -1,6 +1,6 @@
 import { SimulationRandom } from './random.ts';
 
-/** What can go wrong in a group of fixed members; each seed draws a subset (swarm testing). */
+/** Fault kinds for a group with fixed membership. Each seed draws a subset (swarm testing). */
 const STEADY_KINDS = [
   'kill',
   'powerLoss',
@@ -20,19 +20,19 @@ const STEADY_KINDS = [
   'readonly',
 ] as const;
 
-/** What changes or replaces members, and what came later: older seeds must stay what they were. */
-const OTHER_KINDS = ['membership', 'diskLoss', 'damage', 'slowReads'] as const;
+/** Further fault kinds, drawn from a separate stream so that they do not change existing seeds. */
+const OTHER_KINDS = ['membership', 'diskLoss', 'corruption', 'slowReads'] as const;
 
 export const FAULT_KINDS = [...STEADY_KINDS, ...OTHER_KINDS, 'shutdown'] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** How one simulated group is built and what it goes through. */
+/** The configuration, workload and faults of one simulated group. */
 export type Settings = {
   readonly seed: number;
-  /** Voters at the start. */
+  /** The initial number of voters. */
   readonly servers: number;
-  /** Servers that run and wait to be added. */
+  /** The number of running servers that are waiting to be added. */
   readonly spares: number;
   readonly clients: number;
   /** Mean time between two operations of one client. */
@@ -44,9 +44,9 @@ export type Settings = {
   readonly electionTimeoutMs: number;
   readonly clockDriftMaxMs: number;
   readonly leaderLease: boolean;
-  /** Clients ask any member for some of their reads. */
+  /** Whether clients send some reads to a random member. */
   readonly memberReads: boolean;
-  /** Clocks run too fast or slow by up to this share. */
+  /** Maximum relative error of each clock's rate. */
   readonly clockRateError: number;
   readonly segmentBytesMax: number;
   readonly snapshotLogBytes: number;
@@ -55,15 +55,15 @@ export type Settings = {
   readonly inFlightEntriesMax: number;
   readonly latencyMs: number;
   readonly syncMs: number;
-  /** What clients ask for within this time is proposed together. */
+  /** Requests that arrive within this time are proposed as one batch. */
   readonly turnMs: number;
-  /** A majority is lost and the rest is reset. */
+  /** Whether the group loses its majority and the survivors are reset. */
   readonly recovery: boolean;
-  /** Clients write values that need all 64 bits. */
+  /** Whether clients write values that need all 64 bits. */
   readonly hugeValues: boolean;
-  /** Exactly-once sessions that the group keeps; the least recently used one goes first. */
+  /** Maximum number of exactly-once sessions. The least recently used session is evicted first. */
   readonly sessionsMax: number;
-  /** Each start of a server has another election timeout than the one before. */
+  /** Whether a server's election timeout changes on each restart. */
   readonly otherTimeouts: boolean;
 };
 
@@ -75,7 +75,7 @@ const APPEND_BYTES = [64, 1_024, 65_536] as const;
 
 const TURNS_MS = [0, 10, 50] as const;
 
-/** The settings of a seed. Each kind of fault is on in half of the seeds. */
+/** Draws the settings for a seed. Each fault kind is enabled in about half of the seeds. */
 export function drawSettings(seed: number): Settings {
   const steady = drawSteadySettings(seed);
   const random = new SimulationRandom(seed, 'members');
@@ -98,7 +98,7 @@ export function drawSettings(seed: number): Settings {
   };
 }
 
-/** Those of a group that loses its majority, with time to do some work before and after. */
+/** Draws the settings for a group that loses its majority. */
 export function drawRecoverySettings(seed: number): Settings {
   const steady = drawSteadySettings(seed);
   const random = new SimulationRandom(seed, 'lost majority');
@@ -113,7 +113,7 @@ export function drawRecoverySettings(seed: number): Settings {
   };
 }
 
-/** Those of a group whose members stay the same. */
+/** Draws the settings for a group with fixed membership. */
 export function drawSteadySettings(seed: number): Settings {
   const random = new SimulationRandom(seed, 'settings');
   const clients = random.integer(3, 10);
@@ -148,7 +148,7 @@ export function drawSteadySettings(seed: number): Settings {
   };
 }
 
-/** Faults after which another leader has to be found. */
+/** Fault kinds that can cause a leader change. */
 const DEPOSING: readonly FaultKind[] = ['kill', 'powerLoss', 'pause', 'partition', 'transfer'];
 
 function drawKinds(random: SimulationRandom): ReadonlySet<FaultKind> {

@@ -4,7 +4,7 @@ import { ROUGH_WORLD } from './mutants/mutant.ts';
 import { shrink } from './shrink.ts';
 import { simulate } from './simulation.ts';
 
-it('a failing run is made smaller and still fails for the same reason', async () => {
+it('shrinks a failing run to a smaller one that fails the same checker', async () => {
   const { bug, settings: world } = mutantOf('does not sync its vote');
   const settings = { ...ROUGH_WORLD, ...world };
   const failing = { seed: 1, forMs: 30_000, settings, bug };

@@ -2,21 +2,21 @@ import { simulate, RUN_MS, type SimulationOptions, type SimulationResult } from 
 import { planFaults } from './fault-plan.ts';
 import { drawSettings, type Settings } from './settings.ts';
 
-/** What a failing run needs to fail. */
+/** The smallest failing run that was found. */
 export type Shrunk = {
   readonly forMs: number;
   readonly clients: number;
-  /** Numbers of the faults that it cannot do without. */
+  /** The numbers of the faults needed to reproduce the failure. */
   readonly faults: readonly number[];
   readonly runs: number;
 };
 
-/** The part of the options that is made smaller. */
+/** The options that are minimized. */
 type Size = Pick<Shrunk, 'forMs' | 'clients' | 'faults'>;
 
 /**
- * Makes a failing run smaller as long as the same checker objects: less time, fewer clients, fewer
- * faults (delta debugging). Each fault has a seed of its own, so that one less does not change the rest.
+ * Reduces the time, clients and faults of a failing run while the same checker still fails (delta
+ * debugging). Each fault has its own seed, so removing one does not change the others.
  */
 export async function shrink(
   failing: SimulationOptions,
@@ -69,7 +69,7 @@ class Search {
     return size;
   }
 
-  /** Leaves out half of the faults, then quarters, and so on down to single ones. */
+  /** Tries removing half of the faults, then quarters, and so on down to single faults. */
   async withFewerFaults(size: Size): Promise<Size> {
     let smallest = size;
     for (let part = Math.ceil(size.faults.length / 2); part >= 1; part = Math.floor(part / 2)) {

@@ -15,12 +15,12 @@ import type { SimulationRandom } from './random.ts';
 
 export type ClientSurroundings = WitnessSurroundings & {
   readonly call: Call;
-  /** The product's rule on failed attempts. */
+  /** The client library's retry policy. */
   readonly decide: typeof decide;
   readonly servers: () => readonly PeerId[];
 };
 
-/** The failure of an attempt, and what follows from it. */
+/** A failed attempt and the retry decision for it. */
 type Failed = { readonly type: 'failed'; readonly failure: Failure; readonly decision: Decision };
 
 type Retry = Extract<Decision, { readonly type: 'retry' }>;
@@ -30,20 +30,20 @@ type Ended = Exclude<CounterResponse, { readonly type: 'failed' }> | Failed;
 type Asking = Begun & { readonly request: CounterRequest };
 
 const GROUP = 'simulated';
-/** A connection without an answer is taken for lost. */
+/** Time without a response after which the connection is considered lost. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const OPERATION_TIMEOUT_MS = 5_000;
 
-/** What the end of a connection tells of the call that was on it. */
+/** The failure of a call whose connection was lost. */
 const CONNECTION_LOST = failureOfCall({
   code: status.UNAVAILABLE,
-  details: 'no answer',
+  details: 'no response',
   metadata: new Metadata(),
 });
 
 /**
- * One client, an operation at a time. Whom it asks, what it believes and what follows a failure is
- * decided by the client library.
+ * A client that runs one operation at a time. It uses the real client library for routing, lineage
+ * checks and retry decisions.
  */
 export class SimulatedClient {
   readonly #surroundings: ClientSurroundings;
@@ -53,12 +53,12 @@ export class SimulatedClient {
   readonly #session = new ClientSession();
   readonly #routes = new RouteTable();
   #guard = new LineageGuard({ clusterId: '', lineage: '' });
-  /** The newest history that each disk has told this client to hold, or to stand back for. */
+  /** The latest lineage that each disk was reported to hold, or to be superseded by. */
   readonly #heard = { held: new Map<string, string>(), superseded: new Map<string, string>() };
   readonly #witness: ClientWitness;
   #stopped = false;
   #busy = false;
-  /** The next operation is planned or under way. */
+  /** Whether the next operation is scheduled or in progress. */
   #awake = false;
   #completed = 0;
   #written = 0;
@@ -73,17 +73,17 @@ export class SimulatedClient {
     this.#routes.updateConfiguration(GROUP, surroundings.servers().join(','));
   }
 
-  /** Operations that got an answer. */
+  /** Returns the number of operations that succeeded. */
   completed(): number {
     return this.#completed;
   }
 
-  /** Writes among them. */
+  /** Returns the number of writes that succeeded. */
   written(): number {
     return this.#written;
   }
 
-  /** An operation is under way. */
+  /** Returns whether an operation is in progress. */
   isBusy(): boolean {
     return this.#busy;
   }
@@ -93,8 +93,8 @@ export class SimulatedClient {
   }
 
   /**
-   * A person starts it anew if the disks are lost that it knows the newest history from: nobody else could
-   * tell it that this was taken back.
+   * Simulates a manual client restart if none of `disks` reported the client's current lineage. No
+   * remaining server could then notify the client that this lineage was rolled back.
    */
   startAnewWithout(disks: ReadonlySet<string>): void {
     const { lineage } = this.#guard.seen;
@@ -108,7 +108,7 @@ export class SimulatedClient {
     this.#session.close();
   }
 
-  /** Works until stopped. */
+  /** Runs operations until `stop` is called. */
   start(): void {
     this.#stopped = false;
     if (!this.#awake) this.#thinkAgain();
@@ -138,7 +138,7 @@ export class SimulatedClient {
         this.#busy = false;
         this.#thinkAgain();
       };
-      // A violation has been reported by then, and has ended the run.
+      // A rejection is a violation that has already been reported and has ended the run.
       this.#operate().then(done, done);
     });
   }
@@ -159,7 +159,8 @@ export class SimulatedClient {
       if (retry === undefined) return;
       await scheduler.sleep(retry.afterMs);
       attempt = { ...attempt, failures: attempt.failures + 1, maybeDone };
-      // What may have happened is repeated as it was; a new value tells apart what certainly did not.
+      // Retry a possibly applied write unchanged. Otherwise use a new value, so that checkers can
+      // distinguish the attempts.
       if (!maybeDone) asking = this.#begin(makeRequest());
     }
   }
@@ -192,14 +193,14 @@ export class SimulatedClient {
     return { ended, watch: told.watch ?? histories.first };
   }
 
-  /** Undefined: the operation is over. */
+  /** Returns the retry decision, or undefined if the operation has ended. */
   #retryOf(request: CounterRequest, ended: Ended, deadline: number): Retry | undefined {
     if (ended.type !== 'failed' || ended.decision.type === 'giveUp' || this.#stopped)
       return undefined;
     const { decision } = ended;
     if (decision.newSession) this.#session.close();
     const writeId = request.type === 'write' ? request.writeId : undefined;
-    // The numbers of a session that is over may be somebody else's.
+    // The ID of a closed session may now belong to another client.
     if (writeId !== undefined && !this.#session.holds(writeId)) return undefined;
     return this.#surroundings.scheduler.now() + decision.afterMs < deadline ? decision : undefined;
   }
@@ -220,18 +221,18 @@ export class SimulatedClient {
     return member ?? this.#leader();
   }
 
-  /** Whom to ask: without a known leader anybody, until told better. */
+  /** Returns the known leader, or a random member if no leader is known. */
   #leader(): PeerId {
     const known = this.#routes.selectLeader(GROUP);
     if (known.type === 'leader') return known.peer;
     const guess = this.#random.pick(this.#routes.refreshPlan(GROUP));
-    if (guess === undefined) throw new Error('a client that knows no server');
+    if (guess === undefined) throw new Error('the client has no servers in its route table');
     this.#routes.updateLeader(GROUP, guess);
     return guess;
   }
 
   #weigh(words: CallOutcome, attempt: Attempt): Ended {
-    if (words.type !== 'failed' && words.type !== 'noAnswer') return words;
+    if (words.type !== 'failed' && words.type !== 'noResponse') return words;
     const failure = words.type === 'failed' ? failureOfDetail(words.detail) : CONNECTION_LOST;
     const { decide } = this.#surroundings;
     const decision = decide(attempt, failure, this.#random.fraction());
@@ -262,18 +263,18 @@ function mayHaveHappened({ type }: CounterRequest, { failure }: Failed): boolean
   return type === 'write' && failure.outcome === 'unknown';
 }
 
-/** How an operation ends for whoever called. */
+/** Returns the outcome that the caller of an operation observes. */
 function seen(ended: Ended, maybeDone: boolean): Seen {
   if (ended.type === 'written' || ended.type === 'read') return ended;
   const isUnknown =
     ended.type === 'failed' && ended.decision.type === 'giveUp'
       ? ended.decision.outcome === 'unknown'
       : maybeDone;
-  return { type: isUnknown ? 'unknown' : 'refused' };
+  return { type: isUnknown ? 'unknown' : 'rejected' };
 }
 
-/** Nothing is taken from a server of another history, not even whom it follows. */
+/** Discards the result and leader hint of a server from another lineage. */
 function withoutTrust(words: CallOutcome): CallOutcome {
-  if (words.type !== 'failed') return { type: 'noAnswer' };
+  if (words.type !== 'failed') return { type: 'noResponse' };
   return { ...words, detail: { ...words.detail, leader: undefined } };
 }

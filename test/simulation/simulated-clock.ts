@@ -3,10 +3,10 @@ import type { Clock } from '../../server/raft/node/clock.ts';
 import type { ProcessGate } from './process-gate.ts';
 import type { Scheduler } from './scheduler.ts';
 
-/** How long one poll phase of the simulated loop takes. */
+/** Duration of one poll phase of the simulated event loop. */
 const POLL_MS = 0.02;
 
-/** The monotonic clock of one process: starts anywhere, and runs too fast or too slow. */
+/** The monotonic clock of one process, with an arbitrary offset and rate. */
 export class SimulatedClock implements Clock {
   readonly #scheduler: Scheduler;
   readonly #gate: ProcessGate;
@@ -14,7 +14,7 @@ export class SimulatedClock implements Clock {
   readonly #startMs: number;
   readonly #timers = new Set<{ readonly delayMs: number }>();
 
-  /** `rate` 1.05: a minute on this clock takes 57 s. `startMs`: what it shows at time 0. */
+  /** With `rate` 1.05, a minute on this clock takes 57 s. `startMs` is its reading at time 0. */
   constructor(
     scheduler: Scheduler,
     gate: ProcessGate,
@@ -30,7 +30,7 @@ export class SimulatedClock implements Clock {
     return MonotonicMs(this.#startMs + this.#scheduler.now() * this.#rate);
   }
 
-  /** How long each timer was set for that has neither run nor been cancelled. */
+  /** Returns the delay of each pending timer. */
   timersMs(): readonly number[] {
     return [...this.#timers].map(({ delayMs }) => delayMs);
   }
@@ -54,7 +54,9 @@ export class SimulatedClock implements Clock {
     this.#afterInput(POLL_MS, callback);
   }
 
-  /** This clock for a part of a busy process: what comes within `turnMs` comes in one turn. */
+  /**
+   * Returns a view of this clock for a busy process, in which an event loop turn takes `turnMs`.
+   */
   withTurnsOf(turnMs: number): Clock {
     return {
       now: () => this.now(),

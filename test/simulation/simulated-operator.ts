@@ -6,7 +6,7 @@ import type { Scheduler } from './scheduler.ts';
 import type { SimulatedServer } from './simulated-server.ts';
 import type { Trace } from './trace.ts';
 
-/** A leader's administration, as the operator uses it. */
+/** The administrative API of a leader. */
 type Leader = Omit<NodeApi<unknown>, 'apply'>;
 
 export type OperatorSurroundings = {
@@ -14,29 +14,29 @@ export type OperatorSurroundings = {
   readonly trace: Trace;
   readonly histories: Histories;
   readonly servers: readonly SimulatedServer[];
-  /** Ends a server's process, with its connections. */
+  /** Kills a server's process and breaks its connections. */
   readonly stop: (server: SimulatedServer) => void;
   readonly start: (server: SimulatedServer) => void;
 };
 
 const RETRY_MS = 300;
 const PATIENCE_MS = 5_000;
-/** How often two changes are asked for at once. */
+/** Probability that two membership changes are requested concurrently. */
 const TWO_PEOPLE = 0.5;
 const MOMENT_MS = 200;
-/** A member that loses its disk must leave a majority behind. */
+/** Minimum number of voters that keeps a majority after one disk is lost. */
 const VOTERS_TO_LOSE_ONE = 3;
 
 /**
- * Changes the members of the group through the public node API, one thing at a time, as a careful
- * administrator would: whoever loses a disk is taken out before it is taken in again, and no second
- * disk may be lost meanwhile.
+ * Changes the group's membership through the public node API, one operation at a time. A member
+ * that loses its disk is removed before it is re-added, and no second disk may be lost in the
+ * meantime.
  */
 export class SimulatedOperator {
   readonly #surroundings: OperatorSurroundings;
   readonly #random: SimulationRandom;
   #busy = false;
-  /** Whose disk was damaged, until it is known whether the damage did any harm. */
+  /** The server whose disk was corrupted, until its next start shows whether it is usable. */
   #suspect: SimulatedServer | undefined;
 
   constructor(surroundings: OperatorSurroundings, random: SimulationRandom) {
@@ -44,12 +44,12 @@ export class SimulatedOperator {
     this.#random = random;
   }
 
-  /** Nothing is under way. */
+  /** Returns whether no operation is in progress. */
   isIdle(): boolean {
     return !this.#busy && this.#suspect === undefined;
   }
 
-  /** Asks the leader for a change; it may well be refused. */
+  /** Requests a random membership change, which the leader may reject. */
   change(): boolean {
     const leader = this.#leader();
     if (leader === undefined || !this.isIdle()) return false;
@@ -60,7 +60,7 @@ export class SimulatedOperator {
     return true;
   }
 
-  /** Now and then somebody else asks for another change a moment later, and must be refused. */
+  /** Requests a change, and sometimes a conflicting second change shortly afterwards. */
   async #changeAsPeople(leader: Leader): Promise<void> {
     const first = this.#patiently(this.#drawChange(leader));
     if (this.#random.chance(TWO_PEOPLE)) {
@@ -70,26 +70,26 @@ export class SimulatedOperator {
     await first;
   }
 
-  /** Destroys a member's disk and replaces the member; says whether it could be. */
+  /** Destroys a member's disk and replaces the member. Returns false if that is not safe now. */
   loseDisk(server: SimulatedServer): boolean {
     if (!this.#mayLose(server)) return false;
     this.replace(server);
     return true;
   }
 
-  /** Claims the right to damage a member's disk; the next start shows what came of it. */
+  /** Reserves a member for disk corruption. Returns false if losing its disk is not safe now. */
   suspect(server: SimulatedServer): boolean {
     if (!this.#mayLose(server)) return false;
     this.#suspect = server;
     return true;
   }
 
-  /** A server has started: whatever was damaged there did no harm. */
+  /** Records that a server started, so any corruption on its disk was harmless. */
   started(server: SimulatedServer): void {
     if (this.#suspect === server) this.#suspect = undefined;
   }
 
-  /** A server refuses to start or stopped: its damaged disk is replaced. False: not damaged. */
+  /** Replaces the disk of a failed server if it was corrupted. Returns false otherwise. */
   failed(server: SimulatedServer): boolean {
     if (this.#suspect !== server) return false;
     this.#suspect = undefined;
@@ -126,11 +126,11 @@ export class SimulatedOperator {
     return new Set(this.#random.shuffle(peers).slice(0, size));
   }
 
-  /** Puts an empty disk in the place of a member's and takes it in again. */
+  /** Replaces a member's disk with an empty one and re-adds the member. */
   replace(server: SimulatedServer): void {
     this.#surroundings.stop(server);
     this.#busy = true;
-    // A violation ends the run on its own; nothing else rejects.
+    // This promise rejects only on a violation, which already ends the run.
     void this.#replaceStepByStep(server).finally(() => {
       this.#busy = false;
     });
@@ -144,7 +144,8 @@ export class SimulatedOperator {
       return [voters, outgoing, learners].some((members) => members?.has(peer));
     };
     trace.event('operator', () => `replaces the disk of ${peer}`);
-    // An impatient one starts the empty disk at once: it must count for nothing.
+    // Sometimes start the empty disk before the member is removed. It must not count towards a
+    // quorum.
     const early = this.#random.chance(0.5);
     server.wipe();
     if (early) start(server);
@@ -153,7 +154,8 @@ export class SimulatedOperator {
       (leader) => leader.removePeer(peer),
     );
     if (!early) start(server);
-    // It may have been taken into a history that ended before it was a member: it is no use there.
+    // The disk may join a lineage that is superseded before the member is added. Stop retrying
+    // then.
     const isOutlived = (): boolean =>
       !server.standing.isEmpty() && server.standing.watch !== histories.newest();
     await this.#insist(
@@ -163,7 +165,7 @@ export class SimulatedOperator {
     trace.event('operator', () => `has replaced the disk of ${peer}`);
   }
 
-  /** Asks again and again until the group has committed what is wanted. */
+  /** Retries a request on the current leader until `isDone` returns true. */
   async #insist(isDone: () => boolean, ask: (leader: Leader) => Promise<unknown>): Promise<void> {
     while (!isDone()) {
       const leader = this.#leader();
@@ -172,7 +174,10 @@ export class SimulatedOperator {
     }
   }
 
-  /** A refusal is an expected outcome, and a leader that dies never answers. */
+  /**
+   * Waits for a request with a timeout, because a crashed leader never responds. Ignores
+   * rejections.
+   */
   async #patiently(request: Promise<unknown>): Promise<void> {
     const answer = request.catch(() => undefined);
     await Promise.race([answer, this.#surroundings.scheduler.sleep(PATIENCE_MS)]);

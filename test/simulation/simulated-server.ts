@@ -10,31 +10,31 @@ import type { Standing } from './standing.ts';
 /** Starts a node of the group in a new process on the server's disk. */
 export type StartNode = (server: SimulatedServer, gate: ProcessGate) => Promise<CounterNode>;
 
-/** How slow a disk is right now. */
+/** The current mean latencies of a disk. */
 export type DiskSpeed = { syncMs: number; otherMs: number };
 
-/** What a disk that is well needs for anything but a sync. */
+/** Latency of a healthy disk for operations other than sync. */
 export const OTHER_MS = 0.02;
 
-/** A program that runs on a server, from its start to its death. */
+/** One process lifetime on a server. */
 type Process = { readonly gate: ProcessGate; node: CounterNode | undefined };
 
-/** One machine: a disk that stays and processes that come and go. */
+/** One simulated machine, with a disk that persists across process restarts. */
 export class SimulatedServer {
   readonly peer: PeerId;
   readonly number: number;
   readonly speed: DiskSpeed;
   readonly standing: Standing;
   disk = new SimulatedDisk();
-  /** How many processes ran here. */
+  /** The number of processes started on this server. */
   starts = 0;
-  /** Damage on this disk explains why a node stops or cannot start. */
+  /** Whether the disk was corrupted, which permits the node to stop or fail to start. */
   diskIsFaulty = false;
-  /** Fails the next syncs with EIO while above 0. */
+  /** The number of upcoming syncs that fail with EIO. */
   failingSyncs = 0;
-  /** Nobody can start it: its machine is off, or gone. */
+  /** Whether the machine is powered off or lost, which prevents automatic restarts. */
   isOff = false;
-  /** Started with nothing on disk and waiting to be added. */
+  /** Whether the server started with an empty disk and is waiting to be added. */
   isJoining = false;
   readonly #scheduler: Scheduler;
   readonly #random: SimulationRandom;
@@ -59,12 +59,12 @@ export class SimulatedServer {
     this.standing = options.standing;
   }
 
-  /** The node, when its process runs and it has finished starting. */
+  /** Returns the node if its process is running and has finished starting. */
   node(): CounterNode | undefined {
     return this.#process?.gate.isAlive() === true ? this.#process.node : undefined;
   }
 
-  /** The process that runs here, started or starting. */
+  /** Returns the gate of the running or starting process. */
   gate(): ProcessGate | undefined {
     return this.#process?.gate.isAlive() === true ? this.#process.gate : undefined;
   }
@@ -74,7 +74,7 @@ export class SimulatedServer {
     const gate = new ProcessGate(this.#scheduler);
     const process: Process = { gate, node: undefined };
     this.#process = process;
-    // Whose machine is gone was replaced by one on another.
+    // Starting a lost server means that its machine was replaced.
     this.isOff = false;
     this.starts++;
     this.disk.delay = (operation) => this.#delay(gate, operation);
@@ -82,7 +82,7 @@ export class SimulatedServer {
     process.node = await this.#startNode(this, gate);
   }
 
-  /** Stops the node in order, which nobody reaches any more, and then ends the process. */
+  /** Stops accepting requests, shuts the node down gracefully and then ends the process. */
   async shutDown(): Promise<void> {
     const process = this.#process;
     const node = this.node();
@@ -92,14 +92,14 @@ export class SimulatedServer {
     this.kill();
   }
 
-  /** Ends the process at once; what it wrote stays in the page cache. */
+  /** Kills the process. Unsynced writes remain in the page cache. */
   kill(): void {
     this.#process?.gate.kill();
     this.#process = undefined;
     this.disk.closeAll();
   }
 
-  /** Ends the process and loses what was not synced, or any part of it. */
+  /** Kills the process and loses a random part of the unsynced writes. */
   losePower(): void {
     this.kill();
     this.disk.crash(() => this.#random.fraction());
@@ -114,7 +114,7 @@ export class SimulatedServer {
     this.diskIsFaulty = false;
   }
 
-  /** Hands a client's request to the node; false when nothing listens. */
+  /** Delivers a client's request to the node. Returns false if no process is running. */
   request(asked: Asked, respond: (told: Told) => void): boolean {
     const gate = this.gate();
     if (gate === undefined) return false;

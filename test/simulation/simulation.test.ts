@@ -7,13 +7,13 @@ const SEEDS = [1, 3, 4, 5];
 const RECOVERIES = [1, 2, 3, 4, 5, 6, 7, 8];
 
 describe('a simulated group', () => {
-  it.each(SEEDS)('keeps every promise with seed %i', async (seed) => {
+  it.each(SEEDS)('violates no invariant with seed %i', async (seed) => {
     const result = await simulate({ seed, forMs: 30_000 });
     expect(result.violation).toBeUndefined();
     expect(result.completed).toBeGreaterThan(0);
   });
 
-  it.each(RECOVERIES)('is recovered from a lost majority with seed %i', async (seed) => {
+  it.each(RECOVERIES)('recovers from a lost majority with seed %i', async (seed) => {
     const { violation } = await simulate({
       seed,
       forMs: 60_000,
@@ -22,7 +22,7 @@ describe('a simulated group', () => {
     expect(violation).toBeUndefined();
   });
 
-  it('runs the same way twice with the same seed', async () => {
+  it('is deterministic for a given seed', async () => {
     const first = await simulate({ seed: 7, forMs: 10_000 });
     const second = await simulate({ seed: 7, forMs: 10_000 });
     expect(second).toEqual(first);

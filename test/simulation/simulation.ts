@@ -28,12 +28,12 @@ import { OTHER_MS, SimulatedServer } from './simulated-server.ts';
 import { Standing } from './standing.ts';
 import { Trace } from './trace.ts';
 
-/** What a run came to. */
+/** The result of one run. */
 export type SimulationResult = {
   readonly seed: number;
-  /** Why it failed; undefined when nothing did. */
+  /** The violation message, or undefined if the run passed. */
   readonly violation: string | undefined;
-  /** Which checker found it. */
+  /** The checker that detected the violation. */
   readonly foundBy: string | undefined;
   readonly traceHash: string;
   readonly simulatedMs: number;
@@ -41,10 +41,10 @@ export type SimulationResult = {
   readonly completed: number;
   readonly leaderChanges: number;
   readonly events: number;
-  /** Configurations with other members than the one before. */
+  /** The number of committed configurations that changed the membership. */
   readonly memberChanges: number;
   readonly faultsByKind: Readonly<Partial<Record<FaultKind, number>>>;
-  /** Enough happened for the run to prove something. */
+  /** Whether the run had enough faults and activity to be meaningful. */
   readonly counted: boolean;
   readonly lines: readonly string[];
 };
@@ -55,27 +55,27 @@ export type SimulationOptions = {
   readonly readable?: boolean;
   readonly bug?: Bug;
   readonly settings?: Partial<Settings>;
-  /** Of the faults of this seed only these, by their numbers. */
+  /** Injects only the faults with these numbers. */
   readonly faults?: ReadonlySet<number>;
-  /** Sees every step of every core. */
+  /** Called after every step of every core. */
   readonly onStep?: StepListener;
 };
 
-/** How long a run is before it heals, unless it is told. */
+/** Default duration of a run before its faults are healed. */
 export const RUN_MS = 120_000;
 const FAULTS_MIN = 6;
 const COMPLETED_MIN = 200;
-/** How long the same may be wrong with a healed group, in election timeouts. */
+/** Time that a healed group may go without progress, in election timeouts. */
 const HEALING_TIMEOUTS = 40;
-/** And how long anything may be. */
+/** Total time that a healed group may take to converge, in election timeouts. */
 const CATCH_UP_TIMEOUTS = 200;
 const RESTART_AGAIN_MS = 1_000;
-/** How long the node of a healthy server may need to stop. */
+/** Time limit for a healthy node to shut down. */
 const SHUTDOWN_MS_MAX = 5_000;
-/** The search for an order of all operations takes long: every so many seeds. */
+/** The linearizability search is slow, so it runs only for multiples of this seed. */
 const BLACK_BOX_EVERY = 50;
 
-/** Runs one seed from start to end; never rejects because of a violation. */
+/** Runs one seed to completion. Returns a violation in the result instead of rejecting. */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
   const simulation = new Simulation(options);
   return simulation.run();
@@ -282,7 +282,9 @@ class Simulation {
     });
   }
 
-  /** Does nothing where a process runs already: the lock of the disk would turn a second one away. */
+  /**
+   * Starts a process unless one is running. In production, the data directory lock ensures this.
+   */
   #start(server: SimulatedServer): void {
     if (server.gate() !== undefined) return;
     this.#trace.event(server.peer, () => 'starts');
@@ -296,19 +298,19 @@ class Simulation {
     );
   }
 
-  /** A node may stop because of its disk, and for no other reason. */
+  /** Handles a node failure, which is a violation unless a disk fault caused it. */
   #nodeFailed(server: SimulatedServer, reason: string): void {
     this.#trace.event(server.peer, () => `stops: ${reason}`);
     this.#jury.hear(() => {
       const isExplained = server.diskIsFaulty || reason.includes(DISK_FAULT);
-      check(isExplained, 'needless stop', () => `${server.peer} stopped: ${reason}`);
+      check(isExplained, 'unexpected stop', () => `${server.peer} stopped: ${reason}`);
     });
     server.kill();
     this.#network.detach(server.peer);
     if (!this.#operator.failed(server)) this.#restartAfter(server, RESTART_AGAIN_MS);
   }
 
-  /** Settles once the process is over, by itself or because its disk is broken. */
+  /** Resolves once the process has ended, gracefully or because of a disk fault. */
   async #shutDown(server: SimulatedServer): Promise<void> {
     this.#trace.event(server.peer, () => 'shuts down');
     try {
@@ -360,14 +362,15 @@ class Simulation {
     const damage = this.#options.bug?.damage ?? flipSomeBit;
     const where = damage(server.disk, random);
     if (where === undefined) return false;
-    this.#trace.event(server.peer, () => `is damaged: ${where}`);
+    this.#trace.event(server.peer, () => `disk is corrupted: ${where}`);
     server.diskIsFaulty = true;
     return true;
   }
 
   /**
-   * Mends everything: the group must agree, take writes, and agree on those. After a recovery every client
-   * must get through: one may have met the wrong history. Elsewhere a run may have more than can be served.
+   * Heals all faults and checks that the group converges, accepts writes and converges again. After
+   * a recovery every client must complete a write, because a client may have contacted the wrong
+   * lineage. In other runs one client is enough, because the group may be overloaded.
    */
   async #heal(): Promise<void> {
     if (this.#jury.failure() !== undefined) return;
@@ -389,8 +392,8 @@ class Simulation {
   }
 
   /**
-   * Goes on until nothing is wrong any more, which takes a bounded time (TigerBeetle's liveness). A member
-   * that catches up one entry at a time may need longer, as long as it gets on.
+   * Runs until `problem` returns undefined, within a bounded time (TigerBeetle's liveness check). A
+   * member that catches up slowly gets more time as long as it makes progress.
    */
   async #comeTo(problem: () => string | undefined): Promise<void> {
     const { electionTimeoutMs } = this.#settings;
@@ -410,7 +413,7 @@ class Simulation {
     }
   }
 
-  /** One after the other, so that each has others to hand its leadership to, but for the last. */
+  /** Shuts the servers down one at a time, so that all but the last can transfer leadership. */
   async #shutDownAll(): Promise<void> {
     for (const server of this.#servers) {
       if (this.#jury.failure() !== undefined) return;
@@ -432,7 +435,7 @@ class Simulation {
       server.speed.otherMs = OTHER_MS;
       server.failingSyncs = 0;
       server.gate()?.resume();
-      // Whoever was closed by a plan did not hear that it is over.
+      // A node made read-only by a plan may have missed the call to leave that mode.
       server
         .node()
         ?.node.leaveReadonlyMode()
@@ -440,12 +443,13 @@ class Simulation {
     }
   }
 
-  /** What keeps the healed group from being in agreement. */
+  /** Returns why the healed group has not converged, or undefined if it has. */
   #disagreement(): string | undefined {
     if (!this.#operator.isIdle()) return 'the operator has not finished';
     const unfinished = this.#recovery?.unfinished();
     if (unfinished !== undefined) return unfinished;
-    if (this.#clients.some((client) => client.isBusy())) return 'a call is not answered';
+    if (this.#clients.some((client) => client.isBusy()))
+      return 'a client operation is still pending';
     return disagreement(this.#servers, this.#histories);
   }
 

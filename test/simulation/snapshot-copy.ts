@@ -7,7 +7,7 @@ import type {
 import type { Endpoint } from './endpoint.ts';
 import type { Scheduler } from './scheduler.ts';
 
-/** A chunk that has not come after this long never will. */
+/** Time after which a chunk request fails. */
 const CHUNK_TIMEOUT_MS = 2_000;
 
 type Connection = {

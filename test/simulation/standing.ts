@@ -7,15 +7,14 @@ import type { GroupObserver } from './group-observer.ts';
 import type { Histories } from './histories.ts';
 
 /**
- * Where the disk of one server stands: the history that it holds now, and what each disk that was ever
- * there has promised in each history. A disk that comes back to a history must keep what it promised
- * there.
+ * Tracks the current lineage of a server's disk, and the durable state of each of its disks in each
+ * lineage. A disk that rolls back to a lineage must still have the state that was durable there.
  */
 export class Standing {
-  /** Who watches the history of this disk. */
+  /** The observer of the disk's current lineage. */
   watch: GroupObserver;
   promises: DiskPromises;
-  /** The highest index that this disk's server ever knew to be committed. */
+  /** The highest commit index known to the server with this disk. */
   committedIndex = 0;
   readonly #peer: PeerId;
   readonly #histories: Histories;
@@ -31,12 +30,12 @@ export class Standing {
     this.promises = new DiskPromises(peer);
   }
 
-  /** The disk holds nothing of any history. */
+  /** Returns whether the disk belongs to no lineage. */
   isEmpty(): boolean {
     return this.#lineage === undefined;
   }
 
-  /** An empty disk is put in the place of the one that was there. */
+  /** Records that the disk was replaced with an empty one. */
   replaced(): void {
     this.watch.residents.delete(this.#peer);
     this.watch = this.#histories.first;
@@ -46,7 +45,7 @@ export class Standing {
     this.#lineage = undefined;
   }
 
-  /** The disk calls itself so from now on. */
+  /** Records the disk's newly persisted identity. */
   identified({ incarnation, lineage, reset }: Identity): void {
     this.#incarnation = incarnation;
     const before = this.#lineage;
@@ -61,7 +60,10 @@ export class Standing {
     this.#remember(incarnation);
   }
 
-  /** What a disk of this server promised in a history; the present disk when none is named. */
+  /**
+   * Returns the durable state of one of this server's disks in a lineage. Defaults to the current
+   * disk.
+   */
   promisesIn(watch: GroupObserver, incarnation = this.#incarnation): DiskPromises | undefined {
     if (incarnation === undefined) return watch === this.watch ? this.promises : undefined;
     return this.#promises.get(watch)?.get(incarnation);

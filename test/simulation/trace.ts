@@ -1,11 +1,11 @@
 const WHO_WIDTH = 10;
 
-/** The server of a peer id, without its port. */
+/** Returns the host part of a peer ID. */
 export const shortName = (peer: string): string => peer.replace(/:.*$/, '');
 
 /**
- * What happened in a run: always as a rolling hash, which two runs of one seed must share, and as
- * readable lines when someone wants to look.
+ * Records a run as a rolling hash, which must be equal for runs of the same seed, and optionally as
+ * readable lines.
  */
 export class Trace {
   #hash = 0x811c_9dc5;
@@ -32,14 +32,14 @@ export class Trace {
     this.mix(this.#now() * 1000);
   }
 
-  /** Adds a line about what `who` did, when lines are wanted. */
+  /** Adds a line about `actor` if readable lines are enabled. */
   event(who: string, describe: () => string): void {
     if (this.#lines === undefined) return;
     const time = this.#now().toFixed(3).padStart(10);
     this.#lines.push(`${time}  ${shortName(who).padEnd(WHO_WIDTH)}  ${describe()}`);
   }
 
-  /** 16 hex digits. */
+  /** Returns the hash as 16 hex digits. */
   hash(): string {
     const hex = (value: number): string => (value >>> 0).toString(16).padStart(8, '0');
     return hex(this.#hash) + hex(this.#high);

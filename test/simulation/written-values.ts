@@ -1,13 +1,15 @@
 import type { Write } from './checkers/counter-history.ts';
 
-/** Counters have ids from here on: several clients may well write the same value there. */
+/** IDs from this value up are counters, to which several clients may write the same value. */
 export const FIRST_COUNTER_ID = 100;
 
-/** Below the sign, and above everything that a JavaScript number holds exactly. */
+/**
+ * Puts values below the sign bit but above the range that a JavaScript number represents exactly.
+ */
 const HUGE_SHIFT = 56n;
 const SHIFT = 40n;
 
-/** Every attempt to write a register writes a value of its own: each write has one author. */
+/** Returns a value that identifies one write attempt of one client. */
 export function uniqueValue(author: {
   readonly client: number;
   readonly serial: number;
@@ -17,7 +19,7 @@ export function uniqueValue(author: {
   return (BigInt(author.client + 1) << shift) | BigInt(author.serial);
 }
 
-/** Whether nobody else ever writes the value of this write. */
+/** Returns whether this write targets a register, where every written value is unique. */
 export function isWrittenOnce({ id }: Write): boolean {
   return id < FIRST_COUNTER_ID;
 }

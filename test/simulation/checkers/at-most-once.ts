@@ -2,11 +2,11 @@ import { isWrittenOnce } from '../written-values.ts';
 import type { Write } from './counter-history.ts';
 import { check } from './violation.ts';
 
-/** What a client asks for once happens once: nobody repeats a write whose outcome is unknown. */
+/** Checks that each write with a unique value takes effect at most once, even if it is retried. */
 export class AtMostOnce {
   readonly #writtenAt = new Map<bigint, number>();
 
-  /** `write` is committed at `index`. */
+  /** Records that `write` is committed at `index`. */
   committed(index: number, write: Write): void {
     if (!isWrittenOnce(write)) return;
     const before = this.#writtenAt.get(write.value);

@@ -7,7 +7,9 @@ const SEGMENTS = '/data/log/log_';
 const FILES_MAX = 8;
 const TIMERS_MAX = 16;
 
-/** However long its trouble lasts, a process holds no more than its log, a few other files and timers. */
+/**
+ * Checks that a process has a bounded number of timers and of open files other than log segments.
+ */
 export function checkBounded(
   name: string,
   { disk, clock }: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock },

@@ -2,7 +2,7 @@ import { check } from './violation.ts';
 
 const RULE = 'callback order';
 
-/** The order in which a node may call its state machine (braft's guarantees), for one process. */
+/** Checks that one process calls its state machine in the order that braft guarantees. */
 export class CallbackOrder {
   readonly #name: string;
   #leaderTerm: number | undefined;
@@ -35,7 +35,7 @@ export class CallbackOrder {
     this.#appliedIndex = index;
   }
 
-  /** `pendingOlderTerm`: an entry of an older term that is not applied yet, when there is one. */
+  /** `pendingOlderTerm` is the index of an unapplied entry of an older term, if there is one. */
   leaderStarted(term: number, pendingOlderTerm: number | undefined): void {
     this.#checkAlive('starts to lead');
     check(
@@ -43,7 +43,7 @@ export class CallbackOrder {
       RULE,
       () => `${this.#name} starts term ${term} before it stopped ${String(this.#leaderTerm)}`,
     );
-    // The same term again: a transfer failed, and the leader goes on (braft).
+    // The same term starts again if a leadership transfer fails (braft).
     check(
       term >= this.#lastLeaderTerm,
       RULE,
@@ -58,7 +58,9 @@ export class CallbackOrder {
     this.#lastLeaderTerm = term;
   }
 
-  /** Also without a start before it: a leader may stop before its first entry is committed. */
+  /**
+   * May be called without `leaderStarted`: a leader can stop before its first entry is committed.
+   */
   leaderStopped(): void {
     this.#leaderTerm = undefined;
   }

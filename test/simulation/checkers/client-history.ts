@@ -2,9 +2,9 @@ import type { GroupObserver } from '../group-observer.ts';
 import { check } from './violation.ts';
 
 /**
- * What one client takes for true comes from one history that only ever goes on: an answer of one that
- * was left behind, or of one beside it, would show it a group that can be written twice over. The one
- * way back is out of a history that was taken back before it took writes.
+ * Checks that a client accepts responses only from its current lineage or a descendant. Otherwise
+ * it could write to two diverged groups. The client may return to the parent lineage only if the
+ * current one was rolled back before it accepted writes.
  */
 export class ClientHistory {
   readonly #client: string;
@@ -14,14 +14,14 @@ export class ClientHistory {
     this.#client = client;
   }
 
-  /** The client believes an answer that came from the history that `watch` is on. */
+  /** Records that the client accepted a response from the lineage of `observer`. */
   believes(watch: GroupObserver): void {
     let taken = this.#taken;
     while (taken?.isTakenBack === true) taken = taken.beginning.from;
     check(
       taken === undefined || comesFrom(watch, taken),
-      'client history',
-      () => `${this.#client} believes an answer of a history that it has seen the group leave`,
+      'client lineage',
+      () => `${this.#client} accepts a response from a lineage that it knows to be superseded`,
     );
     this.#taken = watch;
   }

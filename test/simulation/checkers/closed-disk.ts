@@ -2,8 +2,8 @@ import type { Identity } from '../../../server/raft/storage/meta/identity-storag
 import { check } from './violation.ts';
 
 /**
- * A disk that its group has gone on without serves nobody and talks to nobody, nor does one that is in
- * the middle of a planned reset.
+ * Checks that a server which performs the action `what` is neither superseded nor in the middle of
+ * a planned reset.
  */
 export function checkOpen({ peer, supersededBy, prepared, reset }: Identity, what: string): void {
   const phase = reset?.planned?.phase;

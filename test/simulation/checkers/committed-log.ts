@@ -13,12 +13,12 @@ import { entryHash } from './entry-hash.ts';
 import type { LogMatching } from './log-matching.ts';
 import { check } from './violation.ts';
 
-/** Finds a server's disk; the one that is there now when no incarnation is given. */
+/** Returns the durable state of a server's disk. Defaults to the current incarnation. */
 export type DiskLookup = (peer: PeerId, incarnation?: Incarnation) => DiskPromises | undefined;
 
 export type Committed = { readonly entry: LogEntry; readonly hash: number };
 
-/** Who commits or leads: what its core knows. */
+/** The core state of a node that commits an entry or becomes leader. */
 export type Committer = {
   readonly peer: PeerId;
   readonly isLeader: boolean;
@@ -28,9 +28,9 @@ export type Committer = {
 };
 
 /**
- * The one sequence of committed entries of the group. An entry enters it when its leader says so,
- * and must then survive on a quorum (§5.4); whoever else commits that index has the same entry,
- * and every later leader holds it (leader completeness, §5.4.3).
+ * The group's single sequence of committed entries. Checks that an entry is durable on a quorum
+ * when its leader commits it (§5.4), that all nodes commit the same entry at each index, and that
+ * every later leader has it (leader completeness, §5.4.3).
  */
 export class CommittedLog {
   readonly #entries: Committed[] = [];
@@ -51,7 +51,7 @@ export class CommittedLog {
     this.#onCommitted = options.onCommitted;
   }
 
-  /** The last committed index anywhere. */
+  /** Returns the highest index committed on any node. */
   lastIndex(): number {
     return this.#entries.length;
   }
@@ -60,14 +60,14 @@ export class CommittedLog {
     return this.#entries[index - 1];
   }
 
-  /** The last committed entry with data at or below `index`; 0 when there is none. */
+  /** Returns the index of the last committed data entry at or below `index`, or 0. */
   lastDataIndexUpTo(index: number): number {
     let at = index;
     while (at > 0 && this.at(at)?.entry.kind !== 'data') at--;
     return at;
   }
 
-  /** A node learned that everything up to `index` is committed. */
+  /** Records that a node has learned that all entries up to `index` are committed. */
   committed(by: Committer, index: number): void {
     if (index > this.lastIndex()) this.#extend(by, index);
     const term = by.log.termAt(LogIndex(index));
@@ -79,7 +79,7 @@ export class CommittedLog {
     );
   }
 
-  /** Up to `index` this history begins with what `from` had committed. */
+  /** Copies the committed entries up to `index` from the parent lineage's log. */
   inherit(from: CommittedLog, index: number): void {
     for (let at = this.lastIndex() + 1; at <= index; at++) {
       const committed = from.at(at);
@@ -91,9 +91,9 @@ export class CommittedLog {
     }
   }
 
-  /** A node became leader: nothing committed may be missing from its log. */
+  /** Checks that a new leader's log contains every committed entry. */
   leaderElected(leader: Committer): void {
-    // Only what was committed in earlier terms: a paused candidate may learn late that it won one.
+    // Check only commits of earlier terms: a paused candidate may learn late that it won.
     const last = this.#terms.findLastIndex((term) => term < leader.term) + 1;
     if (last === 0) return;
     const expected = this.at(last)?.entry.id.term;
@@ -118,7 +118,8 @@ export class CommittedLog {
     check(
       last.term === by.term,
       'commit',
-      () => `${by.peer} leads ${by.term} and commits ${last.term}/${last.index} by counting`,
+      () =>
+        `${by.peer} leads term ${by.term} and commits ${last.term}/${last.index} by counting replicas`,
     );
     const { voters, outgoing } = by.configuration;
     this.#checkQuorum(by, voters, last);
@@ -136,7 +137,7 @@ export class CommittedLog {
     return entry;
   }
 
-  /** Of each voter only the disk counts that the configuration binds it to. */
+  /** Counts a voter only if the disk incarnation bound to it in the configuration has the entry. */
   #checkQuorum(by: Committer, voters: ReadonlySet<PeerId>, id: LogId): void {
     const { peer: leader, configuration } = by;
     const holders = [...voters].filter((voter) => {

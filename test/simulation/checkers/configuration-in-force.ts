@@ -3,8 +3,9 @@ import type { LogMatching } from './log-matching.ts';
 import { check } from './violation.ts';
 
 /**
- * A server uses the newest configuration in its log, committed or not, and none that was cut off again
- * (§6). Only a reset of the peers puts another one in its place, until a leader writes the next.
+ * Checks that a server uses the latest configuration in its log, committed or not, and never a
+ * truncated one (§6). The exception is a peer reset, which overrides the configuration until a
+ * leader writes a new one.
  */
 export function checkInForce(
   { options, log, configurations }: RaftState,
@@ -15,7 +16,7 @@ export function checkInForce(
   const { index } = configurations.latest();
   check(
     expected === undefined || index === expected,
-    'configuration in force',
+    'active configuration',
     () => `${options.id} uses the configuration at ${index}, its log says ${String(expected)}`,
   );
 }

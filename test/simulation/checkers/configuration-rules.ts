@@ -7,16 +7,16 @@ import { check } from './violation.ts';
 const RULE = 'configuration';
 
 /**
- * The rules of membership changes (dissertation §4.1, §4.3), checked on the committed entries in
- * order: between two configurations every pair of quorums intersects, and joint consensus ends in
- * what it was heading for.
+ * Checks the membership change rules (dissertation §4.1, §4.3) on the committed entries: the
+ * quorums of consecutive configurations intersect, and joint consensus ends in its target
+ * configuration.
  */
 export class ConfigurationRules {
   #last: Configuration;
   #changes = 0;
   readonly #sinceTerm: number;
 
-  /** Configurations of terms before `sinceTerm` belong to a history that was left behind. */
+  /** Ignores configurations from terms before `sinceTerm`, which belong to a parent lineage. */
   constructor({
     voters,
     sinceTerm,
@@ -28,12 +28,12 @@ export class ConfigurationRules {
     this.#sinceTerm = sinceTerm;
   }
 
-  /** The newest committed configuration. */
+  /** Returns the latest committed configuration. */
   latest(): Configuration {
     return this.#last;
   }
 
-  /** How often the voters or learners were others than before, joint configurations included. */
+  /** Returns how often the voters or learners changed, counting joint configurations. */
   changes(): number {
     return this.#changes;
   }
@@ -61,7 +61,7 @@ function checkEntering(previous: Configuration, next: Configuration, at: number)
       same(next.outgoing, previous.voters),
       RULE,
       () =>
-        `joint consensus at ${at} leaves ${peersText(next.outgoing ?? [])}, which is not in force`,
+        `joint consensus at ${at} leaves ${peersText(next.outgoing ?? [])}, which are not the active voters`,
     );
     return;
   }
@@ -75,12 +75,13 @@ function checkLeaving(previous: Configuration, next: Configuration, at: number):
   check(
     same(next.voters, previous.voters),
     RULE,
-    () => `joint consensus was to end with ${peersText(previous.voters)}, and did not at ${at}`,
+    () =>
+      `joint consensus at ${at} does not end with its target voters ${peersText(previous.voters)}`,
   );
   check(
     next.outgoing === undefined || same(next.outgoing, previous.outgoing ?? new Set()),
     RULE,
-    () => `a second joint configuration at ${at} before the first was left`,
+    () => `a second joint configuration starts at ${at} before the first has ended`,
   );
 }
 

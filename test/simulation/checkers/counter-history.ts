@@ -1,6 +1,6 @@
 import { check } from './violation.ts';
 
-/** One write as the clients mean it. */
+/** A write as the client issued it. */
 export type Write =
   | { readonly type: 'exchange'; readonly id: bigint; readonly value: bigint }
   | {
@@ -12,7 +12,7 @@ export type Write =
 
 export type WriteResult = { readonly exchanged: boolean; readonly oldValue: bigint };
 
-/** A write that took effect; leaves the list when a client was told of it. */
+/** A write that took effect. It is removed from the list once a client receives its result. */
 type Execution = { readonly index: number; readonly write: Write; readonly result: WriteResult };
 
 type Version = { readonly from: number; readonly value: bigint };
@@ -20,33 +20,35 @@ type Version = { readonly from: number; readonly value: bigint };
 const RULE = 'linearizability';
 
 /**
- * The counters as they must be: a model of its own replays the committed order, and every answer
- * must be what the model says of one write between the call and its return (Herlihy and Wing), and of
- * each write to one client. Stronger than searching for some order that would explain the answers.
+ * A reference model of the counters, which replays the committed writes in order. Checks that each
+ * response matches an operation of the model between its call and its return (Herlihy and Wing),
+ * and that each write is acknowledged at most once. This is stricter than searching for any order
+ * that explains the responses.
  */
 export class CounterHistory {
   readonly #versions = new Map<bigint, Version[]>();
-  /** Those that no client was told of yet, by the value written. */
+  /** Executed writes that have not been acknowledged to a client, by written value. */
   readonly #untold = new Map<bigint, Execution[]>();
-  /** Values whose writers were told that nothing happened. */
+  /** Values of writes that were reported to the client as definitely not applied. */
   readonly #refused: Set<bigint>;
   readonly #written: Set<bigint>;
   #lastIndex = 0;
 
-  /** `before`: the history that this one came out of. What was refused there never happens here. */
+  /** `before` is the model of the parent lineage. Writes rejected there must not commit here. */
   constructor(before?: CounterHistory) {
     this.#refused = before === undefined ? new Set() : before.#refused;
     this.#written = before === undefined ? new Set() : before.#written;
   }
 
-  /** The next committed write. */
+  /** Applies the next committed write. */
   committed(index: number, write: Write): void {
     check(index >= this.#lastIndex, RULE, () => `replayed ${index} after ${this.#lastIndex}`);
     this.#lastIndex = index;
     check(
       !this.#refused.has(write.value),
       'definite failures',
-      () => `the write of ${write.value} was refused as not proposed, and is committed at ${index}`,
+      () =>
+        `the write of ${write.value} was rejected as not proposed, but is committed at ${index}`,
     );
     this.#written.add(write.value);
     const oldValue = this.#valueNow(write.id);
@@ -61,24 +63,27 @@ export class CounterHistory {
     else versions.push({ from: index, value: write.value });
   }
 
-  /** A client was told that its write of the unique `value` certainly did not happen. */
+  /** Records that the write of the unique `value` was reported as definitely not applied. */
   refusedWrite(value: bigint): void {
     check(
       !this.#written.has(value),
       'definite failures',
-      () => `the write of ${value} was refused as not proposed, and was committed before`,
+      () => `the write of ${value} was rejected as not proposed, but was already committed`,
     );
     this.#refused.add(value);
   }
 
-  /** A client got `result` for `write`, sometime after `calledAfter` and up to `returnedAt`. */
+  /**
+   * Checks the `result` of a write that ran between the commit indexes `calledAfter` (exclusive)
+   * and `returnedAt`.
+   */
   answeredWrite(
     write: Write,
     result: WriteResult,
     { calledAfter, returnedAt }: { readonly calledAfter: number; readonly returnedAt: number },
   ): void {
     const untold = this.#untold.get(write.value) ?? [];
-    // The earliest leaves most to those who are answered later.
+    // Match the earliest execution, which leaves the most candidates for later responses.
     const at = untold.findIndex(
       (one) =>
         one.index > calledAfter &&
@@ -91,14 +96,16 @@ export class CounterHistory {
       at >= 0,
       RULE,
       () =>
-        `a client was told that its write of ${write.value} to ${write.id} between ${calledAfter} ` +
+        `a response says that the write of ${write.value} to ${write.id} between ${calledAfter} ` +
         `and ${returnedAt} found ${result.oldValue} (${result.exchanged ? '' : 'not '}exchanged); ` +
         `committed are ${untold.map(executionText).join(', ') || 'none'}`,
     );
     untold.splice(at, 1);
   }
 
-  /** A client read `value`, sometime after `calledAfter` was committed and up to `returnedAt`. */
+  /**
+   * Checks a read of `value` that ran between the commit indexes `calledAfter` and `returnedAt`.
+   */
   answeredRead(
     id: bigint,
     value: bigint,

@@ -9,20 +9,20 @@ const RULE = 'durability';
 
 const LOG_START: LogId = { term: Term(0), index: LogIndex(0) };
 
-/** One place of the log; the entry is unknown when it was only found there after a restart. */
+/** One log position. `entry` is undefined if the position was recovered after a restart. */
 type Slot = { readonly term: Term; readonly entry: LogEntry | undefined };
 
 /**
- * What the storage of one disk has promised to remember, noted at its interface as calls resolve.
- * Messages may claim no more than that, and whatever a crash does, no less may come back.
+ * Tracks what the storage of one disk has reported as durable. Checks that messages never
+ * acknowledge more than this, and that recovery after a crash never returns less.
  */
 export class DiskPromises {
   readonly #name: string;
-  /** Every entry handed to the log and not cut since, by index. */
+  /** Entries passed to the log and not truncated since, by index. */
   readonly #slots: (Slot | undefined)[] = [];
   #lastIndex = 0;
   #durableIndex = 0;
-  /** Entries up to here are known by a snapshot only. */
+  /** The last entry included in the latest durable snapshot. */
   #snapshot: LogId = LOG_START;
   #hardState: HardState | undefined;
   readonly #votes = new Map<Term, string>();
@@ -31,7 +31,7 @@ export class DiskPromises {
     this.#name = name;
   }
 
-  /** The same promises, for when the disk goes over to another history and may come back. */
+  /** Returns a copy, so that the disk can move to a new lineage and later roll back. */
   copy(): DiskPromises {
     const copy = new DiskPromises(this.#name);
     copy.#slots.push(...this.#slots);
@@ -43,25 +43,25 @@ export class DiskPromises {
     return copy;
   }
 
-  /** Where the log ends, durably or not. */
+  /** Returns the ID of the last log entry, durable or not. */
   lastLog(): LogId {
     const term = this.#slots[this.#lastIndex]?.term;
     if (term === undefined || this.#lastIndex <= this.#snapshot.index) return this.#snapshot;
     return { term, index: LogIndex(this.#lastIndex) };
   }
 
-  /** The last index that survives any crash, in the log or in a snapshot. */
+  /** Returns the last index that survives a crash, in the log or in a snapshot. */
   durableIndex(): number {
     return Math.max(this.#durableIndex, this.#snapshot.index);
   }
 
-  /** Whether the entry `id` survives any crash here. */
+  /** Returns whether the entry `id` survives a crash of this disk. */
   holdsDurably(id: LogId): boolean {
     if (id.index <= this.#snapshot.index) return true;
     return id.index <= this.#durableIndex && this.#slots[id.index]?.term === id.term;
   }
 
-  /** A write was handed in: what it cuts may vanish from now on. */
+  /** Records the start of a write. Entries that it truncates are no longer guaranteed. */
   writeStarted(write: LogWrite): void {
     if (write.truncateFrom !== undefined) this.#cutFrom(write.truncateFrom);
     for (const entry of write.entries) {
@@ -70,7 +70,7 @@ export class DiskPromises {
     }
   }
 
-  /** That write resolved. Entries overwritten since are not promised. */
+  /** Records that a write has completed. Entries overwritten in the meantime do not count. */
   writeDurable(write: LogWrite): void {
     for (const entry of write.entries) {
       if (this.#slots[entry.id.index]?.entry !== entry) break;
@@ -78,7 +78,7 @@ export class DiskPromises {
     }
   }
 
-  /** The log was emptied to go on at `next`. */
+  /** Records that the log was emptied and continues at `next`. */
   logReset(next: LogIndex): void {
     this.#cutFrom(0);
     this.#lastIndex = next - 1;
@@ -89,7 +89,9 @@ export class DiskPromises {
     if (lastIncluded.index > this.#snapshot.index) this.#snapshot = lastIncluded;
   }
 
-  /** Term and vote are durable. In one term a vote never changes (§5.2). */
+  /**
+   * Records a durable term and vote, and checks that the vote never changes within a term (§5.2).
+   */
   hardStateDurable(hardState: HardState): void {
     const { term, votedFor } = hardState;
     const previous = this.#hardState;
@@ -103,19 +105,19 @@ export class DiskPromises {
     const voted = this.#votes.get(term);
     check(
       voted === undefined || voted === votedFor,
-      'one vote a term',
+      'one vote per term',
       () => `${this.#name} voted for ${String(voted)} and ${votedFor} in term ${term}`,
     );
     this.#votes.set(term, votedFor);
   }
 
-  /** A message leaves: what it promises must be durable already (figure 2). */
+  /** Checks that the vote or entries that an outgoing message relies on are durable (figure 2). */
   messageSent(message: Message): void {
     if (message.type === 'voteResponse') {
       if (message.preVote || !message.granted) return;
       this.#checkVote(message.requestTerm, message.to, 'grants a vote');
     } else if (message.type === 'voteRequest') {
-      if (!message.preVote) this.#checkVote(message.term, message.from, 'asks for votes');
+      if (!message.preVote) this.#checkVote(message.term, message.from, 'requests votes');
     } else if (message.type === 'appendResponse') {
       if (message.outcome.accepted) this.#checkHolds(message.outcome.matchIndex);
     } else if (message.type === 'installSnapshotResponse') {
@@ -123,7 +125,10 @@ export class DiskPromises {
     }
   }
 
-  /** The server started again: everything promised must be there. What else survived counts now. */
+  /**
+   * Checks that a restarted server recovered all durable state. Anything else that it recovered
+   * also counts as durable from now on.
+   */
   recovered(found: {
     readonly log: RecoveredLog;
     readonly snapshot: LogId | undefined;
@@ -160,7 +165,8 @@ export class DiskPromises {
     check(
       this.durableIndex() >= matchIndex,
       'persist before send',
-      () => `${this.#name} acknowledges up to ${matchIndex}, and ${this.durableIndex()} is durable`,
+      () =>
+        `${this.#name} acknowledges up to ${matchIndex}, but only ${this.durableIndex()} is durable`,
     );
   }
 
@@ -179,8 +185,8 @@ export class DiskPromises {
         found === promised,
         RULE,
         () =>
-          `${this.#name} promised entry ${String(promised)}/${index} and came back with ` +
-          (found === undefined ? 'nothing there' : `term ${found}`),
+          `${this.#name} persisted entry ${String(promised)}/${index} but recovered ` +
+          (found === undefined ? 'no entry' : `term ${found}`),
       );
     }
   }
@@ -200,11 +206,11 @@ export class DiskPromises {
     if (promised === undefined || found.term > promised.term) return;
     check(
       found.term === promised.term && found.votedFor === promised.votedFor,
-      'one vote a term',
+      'one vote per term',
       () =>
-        `${this.#name} promised term ${promised.term} with a vote for ` +
-        `${promised.votedFor ?? 'nobody'} and came back with term ${found.term} and ` +
-        (found.votedFor ?? 'nobody'),
+        `${this.#name} persisted term ${promised.term} and vote ` +
+        `${promised.votedFor ?? 'none'} but recovered term ${found.term} and vote ` +
+        (found.votedFor ?? 'none'),
     );
   }
 }

@@ -2,13 +2,13 @@ import type { PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Message } from '../../../server/raft/core/message.ts';
 import { check } from './violation.ts';
 
-/** At most one leader can be elected in a given term (§5.2), across restarts. */
+/** Checks that at most one leader is elected in each term (§5.2), across restarts. */
 export class ElectionSafety {
   readonly #leaders = new Map<Term, PeerId>();
   #changes = 0;
   #latestTerm = 0;
 
-  /** Only a leader sends these; whoever sends one claims to lead its term. */
+  /** Treats a message that only leaders send as a claim to lead its term. */
   messageSent(message: Message): void {
     switch (message.type) {
       case 'appendRequest':
@@ -28,7 +28,7 @@ export class ElectionSafety {
     }
   }
 
-  /** `peer` acts as the leader of `term`. */
+  /** Records that `peer` acts as the leader of `term`. */
   leads(peer: PeerId, term: Term): void {
     const leader = this.#leaders.get(term);
     if (leader === peer) return;
@@ -44,7 +44,7 @@ export class ElectionSafety {
     }
   }
 
-  /** How often a leader followed another, by term. */
+  /** Returns how many later terms had a leader after the first one. */
   changes(): number {
     return this.#changes;
   }

@@ -2,7 +2,7 @@ import type { LogEntry } from '../../../server/raft/core/entry.ts';
 import { peersText } from '../../../proto/model/peer-id.ts';
 import { textHash } from '../random.ts';
 
-/** What an entry says, as 32 bits: equal entries have equal hashes. */
+/** Returns a 32-bit hash of an entry's content. */
 export function entryHash(entry: LogEntry): number {
   switch (entry.kind) {
     case 'noOp':
@@ -19,7 +19,7 @@ export function entryHash(entry: LogEntry): number {
   }
 }
 
-/** FNV-1a of bytes, as 32 unsigned bits. */
+/** Returns the FNV-1a hash of `bytes` as an unsigned 32-bit integer. */
 export function bytesHash(bytes: Uint8Array): number {
   let hash = 0x811c_9dc5;
   for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x0100_0193);

@@ -8,14 +8,14 @@ type Session = { lowestPending: number; readonly executed: Set<number> };
 const INT64_BYTES = 8;
 
 /**
- * Which writes of the log take effect: a numbered one only once, and only while its client may still
- * wait for it and its session is kept (Raft paper, §8).
+ * Determines which writes in the log take effect. A numbered write executes at most once, and only
+ * if its session exists and its client may still be waiting for it (Raft paper, §8).
  */
 export class ExecutedWrites {
-  /** The least recently used one first. */
+  /** Sessions in least recently used order. */
   readonly #sessions = new Map<number, Session>();
 
-  /** Those of the entry at `index`, the next one. */
+  /** Returns the writes that take effect in the entry at `index`. Must be called in log order. */
   at(index: number, data: Uint8Array): readonly Write[] {
     const command = decodeCommand(data);
     if (command.type === 'registerSession') {
@@ -30,7 +30,7 @@ export class ExecutedWrites {
       .flatMap(writesOf);
   }
 
-  /** Clients repeat what they sent together as a whole: its first number stands for all. */
+  /** Clients retry a section as a whole, so its first sequence number identifies it. */
   #isFirst({ sessionId, sequence, lowestPending }: WriteId): boolean {
     const session = this.#sessions.get(sessionId);
     if (session === undefined) return false;

@@ -5,18 +5,18 @@ import { check } from './violation.ts';
 
 const RULE = 'kept log';
 
-/** What a plan promises of what the group had acknowledged (RecoveryPlan.kept). */
+/** How much of the acknowledged log a recovery plan claims to keep (RecoveryPlan.kept). */
 type Promised = {
   readonly what: 'Everything' | 'UpTo' | 'Unknown';
   readonly index?: number | undefined;
 };
 
 /**
- * What a plan says is kept is kept: the log that it goes on with holds all that was acknowledged up to
- * where the plan says, and the history that it begins commits this log, to the last entry.
+ * Checks a recovery plan's claim: the surviving log contains all acknowledged entries up to the
+ * stated index, and the new lineage commits exactly the entries of that log.
  */
 export class KeptLog {
-  /** Of the entries that are kept, by index - 1. */
+  /** The terms of the kept entries, at index - 1. */
   readonly #terms: readonly number[];
 
   constructor(plan: {
@@ -37,7 +37,7 @@ export class KeptLog {
     }
   }
 
-  /** The history that the plan begins has committed the entry `id`. */
+  /** Checks an entry that the plan's new lineage has committed. */
   committed({ term, index }: LogId): void {
     const kept = this.#terms[index - 1];
     check(

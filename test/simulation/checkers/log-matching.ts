@@ -7,18 +7,18 @@ type Known = {
   readonly entry: LogEntry;
   readonly hash: number;
   readonly previousTerm: number;
-  /** Where the newest configuration stands in a log that ends here; undefined: not known. */
+  /** Index of the latest configuration in a log that ends with this entry, if known. */
   readonly configurationIndex: number | undefined;
 };
 
 /**
- * Two entries with the same index and term are equal, and so is everything before them (§5.3): by
- * induction it is enough that they agree on their content and on the term of the entry before.
+ * Checks that entries with the same index and term are equal and follow equal prefixes (§5.3). By
+ * induction it is enough to compare their content and the term of the previous entry.
  */
 export class LogMatching {
   readonly #known: (Known[] | undefined)[] = [];
 
-  /** `server` puts `entry` into its log after an entry of `previousTerm`. */
+  /** Records that `server` appends `entry` after an entry of `previousTerm`. */
   entryWritten(server: PeerId, entry: LogEntry, previousTerm: number): void {
     const { index, term } = entry.id;
     const hash = entryHash(entry);
@@ -34,7 +34,7 @@ export class LogMatching {
     check(
       known.hash === hash,
       'log matching',
-      () => `${server} holds another entry ${term}/${index} than the rest`,
+      () => `${server} has different content at ${term}/${index} than other servers`,
     );
     check(
       known.previousTerm === previousTerm,
@@ -45,19 +45,19 @@ export class LogMatching {
     );
   }
 
-  /** A log that ends at `last` was written in another history and is brought along. */
+  /** Copies the log that ends at `last` from the parent lineage. */
   inherit(from: LogMatching, last: LogId): void {
     let known = from.#find(last);
     for (let { index } = last; known !== undefined && index > 0; index--) {
       const variants = (this.#known[index] ??= []);
-      // From here on it is the same log as one that was brought along before.
+      // The remaining prefix is shared with a log that was copied earlier.
       if (variants.includes(known)) return;
       variants.push(known);
       known = from.#find({ term: Term(known.previousTerm), index: LogIndex(index - 1) });
     }
   }
 
-  /** The terms of a log that ends at `last`, from its first entry on. */
+  /** Returns the terms of the log that ends at `last`, starting at its first entry. */
   termsUpTo(last: LogId): readonly number[] {
     const terms: number[] = [];
     let known = this.#find(last);
@@ -68,22 +68,26 @@ export class LogMatching {
     return terms.reverse();
   }
 
-  /** A log gave `entry` back when it was read: it must be what was written there. */
+  /** Checks that an entry read from a log equals the entry that was written. */
   entryRead(server: PeerId, entry: LogEntry): void {
     const known = this.#find(entry.id);
     check(
       known?.hash === entryHash(entry),
       'log matching',
-      () => `the log of ${server} returned another entry ${entry.id.term}/${entry.id.index}`,
+      () =>
+        `the log of ${server} returned different content for ${entry.id.term}/${entry.id.index}`,
     );
   }
 
-  /** The entry with this id, when any server has written it. */
+  /** Returns the entry with this ID, if any server has written it. */
   entry(id: LogId): LogEntry | undefined {
     return this.#find(id)?.entry;
   }
 
-  /** Where the newest configuration stands in a log that ends at `last`; 0: the initial one. */
+  /**
+   * Returns the index of the latest configuration in the log that ends at `last` (0 for the initial
+   * one).
+   */
   configurationIndexAt(last: LogId): number | undefined {
     return last.index === 0 ? 0 : this.#find(last)?.configurationIndex;
   }

@@ -2,9 +2,9 @@ import type { SimulatedDisk } from '../../support/simulated-disk.ts';
 import type { SimulatedClock } from '../simulated-clock.ts';
 import { check } from './violation.ts';
 
-const RULE = 'nothing left';
+const RULE = 'no leaks';
 
-/** Who has shut down holds no file open and waits for nothing. */
+/** Checks that a node has no open files or pending timers after it shuts down. */
 export function checkNothingLeft(
   name: string,
   { disk, clock }: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock },

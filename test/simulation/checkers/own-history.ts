@@ -3,11 +3,11 @@ import type { Message } from '../../../server/raft/core/message.ts';
 import type { ElectionSafety } from './election-safety.ts';
 import { check } from './violation.ts';
 
-const RULE = 'own history';
+const RULE = 'lineage isolation';
 
 /**
- * Within a history only its own leaders are followed, and have their entries and snapshots taken; only
- * its own candidates get votes.
+ * Checks that nodes follow leaders, accept entries and snapshots, and vote for candidates only
+ * within their own lineage.
  */
 export class OwnHistory {
   readonly #elections: ElectionSafety;
@@ -17,16 +17,16 @@ export class OwnHistory {
     this.#elections = elections;
   }
 
-  /** `follower` takes `leader` for the leader of `term`. */
+  /** Checks that `leader`, which `follower` now follows, leads `term` in this lineage. */
   follows(follower: PeerId, leader: PeerId, term: Term): void {
     check(
       this.#elections.leaderOf(term) === leader,
       RULE,
-      () => `${follower} follows ${leader}, who does not lead term ${term} of its history`,
+      () => `${follower} follows ${leader}, which does not lead term ${term} of its lineage`,
     );
   }
 
-  /** A message leaves in this history. */
+  /** Checks a message sent in this lineage. */
   messageSent(message: Message): void {
     switch (message.type) {
       case 'voteRequest':
@@ -49,7 +49,7 @@ export class OwnHistory {
     check(
       this.#candidates.has(campaign(candidate, term)),
       RULE,
-      () => `${voter} votes for ${candidate} in term ${term}, who campaigns in another history`,
+      () => `${voter} votes in term ${term} for ${candidate}, a candidate of another lineage`,
     );
   }
 
@@ -57,7 +57,7 @@ export class OwnHistory {
     check(
       this.#elections.leaderOf(term) === to,
       RULE,
-      () => `${from} takes ${what} from ${to}, who does not lead term ${term} of its history`,
+      () => `${from} accepts ${what} from ${to}, which does not lead term ${term} of its lineage`,
     );
   }
 }

@@ -4,11 +4,11 @@ import type { RaftState } from '../../../server/raft/core/state.ts';
 import { check } from './violation.ts';
 
 /**
- * A leader takes a round of heartbeats for answered only by whoever has answered that round (dissertation
- * §6.4): an older answer says nothing about who leads now.
+ * Checks that a leader counts a follower for a heartbeat round only if the follower acknowledged
+ * that round (dissertation §6.4). An older response does not confirm current leadership.
  */
 export class ReadRounds {
-  /** The last round that was answered, by follower, leader and term. */
+  /** The last acknowledged round, by follower, leader and term. */
   readonly #answered = new Map<string, number>();
 
   messageSent(message: Message): void {
@@ -18,7 +18,7 @@ export class ReadRounds {
     this.#answered.set(key, Math.max(round, this.#answered.get(key) ?? 0));
   }
 
-  /** A leader answers a read because of what its followers said. */
+  /** Checks the acknowledgements that a leader relies on when it serves a read. */
   readAnswered({ options, role: leader, hardState: { term } }: RaftState): void {
     if (leader.type !== 'leader') return;
     for (const { peer, ackedRound } of leader.progress.values()) {
@@ -26,7 +26,8 @@ export class ReadRounds {
       check(
         ackedRound <= answered,
         'read rounds',
-        () => `${options.id} counts ${peer} for round ${ackedRound}, which answered ${answered}`,
+        () =>
+          `${options.id} counts ${peer} for round ${ackedRound}, but it acknowledged only ${answered}`,
       );
     }
   }

@@ -6,8 +6,8 @@ import { check } from './violation.ts';
 const RULE = 'state machine safety';
 
 /**
- * If a server has applied an entry at an index, no other server applies another one there (figure
- * 3); each applies in order, and equal indexes have equal states, also after a snapshot.
+ * Checks that all servers apply the same entry at each index (figure 3), apply entries in order,
+ * and reach the same state at the same index, also after loading a snapshot.
  */
 export class StateMachineSafety {
   readonly #committed: CommittedLog;
@@ -17,7 +17,7 @@ export class StateMachineSafety {
     this.#committed = committed;
   }
 
-  /** `server`, which had applied up to `previousIndex`, applies `data` at `index`. */
+  /** Checks that `server` may apply `data` at `index` after applying `previousIndex`. */
   applied(
     server: PeerId,
     entry: { readonly index: number; readonly previousIndex: number; readonly data: Uint8Array },
@@ -29,7 +29,7 @@ export class StateMachineSafety {
     check(
       committed.entry.kind === 'data' && committed.hash === bytesHash(entry.data),
       RULE,
-      () => `${server} applies something else at ${index} than was committed there`,
+      () => `${server} applies data at ${index} that differs from the committed entry`,
     );
     for (let skipped = previousIndex + 1; skipped < index; skipped++) {
       check(
@@ -40,7 +40,9 @@ export class StateMachineSafety {
     }
   }
 
-  /** The state of `server` after the last data entry at or below `index` has this hash. */
+  /**
+   * Compares the state hash of `server` after the data entry at `index` with that of other servers.
+   */
   stateReached(server: PeerId, index: number, hash: string): void {
     const known = this.#stateHashes.get(index);
     if (known === undefined) {

@@ -3,14 +3,13 @@ import type { LogMatching } from './log-matching.ts';
 import { check } from './violation.ts';
 
 /**
- * No log mixes histories: a follower takes only what a leader of its own history has written, or what
- * this history began with.
+ * Checks that a follower appends only entries that its lineage inherited or that a leader of its
+ * lineage wrote.
  */
 export function checkOrigin(written: LogMatching, server: PeerId, id: LogId): void {
   check(
     written.entry(id) !== undefined,
     'unmixed log',
-    () =>
-      `${server} takes entry ${id.term}/${id.index}, which no leader of its history has written`,
+    () => `${server} appends entry ${id.term}/${id.index}, which no leader of its lineage wrote`,
   );
 }

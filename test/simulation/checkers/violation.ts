@@ -1,9 +1,9 @@
 import { InvariantError } from '../../../server/raft/core/assert.ts';
 
-/** What must never happen has happened: the run ends, and its seed is worth keeping. */
+/** A violated invariant. It ends the run, which can be reproduced from its seed. */
 export class Violation extends Error {
   override readonly name = 'Violation';
-  /** Which checker found it. */
+  /** The name of the checker that detected the violation. */
   readonly checker: string;
 
   constructor(checker: string, message: string) {
@@ -12,12 +12,15 @@ export class Violation extends Error {
   }
 }
 
-/** Throws a Violation unless `holds`; `describe` is called only then. */
+/** Throws a Violation unless `holds` is true. Calls `describe` only on failure. */
 export function check(holds: boolean, checker: string, describe: () => string): asserts holds {
   if (!holds) throw new Violation(checker, describe());
 }
 
-/** Which checker threw this; the core has some rules of its own (core/invariants.ts). */
+/**
+ * Returns the name of the checker that threw `error`. The core has its own checks
+ * (core/invariants.ts).
+ */
 export function checkerOf(error: Error): string {
   if (error instanceof Violation) return error.checker;
   return error instanceof InvariantError ? 'core invariants' : `the simulation: ${error.name}`;

@@ -10,7 +10,7 @@ import type { Mutant } from './mutant.ts';
 import { READS } from './reads.ts';
 import { SNAPSHOTS } from './snapshots.ts';
 
-/** Bugs that the simulation must find. */
+/** The injected bugs that the simulation must detect. */
 export const MUTANTS: readonly Mutant[] = [
   ...ELECTIONS,
   ...FOLLOWER_LOGS,
@@ -24,9 +24,9 @@ export const MUTANTS: readonly Mutant[] = [
   ...HISTORIES,
 ];
 
-/** @throws Error when there is none of this name. */
+/** @throws Error if no mutant has this name. */
 export function mutantOf(name: string): Mutant {
   const mutant = MUTANTS.find((one) => one.name === name);
-  if (mutant === undefined) throw new Error(`no planted bug is called "${name}"`);
+  if (mutant === undefined) throw new Error(`no mutant is named "${name}"`);
   return mutant;
 }

@@ -3,10 +3,10 @@ import type { UnaryResult } from '../../../server/atomic/grpc/unary.ts';
 import { replaced } from '../bug.ts';
 import type { Mutant } from './mutant.ts';
 
-/** Bugs between a client's wish and the answer that it believes. */
+/** Bugs in client retries and in the service that handles client requests. */
 export const CLIENTS: readonly Mutant[] = [
   {
-    name: 'repeats a write whose outcome is unknown',
+    name: 'retries a write whose outcome is unknown',
     bug: {
       decide: (attempt, failure, chance) => {
         const isWrite = attempt.operation === 'write';
@@ -19,7 +19,7 @@ export const CLIENTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'takes a write that may still happen for refused',
+    name: 'reports a write with an unknown outcome as rejected',
     bug: {
       decide: (attempt, failure, chance) => {
         const decision = decide(attempt, failure, chance);
@@ -42,7 +42,7 @@ export const CLIENTS: readonly Mutant[] = [
     settings: { hugeValues: true },
   },
   {
-    name: 'executes a numbered write each time that it comes',
+    name: 'does not deduplicate numbered writes',
     bug: {
       operations: (operations) =>
         replaced(operations, {

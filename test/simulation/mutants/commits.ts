@@ -5,7 +5,7 @@ import { step } from '../../../server/raft/core/step.ts';
 import { SMALL_APPENDS, type Mutant } from './mutant.ts';
 import { committing, heldBy, received, saying, vague } from './steps.ts';
 
-/** Bugs in what counts as committed (§5.3, §5.4.2). */
+/** Bugs in advancing the commit index (§5.3, §5.4.2). */
 export const COMMITS: readonly Mutant[] = [
   {
     name: 'commits entries of older terms by counting',
@@ -24,7 +24,7 @@ export const COMMITS: readonly Mutant[] = [
     },
   },
   {
-    name: 'takes half of the voters for a majority',
+    name: 'treats half of the voters as a majority',
     bug: {
       step: committing((state, matchIndex) => {
         const { voters } = configurationOfState(state);
@@ -42,7 +42,7 @@ export const COMMITS: readonly Mutant[] = [
     },
   },
   {
-    name: 'commits beyond what its leader has compared',
+    name: 'commits beyond the entries matched with its leader',
     bug: {
       step: (state, event) => {
         const effects = vague(state, event);
@@ -70,7 +70,7 @@ export const COMMITS: readonly Mutant[] = [
     },
   },
   {
-    name: 'tells in heartbeats to commit what a follower may not have',
+    name: 'sends a commit index beyond the match index in heartbeats',
     bug: {
       step: saying((message, { commitIndex }) =>
         message.type === 'heartbeatRequest' ? { ...message, commitIndex } : message,

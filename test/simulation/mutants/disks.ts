@@ -11,8 +11,8 @@ const OPEN_SEGMENT = /\/log_inprogress_/;
 const SPARE = /\/spare_/;
 
 /**
- * Leaders that are cut off leave much behind that others cut, and what takes its place comes slowly:
- * old records do harm only where a new one happens to end at the start of an old one.
+ * Partitioned leaders accumulate entries that are later truncated and slowly replaced. Stale
+ * records cause harm only if a new record ends exactly where an old one starts.
  */
 const SLOW_REPAIR = {
   servers: 3,
@@ -27,23 +27,23 @@ const SLOW_REPAIR = {
   faultIntervalMs: 400,
 };
 
-/** Many closed segments, whose records stay to be read again. */
+/** Corrupts disks that have many closed segments and no log compaction. */
 const DAMAGE = {
-  faultKinds: new Set(['damage', 'kill', 'partition'] as const),
+  faultKinds: new Set(['corruption', 'kill', 'partition'] as const),
   segmentBytesMax: 1_024,
   snapshotLogBytes: 0,
   snapshotIntervalMs: 0,
 };
 
-/** Bugs in how a log is kept on disk and found again. */
+/** Bugs in log storage and recovery. */
 export const DISKS: readonly Mutant[] = [
   {
-    name: 'does not sync the folder where it names a segment',
+    name: 'does not sync the directory after renaming a segment',
     bug: { disk: leavingSegmentsUnnamed },
     settings: { ...POWER_CUTS, segmentBytesMax: 1_024 },
   },
   {
-    name: 'takes the names that it finds at its start for durable',
+    name: 'assumes that directory entries found at startup are durable',
     bug: { disk: trustingNames },
     settings: {
       servers: 3,
@@ -59,11 +59,12 @@ export const DISKS: readonly Mutant[] = [
     bug: { storage: async (open) => ({ ...(await open()), close: () => Promise.resolve() }) },
   },
   {
-    name: 'tries a failed sync again',
+    name: 'retries a failed sync',
     bug: {
       disk: onFiles(SEGMENT, (file) => ({ sync: () => file.sync().catch(() => file.sync()) })),
     },
-    // The next write repairs what this one left: there must be time to lose power before it.
+    // The next write repairs the failed sync, so writes must be rare enough to lose power in
+    // between.
     settings: {
       servers: 3,
       clients: 4,
@@ -79,12 +80,12 @@ export const DISKS: readonly Mutant[] = [
   },
   {
     name: 'does not check its log records',
-    // Damage with checksums that fit: the same to whoever checks none.
+    // Corruption with valid checksums has the same effect as not verifying checksums.
     bug: { damage: forgeSomeRecord },
     settings: DAMAGE,
   },
   {
-    name: 'takes a torn tail for damage',
+    name: 'treats a torn tail as corruption',
     bug: {
       disk: (disk) =>
         replaced(disk, {
@@ -98,7 +99,7 @@ export const DISKS: readonly Mutant[] = [
     settings: POWER_CUTS,
   },
   {
-    name: 'takes damage for a torn tail',
+    name: 'treats corruption as a torn tail',
     bug: {
       storage: async (open, disk) => {
         for (;;) {
@@ -115,7 +116,7 @@ export const DISKS: readonly Mutant[] = [
     settings: DAMAGE,
   },
   {
-    name: 'leaves old records behind the place where it cuts its log',
+    name: 'does not erase truncated log records',
     bug: {
       disk: onFiles(SEGMENT, (file) => ({
         writeNow: (bytes, position) => {
@@ -126,7 +127,7 @@ export const DISKS: readonly Mutant[] = [
     settings: SLOW_REPAIR,
   },
   {
-    name: 'uses old segments again as they are',
+    name: 'reuses old segments without erasing them',
     bug: { disk: recycling },
     settings: {
       servers: 3,
@@ -138,7 +139,7 @@ export const DISKS: readonly Mutant[] = [
   },
 ];
 
-/** The same disk, on which files and folders of these names are never synced. */
+/** Wraps a disk so that files and directories matching `names` are never synced. */
 export function unsynced(names: RegExp): (disk: FileSystem) => FileSystem {
   const withFiles = onFiles(names, () => ({ sync: () => Promise.resolve() }));
   return (disk) =>
@@ -147,7 +148,7 @@ export function unsynced(names: RegExp): (disk: FileSystem) => FileSystem {
     });
 }
 
-/** The same disk, with other ways of files of these names. */
+/** Wraps a disk and replaces methods of the files matching `names`. */
 function onFiles(
   names: RegExp,
   change: (file: FileHandle) => Partial<FileHandle>,
@@ -161,7 +162,7 @@ function onFiles(
     });
 }
 
-/** What a segment is called is not durable before something else in its folder is. */
+/** Skips the directory sync after a segment is renamed. */
 function leavingSegmentsUnnamed(disk: FileSystem): FileSystem {
   let named = '';
   return replaced(disk, {
@@ -174,7 +175,7 @@ function leavingSegmentsUnnamed(disk: FileSystem): FileSystem {
   });
 }
 
-/** New segments are made of removed ones, whose records are still in them. */
+/** Creates new segments from removed ones without erasing their records. */
 function recycling(disk: FileSystem): FileSystem {
   let old = new Uint8Array(0);
   const withSpares = onFiles(SPARE, (file) => ({
@@ -199,7 +200,7 @@ function hasTornTail(bytes: Uint8Array): boolean {
   return bytes.subarray(end).some((byte) => byte !== 0);
 }
 
-/** Removes a segment, all later ones, and what would tell that they are missing. */
+/** Removes a segment, all later segments, and the durable mark that would reveal their loss. */
 async function cutFrom(disk: FileSystem, segment: string): Promise<void> {
   const first = (path: string): number => Number(/_(\d+)/.exec(path)?.[1]);
   for (const name of await disk.list(LOG)) {
@@ -209,7 +210,7 @@ async function cutFrom(disk: FileSystem, segment: string): Promise<void> {
   await disk.remove(`${LOG}/durable`);
 }
 
-/** Until it opens or makes something, a process only looks at what is there. */
+/** Skips directory syncs until the process first opens a file or creates a directory. */
 function trustingNames(disk: FileSystem): FileSystem {
   let isLooking = true;
   return replaced(disk, {

@@ -5,7 +5,7 @@ import { unsynced } from './disks.ts';
 import { POWER_CUTS, type Mutant } from './mutant.ts';
 import { hasty, hearing, received } from './steps.ts';
 
-/** Bugs of elections: votes, terms and who may win them (§5.2, §5.4.1). */
+/** Bugs in elections: votes, terms and the election restriction (§5.2, §5.4.1). */
 export const ELECTIONS: readonly Mutant[] = [
   {
     name: 'votes twice in a term',
@@ -35,12 +35,12 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     name: 'does not sync its vote',
-    // The new file takes the name of the old one, and only the name may be lost.
+    // The new file is renamed over the old one, and only the rename can be lost.
     bug: { disk: unsynced(/\/raft_meta$/) },
     settings: POWER_CUTS,
   },
   {
-    name: 'answers before its new term is on disk',
+    name: 'responds before its new term is on disk',
     bug: { step: hasty(['voteResponse']) },
   },
   {
@@ -61,7 +61,7 @@ export const ELECTIONS: readonly Mutant[] = [
     },
   },
   {
-    name: 'raises its term to ask for pre-votes',
+    name: 'raises its term to request pre-votes',
     bug: {
       step: (state, event) => {
         const isDue = event.type === 'tick' && event.now >= state.electionDeadline;

@@ -4,14 +4,14 @@ import { replaced } from '../bug.ts';
 import { POWER_CUTS, SMALL_APPENDS, type Mutant } from './mutant.ts';
 import { hasty, hearing, received, saying, vague } from './steps.ts';
 
-/** Bugs of a follower's log: what it takes, cuts and acknowledges (figure 2, AppendEntries). */
+/** Bugs in how a follower appends, truncates and acknowledges entries (figure 2, AppendEntries). */
 export const FOLLOWER_LOGS: readonly Mutant[] = [
   {
     name: 'acknowledges before its disk has the entries',
     bug: { step: hasty(['appendResponse', 'installSnapshotResponse']) },
   },
   {
-    name: 'acknowledges its whole log instead of what was compared',
+    name: 'acknowledges its whole log instead of the matched prefix',
     bug: {
       step: saying((message, { log }) => {
         if (message.type !== 'appendResponse' || !message.outcome.accepted) return message;
@@ -21,7 +21,7 @@ export const FOLLOWER_LOGS: readonly Mutant[] = [
     settings: SMALL_APPENDS,
   },
   {
-    name: 'keeps its own entries where the leader has others',
+    name: 'keeps entries that conflict with the leader',
     bug: {
       step: hearing('appendRequest', (request, { log }) => ({
         ...request,
@@ -33,7 +33,7 @@ export const FOLLOWER_LOGS: readonly Mutant[] = [
     },
   },
   {
-    name: 'cuts its log after an append though nothing differs',
+    name: 'truncates its log after an append without a conflict',
     bug: {
       step: (state, event) => {
         const request = received(event, 'appendRequest');
@@ -52,9 +52,9 @@ export const FOLLOWER_LOGS: readonly Mutant[] = [
     settings: { faultKinds: new Set(['reordering', 'duplicates', 'loss', 'partition']) },
   },
   {
-    // The persist queue is one FIFO, so a late event cannot speak for an overwritten suffix; in the
-    // log's group commit, one sync below, the same mistake can be made.
-    name: 'takes the end of a sync for that of what was written after it began',
+    // The persist queue is a FIFO, so a late completion cannot acknowledge an overwritten suffix
+    // there. The log's group commit could make this mistake, so the bug is injected at that level.
+    name: 'treats writes made during a sync as durable',
     bug: {
       storage: async (open) => {
         const storage = await open();
@@ -62,7 +62,7 @@ export const FOLLOWER_LOGS: readonly Mutant[] = [
         const write: typeof storage.log.write = (entries) => {
           const earlier = before;
           before = storage.log.write(entries);
-          // Its failure is still told, by the writes after it.
+          // Later writes still report this failure.
           before.catch(() => undefined);
           return earlier;
         };

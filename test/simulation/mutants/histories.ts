@@ -6,7 +6,7 @@ import { replaced } from '../bug.ts';
 import type { Settings } from '../settings.ts';
 import type { Mutant } from './mutant.ts';
 
-/** A majority is lost, and has elections of its own while it is away. */
+/** A majority is cut off and holds its own elections in the meantime. */
 const RECOVERY: Partial<Settings> = {
   recovery: true,
   clients: 4,
@@ -15,20 +15,20 @@ const RECOVERY: Partial<Settings> = {
   faultIntervalMs: 400,
 };
 
-/** Bugs around a reset of the peers, which begins another history of the group. */
+/** Bugs related to a peer reset, which starts a new lineage. */
 export const HISTORIES: readonly Mutant[] = [
   {
-    name: 'takes entries from a leader of another history',
+    name: 'accepts entries from a leader of another lineage',
     bug: { receive: unchecked('appendRequest') },
     settings: RECOVERY,
   },
   {
-    name: 'votes for a candidate of another history',
+    name: 'votes for a candidate of another lineage',
     bug: { receive: unchecked('voteRequest') },
     settings: RECOVERY,
   },
   {
-    name: 'obeys the voters of a reset before its history is durable',
+    name: 'uses the voters of a reset before its lineage is durable',
     bug: {
       storage: async (open) => {
         const storage = await open();
@@ -39,7 +39,7 @@ export const HISTORIES: readonly Mutant[] = [
   },
 ];
 
-/** Messages of one type are taken for those of the own history. */
+/** Treats messages of one type as if they came from the receiver's own lineage. */
 function unchecked(type: Message['type']) {
   return (addressed: AddressedMessage, own: Lineage | undefined): AddressedMessage =>
     addressed.message.type === type && own !== undefined
@@ -47,7 +47,7 @@ function unchecked(type: Message['type']) {
       : addressed;
 }
 
-/** What a reset changes is durable in two steps, the history last. */
+/** Persists a reset in two steps, with the lineage last. */
 function lineageLast(storage: IdentityStorage): IdentityStorage {
   return replaced(storage, {
     update: async ({ lineage, ...changes }) => {

@@ -1,20 +1,20 @@
 import { simulate } from '../simulation.ts';
 import { ROUGH_WORLD, type Mutant } from './mutant.ts';
 
-/** How the search for one bug ended. */
+/** The result of searching for one mutant. */
 export type Hunt = {
-  /** How many runs it took, one seed after the other. */
+  /** The number of seeds that were run. */
   readonly seeds: number;
   readonly cpuSeconds: number;
-  /** The checker that found it; undefined: none did. */
+  /** The checker that detected the mutant, or undefined if none did. */
   readonly foundBy: string | undefined;
-  /** What the checker said, or why nothing counts as found. */
+  /** The checker's message, or the reason why the mutant does not count as detected. */
   readonly reason: string;
 };
 
 const RUN_MS = 30_000;
 
-/** Runs one seed after the other until one finds the bug, or the time is up. */
+/** Runs consecutive seeds until one detects the mutant or the CPU time limit is reached. */
 export async function hunt({ bug, settings }: Mutant, cpuSecondsMax: number): Promise<Hunt> {
   const world = { forMs: RUN_MS, settings: { ...ROUGH_WORLD, ...settings } };
   const startedAt = process.cpuUsage();
@@ -30,10 +30,10 @@ export async function hunt({ bug, settings }: Mutant, cpuSecondsMax: number): Pr
     const { violation, foundBy } = await simulate({ ...world, seed: ++seed, bug });
     if (violation === undefined) continue;
     const found = ended(foundBy, violation);
-    // It counts only if it is the bug that was found, and not the world that it lives in.
+    // The violation counts only if the same seed passes without the injected bug.
     const { violation: ownFault } = await simulate({ ...world, seed });
     if (ownFault === undefined) return found;
-    return ended(undefined, `seed ${seed} fails without any planted bug as well: ${ownFault}`);
+    return ended(undefined, `seed ${seed} also fails without the injected bug: ${ownFault}`);
   }
-  return ended(undefined, `no checker objected to seeds 1..${seed}`);
+  return ended(undefined, `no checker reported a violation in seeds 1..${seed}`);
 }

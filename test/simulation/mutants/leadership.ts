@@ -3,20 +3,20 @@ import { replaced } from '../bug.ts';
 import type { Mutant } from './mutant.ts';
 import { forgettingHandover } from './steps.ts';
 
-/** Bugs in what a leader owes its callers and its successor (dissertation §3.10). */
+/** Bugs in task handling and leadership transfer (dissertation §3.10). */
 export const LEADERSHIP: readonly Mutant[] = [
   {
-    name: 'takes tasks while it hands its leadership over',
+    name: 'accepts tasks during a leadership transfer',
     bug: {
       step: forgettingHandover('propose'),
-      // The service asks the state machine before the node: neither may know.
+      // The service checks the state machine before the node, so hide the transfer from both.
       machine: (machine) => replaced(machine, { onLeaderStop: () => undefined }),
     },
     settings: { faultKinds: new Set(['transfer', 'latency']), faultIntervalMs: 400, latencyMs: 20 },
   },
   {
-    // A promise settles once by itself: what is left is that it never does.
-    name: 'never answers the tasks that it refuses',
+    // A promise cannot settle twice, so the only possible bug is that it never settles.
+    name: 'never completes the tasks that it rejects',
     bug: {
       step: (state, event) => {
         const effects = step(state, event);

@@ -19,25 +19,30 @@ function lineOf(name: string, { seeds, cpuSeconds, foundBy = 'NOT FOUND' }: Hunt
   return `${name.padEnd(WIDTH)} ${figures}  ${foundBy}`;
 }
 
-/** `--only vote --only lease`. */
+/** Collects repeated options such as `--only vote --only lease`. */
 function names(part: string, before: readonly string[]): readonly string[] {
   if (NAMES.some((name) => name.includes(part))) return [...before, part];
-  throw new InvalidArgumentError('no planted bug has this in its name');
+  throw new InvalidArgumentError('no mutant name contains this text');
 }
 
 function commandLine(): Command {
   return new Command('npm run mutants --')
-    .description('Plant bugs, one at a time, and see how soon the simulator finds each.')
-    .option('--only <text>', 'bugs whose names contain this; may be given several times', names, [])
-    .option('--cpu-minutes <n>', 'when to give up on a bug', wholeNumber(1, 10_000), 5)
-    .option('--explain', 'also print what the checker said', false);
+    .description('Injects bugs one at a time and reports how quickly the simulation detects each.')
+    .option(
+      '--only <text>',
+      'run only mutants whose names contain this text; can be repeated',
+      names,
+      [],
+    )
+    .option('--cpu-minutes <n>', 'CPU time limit per mutant', wholeNumber(1, 10_000), 5)
+    .option('--explain', "also print the checker's message", false);
 }
 
 async function main(): Promise<void> {
   const { only, cpuMinutes, explain } = commandLine().parse().opts<Flags>();
   const isChosen = (name: string) => only.length === 0 || only.some((part) => name.includes(part));
   const chosen = MUTANTS.filter(({ name }) => isChosen(name));
-  // The library makes an error for every refusal, and the stacks cost more than the refusals.
+  // The library creates an error for every rejection, and capturing its stack is expensive.
   Error.stackTraceLimit = 0;
   let found = 0;
   for (const mutant of chosen) {
@@ -48,7 +53,7 @@ async function main(): Promise<void> {
     if (explain || !isFound) console.log(`  ${ended.reason}`);
     updatePage(NAMES, new Map([[mutant.name, ended]]));
   }
-  console.log(`${found} of ${chosen.length} planted bugs found`);
+  console.log(`${found} of ${chosen.length} mutants detected`);
   if (found < chosen.length) process.exitCode = 1;
 }
 

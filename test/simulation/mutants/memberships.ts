@@ -5,7 +5,7 @@ import { step } from '../../../server/raft/core/step.ts';
 import { MEMBERS_CHANGE, type Mutant } from './mutant.ts';
 import { committing, heldBy } from './steps.ts';
 
-/** Bugs of membership changes (§6; dissertation §4). */
+/** Bugs in membership changes (§6; dissertation §4). */
 export const MEMBERSHIPS: readonly Mutant[] = [
   {
     name: 'uses a configuration only once it is committed',
@@ -19,7 +19,7 @@ export const MEMBERSHIPS: readonly Mutant[] = [
     settings: MEMBERS_CHANGE,
   },
   {
-    name: 'begins a change of members while another is pending',
+    name: 'starts a membership change while another is pending',
     bug: {
       step: (state, event) => {
         const { role: leader, commitIndex } = state;
@@ -34,7 +34,7 @@ export const MEMBERSHIPS: readonly Mutant[] = [
     settings: { ...MEMBERS_CHANGE, latencyMs: 40 },
   },
   {
-    name: 'begins a change of members before an entry of its own term is committed',
+    name: 'starts a membership change before an entry of its own term is committed',
     bug: {
       step: (state, event) => {
         const { role: leader, commitIndex } = state;
@@ -61,13 +61,13 @@ export const MEMBERSHIPS: readonly Mutant[] = [
     settings: MEMBERS_CHANGE,
   },
   {
-    name: 'keeps the configuration of an entry that it has cut off',
+    name: 'keeps the configuration of a truncated entry',
     bug: {
       step: (state, event) => {
         const { configurations } = state;
         configurations.truncateFrom = () => false;
-        // Every leader begins with a configuration, which would hide the old one if the last to come
-        // were in force, and not the one furthest along the log.
+        // Every leader starts with a configuration entry, which would mask the truncated one. Use
+        // the configuration with the highest index instead of the one appended last.
         configurations.latest = () => {
           const known = configurations.since(LogIndex(0));
           return known.reduce((latest, one) => (one.index > latest.index ? one : latest));
@@ -90,7 +90,7 @@ export const MEMBERSHIPS: readonly Mutant[] = [
     settings: MEMBERS_CHANGE,
   },
   {
-    name: 'leads on after its own removal',
+    name: 'remains leader after its own removal',
     bug: {
       step: (state, event) => {
         const { role, leader } = state;
@@ -111,7 +111,7 @@ export const MEMBERSHIPS: readonly Mutant[] = [
   },
 ];
 
-/** Runs a step that takes the newest configuration for a committed one. */
+/** Runs a step that treats the latest configuration as committed. */
 function asIfSettled<Result>(state: RaftState, run: () => Result): Result {
   const { configurations } = state;
   const latest = configurations.latest.bind(configurations);

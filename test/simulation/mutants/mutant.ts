@@ -1,16 +1,16 @@
 import type { Bug } from '../bug.ts';
 import type { Settings } from '../settings.ts';
 
-/** The product with a bug in it, as the simulation runs it. */
+/** A variant of the product with one injected bug. */
 export type Mutant = {
-  /** What this product does, as a sentence without its subject. */
+  /** Describes the bug as a sentence without its subject. */
   readonly name: string;
   readonly bug: Bug;
-  /** How its world differs from that of the others. */
+  /** Simulation settings that override `MUTANT_SETTINGS`. */
   readonly settings?: Partial<Settings>;
 };
 
-/** Much that can depose a leader behind its back, one register, no leases. */
+/** Default settings: frequent faults that depose a leader unnoticed, one register and no leases. */
 export const ROUGH_WORLD: Partial<Settings> = {
   servers: 5,
   spares: 0,
@@ -24,14 +24,14 @@ export const ROUGH_WORLD: Partial<Settings> = {
   faultIntervalMs: 1_000,
 };
 
-/** Machines lose their power all the time. */
+/** Frequent power losses. */
 export const POWER_CUTS: Partial<Settings> = {
   servers: 3,
   faultKinds: new Set(['powerLoss', 'partition', 'slowDisk']),
   faultIntervalMs: 700,
 };
 
-/** Members come and go, and leaders with them. */
+/** Frequent membership and leader changes. */
 export const MEMBERS_CHANGE: Partial<Settings> = {
   servers: 3,
   spares: 3,
@@ -40,5 +40,5 @@ export const MEMBERS_CHANGE: Partial<Settings> = {
   faultIntervalMs: 500,
 };
 
-/** A follower that is behind is brought up to date entry by entry. */
+/** Lagging followers catch up one entry at a time. */
 export const SMALL_APPENDS: Partial<Settings> = { appendBytesMax: 64, faultIntervalMs: 600 };

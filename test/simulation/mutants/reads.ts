@@ -5,7 +5,7 @@ import type { Settings } from '../settings.ts';
 import type { Mutant } from './mutant.ts';
 import { forgettingHandover, hearing, received } from './steps.ts';
 
-/** Another leader begins long before the old one hears of it. */
+/** A new leader starts long before the old leader learns about it. */
 const HANDOVERS: Partial<Settings> = {
   servers: 3,
   clients: 30,
@@ -15,10 +15,10 @@ const HANDOVERS: Partial<Settings> = {
   faultIntervalMs: 300,
 };
 
-/** Bugs of reads that skip the log (§8; dissertation §6.4). */
+/** Bugs in reads that bypass the log (§8; dissertation §6.4). */
 export const READS: readonly Mutant[] = [
   {
-    name: 'answers reads without a round',
+    name: 'serves reads without a heartbeat round',
     bug: {
       step: (state, event) => {
         if (event.type !== 'read' || state.role.type !== 'leader') return step(state, event);
@@ -28,7 +28,7 @@ export const READS: readonly Mutant[] = [
     },
   },
   {
-    name: 'answers reads at a member without asking the leader',
+    name: 'serves member reads without asking the leader',
     bug: {
       step: (state, event) => {
         if (event.type !== 'read' || event.consistency !== 'member') return step(state, event);
@@ -39,7 +39,7 @@ export const READS: readonly Mutant[] = [
     settings: { memberReads: true },
   },
   {
-    name: 'takes the answer to an old round for that to a new one',
+    name: 'counts a stale heartbeat response for the current round',
     bug: {
       step: hearing('heartbeatResponse', (response, { role: leader }) => {
         return leader.type === 'leader' ? { ...response, round: leader.round } : response;
@@ -48,7 +48,7 @@ export const READS: readonly Mutant[] = [
     settings: HANDOVERS,
   },
   {
-    name: 'answers reads before an entry of its own term is committed',
+    name: 'serves reads before an entry of its own term is committed',
     bug: {
       step: (state, event) => {
         const effects = step(state, event);
@@ -61,7 +61,7 @@ export const READS: readonly Mutant[] = [
     settings: { syncMs: 50, faultKinds: new Set(['kill', 'transfer', 'partition', 'loss']) },
   },
   {
-    name: 'extends its lease from when the answers come',
+    name: 'starts its lease when heartbeat responses arrive',
     bug: {
       step: (state, event) => {
         const { role: leader } = state;
@@ -82,12 +82,12 @@ export const READS: readonly Mutant[] = [
     },
   },
   {
-    name: 'keeps its lease while it hands its leadership over',
+    name: 'keeps its lease during a leadership transfer',
     bug: { step: forgettingHandover('read') },
     settings: { ...HANDOVERS, leaderLease: true, clockDriftMaxMs: 200 },
   },
   {
-    name: 'is not loyal to a leader that hung up although a lease counts on it',
+    name: 'drops its follower lease when the leader disconnects',
     bug: {
       step: (state, event) => {
         const isMine = event.type === 'peerDisconnected' && event.peer === state.leader;

@@ -5,10 +5,10 @@ import { replaced } from '../bug.ts';
 import { unsynced } from './disks.ts';
 import { MEMBERS_CHANGE, POWER_CUTS, type Mutant } from './mutant.ts';
 
-/** Every few entries, and nothing much is kept behind them. */
+/** Takes a snapshot every few entries and retains little of the log. */
 const MANY_SNAPSHOTS = { snapshotLogBytes: 100, segmentBytesMax: 1_024 };
 
-/** Bugs of snapshots and of what they replace (§7). */
+/** Bugs in snapshots and log compaction (§7). */
 export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'drops its log before the snapshot is durable',
@@ -29,7 +29,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
         return [...effects, { type: 'persist', write: { entries: suffix }, thenSend: [] }];
       },
     },
-    // A leader that is cut off has much in its log by the time it finds out.
+    // A partitioned leader appends many entries before it notices the partition.
     settings: {
       ...MANY_SNAPSHOTS,
       servers: 3,
@@ -57,12 +57,12 @@ export const SNAPSHOTS: readonly Mutant[] = [
     settings: { ...MEMBERS_CHANGE, ...MANY_SNAPSHOTS },
   },
   {
-    name: 'applies entries while it still loads the snapshot before them',
+    name: 'applies entries while a snapshot is still loading',
     bug: {
       machine: (machine) =>
         replaced(machine, {
           onSnapshotLoad: (reader) => {
-            // What it comes to is of interest to nobody here.
+            // The mutant ignores the result of the load.
             machine.onSnapshotLoad?.(reader).catch(() => undefined);
             return Promise.resolve();
           },

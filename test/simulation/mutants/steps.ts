@@ -10,17 +10,17 @@ import { step } from '../../../server/raft/core/step.ts';
 
 type MessageOf<Type extends Message['type']> = Extract<Message, { readonly type: Type }>;
 
-/** The message that an event brings, if it is one of this type. */
+/** Returns the event's message if it has the given type. */
 export function received<Type extends Message['type']>(
   event: Event,
   type: Type,
 ): MessageOf<Type> | undefined {
   if (event.type !== 'message' || event.message.type !== type) return undefined;
-  // The type has just been compared.
+  // The cast is safe because the type was checked above.
   return event.message as MessageOf<Type>;
 }
 
-/** The same step, with messages of one type changed as they arrive. */
+/** Returns a step function that rewrites incoming messages of one type. */
 export function hearing<Type extends Message['type']>(
   type: Type,
   change: (message: MessageOf<Type>, state: RaftState) => Message,
@@ -32,7 +32,7 @@ export function hearing<Type extends Message['type']>(
   };
 }
 
-/** The same step, with every message changed as it leaves. */
+/** Returns a step function that rewrites every outgoing message. */
 export function saying(
   change: (message: Message, state: RaftState) => Message,
   inner = step,
@@ -45,7 +45,9 @@ export function saying(
     });
 }
 
-/** The same step, in which a leader forgets while it handles such events that it hands over. */
+/**
+ * Returns a step function in which a leader ignores its pending transfer for events of one type.
+ */
 export function forgettingHandover(type: Event['type']): typeof step {
   return (state, event) => {
     const { role: leader } = state;
@@ -58,7 +60,7 @@ export function forgettingHandover(type: Event['type']): typeof step {
   };
 }
 
-/** The same step, with messages of these types sent before what they promise is durable. */
+/** Returns a step function that sends messages of these types before their state is durable. */
 export function hasty(types: readonly Message['type'][]): typeof step {
   return (state, event) =>
     step(state, event).flatMap((effect): Effect[] => {
@@ -74,9 +76,9 @@ export function hasty(types: readonly Message['type'][]): typeof step {
 }
 
 /**
- * The same step, in which a refused leader is told to go back a little further than it must: correct,
- * and slower. Where the hint is exact, the first entries that a follower takes are those that differ,
- * and some classical bugs cannot show.
+ * A step function whose append rejections hint at a slightly lower index than necessary, which is
+ * correct but slower. With exact hints, a follower's first accepted entries are always the
+ * conflicting ones, which hides some classic bugs.
  */
 export const vague = saying((message) => {
   if (message.type !== 'appendResponse' || message.outcome.accepted) return message;
@@ -87,7 +89,7 @@ export const vague = saying((message) => {
 
 const VAGUE_BY = 4;
 
-/** The same step, after which a leader commits what `held` says that enough members hold. */
+/** Returns a step function after which a leader commits the index that `held` returns. */
 export function committing(
   held: (state: RaftState, matchIndex: (peer: PeerId) => LogIndex) => number,
 ): typeof step {
@@ -106,7 +108,7 @@ export function committing(
   };
 }
 
-/** The highest index that at least `count` of these peers hold. */
+/** Returns the highest index that at least `count` of these peers have. */
 export function heldBy(
   peers: Iterable<PeerId>,
   count: number,

@@ -3,13 +3,13 @@ import type { Column, Row } from '../../support/markdown-table.ts';
 import type { Hunt } from './hunt.ts';
 
 const COLUMNS: readonly Column[] = [
-  { title: 'A product that' },
+  { title: 'Mutant' },
   { title: 'Seeds', isNumber: true },
   { title: 'CPU s', isNumber: true },
   { title: 'Found by' },
 ];
 
-/** Brings the rows of `hunts` up to date in the table of planted bugs; `names` are all there are. */
+/** Updates the rows for `hunts` in the mutant table. `names` lists all mutants. */
 export function updatePage(names: readonly string[], hunts: ReadonlyMap<string, Hunt>): void {
   updateTable('mutants', COLUMNS, (rows) => {
     const before = new Map(rows.map((cells) => [cells[0], cells]));

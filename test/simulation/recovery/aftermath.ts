@@ -11,11 +11,11 @@ type Surroundings = {
   readonly servers: readonly SimulatedServer[];
   readonly operator: SimulatedOperator;
   readonly isReachable: (server: SimulatedServer) => boolean;
-  /** Whether members may be changed. */
+  /** Returns whether membership changes are allowed. */
   readonly mayAct: () => boolean;
 };
 
-/** Takes those that the group has gone on without in again, one by one, each with an empty disk. */
+/** Re-adds the members that a reset excluded, one at a time, each with an empty disk. */
 export class Aftermath {
   readonly #surroundings: Surroundings;
 
@@ -27,7 +27,7 @@ export class Aftermath {
     void this.#work();
   }
 
-  /** Who is not where the group is; undefined: nobody. */
+  /** Returns a reachable server that is not a voter of the newest lineage, if there is one. */
   leftBehind(): SimulatedServer | undefined {
     const { servers, isReachable, histories } = this.#surroundings;
     const watch = histories.newest();

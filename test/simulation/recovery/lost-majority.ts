@@ -6,19 +6,28 @@ import type { SimulatedServer } from '../simulated-server.ts';
 import type { Trace } from '../trace.ts';
 
 /**
- * How a member is lost to the rest and to the operator. Clients reach whoever runs: those that are cut
- * off together may go on as the group that they were. `unheard` and `deaf`: cut in one direction only.
+ * The ways in which a member becomes unavailable to the other members and the operator. Clients
+ * still reach every running server, so members that are cut off together may continue as the old
+ * group. `outboundCut` and `inboundCut` affect one direction only.
  */
-const WAYS = ['down', 'diskLost', 'cutOff', 'cutOff', 'cutOff', 'unheard', 'deaf'] as const;
+const WAYS = [
+  'down',
+  'diskLost',
+  'cutOff',
+  'cutOff',
+  'cutOff',
+  'outboundCut',
+  'inboundCut',
+] as const;
 type Way = (typeof WAYS)[number];
 
-/** Time for the group to do some work before, and again before the next time. */
+/** Healthy time before each loss, during which the group serves requests. */
 const WELL_MS = { from: 3_000, to: 8_000 };
 const AWAY_MS = { from: 1_000, to: 25_000 };
-/** How many that were cut off come back in one direction first, and for how long. */
+/** Probability that a partitioned member first reconnects in one direction only. */
 const HALF_BACK = 0.4;
 const HALF_MS = { from: 500, to: 6_000 };
-/** Nobody is lost after this: there must be time to be reset. */
+/** No members are lost after this time, which leaves time for the reset. */
 const LAST_LOSS_MS = 42_000;
 
 type Surroundings = {
@@ -31,7 +40,7 @@ type Surroundings = {
   readonly start: (server: SimulatedServer) => void;
 };
 
-/** Takes a majority away, brings its members back in any order, and then takes another one away. */
+/** Repeatedly makes a majority unavailable and restores its members in random order. */
 export class LostMajority {
   readonly #surroundings: Surroundings;
   readonly #random: SimulationRandom;
@@ -51,14 +60,15 @@ export class LostMajority {
     });
   }
 
-  /** Draws who is lost, how and for how long. */
+  /** Draws which members are lost, how, and for how long. */
   #loseSome(): void {
     const { scheduler, servers } = this.#surroundings;
     const random = this.#random;
     const survivorsMax = Math.ceil(servers.length / 2) - 1;
     const survivors = random.integer(1, survivorsMax);
     const lost = random.shuffle(servers).slice(survivors);
-    // One way for all: an old majority stays together, and may come back with its leader.
+    // If all are lost in the same way, the old majority stays connected and may return with its own
+    // leader.
     const common = random.chance(0.5) ? random.pick(WAYS) : undefined;
     const together = random.chance(0.3) ? this.#awayMs() : undefined;
     for (const server of lost) {
@@ -71,22 +81,22 @@ export class LostMajority {
     }
   }
 
-  /** Whether the operator, and whoever is left, can speak with it. */
+  /** Returns whether the server is unavailable to the operator and the surviving members. */
   isAway(server: SimulatedServer): boolean {
     return this.#lost.has(server);
   }
 
-  /** How a member is lost right now. */
+  /** Returns how a member is currently lost, or undefined if it is available. */
   wayOf(server: SimulatedServer): Way | undefined {
     return this.#lost.get(server);
   }
 
-  /** How many have come back. */
+  /** Returns the number of members that have been restored. */
   returned(): number {
     return this.#returned;
   }
 
-  /** Nobody is lost any more. */
+  /** Restores all members and stops further losses. */
   bringAllBack(): void {
     this.#isOver = true;
     for (const server of [...this.#lost.keys()]) this.#bringBack(server);
@@ -108,12 +118,12 @@ export class LostMajority {
     this.#cut();
   }
 
-  /** What it says reaches the others for a while before it hears them. */
+  /** Restores the member's outbound links first and its inbound links later. */
   #bringHalfBack(server: SimulatedServer): void {
     const { scheduler, trace } = this.#surroundings;
     if (this.#lost.get(server) === 'cutOff') {
-      trace.event(server.peer, () => 'is heard again');
-      this.#lost.set(server, 'deaf');
+      trace.event(server.peer, () => 'can send again');
+      this.#lost.set(server, 'inboundCut');
       this.#cut();
     }
     scheduler.after(this.#random.between(HALF_MS.from, HALF_MS.to), () => {
@@ -133,7 +143,7 @@ export class LostMajority {
     start(server);
   }
 
-  /** Whether nobody could ever go on without the disk of `server`. */
+  /** Returns whether `server` has the only remaining voter disk of the newest lineage. */
   #isLastCopy(server: SimulatedServer): boolean {
     const watch = this.#surroundings.histories.newest();
     const { voters } = watch.configurations.latest();
@@ -146,7 +156,7 @@ export class LostMajority {
     );
   }
 
-  /** Those that are lost are cut off from the others, not from each other. */
+  /** Cuts lost members off from the survivors, but not from each other. */
   #cut(): void {
     const { network, servers } = this.#surroundings;
     for (const from of servers) {
@@ -162,7 +172,10 @@ export class LostMajority {
     const receiver = this.#lost.get(to);
     if (sender !== undefined && receiver !== undefined) return false;
     return (
-      sender === 'cutOff' || sender === 'unheard' || receiver === 'cutOff' || receiver === 'deaf'
+      sender === 'cutOff' ||
+      sender === 'outboundCut' ||
+      receiver === 'cutOff' ||
+      receiver === 'inboundCut'
     );
   }
 }

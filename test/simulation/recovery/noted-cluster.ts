@@ -4,7 +4,10 @@ import type { Inventory } from '../../../operator/recovery/inventory/inventory.t
 
 const WATERMARK_INTERVAL_MS = 5_000;
 
-/** What the operator has noted of the cluster while it was well (status.ts); it outlives the operator. */
+/**
+ * The cluster status that the operator recorded while the group was healthy (status.ts). It
+ * survives operator restarts.
+ */
 export class NotedCluster {
   #lineage = '';
   #voters: ReadonlySet<number> = new Set();
@@ -12,8 +15,8 @@ export class NotedCluster {
   #watermark: Inventory['watermark'];
 
   /**
-   * A leader answers that a quorum has confirmed. `isKept`: no plan is under way that could take the
-   * history back which it began.
+   * Records the view of a leader confirmed by a quorum. `isKept` means that no recovery in progress
+   * can roll back the leader's lineage.
    */
   sees(
     group: GroupView,
@@ -30,7 +33,9 @@ export class NotedCluster {
     this.#lineage = lineage;
   }
 
-  /** A plan has begun the history `next` for good, whether or not anybody has led in it since. */
+  /**
+   * Records that a plan has irreversibly started lineage `next`, even if it has had no leader yet.
+   */
   follows(next: string): void {
     if (!supersedes(next, this.#lineage)) return;
     this.#lineage = next;
@@ -38,7 +43,7 @@ export class NotedCluster {
     this.#watermark = undefined;
   }
 
-  /** An administrator has begun another history by hand, and says so. */
+  /** Clears the recorded lineage, as an administrator does after a manual reset. */
   forget(): void {
     this.#lineage = '';
   }

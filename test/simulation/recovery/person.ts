@@ -2,19 +2,19 @@ import type { RecoverySpec } from '../../../operator/api/atomic-cluster-recovery
 import type { SimulationRandom } from '../random.ts';
 import type { Recovery } from './recovery.ts';
 
-/** How likely a person does something within one pass of the operator. */
+/** Probability that the administrator acts during one reconciliation. */
 const ACTS = 0.6;
 const CHANGES_MIND = 0.04;
 const ROLLS_BACK = 0.25;
 
-/** A plan that another recovery left on the disks, by the words of the operator. */
+/** Matches the operator's message about a plan that an earlier recovery left on the disks. */
 const LEFT_BEHIND = /approvedPlanHash ([0-9a-f]+)/;
 
 const HOPELESS = 'cannot be completed';
 
 /**
- * What a person who reads the status of a recovery asks for next: to approve its plan, to go on or to
- * go back, now and then to give up. `isCautious`: only ever what the operator advises.
+ * Returns the spec that an administrator sets after reading a recovery's status: approve the plan,
+ * continue, roll back or occasionally abort. With `isCautious`, only follows the operator's advice.
  */
 export function decideAsPerson(
   { spec, status }: Recovery,
@@ -39,10 +39,10 @@ function goOn(
       return approved(spec, status);
     case 'Resetting':
     case 'Verifying':
-      // The operator says when a plan cannot be completed, and what brings the old history back.
+      // If a plan cannot be completed, the operator's message recommends a rollback.
       return status.message?.includes('RollBack') ? { ...spec, resolution: 'RollBack' } : spec;
     case 'ReadOnly':
-      // Here it names both ways, unless one of them has become impossible.
+      // In this state the message offers both options, unless the plan cannot be completed.
       if (status.message?.includes(HOPELESS)) return { ...spec, resolution: 'RollBack' };
       return resolved(spec, goesBack() ? 'RollBack' : 'Reopen');
     default:
@@ -50,12 +50,14 @@ function goOn(
   }
 }
 
-/** Whoever has decided stays with it. */
+/** Sets the resolution, unless Reopen or RollBack was already chosen. */
 function resolved(spec: RecoverySpec, resolution: 'RollBack' | 'Reopen'): RecoverySpec {
   return ['Reopen', 'RollBack'].includes(spec.resolution) ? spec : { ...spec, resolution };
 }
 
-/** What another recovery has left is taken back; what only missing members hold is given up. */
+/**
+ * Rolls back a plan left by an earlier recovery, or else accepts the loss of the missing members.
+ */
 function withoutMissing(
   spec: RecoverySpec,
   { message = '', replicas = [] }: Recovery['status'],

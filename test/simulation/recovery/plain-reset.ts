@@ -18,8 +18,8 @@ type Surroundings = {
 };
 
 /**
- * An administrator without any operator, who gives the members that are left other voters by hand, one
- * after the other (braft reset_peers). Nothing is prepared and nothing can be taken back.
+ * Simulates an administrator who resets the peers of the surviving members by hand, one at a time,
+ * without the operator (braft reset_peers). There is no prepare step and no rollback.
  */
 export class PlainReset {
   readonly #surroundings: Surroundings;
@@ -33,12 +33,12 @@ export class PlainReset {
     void this.#work();
   }
 
-  /** Members are not changed while the peers are reset. */
+  /** Returns whether a reset is in progress, which blocks membership changes. */
   actsAlone(): boolean {
     return this.#isUnderWay;
   }
 
-  /** What keeps the administrator busy; undefined: nothing. */
+  /** Describes the work in progress, or returns undefined if there is none. */
   activity(): string | undefined {
     return this.#isUnderWay ? 'the peers are being reset' : undefined;
   }
@@ -59,16 +59,14 @@ export class PlainReset {
     const voters = this.#choose();
     if (voters.size === 0) return;
     this.#isUnderWay = true;
-    this.#surroundings.trace.event(
-      'somebody',
-      () => `resets the peers to ${[...voters].join(' ')}`,
-    );
+    this.#surroundings.trace.event('admin', () => `resets the peers to ${[...voters].join(' ')}`);
     for (const peer of voters) await this.#reset(peer, voters);
   }
 
   /**
-   * One or two whose logs are the longest: two decide only together, so nothing they hold is lost. Of a
-   * group that was reset before only its members: others would begin a rival of it.
+   * Chooses the one or two members with the most up-to-date logs. Two voters need each other for a
+   * quorum, so neither loses committed entries. Considers only members of the newest lineage,
+   * because others would start a competing lineage.
    */
   #choose(): ReadonlySet<PeerId> {
     const { servers, histories } = this.#surroundings;
@@ -99,9 +97,10 @@ export class PlainReset {
       await scheduler.sleep(LOOK_MS);
       const node = server && isReachable(server) ? server.node()?.node : undefined;
       if (node === undefined) continue;
-      // It has lost its disk meanwhile: an empty one would found a group of its own.
+      // The server has lost its disk in the meantime. Resetting an empty disk would create a new
+      // group.
       if (!node.status().identity.joined) return;
-      // What fails is asked for again: it does no harm twice.
+      // The reset is idempotent, so it is safe to retry after a failure.
       const isReset = node.resetPeers(voters).then(
         () => true,
         () => false,

@@ -31,12 +31,12 @@ import { decideAsPerson } from './person.ts';
 import type { Recovery } from './recovery.ts';
 import { CLUSTER, type AskedReplica } from './simulated-replica.ts';
 
-/** A server of the cluster, as Kubernetes and the network show it to the operator. */
+/** A server as the operator sees it through Kubernetes and the network. */
 export type SeenServer = {
   readonly replica: AskedReplica;
-  /** Its disk is gone with its machine. */
+  /** Returns whether the server's machine and disk are permanently lost. */
   readonly isLost: () => boolean;
-  /** Its process runs, or would if it could. */
+  /** Returns whether the server's process is running. */
   readonly runs: () => boolean;
 };
 
@@ -45,33 +45,33 @@ export type OperatorParts = {
   readonly trace: Trace;
   readonly random: SimulationRandom;
   readonly servers: readonly SeenServer[];
-  /** Called before the first survivor can go over. */
+  /** Called before the first survivor commits the reset. */
   readonly onPlan: (plan: NonNullable<RecoveryStatus['plan']>) => void;
 };
 
-/** What one pass has seen. */
+/** The observations of one reconciliation. */
 type Seen = { readonly group: GroupView | undefined; readonly inventory: Inventory };
 
 const GRACE_MS = 1_500;
-/** Between two passes: while the group is well, and while it is not. */
+/** Interval between reconciliations while the group is healthy. */
 const CALM_MS = 1_000;
 const PASS_MS = { from: 100, to: 400 };
 const STATUS_TIMEOUT_MS = 1_000;
 /** The simulated wall clock at the start. */
 const EPOCH_MS = Date.UTC(2030, 0, 1);
-/** How often the operator dies between two passes, or before it hears of its call. */
+/** Probability that the operator crashes between two reconciliations. */
 const CRASH_CHANCE = 0.05;
 
 /**
- * The operator's recovery of a lost majority: its real decisions and calls, pass by pass, on simulated
- * servers. Kubernetes is left out: of a pod and a volume only that counts which a plan is made from.
+ * Runs the operator's real recovery decisions and calls against simulated servers. Kubernetes is
+ * not simulated: pods and volumes have only the fields that a recovery plan needs.
  */
 export class RecoveryOperator {
   readonly #parts: OperatorParts;
   readonly #noted = new NotedCluster();
   #reader = new DiskReader(CLUSTER);
   #recovery: Recovery | undefined;
-  /** The oldest first. */
+  /** Finished recoveries, oldest first. */
   readonly #finished: Recovery[] = [];
   #lastCall: LastCall | undefined;
   #noLeaderSince: number | undefined;
@@ -81,23 +81,23 @@ export class RecoveryOperator {
     this.#parts = parts;
   }
 
-  /** Works until the run ends. */
+  /** Starts reconciling until the run ends. */
   start(): void {
     void this.#work();
   }
 
-  /** From now on people only ever want the group back, and the operator lives. */
+  /** Stops operator crashes and makes the administrator follow the operator's advice. */
   calmDown(): void {
     this.#isCautious = true;
   }
 
-  /** What keeps it busy; undefined: nothing. */
+  /** Describes the recovery in progress, or returns undefined if there is none. */
   activity(): string | undefined {
     const { name, status } = this.#recovery ?? {};
     return name && `${name} is ${status?.state ?? 'new'}: ${status?.message ?? ''}`;
   }
 
-  /** Whether only the recovery may act on the group now (recovering.ts). */
+  /** Returns whether the recovery currently has exclusive control of the group. */
   actsAlone(): boolean {
     const state = this.#recovery?.status.state;
     return hasStarted(state) && state !== 'Rejoining';
@@ -113,9 +113,9 @@ export class RecoveryOperator {
     }
   }
 
-  /** Another operator starts: what was only remembered is gone. */
+  /** Simulates an operator restart, which loses all in-memory state. */
   #crash(): void {
-    this.#parts.trace.event('operator', () => 'dies, another one starts');
+    this.#parts.trace.event('operator', () => 'crashes and restarts');
     this.#lastCall = undefined;
     this.#reader = new DiskReader(CLUSTER);
     this.#noLeaderSince = undefined;
@@ -137,7 +137,7 @@ export class RecoveryOperator {
     return wasWell && group === undefined && this.#noLeaderForMs() >= GRACE_MS;
   }
 
-  /** Opens members again that a plan has turned away which was taken back (recoveries.ts). */
+  /** Readmits members that were excluded by a plan that has been rolled back. */
   async #readmit(inventory: Inventory): Promise<boolean> {
     if (hasStarted(this.#recovery?.status.state)) return false;
     const call = readmitCall(this.#finished, inventory);
@@ -185,7 +185,7 @@ export class RecoveryOperator {
       observation: { ...CLUSTER, addresses },
       replicas: { at: (address) => this.#replica(Number(address)) },
     });
-    trace.event(who, () => `hears ${failure?.message ?? 'that it is done'}`);
+    trace.event(who, () => `call result: ${failure?.message ?? 'success'}`);
     return failure;
   }
 
@@ -272,7 +272,10 @@ export class RecoveryOperator {
     };
   }
 
-  /** As the operator does (observe.ts): the newest history first, and a quorum must confirm it. */
+  /**
+   * Finds the leader as the operator does (observe.ts): prefers the newest lineage and requires
+   * confirmation by a quorum.
+   */
   async #findLeader(): Promise<GroupView | undefined> {
     const { servers } = this.#parts;
     const statuses = await Promise.all(
@@ -310,7 +313,7 @@ async function statusOf(
   try {
     return await replica.status({ linearizable, timeoutMs: STATUS_TIMEOUT_MS });
   } catch {
-    // Silence is an observation.
+    // An unreachable server is a normal observation, not an error.
     return undefined;
   }
 }

@@ -3,5 +3,5 @@ import type {
   RecoveryStatus,
 } from '../../../operator/api/atomic-cluster-recovery.ts';
 
-/** An AtomicClusterRecovery, as far as it matters here. */
+/** The fields of an AtomicClusterRecovery that the simulation needs. */
 export type Recovery = { readonly name: string; spec: RecoverySpec; status: RecoveryStatus };

@@ -23,14 +23,17 @@ export type SceneParts = {
   readonly operator: SimulatedOperator;
   readonly stop: (server: SimulatedServer) => void;
   readonly start: (server: SimulatedServer) => void;
-  /** Takes its power away for a moment. */
+  /** Cuts the server's power and restarts it shortly afterwards. */
   readonly crash: (server: SimulatedServer) => void;
 };
 
-/** How often no operator is there, and an administrator resets the peers by hand. */
+/** Share of runs in which an administrator resets the peers by hand, without the operator. */
 const PLAIN_SHARE = 0.2;
 
-/** A majority is lost, the rest is reset, and those that were lost come back at any time. */
+/**
+ * The recovery scenario: a majority is lost, the survivors are reset, and lost members return at
+ * random times.
+ */
 export class RecoveryScene {
   readonly #loss: LostMajority;
   readonly #rescue: RecoveryOperator | PlainReset;
@@ -57,20 +60,20 @@ export class RecoveryScene {
     this.#aftermath.start();
   }
 
-  /** Whoever is lost comes back, and nobody does anything strange any more. */
+  /** Restores all lost members and stops crashes and erratic administrator actions. */
   calmDown(): void {
     this.#isCalm = true;
     this.#loss.bringAllBack();
     if (this.#rescue instanceof RecoveryOperator) this.#rescue.calmDown();
   }
 
-  /** What is still to be done; undefined: nothing. */
+  /** Describes the remaining work, or returns undefined if the recovery is complete. */
   unfinished(): string | undefined {
     const left = this.#aftermath.leftBehind();
-    return this.#rescue.activity() ?? (left && `${left.peer} is left behind`);
+    return this.#rescue.activity() ?? (left && `${left.peer} has not rejoined`);
   }
 
-  /** A group was reset, and members came back that it had gone on without. */
+  /** Returns whether the group was reset and at least one lost member returned. */
   hasHappened(): boolean {
     return this.#histories.all().size > 1 && this.#loss.returned() > 0;
   }

@@ -11,33 +11,35 @@ import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { SimulatedServer } from '../simulated-server.ts';
 
-/** The cluster that the operator takes the simulated servers for. */
+/** The cluster name under which the operator addresses the simulated servers. */
 export const CLUSTER: ClusterName = { namespace: 'simulation', name: 'server' };
 
 const VERSION = 'simulated';
 const DELAY_MS = 10;
 const BREAK_MS = 200;
 const LOSS_CHANCE = 0.02;
-/** How often a server crashes while it changes who its disk is, within the time that this takes. */
+/**
+ * Probability that a server crashes within `CHANGE_MS` of a call that changes its disk identity.
+ */
 const CRASH_CHANCE = 0.08;
 const CHANGE_MS = 40;
 
-/** What the operator asks of a server. */
+/** The replica methods that the operator calls during a recovery. */
 export type AskedReplica = Pick<Replica, 'replica' | 'status' | 'prepareReset' | 'resetStep'>;
 
 type Surroundings = {
   readonly scheduler: Scheduler;
   readonly random: SimulationRandom;
   readonly servers: readonly SimulatedServer[];
-  /** Whether the operator's calls reach it. */
+  /** Returns whether the operator can reach the server. */
   readonly isReachable: (server: SimulatedServer) => boolean;
-  /** Ends its process in order to start it again. */
+  /** Stops the server's process and starts it again. */
   readonly restart: (server: SimulatedServer) => void;
-  /** Takes its power away for a moment. */
+  /** Cuts the server's power and restarts it shortly afterwards. */
   readonly crash: (server: SimulatedServer) => void;
 };
 
-/** Calls a simulated server as the operator's client calls a real one: late, in vain, or both. */
+/** Returns an admin client for a simulated server. Calls are delayed and sometimes lost. */
 export function simulatedReplica(
   server: SimulatedServer,
   surroundings: Surroundings,
@@ -96,7 +98,7 @@ type Named = {
   readonly learners: readonly string[];
 };
 
-/** Peers by the names that the operator gives them. */
+/** Translates simulated peer IDs to the peer IDs that the operator uses. */
 function withNames<T extends Named>(said: T, named: (peer: string) => string): T {
   return {
     ...said,
@@ -117,7 +119,7 @@ async function callServer<T>(
   const { scheduler, random, timeoutMs, act, isReachable } = call;
   const answer = Promise.withResolvers<T>();
   const cancelTimeout = scheduler.after(timeoutMs, () => {
-    answer.reject(silence('no answer in time'));
+    answer.reject(silence('the call timed out'));
   });
   const carry = (deliver: () => void): void => {
     const arrives = isReachable(server) && !random.chance(LOSS_CHANCE);
@@ -130,12 +132,13 @@ async function callServer<T>(
   carry(() => {
     const gate = server.gate();
     if (gate === undefined) {
-      answer.reject(silence('nothing listens'));
+      answer.reject(silence('the server is not listening'));
       return;
     }
     gate.enter('input', () => {
       const running = server.node();
-      const work = running === undefined ? Promise.reject(silence('it starts')) : act(running);
+      const work =
+        running === undefined ? Promise.reject(silence('the server is starting')) : act(running);
       work.then(
         (value) => {
           carry(() => {
