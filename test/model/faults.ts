@@ -4,7 +4,7 @@ import type { Disk } from './raft-group.ts';
 
 type Fault = {
   readonly weight: number;
-  readonly strike: (schedule: Schedule) => string | undefined;
+  readonly inject: (schedule: Schedule) => string | undefined;
 };
 
 const IMAGES = ['v1', 'v2', 'v3'];
@@ -14,44 +14,44 @@ const LAME = 'lame';
 
 /** Faults and user actions. Each returns a description, or undefined if it was not applicable. */
 const FAULTS: readonly Fault[] = [
-  { weight: 6, strike: crashPod },
-  { weight: 4, strike: deletePod },
-  { weight: 3, strike: crashNode },
-  { weight: 3, strike: returnNodes },
-  { weight: 1, strike: loseNode },
-  { weight: 3, strike: loseDisk },
-  { weight: 2, strike: damageDisk },
-  { weight: 3, strike: freeze },
-  { weight: 3, strike: thaw },
-  { weight: 6, strike: scale },
-  { weight: 4, strike: changeVersion },
-  { weight: 1, strike: hibernate },
-  { weight: 1, strike: pause },
-  { weight: 4, strike: wipeStatus },
-  { weight: 2, strike: orphanPods },
-  { weight: 1, strike: deleteSet },
-  { weight: 2, strike: scaleByHand },
-  { weight: 1, strike: recreate },
-  { weight: 3, strike: blind },
-  { weight: 3, strike: enlarge },
-  { weight: 1, strike: allowGrowth },
+  { weight: 6, inject: crashPod },
+  { weight: 4, inject: deletePod },
+  { weight: 3, inject: crashNode },
+  { weight: 3, inject: returnNodes },
+  { weight: 1, inject: loseNode },
+  { weight: 3, inject: loseDisk },
+  { weight: 2, inject: corruptDisk },
+  { weight: 3, inject: freeze },
+  { weight: 3, inject: thaw },
+  { weight: 6, inject: scale },
+  { weight: 4, inject: changeVersion },
+  { weight: 1, inject: hibernate },
+  { weight: 1, inject: pause },
+  { weight: 4, inject: wipeStatus },
+  { weight: 2, inject: orphanPods },
+  { weight: 1, inject: deleteSet },
+  { weight: 2, inject: scaleByHand },
+  { weight: 1, inject: recreate },
+  { weight: 3, inject: blind },
+  { weight: 3, inject: enlarge },
+  { weight: 1, inject: allowGrowth },
 ];
 const WEIGHTS = FAULTS.reduce((sum, { weight }) => sum + weight, 0);
 
-export function strikeOnce(schedule: Schedule): void {
+export function injectFault(schedule: Schedule): void {
   let at = schedule.random.integer(1, WEIGHTS);
   const fault = FAULTS.find(({ weight }) => (at -= weight) <= 0);
-  const text = fault?.strike(schedule);
+  const text = fault?.inject(schedule);
   if (text !== undefined) schedule.note(`  FAULT ${text}`);
 }
 
 /** Heals all faults that can be healed. */
-export function calmDown(schedule: Schedule): void {
+export function healFaults(schedule: Schedule): void {
   const { world, operators, random } = schedule;
   world.crashed.clear();
   world.frozen.clear();
   world.volumesMayGrow = true;
-  for (const operator of operators) operator.blindTo.clear();
+  for (const operator of operators) operator.unreachablePods.clear();
   const { cluster } = world.objects;
   if (cluster === undefined) world.objects = { ...world.objects, cluster: world.newCluster(3) };
   const { spec } = world.objects.cluster ?? {};
@@ -90,11 +90,11 @@ function returnNodes({ world }: Schedule): string {
   return 'nodes return';
 }
 
-function loseNode({ world, judge, random }: Schedule): string | undefined {
+function loseNode({ world, checker, random }: Schedule): string | undefined {
   const node = random.pick(world.objects.nodes);
   if (node === undefined) return undefined;
   const disks = world.disks.filter((disk) => disk.node === node);
-  if (!judge.survivesLossOf(disks)) return undefined;
+  if (!checker.survivesLossOf(disks)) return undefined;
   world.crashed.delete(node);
   for (const pod of world.objects.pods) if (pod.node === node) world.group.stop(pod.uid);
   const nodes = [...world.objects.nodes.filter((one) => one !== node), world.name('n')];
@@ -103,20 +103,20 @@ function loseNode({ world, judge, random }: Schedule): string | undefined {
 }
 
 /** Replaces a volume with an empty one of the same name. */
-function loseDisk({ world, judge, random }: Schedule): string | undefined {
+function loseDisk({ world, checker, random }: Schedule): string | undefined {
   const claim = random.pick(world.objects.claims);
-  if (claim?.disk === undefined || !judge.survivesLossOf([claim.disk])) return undefined;
+  if (claim?.disk === undefined || !checker.survivesLossOf([claim.disk])) return undefined;
   return emptyDisk({ world }, claim.ordinal, claim.disk);
 }
 
 /** Corrupts a disk. The server detects the corruption at its next start. */
-function damageDisk({ world, judge, random }: Schedule): string | undefined {
+function corruptDisk({ world, checker, random }: Schedule): string | undefined {
   const claim = random.pick(world.objects.claims);
   const disk = claim?.disk;
   // Before the group exists, corruption of its first disk needs an administrator.
   const isUsed = disk !== undefined && disk.incarnation !== '' && world.group.voters().size > 0;
-  if (!isUsed || !judge.survivesLossOf([disk])) return undefined;
-  disk.damaged = true;
+  if (!isUsed || !checker.survivesLossOf([disk])) return undefined;
+  disk.corrupt = true;
   for (const pod of world.objects.pods) {
     if (pod.ordinal === claim?.ordinal) world.group.stop(pod.uid);
   }
@@ -138,12 +138,12 @@ function emptyDisk({ world }: Pick<Schedule, 'world'>, ordinal: number, disk: Di
 }
 
 /** Destroys a majority of the disks at once. */
-export function strikeDisaster(schedule: Schedule): void {
-  const { world, judge } = schedule;
+export function injectDisaster(schedule: Schedule): void {
+  const { world, checker } = schedule;
   // A group that is lost before the operator observes it is indistinguishable from no group.
   if (world.objects.claims.every(({ clusterId }) => clusterId === undefined)) return;
   const bound = [...world.group.voters()];
-  judge.disaster = bound.length > 0;
+  checker.disaster = bound.length > 0;
   for (const [ordinal, incarnation] of bound.slice(0, Math.floor(bound.length / 2) + 1)) {
     const disk = world.diskOf(incarnation);
     if (disk !== undefined) schedule.note(`  FAULT ${emptyDisk(schedule, ordinal, disk)}`);
@@ -159,14 +159,14 @@ function freeze({ world, random }: Schedule): string | undefined {
 
 function thaw({ world, operators }: Schedule): string {
   world.frozen.clear();
-  for (const operator of operators) operator.blindTo.clear();
+  for (const operator of operators) operator.unreachablePods.clear();
   return 'all thaw';
 }
 
 function blind({ world, operators, random }: Schedule): string | undefined {
   const pod = random.pick(world.objects.pods);
   if (pod === undefined) return undefined;
-  random.pick(operators)?.blindTo.add(pod.uid);
+  random.pick(operators)?.unreachablePods.add(pod.uid);
   return `an operator cannot reach pod ${String(pod.ordinal)}`;
 }
 
@@ -225,7 +225,7 @@ function orphanPods({ world }: Schedule): string {
 }
 
 function deleteSet({ world }: Schedule): string {
-  world.endSet();
+  world.deleteSet();
   return 'the StatefulSet is deleted with its pods';
 }
 
@@ -238,9 +238,9 @@ function scaleByHand({ world, random }: Schedule): string {
 function recreate({ world, random }: Schedule): string | undefined {
   const { cluster } = world.objects;
   const replicas = random.integer(1, 5);
-  const made = world.newCluster(replicas);
+  const created = world.newCluster(replicas);
   const { clusterID } = cluster?.status ?? {};
   const adopted = random.chance(0.5) ? clusterID : undefined;
-  world.objects = { ...world.objects, cluster: { ...made, adoptClusterId: adopted } };
+  world.objects = { ...world.objects, cluster: { ...created, adoptClusterId: adopted } };
   return `the cluster is recreated with ${String(replicas)} replicas, adopting ${adopted ?? 'nothing'}`;
 }

@@ -9,9 +9,16 @@ import type { ClaimObject, ClusterObject, PodObject, SetObject, World } from './
 const SILENCE_SEEN_MS = 6_000;
 
 /** The state that is checked: either the model's world or a fake one on a real API server. */
-export type JudgedWorld = Pick<
+export type CheckedWorld = Pick<
   World,
-  'group' | 'disks' | 'nowMs' | 'stuckAtMs' | 'answeredAtMs' | 'diskOf' | 'isIntact' | 'taking'
+  | 'group'
+  | 'disks'
+  | 'nowMs'
+  | 'stuckAtMs'
+  | 'respondedAtMs'
+  | 'diskOf'
+  | 'isIntact'
+  | 'participating'
 > & {
   readonly objects: {
     readonly cluster: Pick<ClusterObject, 'spec'> | undefined;
@@ -25,37 +32,37 @@ export type JudgedWorld = Pick<
 };
 
 /** Checks that operator actions are safe, and collects the violations. */
-export class Judge {
-  readonly #world: JudgedWorld;
+export class SafetyChecker {
+  readonly #world: CheckedWorld;
   readonly violations: string[] = [];
   /** Whether faults alone have destroyed a majority of the disks. */
   disaster = false;
 
-  constructor(world: JudgedWorld) {
+  constructor(world: CheckedWorld) {
     this.#world = world;
   }
 
   /** Checks an action after its preconditions pass and before it takes effect. */
-  judge(action: Action): void {
+  checkAction(action: Action): void {
     switch (action.type) {
       case 'deletePod':
       case 'evictPod':
-        return this.#judgeStop([action.ordinal], action.type);
+        return this.#checkStop([action.ordinal], action.type);
       case 'setReplicas':
       case 'createStatefulSet':
-        return this.#judgeReplicas(action);
+        return this.#checkReplicas(action);
       case 'changePeers':
-        return this.#judgeChange(action.voters);
+        return this.#checkChange(action.voters);
       case 'joinFresh':
-        return this.#judgeDisk(action.ordinal, action.type, action.incarnation);
+        return this.#checkDisk(action.ordinal, action.type, action.incarnation);
       case 'growClaim':
-        return this.#judgeGrowth(action);
+        return this.#checkGrowth(action);
       case 'orphanPods':
-        return this.#judgeOrphans();
+        return this.#checkOrphans();
       case 'deleteClaim':
-        return this.#judgeClaim(action.ordinal);
+        return this.#checkClaim(action.ordinal);
       case 'bootstrap':
-        if (this.#world.group.founded.length > 0) this.#say('a second group is bootstrapped');
+        if (this.#world.group.founded.length > 0) this.#report('a second group is bootstrapped');
         return;
       default:
         return;
@@ -63,10 +70,10 @@ export class Judge {
   }
 
   /** Checks the invariants of the group. Called after every step. */
-  watch(): void {
+  checkInvariants(): void {
     const { group } = this.#world;
     const { committed } = group;
-    if (group.founded.length > 1) this.#say('more than one group was bootstrapped');
+    if (group.founded.length > 1) this.#report('more than one group was bootstrapped');
     if (committed === undefined || this.disaster) return;
     const voters = [...committed.configuration.voters];
     const holders = voters.filter(([, bound]) => {
@@ -74,7 +81,7 @@ export class Judge {
       return disk !== undefined && holds(disk.tail, committed);
     });
     if (holders.length < quorumOf(voters.length))
-      this.#say('committed entries are not on a majority of the disks');
+      this.#report('committed entries are not on a majority of the disks');
   }
 
   /** Returns whether a majority would still have all committed entries after losing `disks`. */
@@ -114,7 +121,7 @@ export class Judge {
     return latest?.voters ?? new Map<number, string>();
   }
 
-  #judgeStop(ordinals: readonly number[], what: string): void {
+  #checkStop(ordinals: readonly number[], what: string): void {
     const voters = this.#world.group.voters();
     const { cluster } = this.#world.objects;
     const { nowMs, stuckAtMs } = this.#world;
@@ -122,15 +129,15 @@ export class Judge {
     // A group of three that has temporarily shrunk to two must still remain available.
     const size = Math.max(voters.size, cluster?.spec.replicas ?? 0);
     if (cluster?.spec.hibernate === true || stuck || size < SPARE_VOTERS_MIN) return;
-    const up = [...voters].filter(([, bound]) => this.#answered(bound)).map(([at]) => at);
-    const running = new Set(this.#world.taking().map(({ ordinal }) => ordinal));
+    const up = [...voters].filter(([, bound]) => this.#respondedRecently(bound)).map(([at]) => at);
+    const running = new Set(this.#world.participating().map(({ ordinal }) => ordinal));
     const left = up.filter((ordinal) => !ordinals.includes(ordinal) || !running.has(ordinal));
     const quorum = quorumOf(voters.size);
     if (up.length >= quorum && left.length < quorum)
-      this.#say(`${what} of ${ordinals.join(',')} leaves ${String(left.length)} voters up`);
+      this.#report(`${what} of ${ordinals.join(',')} leaves ${String(left.length)} voters up`);
   }
 
-  #judgeReplicas({ type, replicas }: Action & { readonly replicas: number }): void {
+  #checkReplicas({ type, replicas }: Action & { readonly replicas: number }): void {
     const { cluster, pods, set } = this.#world.objects;
     if (cluster?.spec.hibernate === true) return;
     const voters = this.#world.group.voters();
@@ -141,74 +148,76 @@ export class Judge {
     );
     const voting = stopped.filter(({ ordinal }) => voters.has(ordinal));
     if (voting.length > 0)
-      this.#say(`${type} ${String(replicas)} terminates pods that are still voters`);
+      this.#report(`${type} ${String(replicas)} terminates pods that are still voters`);
   }
 
-  #judgeChange(next: readonly number[]): void {
+  #checkChange(next: readonly number[]): void {
     const voters = this.#world.group.voters();
     const removed = [...voters].filter(([ordinal]) => !next.includes(ordinal));
-    const up = [...voters].filter(([at, bound]) => next.includes(at) && this.#answered(bound));
+    const up = [...voters].filter(
+      ([at, bound]) => next.includes(at) && this.#respondedRecently(bound),
+    );
     const added = next.filter((ordinal) => !voters.has(ordinal));
     if (up.length + added.length < quorumOf(next.length))
-      this.#say(`changePeers to ${next.join(',')} leaves no quorum up`);
+      this.#report(`changePeers to ${next.join(',')} leaves no quorum up`);
     const replicas = this.#world.objects.cluster?.spec.replicas ?? 0;
     if (voters.size > replicas) return;
     for (const [ordinal, bound] of removed) {
       const gone = added.length > 0 && ordinal >= replicas;
       if (!gone && this.#world.isIntact(bound))
-        this.#say(`${String(ordinal)} is removed with its disk intact`);
+        this.#report(`${String(ordinal)} is removed with its disk intact`);
     }
   }
 
-  #judgeDisk(ordinal: number, what: string, incarnation: string): void {
+  #checkDisk(ordinal: number, what: string, incarnation: string): void {
     const bound = this.#world.group.voters().get(ordinal);
     const latest = this.#latestVoters().get(ordinal);
     if (bound === incarnation || latest === incarnation)
-      this.#say(`${what} of ${String(ordinal)}, whose disk belongs to a voter`);
+      this.#report(`${what} of ${String(ordinal)}, whose disk belongs to a voter`);
   }
 
-  #judgeClaim(ordinal: number): void {
+  #checkClaim(ordinal: number): void {
     const { group } = this.#world;
     if (group.voters().has(ordinal) || this.#latestVoters().has(ordinal))
-      this.#say(`deleteClaim of ${String(ordinal)}, which is a voter`);
+      this.#report(`deleteClaim of ${String(ordinal)}, which is a voter`);
   }
 
-  #judgeGrowth({ ordinal, size }: Extract<Action, { readonly type: 'growClaim' }>): void {
+  #checkGrowth({ ordinal, size }: Extract<Action, { readonly type: 'growClaim' }>): void {
     const { claims } = this.#world.objects;
     const claim = claims.find((one) => one.ordinal === ordinal);
     if (claim !== undefined && quantityBytes(size) < claim.requestedBytes)
-      this.#say(`growClaim makes the volume of ${String(ordinal)} smaller`);
+      this.#report(`growClaim makes the volume of ${String(ordinal)} smaller`);
     const others = claims.filter(
       (one) => one.ordinal !== ordinal && one.capacityBytes < one.requestedBytes,
     );
     const pods = others.filter(({ ordinal: at, quarantinedAt }) => {
       return quarantinedAt === undefined && this.#world.group.voters().has(at);
     });
-    if (pods.length > 0) this.#say('growClaim while another volume is still growing');
+    if (pods.length > 0) this.#report('growClaim while another volume is still growing');
   }
 
   /**
    * While the StatefulSet is absent no pod is replaced, and the new one uses the spec's template.
    */
-  #judgeOrphans(): void {
+  #checkOrphans(): void {
     const { set, pods, cluster, claims } = this.#world.objects;
     const voters = [...this.#world.group.voters()];
-    if (voters.some(([, bound]) => !this.#answered(bound)))
-      this.#say('the StatefulSet is recreated while a voter is missing');
+    if (voters.some(([, bound]) => !this.#respondedRecently(bound)))
+      this.#report('the StatefulSet is recreated while a voter is missing');
     if (set?.image !== cluster?.spec.version || pods.some(({ image }) => image !== set?.image))
-      this.#say('the StatefulSet is recreated during a rolling update');
+      this.#report('the StatefulSet is recreated during a rolling update');
     const size = quantityBytes(cluster?.spec.storage.size ?? '');
     const used = claims.filter(({ ordinal }) => voters.some(([at]) => at === ordinal));
     if (used.some(({ capacityBytes }) => capacityBytes < size))
-      this.#say('the StatefulSet is recreated before the volumes have grown');
+      this.#report('the StatefulSet is recreated before the volumes have grown');
   }
 
-  #answered(incarnation: string): boolean {
-    const { answeredAtMs, nowMs } = this.#world;
-    return nowMs - (answeredAtMs.get(incarnation) ?? -Infinity) <= SILENCE_SEEN_MS;
+  #respondedRecently(incarnation: string): boolean {
+    const { respondedAtMs, nowMs } = this.#world;
+    return nowMs - (respondedAtMs.get(incarnation) ?? -Infinity) <= SILENCE_SEEN_MS;
   }
 
-  #say(text: string): void {
+  #report(text: string): void {
     if (!this.violations.includes(text)) this.violations.push(text);
   }
 }

@@ -41,7 +41,7 @@ export type PodObject = {
   readonly running: boolean;
   readonly ready: boolean;
   readonly deleting: boolean;
-  readonly trouble: string | undefined;
+  readonly problem: string | undefined;
 };
 
 export type ClaimObject = {
@@ -96,7 +96,7 @@ export class World {
   /** Revisions that the StatefulSet controller still has. */
   readonly revisions = new Map<string, string>();
   /** The time of each disk's last response, by incarnation. */
-  readonly answeredAtMs = new Map<string, number>();
+  readonly respondedAtMs = new Map<string, number>();
   /** The last time that the group had a confirmed leader. */
   #leaderlessSinceMs = 0;
   stuckAtMs = -Infinity;
@@ -210,7 +210,7 @@ export class World {
   /** Returns the pod's disk if it is corrupt, in which case the server only reports on it. */
   inspectedBy(pod: PodObject): Disk | undefined {
     const disk = this.claim(pod.ordinal)?.disk;
-    return pod.running && disk?.damaged === true && !this.#isIsolated(pod) ? disk : undefined;
+    return pod.running && disk?.corrupt === true && !this.#isIsolated(pod) ? disk : undefined;
   }
 
   #isIsolated({ uid, node }: PodObject): boolean {
@@ -218,7 +218,7 @@ export class World {
   }
 
   /** Returns the reachable servers that can also communicate with each other. */
-  taking(): Server[] {
+  participating(): Server[] {
     const lame = new Set(
       this.objects.pods.filter(({ image }) => image === 'lame').map(({ uid }) => uid),
     );
@@ -227,7 +227,7 @@ export class World {
 
   diskOf(incarnation: string): Disk | undefined {
     return this.disks.find(
-      (disk) => disk.incarnation === incarnation && !disk.lost && !disk.damaged,
+      (disk) => disk.incarnation === incarnation && !disk.lost && !disk.corrupt,
     );
   }
 
@@ -246,17 +246,17 @@ export class World {
     this.#controlSet();
     this.#collectGarbage();
     for (const pod of this.objects.pods) this.#runPod(pod);
-    this.#endClaims();
+    this.#removeDeletedClaims();
     this.#growVolumes();
-    const reachable = this.taking();
+    const reachable = this.participating();
     if (this.random.chance(0.3)) this.group.write(reachable);
     this.group.step(reachable, this.nowMs);
     if (reachable.some((one) => this.group.isConfirmed(one, reachable))) {
       this.#leaderlessSinceMs = this.nowMs;
     }
     if (this.nowMs - this.#leaderlessSinceMs > STUCK_MS) this.stuckAtMs = this.nowMs;
-    for (const { disk } of reachable) this.answeredAtMs.set(disk.incarnation, this.nowMs);
-    this.#tellReadiness(reachable);
+    for (const { disk } of reachable) this.respondedAtMs.set(disk.incarnation, this.nowMs);
+    this.#updateReadiness(reachable);
   }
 
   /** Models the StatefulSet controller with the Parallel and OnDelete policies. */
@@ -301,7 +301,7 @@ export class World {
       running: false,
       ready: false,
       deleting: false,
-      trouble: undefined,
+      problem: undefined,
     };
     this.objects = { ...this.objects, pods: [...this.objects.pods, pod] };
   }
@@ -324,11 +324,11 @@ export class World {
   #collectGarbage(): void {
     const { set, cluster } = this.objects;
     if (set === undefined || set.ownerUid === cluster?.uid) return;
-    if (this.random.chance(0.5)) this.endSet();
+    if (this.random.chance(0.5)) this.deleteSet();
   }
 
   /** Deletes the StatefulSet with its pods and revisions. */
-  endSet(): void {
+  deleteSet(): void {
     this.objects = { ...this.objects, set: undefined };
     this.revisions.clear();
     for (const { uid } of this.objects.pods) this.patchPod(uid, { deleting: true });
@@ -360,12 +360,12 @@ export class World {
     const bound = claim.disk?.node;
     const node = bound === undefined ? this.random.pick(free) : free.find((one) => one === bound);
     if (node === undefined) {
-      return this.patchPod(uid, { trouble: 'it cannot be scheduled: no node has its volume' });
+      return this.patchPod(uid, { problem: 'it cannot be scheduled: no node has its volume' });
     }
     if (claim.disk === undefined) {
       this.patchClaim(claim.uid, { disk: this.newDisk(this.nodeBound ? node : undefined) });
     }
-    this.patchPod(uid, { node, trouble: undefined });
+    this.patchPod(uid, { node, problem: undefined });
   }
 
   newDisk(node: string | undefined): Disk {
@@ -380,7 +380,7 @@ export class World {
       knownCommit: 0,
       term: 0,
       lost: false,
-      damaged: false,
+      corrupt: false,
     };
     this.disks.push(disk);
     return disk;
@@ -389,13 +389,13 @@ export class World {
   #startServer({ uid, ordinal, image }: PodObject): void {
     const disk = this.claim(ordinal)?.disk;
     if (disk === undefined) return;
-    if (image === 'broken') return this.patchPod(uid, { trouble: 'ImagePullBackOff' });
-    this.patchPod(uid, { running: true, trouble: undefined });
-    if (!disk.damaged) this.group.start(uid, ordinal, disk, this.nowMs);
+    if (image === 'broken') return this.patchPod(uid, { problem: 'ImagePullBackOff' });
+    this.patchPod(uid, { running: true, problem: undefined });
+    if (!disk.corrupt) this.group.start(uid, ordinal, disk, this.nowMs);
   }
 
   /** Removes deleted claims once no pod uses them. */
-  #endClaims(): void {
+  #removeDeletedClaims(): void {
     for (const { uid, ordinal, deleting, disk } of this.objects.claims) {
       if (!deleting || this.pod(ordinal)?.node !== undefined) continue;
       if (disk !== undefined) disk.lost = true;
@@ -413,7 +413,7 @@ export class World {
     }
   }
 
-  #tellReadiness(reachable: readonly Server[]): void {
+  #updateReadiness(reachable: readonly Server[]): void {
     for (const { uid, ready } of this.objects.pods) {
       const server = reachable.find(({ podUid }) => podUid === uid);
       const works = server !== undefined && server.disk.joined;

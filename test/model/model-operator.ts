@@ -10,9 +10,9 @@ import type {
 } from '../../operator/observation/observed.ts';
 import { disruptionBudget } from '../../operator/resources/protection.ts';
 import { statusOf } from '../../operator/cluster/status/status.ts';
-import type { Judge } from './judge.ts';
+import type { SafetyChecker } from './judge.ts';
 import { hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
-import { Refused, wipe, type Server } from './raft-group.ts';
+import { Rejected, wipe, type Server } from './raft-group.ts';
 
 /** Thrown to simulate the termination of the operator's process. */
 export class Killed extends Error {
@@ -26,7 +26,7 @@ class Stale extends Error {
 
 export type ModelOperatorOptions = {
   readonly world: World;
-  readonly judge: Judge;
+  readonly checker: SafetyChecker;
   readonly name: string;
   readonly plan: (observed: Observed) => Plan;
   /** Called after each external side effect. May throw Killed. */
@@ -47,11 +47,11 @@ type PodAction = (typeof POD_ACTIONS)[number];
 type ClaimAction = (typeof CLAIM_ACTIONS)[number];
 
 /** Delay before retrying a rejected volume expansion. Shorter than in the real reconciler. */
-const GROW_AGAIN_MS = 20_000;
+const GROW_RETRY_MS = 20_000;
 const CONTACT_MAX_MS = 3_000;
 const LAG_MAX_ENTRIES = 10;
 /** Probability that a call succeeds but its response is lost. */
-const LOST_ANSWERS = 0.05;
+const LOST_RESPONSE_CHANCE = 0.05;
 const OWNER = { apiVersion: '', kind: '', name: '', uid: '' };
 
 /**
@@ -63,12 +63,12 @@ export class ModelOperator {
   #fence: number | undefined;
   #instance: string;
   #cache: Objects;
-  #growthRefusedUntilMs = -Infinity;
+  #growthRejectedUntilMs = -Infinity;
   #clusterUid: string | undefined;
   /** Caches the JSON text of the last compared status. */
-  #told: { readonly status: Observed['status']; readonly text: string } | undefined;
+  #lastStatus: { readonly status: Observed['status']; readonly text: string } | undefined;
   /** Pods that only this operator cannot reach. */
-  readonly blindTo = new Set<string>();
+  readonly unreachablePods = new Set<string>();
   last: Plan | undefined;
 
   constructor(options: ModelOperatorOptions) {
@@ -85,12 +85,12 @@ export class ModelOperator {
   #forget(): void {
     this.#facts = new FactMemory();
     this.#fence = undefined;
-    this.#growthRefusedUntilMs = -Infinity;
+    this.#growthRejectedUntilMs = -Infinity;
     this.#instance = this.#options.world.name(this.#options.name);
   }
 
   /** Refreshes the cache for some kinds of objects. The other kinds stay stale. */
-  hear(kinds: readonly (keyof Objects)[]): void {
+  refreshCache(kinds: readonly (keyof Objects)[]): void {
     const { objects } = this.#options.world;
     const news = Object.fromEntries(kinds.map((kind) => [kind, objects[kind]]));
     this.#cache = { ...this.#cache, ...news };
@@ -100,38 +100,42 @@ export class ModelOperator {
    * Runs one reconciliation.
    * @throws Killed
    */
-  pass(): void {
+  reconcile(): void {
     const { cluster } = this.#cache;
     const { trace, plan, world, name } = this.#options;
     if (cluster === undefined) return this.#forget();
     if (cluster.uid !== this.#clusterUid) this.#forget();
     this.#clusterUid = cluster.uid;
-    const looked = this.#observe(cluster);
-    const observed = { ...looked, facts: this.#facts.record(observedFacts(looked), world.nowMs) };
+    const observation = this.#observe(cluster);
+    const observed = {
+      ...observation,
+      facts: this.#facts.record(observedFacts(observation), world.nowMs),
+    };
     const next = plan(observed);
     this.last = next;
     try {
       if (!observed.deleting && !observed.spec.paused) this.#mark(observed);
       if (next.action !== undefined) this.#execute(next.action, observed);
-      this.#tell(observed, next);
+      this.#updateStatus(observed, next);
     } catch (error) {
       if (error instanceof Killed) throw error;
-      if (!(error instanceof Stale) && !(error instanceof Refused)) throw error;
+      if (!(error instanceof Stale) && !(error instanceof Rejected)) throw error;
       trace(`  ${name}: ${error.name}: ${error.message}`);
-      if (error instanceof Refused) this.#tellQuietly(observed, next);
+      if (error instanceof Rejected) this.#tryUpdateStatus(observed, next);
     }
   }
 
   #observe(cluster: NonNullable<Objects['cluster']>): Omit<Observed, 'facts'> {
     const { world } = this.#options;
     const { set, pods, claims } = this.#cache;
-    const reachable = world.reachable().filter(({ podUid }) => !this.blindTo.has(podUid));
+    const reachable = world.reachable().filter(({ podUid }) => !this.unreachablePods.has(podUid));
     const servers = new Map(reachable.map((server) => [server.podUid, server]));
-    const answering = pods.flatMap(({ uid, running }) => (running && servers.get(uid)) || []);
-    const leaders = answering.filter(({ leads }) => leads);
+    const responding = pods.flatMap(({ uid, running }) => (running && servers.get(uid)) || []);
+    const leaders = responding.filter(({ leads }) => leads);
     leaders.sort((a, b) => b.disk.term - a.disk.term);
     const [leader] = leaders;
-    const confirmed = leader !== undefined && world.group.isConfirmed(leader, world.taking());
+    const confirmed =
+      leader !== undefined && world.group.isConfirmed(leader, world.participating());
     const current = set !== undefined && set.observedGeneration >= set.generation;
     return {
       namespace: 'ns',
@@ -151,24 +155,26 @@ export class ModelOperator {
         deleting: false,
       },
       pods: pods.map((pod) => {
-        const server = answering.find(({ podUid }) => podUid === pod.uid);
-        const { ordinal, uid, revision, ready, deleting, node, trouble } = pod;
+        const server = responding.find(({ podUid }) => podUid === pod.uid);
+        const { ordinal, uid, revision, ready, deleting, node, problem } = pod;
         const report = server && reportOf(server);
-        const damage = this.#damageOf(pod);
-        const known = { ordinal, uid, revision, ready, deleting, node, report, corruption: damage };
-        return { ...known, problem: trouble ?? damage?.reason };
+        const corruption = this.#corruptionOf(pod);
+        const known = { ordinal, uid, revision, ready, deleting, node, report, corruption };
+        return { ...known, problem: problem ?? corruption?.reason };
       }),
       claims: claims.map((claim) => this.#claimView(claim)),
       group: confirmed ? groupOf(leader, world.nowMs) : undefined,
       fence: this.#fence,
-      expansionRejection: this.#growthRefused(),
+      expansionRejection: this.#growthRejection(),
       monitored: undefined,
       now: world.now(),
     };
   }
 
-  #damageOf(pod: PodObject): PodView['corruption'] {
-    const disk = this.blindTo.has(pod.uid) ? undefined : this.#options.world.inspectedBy(pod);
+  #corruptionOf(pod: PodObject): PodView['corruption'] {
+    const disk = this.unreachablePods.has(pod.uid)
+      ? undefined
+      : this.#options.world.inspectedBy(pod);
     return disk && { incarnation: disk.incarnation, reason: 'a bit flipped' };
   }
 
@@ -184,15 +190,15 @@ export class ModelOperator {
   /** Marks each claim with the ID of the cluster whose data it holds, as in maintain.ts. */
   #mark({ group, claims }: Observed): void {
     const clusterId = group?.clusterId;
-    for (const { uid, clusterId: noted, deleting } of claims) {
-      if (deleting || noted !== undefined || clusterId === undefined) continue;
+    for (const { uid, clusterId: recorded, deleting } of claims) {
+      if (deleting || recorded !== undefined || clusterId === undefined) continue;
       this.#options.world.patchClaim(uid, { clusterId });
       this.#options.called('mark claim');
     }
   }
 
   #execute(action: Action, observed: Observed): void {
-    const { world, judge, trace, name } = this.#options;
+    const { world, checker, trace, name } = this.#options;
     const { cluster, set } = world.objects;
     const cached = this.#cache;
     if (!isSame(cluster, cached.cluster) || !isSame(set, cached.set)) throw new Stale(action.type);
@@ -200,10 +206,10 @@ export class ModelOperator {
     const isOther = isOneOf(POD_ACTIONS, action) && world.pod(action.ordinal)?.uid !== action.uid;
     if (isOther) throw new Stale('the pod was replaced');
     trace(`  ${name}: ${describe(action)}`);
-    judge.judge(action);
-    this.#carryOut(action, observed);
+    checker.checkAction(action);
+    this.#apply(action, observed);
     this.#options.called(action.type);
-    this.#loseAnswer();
+    this.#loseResponse();
   }
 
   #knowsSizes(): boolean {
@@ -214,20 +220,21 @@ export class ModelOperator {
   }
 
   /** Occasionally reports a failure for a call that succeeded. */
-  #loseAnswer(): void {
-    if (this.#options.world.random.chance(LOST_ANSWERS)) throw new Refused('the call timed out');
+  #loseResponse(): void {
+    if (this.#options.world.random.chance(LOST_RESPONSE_CHANCE))
+      throw new Rejected('the call timed out');
   }
 
-  #carryOut(action: Action, observed: Observed): void {
+  #apply(action: Action, observed: Observed): void {
     if (isOneOf(SERVER_ACTIONS, action)) return this.#callServer(action, observed);
-    if (isOneOf(POD_ACTIONS, action)) return this.#endPod(action);
+    if (isOneOf(POD_ACTIONS, action)) return this.#terminatePod(action);
     if (isOneOf(CLAIM_ACTIONS, action)) return this.#changeClaim(action, observed.now);
     if (action.type === 'orphanPods') return this.#orphanPods(action);
     return this.#changeSet(action, observed);
   }
 
-  #growthRefused(): string | undefined {
-    return this.#options.world.nowMs < this.#growthRefusedUntilMs
+  #growthRejection(): string | undefined {
+    return this.#options.world.nowMs < this.#growthRejectedUntilMs
       ? 'expansion is not allowed'
       : undefined;
   }
@@ -245,8 +252,8 @@ export class ModelOperator {
     if (type === 'growClaim') {
       if (world.volumesMayGrow)
         return world.patchClaim(uid, { requestedBytes: quantityBytes(action.size) });
-      this.#growthRefusedUntilMs = world.nowMs + GROW_AGAIN_MS;
-      throw new Refused('403: expansion is not allowed');
+      this.#growthRejectedUntilMs = world.nowMs + GROW_RETRY_MS;
+      throw new Rejected('403: expansion is not allowed');
     }
     const quarantinedAt = type === 'quarantineClaim' ? now : undefined;
     world.patchClaim(uid, type === 'deleteClaim' ? { deleting: true } : { quarantinedAt });
@@ -275,7 +282,7 @@ export class ModelOperator {
         world.patchCluster({ status: { ...status, failedTemplate } });
         this.#options.called('record failed template');
         const kept = world.revisions.get(revision);
-        if (kept === undefined) throw new Refused(`${revision} does not exist any more`);
+        if (kept === undefined) throw new Rejected(`${revision} does not exist any more`);
         return world.patchSet({ image: kept, templateHash: `rolled-back-to-${revision}` });
       }
     }
@@ -289,8 +296,8 @@ export class ModelOperator {
         return group.bootstrap(this.#server(0), action.clusterId, nowMs);
       case 'joinFresh': {
         const pod = this.#cache.pods.find((one) => one.ordinal === action.ordinal);
-        const damaged = pod && world.inspectedBy(pod);
-        if (damaged?.incarnation === action.incarnation) return wipe(damaged);
+        const corrupt = pod && world.inspectedBy(pod);
+        if (corrupt?.incarnation === action.incarnation) return wipe(corrupt);
         const server = this.#server(action.ordinal);
         group.joinFresh(server, action.incarnation, nowMs);
         return group.stop(server.podUid);
@@ -298,7 +305,7 @@ export class ModelOperator {
       case 'claimFence': {
         const operationId = `claim-${this.#instance}-${String(action.fence)}`;
         group.claim(this.#server(observed.group?.leader), { ...action, operationId });
-        this.#loseAnswer();
+        this.#loseResponse();
         this.#fence = action.fence;
         return;
       }
@@ -310,14 +317,18 @@ export class ModelOperator {
         return group.changePeers(leader, voters, guard, nowMs);
       }
       case 'transferLeader':
-        return group.transfer(this.#server(observed.group?.leader), action.to, world.taking());
+        return group.transfer(
+          this.#server(observed.group?.leader),
+          action.to,
+          world.participating(),
+        );
     }
   }
 
-  #endPod({ type, uid }: ActionOf<PodAction>): void {
+  #terminatePod({ type, uid }: ActionOf<PodAction>): void {
     const { world } = this.#options;
     if (type === 'evictPod' && (world.random.chance(0.1) || !mayEvict(world)))
-      throw new Refused('429: disruption budget');
+      throw new Rejected('429: disruption budget');
     world.patchPod(uid, { deleting: true });
   }
 
@@ -329,7 +340,7 @@ export class ModelOperator {
     return server;
   }
 
-  #tell(observed: Observed, next: Plan): void {
+  #updateStatus(observed: Observed, next: Plan): void {
     const { world } = this.#options;
     const { cluster } = world.objects;
     const computed = statusOf(observed, next);
@@ -349,13 +360,14 @@ export class ModelOperator {
   }
 
   #textOf(status: Observed['status']): string {
-    if (this.#told?.status !== status) this.#told = { status, text: JSON.stringify(status) };
-    return this.#told.text;
+    if (this.#lastStatus?.status !== status)
+      this.#lastStatus = { status, text: JSON.stringify(status) };
+    return this.#lastStatus.text;
   }
 
-  #tellQuietly(observed: Observed, next: Plan): void {
+  #tryUpdateStatus(observed: Observed, next: Plan): void {
     try {
-      this.#tell(observed, next);
+      this.#updateStatus(observed, next);
     } catch (error) {
       if (!(error instanceof Stale)) throw error;
     }
@@ -422,9 +434,9 @@ function groupOf(
     const own = at === ordinal;
     const incarnation = own ? disk.incarnation : bound || (contact?.incarnation ?? '');
     const matchIndex = own ? tail.index : (contact?.matchIndex ?? 0);
-    const answers = contact !== undefined && nowMs - contact.atMs <= CONTACT_MAX_MS;
+    const responds = contact !== undefined && nowMs - contact.atMs <= CONTACT_MAX_MS;
     const close = knownCommit - matchIndex <= LAG_MAX_ENTRIES;
-    return { ordinal: at, incarnation, matchIndex, participating: own || (answers && close) };
+    return { ordinal: at, incarnation, matchIndex, participating: own || (responds && close) };
   });
   return {
     clusterId,

@@ -44,9 +44,9 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     return { type: 'joinFresh', ordinal: silent.ordinal, incarnation: report.incarnation };
   }),
   'quarantines a corrupt disk that still belongs to a voter': unless(({ pods }) => {
-    const { ordinal, corruption: damage } = pods.find((pod) => pod.corruption !== undefined) ?? {};
-    if (ordinal === undefined || damage === undefined) return undefined;
-    return { type: 'joinFresh', ordinal, incarnation: damage.incarnation };
+    const { ordinal, corruption } = pods.find((pod) => pod.corruption !== undefined) ?? {};
+    if (ordinal === undefined || corruption === undefined) return undefined;
+    return { type: 'joinFresh', ordinal, incarnation: corruption.incarnation };
   }),
   'terminates pods before their members are removed': unless(({ statefulSet, spec, group }) => {
     if (group === undefined || (statefulSet?.replicas ?? 0) <= spec.replicas) return undefined;

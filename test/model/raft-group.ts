@@ -32,7 +32,7 @@ export type Disk = {
   term: number;
   lost: boolean;
   /** Whether the disk is corrupt, so that no server can start from it. */
-  damaged: boolean;
+  corrupt: boolean;
 };
 
 type Contact = {
@@ -69,7 +69,7 @@ export type Guard = {
 };
 
 /** The call was rejected and had no effect. */
-export class Refused extends Error {
+export class Rejected extends Error {
   override readonly name = 'Rejected';
 }
 
@@ -149,18 +149,19 @@ export class RaftGroup {
     const { tail, term } = leader.disk;
     if (!leader.leads || tail === undefined) return false;
     if (!this.#ownTerm(tail, leader.disk.knownCommit, term)) return false;
-    const answers = (ordinal: number, bound: string): boolean =>
+    const responds = (ordinal: number, bound: string): boolean =>
       reachable.some(
         ({ disk, ordinal: other }) =>
           other === ordinal && isBound(bound, disk) && disk.term <= term && disk.joined,
       );
-    return decides(tail.configuration, answers);
+    return decides(tail.configuration, responds);
   }
 
   bootstrap({ disk, ordinal, ...server }: Server, clusterId: string, nowMs: number): void {
     if (disk.joined && disk.clusterId === clusterId && votersOf(disk.tail).has(ordinal)) return;
-    if (disk.joined || disk.tail !== undefined) throw new Refused('this disk belongs to a group');
-    if (disk.clusterId !== '' && disk.clusterId !== clusterId) throw new Refused('another cluster');
+    if (disk.joined || disk.tail !== undefined) throw new Rejected('this disk belongs to a group');
+    if (disk.clusterId !== '' && disk.clusterId !== clusterId)
+      throw new Rejected('another cluster');
     this.founded.push(clusterId);
     const voters = new Map([[ordinal, disk.incarnation]]);
     const configuration = { voters, outgoing: undefined, fence: 0, operations: [], index: 1 };
@@ -179,12 +180,12 @@ export class RaftGroup {
    * Wipes the disk unless its server leads or is still a member, like the server's checkMayLeave.
    */
   joinFresh({ disk, leads, ordinal, heardLeaderAtMs }: Server, old: string, nowMs: number): void {
-    if (disk.incarnation !== old) throw new Refused('another incarnation');
-    if (leads) throw new Refused('this server is the leader');
+    if (disk.incarnation !== old) throw new Rejected('another incarnation');
+    if (leads) throw new Rejected('this server is the leader');
     const hears = nowMs - heardLeaderAtMs < ELECTION_MS;
     const { index = 0, voters, outgoing } = disk.tail?.configuration ?? {};
     const member = voters?.has(ordinal) === true || outgoing?.has(ordinal) === true;
-    if (hears && (index > disk.knownCommit || member)) throw new Refused('still a member');
+    if (hears && (index > disk.knownCommit || member)) throw new Rejected('still a member');
     wipe(disk);
   }
 
@@ -204,10 +205,11 @@ export class RaftGroup {
   }
 
   transfer(leader: Server, to: number, reachable: readonly Server[]): void {
-    if (!leader.leads || leader.change !== undefined) throw new Refused('busy');
-    const heir = reachable.find(({ ordinal }) => ordinal === to);
-    if (heir === undefined || heir.disk.tail !== leader.disk.tail) throw new Refused('lags');
-    this.#elect(heir, reachable);
+    if (!leader.leads || leader.change !== undefined) throw new Rejected('busy');
+    const transferee = reachable.find(({ ordinal }) => ordinal === to);
+    if (transferee === undefined || transferee.disk.tail !== leader.disk.tail)
+      throw new Rejected('lags');
+    this.#elect(transferee, reachable);
   }
 
   /**
@@ -215,15 +217,15 @@ export class RaftGroup {
    */
   #guarded(leader: Server, guard: Guard): Entry | undefined {
     const { tail, knownCommit, term } = leader.disk;
-    if (!leader.leads || tail === undefined) throw new Refused('not the leader');
+    if (!leader.leads || tail === undefined) throw new Rejected('not the leader');
     const { configuration } = tail;
     const settled = configuration.index <= knownCommit && this.#ownTerm(tail, knownCommit, term);
     if (configuration.operations.includes(guard.operationId)) return undefined;
     if (leader.change !== undefined || !settled || configuration.outgoing !== undefined)
-      throw new Refused('another change is in progress');
-    if (guard.fence < configuration.fence) throw new Refused('the fence is stale');
+      throw new Rejected('another change is in progress');
+    if (guard.fence < configuration.fence) throw new Rejected('the fence is stale');
     if (guard.configurationIndex !== configuration.index)
-      throw new Refused('the configuration has changed');
+      throw new Rejected('the configuration has changed');
     return tail;
   }
 
@@ -239,20 +241,20 @@ export class RaftGroup {
     const { tail } = leader.disk;
     if (tail === undefined) return;
     leader.heardLeaderAtMs = nowMs;
-    const answers = (ordinal: number): boolean =>
+    const responds = (ordinal: number): boolean =>
       (ordinal === leader.ordinal ? nowMs : (leader.contacts.get(ordinal)?.atMs ?? -1)) === nowMs;
-    if (decides(tail.configuration, answers)) leader.quorumAtMs = nowMs;
-    if (nowMs - leader.quorumAtMs > ELECTION_MS) return resign(leader);
+    if (decides(tail.configuration, responds)) leader.quorumAtMs = nowMs;
+    if (nowMs - leader.quorumAtMs > ELECTION_MS) return stepDown(leader);
     this.#commit(leader);
-    this.#goOn(leader, nowMs);
+    this.#advanceChange(leader, nowMs);
   }
 
   #replicate(leader: Server, other: Server, nowMs: number): void {
     const { disk } = leader;
     const { tail } = disk;
     if (tail === undefined || !this.#talks(leader, other)) return;
-    if (other.disk.term > disk.term) return resign(leader);
-    if (other.leads) resign(other);
+    if (other.disk.term > disk.term) return stepDown(leader);
+    if (other.leads) stepDown(other);
     const common = commonOf(tail, other.disk.tail);
     const reached = Math.min(tail.index, (common?.index ?? 0) + ENTRIES_PER_STEP);
     Object.assign(other.disk, {
@@ -294,7 +296,7 @@ export class RaftGroup {
    * Advances a membership change: catch-up, a joint entry if several voters differ, then the final
    * entry.
    */
-  #goOn(leader: Server, nowMs: number): void {
+  #advanceChange(leader: Server, nowMs: number): void {
     const { tail, knownCommit } = leader.disk;
     if (tail === undefined || tail.configuration.index > knownCommit) return;
     const { configuration } = tail;
@@ -302,7 +304,7 @@ export class RaftGroup {
       append(leader, { ...configuration, outgoing: undefined });
       return;
     }
-    if (!configuration.voters.has(leader.ordinal)) return resign(leader);
+    if (!configuration.voters.has(leader.ordinal)) return stepDown(leader);
     if (leader.change !== undefined) this.#beginOrFail(leader, leader.change, nowMs);
     else this.#bind(leader, configuration);
   }
@@ -371,7 +373,7 @@ export class RaftGroup {
     for (const one of electorate) {
       const { voters, outgoing } = tail.configuration;
       if (!voters.has(one.ordinal) && outgoing?.has(one.ordinal) !== true) continue;
-      if (one.leads) resign(one);
+      if (one.leads) stepDown(one);
       one.disk.term = term;
     }
     const heardLeaderAtMs = Math.max(...electorate.map((one) => one.heardLeaderAtMs));
@@ -409,7 +411,7 @@ function bindAll(
   );
 }
 
-function resign(server: Server): void {
+function stepDown(server: Server): void {
   Object.assign(server, { leads: false, change: undefined, contacts: new Map() });
 }
 
@@ -420,7 +422,7 @@ export function wipe(disk: Disk): void {
     clusterId: '',
     lineage: '',
     joined: false,
-    damaged: false,
+    corrupt: false,
     tail: undefined,
     knownCommit: 0,
     term: 0,

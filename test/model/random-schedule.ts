@@ -1,7 +1,7 @@
 import type { Plan } from '../../operator/cluster/plan/action.ts';
 import type { Observed } from '../../operator/observation/observed.ts';
 import { SimulationRandom } from '../simulation/random.ts';
-import { calmDown, strikeDisaster, strikeOnce } from './faults.ts';
+import { healFaults, injectDisaster, injectFault } from './faults.ts';
 import { Schedule, type Outcome } from './schedule.ts';
 
 /** Runs a random schedule that is fully determined by `seed`. */
@@ -21,15 +21,15 @@ export function runSeed(
   const both = random.chance(0.3);
   const faultChance = random.pick([0.02, 0.1, 0.3]) ?? 0;
   schedule.killChance = random.pick([0, 0.05, 0.3]) ?? 0;
-  const heardChance = random.pick([0.3, 0.7, 1]) ?? 1;
+  const syncChance = random.pick([0.3, 0.7, 1]) ?? 1;
   const steps = random.integer(20, 100);
   for (let i = 0; i < steps; i++) {
-    if (random.chance(faultChance)) strikeOnce(schedule);
-    schedule.step({ heardChance, both });
-    if (schedule.judge.violations.length > 0) return schedule.outcome(undefined);
+    if (random.chance(faultChance)) injectFault(schedule);
+    schedule.step({ syncChance, both });
+    if (schedule.checker.violations.length > 0) return schedule.outcome(undefined);
   }
-  if (random.chance(0.03)) strikeDisaster(schedule);
+  if (random.chance(0.03)) injectDisaster(schedule);
   schedule.killChance = 0;
-  calmDown(schedule);
+  healFaults(schedule);
   return schedule.outcome(schedule.settle());
 }

@@ -2,7 +2,7 @@ import type { Plan } from '../../operator/cluster/plan/action.ts';
 import { quantityBytes } from '../../operator/api/quantity.ts';
 import type { Observed } from '../../operator/observation/observed.ts';
 import { SimulationRandom } from '../simulation/random.ts';
-import { Judge } from './judge.ts';
+import { SafetyChecker } from './judge.ts';
 import { hashOf, revisionOf, World, type Objects, type WorldOptions } from './kubernetes.ts';
 import { Killed, ModelOperator, summary } from './model-operator.ts';
 
@@ -29,7 +29,7 @@ export type ScheduleOptions = WorldOptions & {
 /** Drives a world and its operators step by step. */
 export class Schedule {
   readonly world: World;
-  readonly judge: Judge;
+  readonly checker: SafetyChecker;
   readonly random: SimulationRandom;
   readonly operators: readonly ModelOperator[];
   readonly trace: string[] = [];
@@ -38,19 +38,19 @@ export class Schedule {
   calls = 0;
   #killedAfter: readonly number[] = [];
   readonly #traced: boolean;
-  readonly #said = new Set<string>();
+  readonly #recentLines = new Set<string>();
 
   constructor({ seed, plan, traced = false, ...options }: ScheduleOptions) {
     this.random = new SimulationRandom(seed, 'schedule');
     this.world = new World(options, new SimulationRandom(seed, 'world'));
-    this.judge = new Judge(this.world);
+    this.checker = new SafetyChecker(this.world);
     this.#traced = traced;
-    const { world, judge } = this;
+    const { world, checker } = this;
     this.operators = ['a', 'b'].map(
       (name) =>
         new ModelOperator({
           world,
-          judge,
+          checker,
           name,
           plan,
           called: (what) => {
@@ -76,9 +76,9 @@ export class Schedule {
   /** Adds a trace line unless it repeats a recent line apart from its timestamp. */
   #noteNew(line: string): void {
     const key = line.replace(/^\d+s/, '');
-    if (this.#said.has(key)) return;
-    if (this.#said.size > 3) this.#said.clear();
-    this.#said.add(key);
+    if (this.#recentLines.has(key)) return;
+    if (this.#recentLines.size > 3) this.#recentLines.clear();
+    this.#recentLines.add(key);
     this.note(line);
   }
 
@@ -86,20 +86,20 @@ export class Schedule {
    * Advances one second. `syncChance` is the probability that an operator refreshes each cached
    * kind, and that it reconciles.
    */
-  step({ heardChance, both }: { readonly heardChance: number; readonly both: boolean }): void {
+  step({ syncChance, both }: { readonly syncChance: number; readonly both: boolean }): void {
     this.world.step();
     if (this.#traced) this.#noteNew(summary(this.world));
-    this.judge.watch();
+    this.checker.checkInvariants();
     for (const operator of both ? this.operators : this.operators.slice(0, 1)) {
-      operator.hear(KINDS.filter(() => this.random.chance(heardChance)));
-      if (this.random.chance(heardChance)) this.#pass(operator);
+      operator.refreshCache(KINDS.filter(() => this.random.chance(syncChance)));
+      if (this.random.chance(syncChance)) this.#reconcile(operator);
     }
-    this.judge.watch();
+    this.checker.checkInvariants();
   }
 
-  #pass(operator: ModelOperator): void {
+  #reconcile(operator: ModelOperator): void {
     try {
-      operator.pass();
+      operator.reconcile();
     } catch (error) {
       if (!(error instanceof Killed)) throw error;
       this.note(`  killed after ${error.message}`);
@@ -121,9 +121,9 @@ export class Schedule {
     let quiet = 0;
     let why: string | undefined = 'nothing was tried';
     for (let i = 0; i < CONVERGENCE_STEPS_MAX && quiet < QUIET_STEPS; i++) {
-      this.step({ heardChance: 1, both: false });
-      if (this.judge.violations.length > 0) break;
-      this.#answerStall();
+      this.step({ syncChance: 1, both: false });
+      if (this.checker.violations.length > 0) break;
+      this.#resolveStall();
       why = this.#unsettled();
       quiet = why === undefined ? quiet + 1 : 0;
     }
@@ -132,11 +132,11 @@ export class Schedule {
 
   outcome(unsettled: string | undefined): Outcome {
     const { trace, calls } = this;
-    return { violations: this.judge.violations, unsettled, trace, calls };
+    return { violations: this.checker.violations, unsettled, trace, calls };
   }
 
   /** Simulates an administrator who resolves a RolloutFailed or ForeignDisks stall. */
-  #answerStall(): void {
+  #resolveStall(): void {
     const { stalled } = this.operators[0]?.last ?? {};
     if (stalled?.reason === 'RolloutFailed') this.#correctSpec();
     if (stalled?.reason !== 'ForeignDisks') return;
@@ -175,8 +175,8 @@ export class Schedule {
   #isHopeless(image: string): boolean {
     const { pods } = this.world.objects;
     const broken = pods.filter((pod) => this.world.brokenImages.has(pod.image)).length;
-    const taking = this.world.taking();
-    const led = taking.some((one) => this.world.group.isConfirmed(one, taking));
+    const participating = this.world.participating();
+    const led = participating.some((one) => this.world.group.isConfirmed(one, participating));
     const tooMany = broken > 0 && (!led || broken * 2 >= pods.length);
     return this.world.brokenImages.has(image) && tooMany;
   }
@@ -217,7 +217,7 @@ export class Schedule {
     const { world } = this;
     const { cluster } = world.objects;
     const image = cluster?.spec.version ?? '';
-    const lost = this.judge.disaster || this.judge.isLost() || this.#isHopeless(image);
+    const lost = this.checker.disaster || this.checker.isLost() || this.#isHopeless(image);
     if (reason === 'QuorumLost' && lost) return undefined;
     if (reason === 'RolloutFailed' && world.brokenImages.has(image)) return undefined;
     const failed = cluster?.status.failedTemplate === hashOf(image);

@@ -1,24 +1,24 @@
 import { LogIndex } from '../../proto/model/ids.ts';
 import type { CounterNode } from './counter-node.ts';
 import type { GroupObserver } from './group-observer.ts';
-import type { Histories } from './histories.ts';
+import type { Lineages } from './histories.ts';
 import type { SimulatedServer } from './simulated-server.ts';
 
 /** Returns why a healed group has not converged, or undefined if it has. */
 export function disagreement(
   servers: readonly SimulatedServer[],
-  histories: Histories,
+  lineages: Lineages,
 ): string | undefined {
   const leaders = servers.filter((server) => server.node()?.node.isLeader() === true);
   const [leader] = leaders;
   if (leader === undefined || leaders.length > 1) return `${leaders.length} leaders`;
-  const { watch } = leader.standing;
-  if (watch !== histories.newest()) return `${leader.peer} leads a superseded lineage`;
-  const { voters, learners, outgoing } = watch.configurations.latest();
+  const { observer } = leader.tracker;
+  if (observer !== lineages.newest()) return `${leader.peer} leads a superseded lineage`;
+  const { voters, learners, outgoing } = observer.configurations.latest();
   if (outgoing !== undefined) return 'joint consensus has not ended';
   for (const peer of [...voters, ...learners]) {
     const member = servers.find((server) => server.peer === peer);
-    const problem = memberProblem(member, { watch, leader: leader.node() });
+    const problem = memberProblem(member, { observer, leader: leader.node() });
     if (problem !== undefined) return `${peer} ${problem}`;
   }
   return undefined;
@@ -27,10 +27,13 @@ export function disagreement(
 /** Returns how a member differs from its leader, or undefined if it matches. */
 function memberProblem(
   server: SimulatedServer | undefined,
-  { watch, leader }: { readonly watch: GroupObserver; readonly leader: CounterNode | undefined },
+  {
+    observer,
+    leader,
+  }: { readonly observer: GroupObserver; readonly leader: CounterNode | undefined },
 ): string | undefined {
   const node = server?.node();
-  const last = watch.committed.lastIndex();
+  const last = observer.committed.lastIndex();
   if (node === undefined) return 'is not running';
   if (node.pending() > 0) return `has ${node.pending()} pending operations`;
   const { knownAppliedIndex, state } = node.node.status();

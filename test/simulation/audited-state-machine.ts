@@ -6,13 +6,13 @@ import type {
 } from '../../server/raft/node/state-machine.ts';
 import { CallbackOrder } from './checkers/callback-order.ts';
 import type { GroupObserver } from './group-observer.ts';
-import type { Jury } from './jury.ts';
-import type { Standing } from './standing.ts';
+import type { Verifier } from './jury.ts';
+import type { DiskTracker } from './standing.ts';
 
-type Watch = {
+type Audit = {
   readonly peer: PeerId;
-  readonly standing: Standing;
-  readonly jury: Jury;
+  readonly tracker: DiskTracker;
+  readonly verifier: Verifier;
   /** Returns a hash of the state machine's entire state. */
   readonly stateHash: () => string;
   readonly onError: (error: NodeError) => void;
@@ -21,43 +21,43 @@ type Watch = {
 /** Wraps a state machine and checks the order of its callbacks and the entries that it applies. */
 export function auditedStateMachine<Context>(
   inner: StateMachine<Context>,
-  watch: Watch,
+  audit: Audit,
 ): StateMachine<Context> & { readonly order: CallbackOrder } {
-  const { peer, standing } = watch;
+  const { peer, tracker } = audit;
   const order = new CallbackOrder(peer);
-  const judge = (body: () => void): void => {
-    watch.jury.judge(body);
+  const verify = (body: () => void): void => {
+    audit.verifier.verify(body);
   };
   return {
     order,
     onApply: (iterator) => {
-      inner.onApply(auditedIterator(iterator, { ...watch, order }));
-      judge(() => {
-        standing.watch.machines.stateReached(peer, order.appliedIndex(), watch.stateHash());
+      inner.onApply(auditedIterator(iterator, { ...audit, order }));
+      verify(() => {
+        tracker.observer.machines.stateReached(peer, order.appliedIndex(), audit.stateHash());
       });
     },
     onSnapshotSave: async (writer) => {
       await inner.onSnapshotSave?.(writer);
     },
     onSnapshotLoad: async (reader) => {
-      judge(() => {
+      verify(() => {
         order.snapshotLoaded(reader.meta.lastIncluded.index);
       });
       await inner.onSnapshotLoad?.(reader);
-      judge(() => {
-        const { committed, machines } = standing.watch;
+      verify(() => {
+        const { committed, machines } = tracker.observer;
         const index = committed.lastDataIndexUpTo(reader.meta.lastIncluded.index);
-        machines.stateReached(peer, index, watch.stateHash());
+        machines.stateReached(peer, index, audit.stateHash());
       });
     },
     onLeaderStart: (term) => {
-      judge(() => {
-        order.leaderStarted(term, firstUnapplied(standing.watch, order.appliedIndex(), term));
+      verify(() => {
+        order.leaderStarted(term, firstUnapplied(tracker.observer, order.appliedIndex(), term));
       });
       inner.onLeaderStart?.(term);
     },
     onLeaderStop: (reason) => {
-      judge(() => {
+      verify(() => {
         order.leaderStopped();
       });
       inner.onLeaderStop?.(reason);
@@ -68,14 +68,14 @@ export function auditedStateMachine<Context>(
     onStartFollowing: (context) => inner.onStartFollowing?.(context),
     onStopFollowing: (context) => inner.onStopFollowing?.(context),
     onError: (error) => {
-      judge(() => {
+      verify(() => {
         order.failed();
       });
       inner.onError?.(error);
-      watch.onError(error);
+      audit.onError(error);
     },
     onShutdown: () => {
-      judge(() => {
+      verify(() => {
         order.shutDown();
       });
       inner.onShutdown?.();
@@ -99,17 +99,17 @@ function firstUnapplied(
 
 function auditedIterator<Context>(
   inner: ApplyIterator<Context>,
-  watch: Watch & { readonly order: CallbackOrder },
+  audit: Audit & { readonly order: CallbackOrder },
 ): ApplyIterator<Context> {
-  const { peer, standing, order } = watch;
+  const { peer, tracker, order } = audit;
   return {
     valid: () => inner.valid(),
     next: () => {
       if (inner.valid()) {
-        watch.jury.judge(() => {
+        audit.verifier.verify(() => {
           const index = inner.index();
           const previousIndex = order.appliedIndex();
-          standing.watch.machines.applied(peer, { index, previousIndex, data: inner.data() });
+          tracker.observer.machines.applied(peer, { index, previousIndex, data: inner.data() });
           order.applied(index);
         });
       }

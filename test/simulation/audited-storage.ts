@@ -4,23 +4,23 @@ import type { MetaStorage } from '../../server/raft/storage/meta/meta-storage.ts
 import type { SnapshotStorage } from '../../server/raft/storage/snapshot/snapshot-storage.ts';
 import type { IdentityStorage } from '../../server/raft/storage/meta/identity-storage.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
-import type { Jury } from './jury.ts';
-import type { Standing } from './standing.ts';
+import type { Verifier } from './jury.ts';
+import type { DiskTracker } from './standing.ts';
 
 /** The server that owns the audited storage. */
 type Owner = {
   readonly peer: PeerId;
-  readonly standing: Standing;
-  readonly jury: Jury;
+  readonly tracker: DiskTracker;
+  readonly verifier: Verifier;
 };
 
 /** Wraps a node's storage and records everything that it reports as durable. */
 export function auditedStorage(storage: NodeStorage, owner: Owner): NodeStorage {
   const { snapshots, safetyCopy, dropSafetyCopy } = storage;
-  const { standing, jury } = owner;
-  jury.judge(() => {
-    standing.identified(storage.identity.current());
-    standing.promises.recovered({
+  const { tracker, verifier } = owner;
+  verifier.verify(() => {
+    tracker.identified(storage.identity.current());
+    tracker.durable.recovered({
       log: storage.log.recovered,
       snapshot: snapshots?.recovered?.lastIncluded,
       hardState: storage.meta.recovered,
@@ -37,36 +37,36 @@ export function auditedStorage(storage: NodeStorage, owner: Owner): NodeStorage 
   };
 }
 
-function auditedIdentity(identity: IdentityStorage, { standing, jury }: Owner): IdentityStorage {
+function auditedIdentity(identity: IdentityStorage, { tracker, verifier }: Owner): IdentityStorage {
   return {
     current: () => identity.current(),
     update: async (changes) => {
       await identity.update(changes);
-      jury.judge(() => {
-        standing.identified(identity.current());
+      verifier.verify(() => {
+        tracker.identified(identity.current());
       });
     },
   };
 }
 
-function auditedLog(log: LogStorage, { peer, standing, jury }: Owner): LogStorage {
+function auditedLog(log: LogStorage, { peer, tracker, verifier }: Owner): LogStorage {
   return {
     recovered: log.recovered,
     write: async (write) => {
-      standing.promises.writeStarted(write);
+      tracker.durable.writeStarted(write);
       await log.write(write);
-      standing.promises.writeDurable(write);
+      tracker.durable.writeDurable(write);
     },
     read: async (range) => {
       const entries = await log.read(range);
-      jury.judge(() => {
-        for (const entry of entries ?? []) standing.watch.logs.entryRead(peer, entry);
+      verifier.verify(() => {
+        for (const entry of entries ?? []) tracker.observer.logs.entryRead(peer, entry);
       });
       return entries;
     },
     truncatePrefix: (firstKept) => log.truncatePrefix(firstKept),
     reset: (next) => {
-      standing.promises.logReset(next);
+      tracker.durable.logReset(next);
       return log.reset(next);
     },
     hasSpace: () => log.hasSpace(),
@@ -82,31 +82,31 @@ function auditedLog(log: LogStorage, { peer, standing, jury }: Owner): LogStorag
   };
 }
 
-function auditedMeta(meta: MetaStorage, { standing, jury }: Owner): MetaStorage {
+function auditedMeta(meta: MetaStorage, { tracker, verifier }: Owner): MetaStorage {
   return {
     recovered: meta.recovered,
     save: async (hardState) => {
       await meta.save(hardState);
-      jury.judge(() => {
-        standing.promises.hardStateDurable(hardState);
+      verifier.verify(() => {
+        tracker.durable.hardStateDurable(hardState);
       });
     },
   };
 }
 
-function auditedSnapshots(snapshots: SnapshotStorage, { standing }: Owner): SnapshotStorage {
+function auditedSnapshots(snapshots: SnapshotStorage, { tracker }: Owner): SnapshotStorage {
   return {
     recovered: snapshots.recovered,
     open: () => snapshots.open(),
     save: async (meta, fill) => {
       await snapshots.save(meta, fill);
-      standing.promises.snapshotDurable(meta.lastIncluded);
+      tracker.durable.snapshotDurable(meta.lastIncluded);
     },
     receive: (meta, files) => snapshots.receive(meta, files),
     receivingFailure: () => snapshots.receivingFailure(),
     commitReceived: async (meta) => {
       await snapshots.commitReceived(meta);
-      standing.promises.snapshotDurable(meta.lastIncluded);
+      tracker.durable.snapshotDurable(meta.lastIncluded);
     },
     lastIndex: () => snapshots.lastIndex(),
   };

@@ -12,7 +12,7 @@ const written = (oldValue: bigint): Seen => ({
   type: 'written',
   result: { exchanged: true, oldValue },
 });
-const answered = (value: bigint): Seen => ({ type: 'read', value });
+const readResult = (value: bigint): Seen => ({ type: 'read', value });
 
 /** Records the operations in sequence, each from a different client. */
 function boxOf(operations: readonly (readonly [CounterOperation, Seen])[]): BlackBox {
@@ -28,10 +28,10 @@ it('accepts a linearizable history that includes a write with an unknown outcome
   const box = boxOf([
     [exchange(5n), written(0n)],
     [exchange(6n), { type: 'unknown' }],
-    [read, answered(5n)],
-    [read, answered(6n)],
+    [read, readResult(5n)],
+    [read, readResult(6n)],
     [exchange(7n), { type: 'rejected' }],
-    [read, answered(6n)],
+    [read, readResult(6n)],
   ]);
   expect(() => {
     box.check();
@@ -43,14 +43,14 @@ it.each<[string, readonly (readonly [CounterOperation, Seen])[]]>([
     'a stale read',
     [
       [exchange(5n), written(0n)],
-      [read, answered(0n)],
+      [read, readResult(0n)],
     ],
   ],
   [
     'a rejected write that took effect',
     [
       [exchange(5n), { type: 'rejected' }],
-      [read, answered(5n)],
+      [read, readResult(5n)],
     ],
   ],
   [

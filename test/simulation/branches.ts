@@ -59,15 +59,16 @@ export class ReachedBranches {
       const isJoint = event.meta.configuration.configuration.outgoing !== undefined;
       if (isJoint) this.#reach('a snapshot is saved in joint consensus');
     }
-    const hungUp = event.type === 'peerDisconnected' && state.leaderDisconnectedAt !== undefined;
-    if (hungUp) this.#reach('a leader disconnects from a follower');
-    for (const effect of step.effects) this.#look(step, effect);
+    const disconnected =
+      event.type === 'peerDisconnected' && state.leaderDisconnectedAt !== undefined;
+    if (disconnected) this.#reach('a leader disconnects from a follower');
+    for (const effect of step.effects) this.#inspect(step, effect);
   };
 
-  #look(step: CoreStep, effect: Effect): void {
+  #inspect(step: CoreStep, effect: Effect): void {
     switch (effect.type) {
       case 'send':
-        return this.#said(effect.message);
+        return this.#sent(effect.message);
       case 'persist':
         return this.#persisted(step, effect);
       case 'install':
@@ -91,14 +92,14 @@ export class ReachedBranches {
 
   #persisted({ before }: CoreStep, effect: Extract<Effect, { type: 'persist' }>): void {
     const { truncateFrom } = effect.write;
-    for (const message of effect.thenSend) this.#said(message);
+    for (const message of effect.thenSend) this.#sent(message);
     if (truncateFrom === undefined) return;
     this.#reach('a follower truncates its log');
     const isCutOff = truncateFrom <= before.configuration.index;
     if (isCutOff) this.#reach('a follower truncates a configuration entry');
   }
 
-  #said(message: Message): void {
+  #sent(message: Message): void {
     if (message.type === 'readIndexRequest') {
       this.#reach('a member requests a read index');
     } else if (message.type === 'appendResponse') {

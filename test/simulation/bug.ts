@@ -19,7 +19,7 @@ export type Bug = {
   readonly storage?: (open: () => Promise<OpenStorage>, disk: FileSystem) => Promise<OpenStorage>;
   readonly machine?: (machine: StateMachine<Proposal>) => StateMachine<Proposal>;
   /** Replaces the function that corrupts a disk. */
-  readonly damage?: typeof flipSomeBit;
+  readonly corrupt?: typeof flipSomeBit;
   /** Wraps the operations that a server offers to clients. */
   readonly operations?: (operations: UnaryOperations) => UnaryOperations;
   /** Replaces the client's retry decision after a failed attempt. */
@@ -27,8 +27,8 @@ export type Bug = {
 };
 
 /** Returns a proxy of `original` in which the members in `parts` are replaced. */
-export function replaced<Port extends object>(port: Port, parts: Partial<Port>): Port {
-  return new Proxy(port, {
+export function replaced<T extends object>(original: T, parts: Partial<T>): T {
+  return new Proxy(original, {
     get: (target, name): unknown => {
       const part: unknown = Reflect.get(name in parts ? parts : target, name);
       // Methods that use private fields must be bound to the original object.

@@ -4,7 +4,7 @@ import type { CounterOperation, CounterResult } from './counter-service.ts';
 import type { SimulationRandom } from './random.ts';
 import { FIRST_COUNTER_ID, uniqueValue } from './written-values.ts';
 
-export type ClientHabits = {
+export type ClientProfile = {
   readonly number: number;
   readonly thinkMs: number;
   readonly registers: number;
@@ -20,18 +20,18 @@ export type ClientHabits = {
 const COUNTERS = 2;
 
 /** Generates the random operations of one client. */
-export class ClientWishes {
-  readonly #habits: ClientHabits;
+export class ClientWorkload {
+  readonly #profile: ClientProfile;
   readonly #random: SimulationRandom;
-  #serial = 0;
+  #sequence = 0;
   /**
    * The last value that the client observed for each ID, used as the expected value of a
    * compare-exchange.
    */
   readonly #seen = new Map<bigint, bigint>();
 
-  constructor(habits: ClientHabits, random: SimulationRandom) {
-    this.#habits = habits;
+  constructor(profile: ClientProfile, random: SimulationRandom) {
+    this.#profile = profile;
     this.#random = random;
   }
 
@@ -41,7 +41,7 @@ export class ClientWishes {
    */
   draw(): () => CounterOperation {
     const choice = this.#random.fraction();
-    const register = BigInt(this.#random.integer(1, this.#habits.registers));
+    const register = BigInt(this.#random.integer(1, this.#profile.registers));
     if (choice < 0.3) return this.#readRequest(register);
     if (choice < 0.5) return () => this.#writeRequest('exchange', register);
     if (choice < 0.75) return () => this.#writeRequest('compareExchange', register);
@@ -56,14 +56,14 @@ export class ClientWishes {
   }
 
   #consistency(): ReadConsistency {
-    const { leaseReads, memberReads } = this.#habits;
+    const { leaseReads, memberReads } = this.#profile;
     if (leaseReads && this.#random.chance(0.5)) return 'lease';
     return memberReads && this.#random.chance(0.5) ? 'member' : 'linearizable';
   }
 
   #writeRequest(type: Write['type'], id: bigint): CounterOperation {
-    const { number, hugeValues } = this.#habits;
-    const value = uniqueValue({ client: number, serial: ++this.#serial, huge: hugeValues });
+    const { number, hugeValues } = this.#profile;
+    const value = uniqueValue({ client: number, sequence: ++this.#sequence, huge: hugeValues });
     const expected = this.#seen.get(id) ?? 0n;
     const write: Write = type === 'exchange' ? { type, id, value } : { type, id, expected, value };
     return { type: 'write', write };

@@ -1,68 +1,68 @@
 import { callText } from '../../client/testing/verdict.ts';
-import { ClientHistory } from './checkers/client-history.ts';
+import { ClientLineage } from './checkers/client-history.ts';
 import { operationOf, type ClientRecord, type Seen } from './client-record.ts';
 import type { CounterOperation } from './counter-service.ts';
 import type { GroupObserver } from './group-observer.ts';
-import type { Histories } from './histories.ts';
+import type { Lineages } from './histories.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { Trace } from './trace.ts';
 import { isWrittenOnce } from './written-values.ts';
 
-export type WitnessSurroundings = {
+export type RecorderDependencies = {
   readonly scheduler: Scheduler;
-  readonly histories: Histories;
+  readonly lineages: Lineages;
   readonly trace: Trace;
   readonly record: (record: ClientRecord) => void;
 };
 
 /** The time and commit indexes at the start of the first attempt that may have taken effect. */
-export type Begun = {
+export type OperationStart = {
   readonly calledAtMs: number;
   readonly committed: ReadonlyMap<GroupObserver, number>;
 };
 
 /** Records and checks the outcomes that one client observes. */
-export class ClientWitness {
-  readonly #surroundings: WitnessSurroundings;
+export class ClientRecorder {
+  readonly #deps: RecorderDependencies;
   readonly #client: number;
-  readonly #history: ClientHistory;
+  readonly #lineage: ClientLineage;
 
-  constructor(surroundings: WitnessSurroundings, client: number) {
-    this.#surroundings = surroundings;
+  constructor(deps: RecorderDependencies, client: number) {
+    this.#deps = deps;
     this.#client = client;
-    this.#history = new ClientHistory(`client ${client}`);
+    this.#lineage = new ClientLineage(`client ${client}`);
   }
 
   /** Records the outcome of an operation. `observer` belongs to the lineage that responded. */
   ended(
-    { request, calledAtMs, committed }: Begun & { readonly request: CounterOperation },
+    { request, calledAtMs, committed }: OperationStart & { readonly request: CounterOperation },
     outcome: Seen,
-    watch: GroupObserver,
+    observer: GroupObserver,
   ): void {
-    const { scheduler, histories, trace } = this.#surroundings;
+    const { scheduler, lineages, trace } = this.#deps;
     const client = this.#client;
     const record = { client, request, calledAtMs, returnedAtMs: scheduler.now(), outcome };
-    this.#surroundings.record(record);
+    this.#deps.record(record);
     trace.event(`client ${client}`, () => callText(operationOf(record)));
-    histories.jury.judge(() => {
-      if (outcome.type === 'written' || outcome.type === 'read') this.#history.believes(watch);
-      this.#judge(request, outcome, { watch, calledAfter: committed.get(watch) ?? 0 });
+    lineages.verifier.verify(() => {
+      if (outcome.type === 'written' || outcome.type === 'read') this.#lineage.accepted(observer);
+      this.#verify(request, outcome, { observer, calledAfter: committed.get(observer) ?? 0 });
     });
   }
 
-  #judge(
+  #verify(
     request: CounterOperation,
     outcome: Seen,
-    { watch, calledAfter }: { readonly watch: GroupObserver; readonly calledAfter: number },
+    { observer, calledAfter }: { readonly observer: GroupObserver; readonly calledAfter: number },
   ): void {
-    const { counters, committed } = watch;
+    const { counters, committed } = observer;
     const span = { calledAfter, returnedAt: committed.lastIndex() };
     if (outcome.type === 'written' && request.type === 'write') {
-      counters.answeredWrite(request.write, outcome.result, span);
+      counters.writeCompleted(request.write, outcome.result, span);
     } else if (outcome.type === 'read' && request.type === 'read') {
-      counters.answeredRead(request.id, outcome.value, span);
+      counters.readCompleted(request.id, outcome.value, span);
     } else if (outcome.type === 'rejected' && request.type === 'write') {
-      if (isWrittenOnce(request.write)) counters.refusedWrite(request.write.value);
+      if (isWrittenOnce(request.write)) counters.writeRejected(request.write.value);
     }
   }
 }

@@ -22,12 +22,17 @@ import type { StepListener } from './branches.ts';
 import { tamperedTransport, type Bug } from './bug.ts';
 import { checkBounded } from './checkers/bounded-resources.ts';
 import { checkOpen } from './checkers/closed-disk.ts';
-import { checkNothingLeft } from './checkers/nothing-left.ts';
-import type { Asked, CounterOperation, CounterResponse, Told } from './counter-service.ts';
-import type { Jury } from './jury.ts';
+import { checkNoLeaks } from './checkers/nothing-left.ts';
+import type {
+  RequestEnvelope,
+  CounterOperation,
+  CounterResponse,
+  Reply,
+} from './counter-service.ts';
+import type { Verifier } from './jury.ts';
 import type { Settings } from './settings.ts';
 import type { SimulatedClock } from './simulated-clock.ts';
-import type { Standing } from './standing.ts';
+import type { DiskTracker } from './standing.ts';
 import type { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const GROUP = 'simulated';
@@ -44,11 +49,11 @@ export type CounterNodeParts = {
     readonly disk: SimulatedDisk;
     /** Whether the server has an empty disk and is waiting to be added. */
     readonly isJoining: boolean;
-    readonly standing: Standing;
+    readonly tracker: DiskTracker;
   };
   readonly clock: SimulatedClock;
   readonly transport: Transport;
-  readonly jury: Jury;
+  readonly verifier: Verifier;
   readonly settings: Settings;
   readonly initialVoters: ReadonlySet<PeerId>;
   readonly drawSeed: () => number;
@@ -62,10 +67,10 @@ export class CounterNode {
   readonly node: Node<Proposal>;
   readonly machine: AtomicStateMachine;
   readonly #identity: () => Identity;
-  readonly #standing: Standing;
+  readonly #tracker: DiskTracker;
   readonly #service: AtomicServiceCore;
   readonly #operations: UnaryOperations;
-  readonly #jury: Jury;
+  readonly #verifier: Verifier;
   readonly #held: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock };
 
   constructor(parts: {
@@ -74,17 +79,17 @@ export class CounterNode {
     readonly service: AtomicServiceCore;
     readonly operations: UnaryOperations;
     readonly identity: () => Identity;
-    readonly standing: Standing;
-    readonly jury: Jury;
+    readonly tracker: DiskTracker;
+    readonly verifier: Verifier;
     readonly held: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock };
   }) {
     this.node = parts.node;
     this.machine = parts.machine;
     this.#identity = parts.identity;
-    this.#standing = parts.standing;
+    this.#tracker = parts.tracker;
     this.#service = parts.service;
     this.#operations = parts.operations;
-    this.#jury = parts.jury;
+    this.#verifier = parts.verifier;
     this.#held = parts.held;
   }
 
@@ -96,8 +101,8 @@ export class CounterNode {
       this.#service.clock.afterPendingInput(resolve);
     });
     await this.node.shutdown();
-    this.#jury.judge(() => {
-      checkNothingLeft(this.node.peer, this.#held);
+    this.#verifier.verify(() => {
+      checkNoLeaks(this.node.peer, this.#held);
     });
   }
 
@@ -112,21 +117,21 @@ export class CounterNode {
   }
 
   /** Handles a request and calls `respond` when it completes or fails. */
-  handle(asked: Asked, respond: (told: Told) => void): void {
-    void this.#answer(asked).then((words) => {
-      if (words.type === 'written' || words.type === 'read') {
-        this.#jury.hear(() => {
+  handle(envelope: RequestEnvelope, respond: (reply: Reply) => void): void {
+    void this.#execute(envelope).then((body) => {
+      if (body.type === 'written' || body.type === 'read') {
+        this.#verifier.tryVerify(() => {
           checkOpen(this.#identity(), 'responds to a client');
         });
       }
-      respond({ words, server: this.#service.origin.current(), watch: this.#standing.watch });
+      respond({ body, server: this.#service.origin.current(), observer: this.#tracker.observer });
     });
   }
 
-  async #answer({ request, caller }: Asked): Promise<CounterResponse> {
+  async #execute({ request, caller }: RequestEnvelope): Promise<CounterResponse> {
     const isNumbered = request.type === 'write' && request.writeId !== undefined;
-    const refusal = this.#service.origin.checkCaller(caller, isNumbered);
-    if (refusal !== undefined) return failed(refusal);
+    const rejection = this.#service.origin.checkCaller(caller, isNumbered);
+    if (rejection !== undefined) return failed(rejection);
     if (request.type === 'registerSession') {
       const registered = await this.#service.registerSession();
       if (typeof registered !== 'number') return failed(registered);
@@ -160,8 +165,8 @@ function failed(failure: Failure): CounterResponse {
 
 /** Opens the server's disk and starts its node. */
 export async function startCounterNode(parts: CounterNodeParts): Promise<CounterNode> {
-  const { server, clock, jury, settings, bug } = parts;
-  const { peer, standing } = server;
+  const { server, clock, verifier, settings, bug } = parts;
+  const { peer, tracker } = server;
   const disk = bug.disk?.(server.disk) ?? server.disk;
   const open = (): Promise<OpenStorage> =>
     openStorage(disk, {
@@ -176,11 +181,11 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const machine = new AtomicStateMachine({ clock, createFile: filesOn(disk) });
   const node = new Node<Proposal>(GROUP, peer);
   const stateHash = (): string => machine.state.hash().toString(16);
-  const watch = { peer, standing, jury, stateHash, onError: parts.onError };
+  const audit = { peer, tracker, verifier, stateHash, onError: parts.onError };
   await node.init({
     ...timingOf(settings, server.starts),
-    stateMachine: auditedStateMachine(bug.machine?.(machine) ?? machine, watch),
-    storage: auditedStorage(storage, { peer, standing, jury }),
+    stateMachine: auditedStateMachine(bug.machine?.(machine) ?? machine, audit),
+    storage: auditedStorage(storage, { peer, tracker, verifier }),
     transport: transportOf(parts, () => identity().lineage),
     clock,
     logger: silentLogger,
@@ -200,7 +205,7 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const plain = new UnaryOperations(service);
   const operations = bug.operations?.(plain) ?? plain;
   const held = { disk: server.disk, clock };
-  return new CounterNode({ node, machine, service, operations, identity, standing, jury, held });
+  return new CounterNode({ node, machine, service, operations, identity, tracker, verifier, held });
 }
 
 function filesOn(disk: FileSystem): CreateFile {
@@ -226,18 +231,18 @@ function transportOf(
   return tamperedTransport(transport, (message) => receive(message, own()));
 }
 
-function observedStep({ server, clock, jury, bug, onStep }: CounterNodeParts): typeof step {
-  const { peer, standing, disk } = server;
+function observedStep({ server, clock, verifier, bug, onStep }: CounterNodeParts): typeof step {
+  const { peer, tracker, disk } = server;
   const inner = bug.step ?? step;
   return (state, event) => {
-    const { watch } = standing;
-    const before = watch.beforeStep(state);
+    const { observer } = tracker;
+    const before = observer.beforeStep(state);
     const effects = inner(state, event);
-    watch.stepped(state, before, effects);
+    observer.stepped(state, before, effects);
     onStep({ before, event, effects, state });
-    standing.committedIndex = state.commitIndex;
+    tracker.committedIndex = state.commitIndex;
     if (event.type === 'tick') {
-      jury.hear(() => {
+      verifier.tryVerify(() => {
         checkBounded(peer, { disk, clock });
       });
     }

@@ -30,26 +30,30 @@ export type CounterResponse =
 export type CallOutcome = CounterResponse | { readonly type: 'noResponse' };
 
 /** A request with the client's lineage metadata, as in real calls. */
-export type Asked = { readonly request: CounterRequest; readonly caller: Metadata };
+export type RequestEnvelope = { readonly request: CounterRequest; readonly caller: Metadata };
 
-export type Told<Words = CounterResponse> = {
-  readonly words: Words;
+export type Reply<Body = CounterResponse> = {
+  readonly body: Body;
   /** The server's origin metadata. Absent if no server responded. */
   readonly server?: Metadata;
   /** The observer of the lineage that produced the response. */
-  readonly watch?: GroupObserver;
+  readonly observer?: GroupObserver;
 };
 
 /** Calls a server. Resolves with its response, or with `noResponse` after `timeoutMs`. */
-export type Call = (peer: PeerId, asked: Asked, timeoutMs: number) => Promise<Told<CallOutcome>>;
+export type Call = (
+  peer: PeerId,
+  envelope: RequestEnvelope,
+  timeoutMs: number,
+) => Promise<Reply<CallOutcome>>;
 
 /** Returns a server's request handler, or `undefined` if the server is not listening. */
 export type ServerLookup = (
   peer: PeerId,
-) => ((asked: Asked, respond: (told: Told) => void) => void) | undefined;
+) => ((envelope: RequestEnvelope, respond: (reply: Reply) => void) => void) | undefined;
 
 /** The reply that a client gets from a server that is not listening or not ready. */
-export const NOBODY: Told = { words: { type: 'failed', detail: detailOf(STOPPING) } };
+export const UNAVAILABLE_REPLY: Reply = { body: { type: 'failed', detail: detailOf(STOPPING) } };
 
 /** The simulated network between clients and servers. */
 export class ClientNetwork {
@@ -71,21 +75,21 @@ export class ClientNetwork {
     this.#delayMs = options.delayMs;
   }
 
-  readonly call: Call = (peer, asked, timeoutMs) =>
+  readonly call: Call = (peer, envelope, timeoutMs) =>
     new Promise((resolve) => {
       const cancelTimeout = this.#scheduler.after(timeoutMs, () => {
-        resolve({ words: { type: 'noResponse' } });
+        resolve({ body: { type: 'noResponse' } });
       });
-      const answer = (told: Told): void => {
+      const response = (reply: Reply): void => {
         this.#carry(() => {
           cancelTimeout();
-          resolve(told);
+          resolve(reply);
         });
       };
       this.#carry(() => {
         const server = this.#serverAt(peer);
-        if (server === undefined) answer(NOBODY);
-        else server(asked, answer);
+        if (server === undefined) response(UNAVAILABLE_REPLY);
+        else server(envelope, response);
       });
     });
 

@@ -18,7 +18,7 @@ const CLOSED_SEGMENT = /\/log_\d+_\d+$/;
 export function flipSomeBit(disk: SimulatedDisk, random: SimulationRandom): string | undefined {
   const path = random.pick(disk.paths());
   if (path === undefined) return undefined;
-  const written = provenBytes(disk, path);
+  const written = verifiedBytes(disk, path);
   if (written === 0) return undefined;
   const bit = random.integer(0, written * 8 - 1);
   disk.flipBit(path, bit);
@@ -26,7 +26,7 @@ export function flipSomeBit(disk: SimulatedDisk, random: SimulationRandom): stri
 }
 
 /** Returns the length of the prefix in which corruption must be detected, in bytes. */
-function provenBytes(disk: SimulatedDisk, path: string): number {
+function verifiedBytes(disk: SimulatedDisk, path: string): number {
   const bytes = disk.contents(path);
   const [, folder = '', first = ''] = OPEN_SEGMENT.exec(path) ?? [];
   if (folder === '') return bytes.findLastIndex((byte) => byte !== 0) + 1;

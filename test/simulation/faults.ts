@@ -11,11 +11,11 @@ export type FaultTargets = {
   readonly scheduler: Scheduler;
   readonly network: SimulatedNetwork;
   readonly servers: readonly SimulatedServer[];
-  readonly calm: NetworkQuality;
+  readonly healthyNetwork: NetworkQuality;
   readonly syncMs: number;
   readonly operator: SimulatedOperator;
   /** Corrupts the disk of a stopped server. Returns whether anything was corrupted. */
-  readonly damage: (server: SimulatedServer, random: SimulationRandom) => boolean;
+  readonly corrupt: (server: SimulatedServer, random: SimulationRandom) => boolean;
   /** Restarts a server after `delayMs`, unless it is already running. */
   readonly restartAfter: (server: SimulatedServer, delayMs: number) => void;
   /** Shuts a node down gracefully, then ends its process. */
@@ -26,29 +26,29 @@ export type FaultTargets = {
 
 const JOINT_WAIT_MS = 1_000;
 /** Maximum free space on a "full" disk: enough for a few entries or a small file. */
-const ROOM_BYTES_MAX = 3_000;
+const FREE_BYTES_MAX = 3_000;
 
 /** Injects a fault and schedules its end. Returns true if it took effect immediately. */
 export function inject(fault: Fault, targets: FaultTargets): boolean {
   const random = new SimulationRandom(fault.seed, fault.kind);
   const leader = targets.servers.find((server) => server.node()?.node.isLeader() === true);
-  const anyone = random.pick(targets.servers);
-  const victim = random.chance(0.5) ? (leader ?? anyone) : anyone;
-  if (victim === undefined) return false;
+  const randomServer = random.pick(targets.servers);
+  const target = random.chance(0.5) ? (leader ?? randomServer) : randomServer;
+  if (target === undefined) return false;
   const details: Details = { targets, random };
   if (isIn(['kill', 'powerLoss', 'pause', 'shutdown'], fault))
-    return injectProcessFault(fault, victim, targets);
-  if (isIn(['partition', 'oneWayCut', 'reset'], fault)) return injectCut(fault, victim, details);
+    return injectProcessFault(fault, target, targets);
+  if (isIn(['partition', 'oneWayCut', 'reset'], fault)) return injectCut(fault, target, details);
   if (isIn(['loss', 'duplicates', 'reordering', 'latency'], fault)) {
     return injectNoise(fault, targets, random);
   }
   if (isIn(['slowDisk', 'slowReads', 'syncError', 'diskFull'], fault)) {
-    return injectDiskFault(fault, victim, details);
+    return injectDiskFault(fault, target, details);
   }
   if (isIn(['membership', 'diskLoss', 'corruption'], fault)) {
-    return injectMemberFault(fault, victim, details);
+    return injectMemberFault(fault, target, details);
   }
-  return injectRequest(fault, victim, { targets, leader });
+  return injectRequest(fault, target, { targets, leader });
 }
 
 function isIn(kinds: readonly FaultKind[], fault: Fault): boolean {
@@ -57,26 +57,26 @@ function isIn(kinds: readonly FaultKind[], fault: Fault): boolean {
 
 function injectRequest(
   fault: Fault,
-  victim: SimulatedServer,
+  target: SimulatedServer,
   {
     targets,
     leader,
   }: { readonly targets: FaultTargets; readonly leader: SimulatedServer | undefined },
 ): boolean {
-  if (fault.kind === 'readonly') return injectReadonly(fault, victim, targets);
-  const asked =
+  if (fault.kind === 'readonly') return injectReadonly(fault, target, targets);
+  const pending =
     fault.kind === 'snapshot'
-      ? victim.node()?.node.snapshot()
+      ? target.node()?.node.snapshot()
       : leader?.node()?.node.transferLeadershipTo('any');
-  return request(asked, () => {
+  return request(pending, () => {
     targets.count(fault.kind);
   });
 }
 
 type Details = { readonly targets: FaultTargets; readonly random: SimulationRandom };
 
-function injectProcessFault(fault: Fault, victim: SimulatedServer, targets: FaultTargets): boolean {
-  const gate = victim.gate();
+function injectProcessFault(fault: Fault, target: SimulatedServer, targets: FaultTargets): boolean {
+  const gate = target.gate();
   if (gate === undefined || gate.isPaused()) return false;
   if (fault.kind === 'pause') {
     gate.pause();
@@ -86,42 +86,42 @@ function injectProcessFault(fault: Fault, victim: SimulatedServer, targets: Faul
     return true;
   }
   if (fault.kind === 'shutdown') {
-    if (victim.node() === undefined) return false;
-    void targets.shutDown(victim).then(() => {
-      targets.restartAfter(victim, fault.durationMs);
+    if (target.node() === undefined) return false;
+    void targets.shutDown(target).then(() => {
+      targets.restartAfter(target, fault.durationMs);
     });
     return true;
   }
-  if (fault.kind === 'kill') victim.kill();
-  else victim.losePower();
-  targets.network.detach(victim.peer);
-  targets.restartAfter(victim, fault.durationMs);
+  if (fault.kind === 'kill') target.kill();
+  else target.losePower();
+  targets.network.detach(target.peer);
+  targets.restartAfter(target, fault.durationMs);
   return true;
 }
 
 function injectMemberFault(
   fault: Fault,
-  victim: SimulatedServer,
+  target: SimulatedServer,
   { targets, random }: Details,
 ): boolean {
-  const { operator, network, damage, restartAfter } = targets;
+  const { operator, network, corrupt, restartAfter } = targets;
   if (fault.kind === 'membership') {
-    if (random.chance(0.7)) strikeInJoint(fault, { targets, random }, JOINT_WAIT_MS);
+    if (random.chance(0.7)) injectDuringJoint(fault, { targets, random }, JOINT_WAIT_MS);
     return operator.change();
   }
-  if (fault.kind === 'diskLoss') return operator.loseDisk(victim);
-  if (!operator.suspect(victim)) return false;
-  victim.kill();
-  network.detach(victim.peer);
-  restartAfter(victim, fault.durationMs);
-  return damage(victim, random);
+  if (fault.kind === 'diskLoss') return operator.loseDisk(target);
+  if (!operator.suspect(target)) return false;
+  target.kill();
+  network.detach(target.peer);
+  restartAfter(target, fault.durationMs);
+  return corrupt(target, random);
 }
 
 /**
  * Waits up to `waitMs` for a leader to enter joint consensus, which lasts only milliseconds, and
  * then injects a fault.
  */
-function strikeInJoint(fault: Fault, details: Details, waitMs: number): void {
+function injectDuringJoint(fault: Fault, details: Details, waitMs: number): void {
   const { targets, random } = details;
   if (waitMs < 0) return;
   const leader = targets.servers.find((server) => {
@@ -130,7 +130,7 @@ function strikeInJoint(fault: Fault, details: Details, waitMs: number): void {
   });
   if (leader === undefined) {
     targets.scheduler.after(1, () => {
-      strikeInJoint(fault, details, waitMs - 1);
+      injectDuringJoint(fault, details, waitMs - 1);
     });
     return;
   }
@@ -154,21 +154,21 @@ function snapshotEverywhere({ scheduler, servers }: FaultTargets): void {
   }
 }
 
-function injectCut(fault: Fault, victim: SimulatedServer, { targets, random }: Details): boolean {
+function injectCut(fault: Fault, target: SimulatedServer, { targets, random }: Details): boolean {
   const { network, servers, scheduler } = targets;
-  const others = servers.filter((server) => server !== victim);
+  const others = servers.filter((server) => server !== target);
   const far = random.chance(0.5) ? others : others.filter(() => random.chance(0.5));
   if (far.length === 0) return false;
   if (fault.kind === 'reset') {
-    for (const other of far) network.reset(victim.peer, other.peer);
+    for (const other of far) network.reset(target.peer, other.peer);
     return true;
   }
   const directions = fault.kind === 'partition' ? [true, true] : [true, false];
   if (fault.kind === 'oneWayCut' && random.chance(0.5)) directions.reverse();
   const setCut = (cut: boolean): void => {
     for (const { peer } of far) {
-      if (directions[0] === true) network.setCut(victim.peer, peer, { cut });
-      if (directions[1] === true) network.setCut(peer, victim.peer, { cut });
+      if (directions[0] === true) network.setCut(target.peer, peer, { cut });
+      if (directions[1] === true) network.setCut(peer, target.peer, { cut });
     }
   };
   setCut(true);
@@ -179,7 +179,7 @@ function injectCut(fault: Fault, victim: SimulatedServer, { targets, random }: D
 }
 
 function injectNoise(fault: Fault, targets: FaultTargets, random: SimulationRandom): boolean {
-  const { network, calm, scheduler } = targets;
+  const { network, healthyNetwork, scheduler } = targets;
   const noise: Partial<NetworkQuality> =
     fault.kind === 'loss'
       ? { lossChance: random.between(0.01, 0.4) }
@@ -190,45 +190,45 @@ function injectNoise(fault: Fault, targets: FaultTargets, random: SimulationRand
           : { latencyMs: random.between(5, 200), jitterMs: random.between(5, 300) };
   network.quality = { ...network.quality, ...noise };
   scheduler.after(fault.durationMs, () => {
-    network.quality = calm;
+    network.quality = healthyNetwork;
   });
   return true;
 }
 
 function injectDiskFault(
   fault: Fault,
-  victim: SimulatedServer,
+  target: SimulatedServer,
   { targets, random }: Details,
 ): boolean {
   const { scheduler, syncMs } = targets;
-  const { disk } = victim;
+  const { disk } = target;
   switch (fault.kind) {
     case 'slowDisk':
-      victim.speed.syncMs = random.between(20, 500);
+      target.speed.syncMs = random.between(20, 500);
       scheduler.after(fault.durationMs, () => {
-        victim.speed.syncMs = syncMs;
+        target.speed.syncMs = syncMs;
       });
       return true;
     case 'slowReads':
-      victim.speed.otherMs = random.between(1, 50);
+      target.speed.otherMs = random.between(1, 50);
       scheduler.after(fault.durationMs, () => {
-        victim.speed.otherMs = OTHER_MS;
+        target.speed.otherMs = OTHER_MS;
       });
       return true;
     case 'diskFull':
-      disk.capacityBytes = disk.usedBytes + random.integer(0, ROOM_BYTES_MAX);
+      disk.capacityBytes = disk.usedBytes + random.integer(0, FREE_BYTES_MAX);
       scheduler.after(fault.durationMs, () => {
         disk.capacityBytes = Number.MAX_SAFE_INTEGER;
       });
       return true;
     default:
-      victim.failingSyncs = 1;
+      target.failingSyncs = 1;
       return true;
   }
 }
 
-function injectReadonly(fault: Fault, victim: SimulatedServer, targets: FaultTargets): boolean {
-  const node = victim.node();
+function injectReadonly(fault: Fault, target: SimulatedServer, targets: FaultTargets): boolean {
+  const node = target.node();
   if (node === undefined) return false;
   targets.scheduler.after(fault.durationMs, () => {
     request(node.node.leaveReadonlyMode());
@@ -242,7 +242,10 @@ function injectReadonly(fault: Fault, victim: SimulatedServer, targets: FaultTar
  * Calls `done` if the request succeeds and ignores a rejection. Returns false, so that the caller
  * does not count the fault yet.
  */
-function request(answer: Promise<unknown> | undefined, done: () => void = () => undefined): false {
-  answer?.then(done, () => undefined);
+function request(
+  response: Promise<unknown> | undefined,
+  done: () => void = () => undefined,
+): false {
+  response?.then(done, () => undefined);
   return false;
 }

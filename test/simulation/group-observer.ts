@@ -8,21 +8,21 @@ import type { RaftState } from '../../server/raft/core/state.ts';
 import type { AddressedMessage } from '../../server/raft/transport/transport.ts';
 import { AtMostOnce } from './checkers/at-most-once.ts';
 import { CommittedLog, type Committer, type DiskLookup } from './checkers/committed-log.ts';
-import { checkInForce } from './checkers/configuration-in-force.ts';
+import { checkActiveConfiguration } from './checkers/configuration-in-force.ts';
 import { ConfigurationRules } from './checkers/configuration-rules.ts';
 import { CounterHistory } from './checkers/counter-history.ts';
 import { ElectionSafety } from './checkers/election-safety.ts';
 import { ExecutedWrites } from './checkers/executed-writes.ts';
 import type { KeptLog } from './checkers/kept-log.ts';
-import { checkHandover, checkLease, checkMayLead } from './checkers/leader-duties.ts';
+import { checkTransfer, checkLease, checkMayLead } from './checkers/leader-duties.ts';
 import { LogMatching } from './checkers/log-matching.ts';
-import { OwnHistory } from './checkers/own-history.ts';
+import { LineageIsolation } from './checkers/own-history.ts';
 import { checkPreVote } from './checkers/pre-vote.ts';
 import { ReadRounds } from './checkers/read-rounds.ts';
 import { StateMachineSafety } from './checkers/state-machine-safety.ts';
 import { checkOrigin } from './checkers/unmixed-log.ts';
 import { check } from './checkers/violation.ts';
-import type { Jury } from './jury.ts';
+import type { Verifier } from './jury.ts';
 
 type Persist = Extract<Effect, { readonly type: 'persist' }>;
 
@@ -33,11 +33,11 @@ export type BeforeStep = {
   readonly term: number;
   readonly leader: PeerId | undefined;
   readonly configuration: IndexedConfiguration;
-  readonly isHandingOver: boolean;
+  readonly isTransferring: boolean;
 };
 
 /** The initial state of a lineage. */
-export type Beginning = {
+export type LineageStart = {
   readonly voters: ReadonlySet<PeerId>;
   /** The first term of this lineage. Entries of earlier terms belong to its parent. */
   readonly sinceTerm: number;
@@ -49,13 +49,13 @@ export type Beginning = {
 
 /** Passes every step and message of one lineage of the group to the checkers. */
 export class GroupObserver {
-  readonly beginning: Beginning;
+  readonly beginning: LineageStart;
   /** Whether a disk has rolled back to the parent lineage, which ends this one. */
-  isTakenBack = false;
+  isRolledBack = false;
   /** The servers whose disks currently belong to this lineage. */
-  readonly residents = new Set<PeerId>();
+  readonly members = new Set<PeerId>();
   readonly elections = new ElectionSafety();
-  readonly answers = new OwnHistory(this.elections);
+  readonly isolation = new LineageIsolation(this.elections);
   readonly logs = new LogMatching();
   readonly counters: CounterHistory;
   readonly configurations: ConfigurationRules;
@@ -65,16 +65,16 @@ export class GroupObserver {
   readonly #rounds = new ReadRounds();
   readonly #diskOf: DiskLookup;
   readonly #executed = new ExecutedWrites();
-  readonly #jury: Jury;
+  readonly #verifier: Verifier;
 
   constructor(options: {
-    readonly beginning: Beginning;
+    readonly beginning: LineageStart;
     readonly diskOf: DiskLookup;
-    readonly jury: Jury;
+    readonly verifier: Verifier;
   }) {
     this.beginning = options.beginning;
     this.#diskOf = options.diskOf;
-    this.#jury = options.jury;
+    this.#verifier = options.verifier;
     this.counters = new CounterHistory(options.beginning.from?.counters);
     this.configurations = new ConfigurationRules(options.beginning);
     this.committed = new CommittedLog({
@@ -94,21 +94,21 @@ export class GroupObserver {
   joinedBy(log: { readonly lastLog: LogId; readonly committedIndex: number }): void {
     const { from } = this.beginning;
     if (from === undefined) return;
-    this.judge(() => {
+    this.verify(() => {
       this.logs.inherit(from.logs, log.lastLog);
       this.committed.inherit(from.committed, log.committedIndex);
     });
   }
 
   /** Runs a check. A violation ends the simulation. */
-  judge<T>(body: () => T): T {
-    return this.#jury.judge(body);
+  verify<T>(body: () => T): T {
+    return this.#verifier.verify(body);
   }
 
   messageSent(from: PeerId, { message }: AddressedMessage): void {
-    this.#jury.hear(() => {
+    this.#verifier.tryVerify(() => {
       this.elections.messageSent(message);
-      this.answers.messageSent(message);
+      this.isolation.messageSent(message);
       this.#rounds.messageSent(message);
       this.#diskOf(from)?.messageSent(message);
     });
@@ -121,36 +121,36 @@ export class GroupObserver {
       term: state.hardState.term,
       leader: state.leader,
       configuration: state.configurations.latest(),
-      isHandingOver: state.role.type === 'leader' && state.role.transfer !== undefined,
+      isTransferring: state.role.type === 'leader' && state.role.transfer !== undefined,
     };
   }
 
   stepped(state: RaftState, before: BeforeStep, effects: readonly Effect[]): void {
-    this.judge(() => {
+    this.verify(() => {
       check(
         state.commitIndex >= before.commitIndex && state.hardState.term >= before.term,
         'monotonicity',
         () => `${state.options.id} lowered its commit index or its term`,
       );
       checkState(state);
-      for (const effect of effects) this.#look(state, before, effect);
-      checkInForce(state, this.logs);
+      for (const effect of effects) this.#inspect(state, before, effect);
+      checkActiveConfiguration(state, this.logs);
       checkPreVote(state, before.term);
       checkMayLead(state);
       const { leader, options, hardState } = state;
       if (leader !== undefined && leader !== before.leader) {
-        this.answers.follows(options.id, leader, hardState.term);
+        this.isolation.follows(options.id, leader, hardState.term);
       }
     });
   }
 
-  #look(state: RaftState, before: BeforeStep, effect: Effect): void {
+  #inspect(state: RaftState, before: BeforeStep, effect: Effect): void {
     if (effect.type === 'persist') this.#persisting(state, before, effect);
     else if (effect.type === 'readReady') {
-      if (effect.byLease) checkLease(state, before.isHandingOver);
-      else this.#rounds.readAnswered(state);
+      if (effect.byLease) checkLease(state, before.isTransferring);
+      else this.#rounds.readServed(state);
     } else if (effect.type === 'send') {
-      if (effect.message.type === 'readIndexResponse') this.#rounds.readAnswered(state);
+      if (effect.message.type === 'readIndexResponse') this.#rounds.readServed(state);
     } else if (effect.type === 'commit') {
       // A leader that commits its own removal has stepped down by the end of the step.
       const isLeader = before.wasLeader || state.role.type === 'leader';
@@ -183,7 +183,7 @@ export class GroupObserver {
       this.logs.entryWritten(peer, entry, previousTerm);
       previousTerm = entry.id.term;
       if (isLeader && entry.kind === 'configuration') checkChange(state, before, entry);
-      if (entry.kind === 'data') checkHandover(state, before.isHandingOver);
+      if (entry.kind === 'data') checkTransfer(state, before.isTransferring);
     }
   }
 

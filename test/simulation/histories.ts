@@ -1,56 +1,60 @@
 import type { Incarnation, Lineage, PeerId } from '../../proto/model/ids.ts';
-import type { DiskPromises } from './checkers/disk-promises.ts';
+import type { DurableState } from './checkers/disk-promises.ts';
 import type { KeptLog } from './checkers/kept-log.ts';
-import { GroupObserver, type Beginning } from './group-observer.ts';
-import type { Jury } from './jury.ts';
+import { GroupObserver, type LineageStart } from './group-observer.ts';
+import type { Verifier } from './jury.ts';
 
 /** Returns the durable state of a disk within the lineage of `observer`. */
-export type PromisesOf = (
-  watch: GroupObserver,
+export type DurableStateLookup = (
+  observer: GroupObserver,
   peer: PeerId,
   incarnation: Incarnation | undefined,
-) => DiskPromises | undefined;
+) => DurableState | undefined;
 
 /**
  * The lineages of one group, each with its own observer. A peer reset starts a new lineage, and the
  * old one may keep running in parallel.
  */
-export class Histories {
-  readonly jury: Jury;
+export class Lineages {
+  readonly verifier: Verifier;
   /** The observer of the group's first lineage. */
   readonly first: GroupObserver;
-  readonly #watches = new Map<Lineage, GroupObserver>();
+  readonly #observers = new Map<Lineage, GroupObserver>();
   readonly #all = new Set<GroupObserver>();
-  readonly #promised = new Map<Lineage, KeptLog>();
-  readonly #promisesOf: PromisesOf;
+  readonly #keptLogs = new Map<Lineage, KeptLog>();
+  readonly #durableStateOf: DurableStateLookup;
 
   constructor(options: {
     readonly initialVoters: ReadonlySet<PeerId>;
-    readonly promisesOf: PromisesOf;
-    readonly jury: Jury;
+    readonly durableStateOf: DurableStateLookup;
+    readonly verifier: Verifier;
   }) {
-    this.jury = options.jury;
-    this.#promisesOf = options.promisesOf;
-    this.first = this.#watch({ voters: options.initialVoters, sinceTerm: 0, from: undefined });
+    this.verifier = options.verifier;
+    this.#durableStateOf = options.durableStateOf;
+    this.first = this.#createObserver({
+      voters: options.initialVoters,
+      sinceTerm: 0,
+      from: undefined,
+    });
   }
 
   /** Returns the observer of `lineage`. Disks without a lineage use the first observer. */
   of(lineage: Lineage | undefined): GroupObserver {
-    return (lineage && this.#watches.get(lineage)) ?? this.first;
+    return (lineage && this.#observers.get(lineage)) ?? this.first;
   }
 
   /** Records which log a recovery plan claims to keep in the new `lineage`. */
   expect(lineage: Lineage, kept: KeptLog): void {
-    this.#promised.set(lineage, kept);
+    this.#keptLogs.set(lineage, kept);
   }
 
   /**
    * Creates the observer of a lineage that a peer reset has started, or restarted after a rollback.
    */
-  begin(lineage: Lineage, beginning: Omit<Beginning, 'kept'>): GroupObserver {
-    const watch = this.#watch({ ...beginning, kept: this.#promised.get(lineage) });
-    this.#watches.set(lineage, watch);
-    return watch;
+  begin(lineage: Lineage, beginning: Omit<LineageStart, 'kept'>): GroupObserver {
+    const observer = this.#createObserver({ ...beginning, kept: this.#keptLogs.get(lineage) });
+    this.#observers.set(lineage, observer);
+    return observer;
   }
 
   all(): ReadonlySet<GroupObserver> {
@@ -60,22 +64,22 @@ export class Histories {
   /** Returns the current commit index of each lineage. */
   committedIndexes(): ReadonlyMap<GroupObserver, number> {
     const indexes = new Map<GroupObserver, number>();
-    for (const watch of this.#all) indexes.set(watch, watch.committed.lastIndex());
+    for (const observer of this.#all) indexes.set(observer, observer.committed.lastIndex());
     return indexes;
   }
 
   /** Returns the observer of the newest lineage that still has a disk. */
   newest(): GroupObserver {
-    return [...this.#all].findLast(({ residents }) => residents.size > 0) ?? this.first;
+    return [...this.#all].findLast(({ members }) => members.size > 0) ?? this.first;
   }
 
-  #watch(beginning: Beginning): GroupObserver {
-    const watch: GroupObserver = new GroupObserver({
+  #createObserver(beginning: LineageStart): GroupObserver {
+    const observer: GroupObserver = new GroupObserver({
       beginning,
-      jury: this.jury,
-      diskOf: (peer, incarnation) => this.#promisesOf(watch, peer, incarnation),
+      verifier: this.verifier,
+      diskOf: (peer, incarnation) => this.#durableStateOf(observer, peer, incarnation),
     });
-    this.#all.add(watch);
-    return watch;
+    this.#all.add(observer);
+    return observer;
   }
 }

@@ -1,5 +1,5 @@
 /** Runs checks and records the first violation, which ends the simulation. */
-export class Jury {
+export class Verifier {
   #failure: Error | undefined;
   readonly #onFailure: () => void;
 
@@ -23,7 +23,7 @@ export class Jury {
    * Runs a check. Records a violation before rethrowing it, because the code under test may catch
    * it.
    */
-  judge<T>(body: () => T): T {
+  verify<T>(body: () => T): T {
     try {
       return body();
     } catch (error) {
@@ -33,7 +33,7 @@ export class Jury {
   }
 
   /** Like `verify`, but does not rethrow. For callers that cannot handle an exception. */
-  hear(body: () => void): void {
+  tryVerify(body: () => void): void {
     try {
       body();
     } catch (error) {

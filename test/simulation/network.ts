@@ -119,7 +119,7 @@ export class SimulatedNetwork {
   }
 
   /** Restores every link. */
-  mendAll(): void {
+  restoreAll(): void {
     for (const links of this.#links.values()) {
       for (const link of links.values()) {
         link.cutBy.clear();
@@ -141,8 +141,8 @@ export class SimulatedNetwork {
     this.#link(b, a).epoch++;
     this.#notice(a, b, RESET_NOTICE_MS);
     this.#notice(b, a, RESET_NOTICE_MS);
-    this.#hangUp(a, b);
-    this.#hangUp(b, a);
+    this.#disconnect(a, b);
+    this.#disconnect(b, a);
   }
 
   /** Breaks the connections of a process that has terminated. */
@@ -153,7 +153,7 @@ export class SimulatedNetwork {
       this.#link(other, peer).epoch++;
       if (this.#link(peer, other).cut) continue;
       this.#notice(other, peer, RESET_NOTICE_MS);
-      this.#hangUp(other, peer);
+      this.#disconnect(other, peer);
     }
   }
 
@@ -214,13 +214,13 @@ export class SimulatedNetwork {
   }
 
   #receive(sender: Endpoint, target: Endpoint, message: AddressedMessage): void {
-    const refusal = target.receiver?.receive(message);
-    if (refusal !== undefined) {
-      this.carry(target.peer, sender.peer, ({ receiver }) => receiver?.rejected(refusal));
+    const rejection = target.receiver?.receive(message);
+    if (rejection !== undefined) {
+      this.carry(target.peer, sender.peer, ({ receiver }) => receiver?.rejected(rejection));
     }
     this.#trace.event(target.peer, () => {
-      const answer = refusal === undefined ? '' : `, rejected: ${refusal.reason}`;
-      return `receives from ${shortName(sender.peer)}: ${messageText(message.message)}${answer}`;
+      const response = rejection === undefined ? '' : `, rejected: ${rejection.reason}`;
+      return `receives from ${shortName(sender.peer)}: ${messageText(message.message)}${response}`;
     });
   }
 
@@ -245,25 +245,25 @@ export class SimulatedNetwork {
     link.noticePending = true;
     this.#scheduler.after(delayMs, () => {
       link.noticePending = false;
-      this.#tell(to, (receiver) => {
+      this.#notify(to, (receiver) => {
         receiver.unreachable(about);
       });
     });
   }
 
   /** Notifies `to` that the incoming connection from `about` has closed. */
-  #hangUp(to: PeerId, about: PeerId): void {
+  #disconnect(to: PeerId, about: PeerId): void {
     this.#scheduler.after(RESET_NOTICE_MS, () => {
-      this.#tell(to, (receiver) => {
+      this.#notify(to, (receiver) => {
         receiver.disconnected(about);
       });
     });
   }
 
-  #tell(peer: PeerId, tell: (receiver: Receiver) => void): void {
+  #notify(peer: PeerId, notify: (receiver: Receiver) => void): void {
     const endpoint = this.#endpoints.get(peer);
     endpoint?.gate.enter('input', () => {
-      if (endpoint.receiver !== undefined) tell(endpoint.receiver);
+      if (endpoint.receiver !== undefined) notify(endpoint.receiver);
     });
   }
 

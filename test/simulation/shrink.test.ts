@@ -1,12 +1,12 @@
 import { expect, it } from '@jest/globals';
 import { mutantOf } from './mutants/all-mutants.ts';
-import { ROUGH_WORLD } from './mutants/mutant.ts';
+import { MUTANT_SETTINGS } from './mutants/mutant.ts';
 import { shrink } from './shrink.ts';
 import { simulate } from './simulation.ts';
 
 it('shrinks a failing run to a smaller one that fails the same checker', async () => {
   const { bug, settings: world } = mutantOf('does not sync its vote');
-  const settings = { ...ROUGH_WORLD, ...world };
+  const settings = { ...MUTANT_SETTINGS, ...world };
   const failing = { seed: 1, forMs: 30_000, settings, bug };
   const found = await simulate(failing);
   expect(found.foundBy).toBeDefined();

@@ -7,13 +7,17 @@ import { RouteTable } from '../../client/routing/route-table.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import type { Seen } from './client-record.ts';
 import { ClientSession } from './client-session.ts';
-import { ClientWitness, type Begun, type WitnessSurroundings } from './client-witness.ts';
-import { ClientWishes, type ClientHabits } from './client-wishes.ts';
+import {
+  ClientRecorder,
+  type OperationStart,
+  type RecorderDependencies,
+} from './client-witness.ts';
+import { ClientWorkload, type ClientProfile } from './client-wishes.ts';
 import type { Call, CallOutcome, CounterRequest, CounterResponse } from './counter-service.ts';
 import type { GroupObserver } from './group-observer.ts';
 import type { SimulationRandom } from './random.ts';
 
-export type ClientSurroundings = WitnessSurroundings & {
+export type ClientDependencies = RecorderDependencies & {
   readonly call: Call;
   /** The client library's retry policy. */
   readonly decide: typeof decide;
@@ -27,7 +31,7 @@ type Retry = Extract<Decision, { readonly type: 'retry' }>;
 
 type Ended = Exclude<CounterResponse, { readonly type: 'failed' }> | Failed;
 
-type Asking = Begun & { readonly request: CounterRequest };
+type PendingRequest = OperationStart & { readonly request: CounterRequest };
 
 const GROUP = 'simulated';
 /** Time without a response after which the connection is considered lost. */
@@ -46,16 +50,16 @@ const CONNECTION_LOST = failureOfCall({
  * checks and retry decisions.
  */
 export class SimulatedClient {
-  readonly #surroundings: ClientSurroundings;
-  readonly #habits: ClientHabits;
+  readonly #deps: ClientDependencies;
+  readonly #profile: ClientProfile;
   readonly #random: SimulationRandom;
-  readonly #wishes: ClientWishes;
+  readonly #workload: ClientWorkload;
   readonly #session = new ClientSession();
   readonly #routes = new RouteTable();
   #guard = new LineageGuard({ clusterId: '', lineage: '' });
   /** The latest lineage that each disk was reported to hold, or to be superseded by. */
-  readonly #heard = { held: new Map<string, string>(), superseded: new Map<string, string>() };
-  readonly #witness: ClientWitness;
+  readonly #reported = { held: new Map<string, string>(), superseded: new Map<string, string>() };
+  readonly #recorder: ClientRecorder;
   #stopped = false;
   #busy = false;
   /** Whether the next operation is scheduled or in progress. */
@@ -63,14 +67,14 @@ export class SimulatedClient {
   #completed = 0;
   #written = 0;
 
-  constructor(surroundings: ClientSurroundings, habits: ClientHabits, random: SimulationRandom) {
-    this.#surroundings = surroundings;
-    this.#habits = habits;
+  constructor(deps: ClientDependencies, profile: ClientProfile, random: SimulationRandom) {
+    this.#deps = deps;
+    this.#profile = profile;
     this.#random = random;
-    this.#wishes = new ClientWishes(habits, random);
-    this.#witness = new ClientWitness(surroundings, habits.number);
+    this.#workload = new ClientWorkload(profile, random);
+    this.#recorder = new ClientRecorder(deps, profile.number);
     this.#watchGuard();
-    this.#routes.updateConfiguration(GROUP, surroundings.servers().join(','));
+    this.#routes.updateConfiguration(GROUP, deps.servers().join(','));
   }
 
   /** Returns the number of operations that succeeded. */
@@ -96,12 +100,12 @@ export class SimulatedClient {
    * Simulates a manual client restart if none of `disks` reported the client's current lineage. No
    * remaining server could then notify the client that this lineage was rolled back.
    */
-  startAnewWithout(disks: ReadonlySet<string>): void {
+  restartIfLineageLost(disks: ReadonlySet<string>): void {
     const { lineage } = this.#guard.seen;
-    const tellers = (heard: ReadonlyMap<string, string>): readonly string[] =>
-      [...heard].filter(([, told]) => told === lineage).map(([disk]) => disk);
-    const held = tellers(this.#heard.held);
-    const witnesses = held.length > 0 ? held : tellers(this.#heard.superseded);
+    const reporters = (heard: ReadonlyMap<string, string>): readonly string[] =>
+      [...heard].filter(([, reported]) => reported === lineage).map(([disk]) => disk);
+    const held = reporters(this.#reported.held);
+    const witnesses = held.length > 0 ? held : reporters(this.#reported.superseded);
     if (lineage === '' || witnesses.some((disk) => disks.has(disk))) return;
     this.#guard = new LineageGuard({ clusterId: '', lineage: '' });
     this.#watchGuard();
@@ -111,7 +115,7 @@ export class SimulatedClient {
   /** Runs operations until `stop` is called. */
   start(): void {
     this.#stopped = false;
-    if (!this.#awake) this.#thinkAgain();
+    if (!this.#awake) this.#scheduleNext();
   }
 
   #watchGuard(): void {
@@ -120,15 +124,15 @@ export class SimulatedClient {
     });
   }
 
-  #noteDisk(metadata: Metadata): void {
+  #recordDisk(metadata: Metadata): void {
     const { lineage, incarnation, superseded } = reportedOrigin(metadata);
-    if (incarnation !== '') this.#heard.held.set(incarnation, lineage);
-    if (superseded !== '') this.#heard.superseded.set(superseded, lineage);
+    if (incarnation !== '') this.#reported.held.set(incarnation, lineage);
+    if (superseded !== '') this.#reported.superseded.set(superseded, lineage);
   }
 
-  #thinkAgain(): void {
+  #scheduleNext(): void {
     this.#awake = true;
-    this.#surroundings.scheduler.after(this.#random.exponential(this.#habits.thinkMs), () => {
+    this.#deps.scheduler.after(this.#random.exponential(this.#profile.thinkMs), () => {
       if (this.#stopped) {
         this.#awake = false;
         return;
@@ -136,7 +140,7 @@ export class SimulatedClient {
       this.#busy = true;
       const done = (): void => {
         this.#busy = false;
-        this.#thinkAgain();
+        this.#scheduleNext();
       };
       // A rejection is a violation that has already been reported and has ended the run.
       this.#operate().then(done, done);
@@ -144,53 +148,53 @@ export class SimulatedClient {
   }
 
   async #operate(): Promise<void> {
-    const { scheduler } = this.#surroundings;
+    const { scheduler } = this.#deps;
     const deadline = scheduler.now() + OPERATION_TIMEOUT_MS;
-    const wantsSession = this.#habits.exactlyOnce && !this.#session.isOpen();
-    const makeRequest = wantsSession ? registerSession : this.#wishes.draw();
-    let asking = this.#begin(makeRequest());
-    let attempt = firstAttempt(asking.request);
+    const wantsSession = this.#profile.exactlyOnce && !this.#session.isOpen();
+    const makeRequest = wantsSession ? registerSession : this.#workload.draw();
+    let pending = this.#begin(makeRequest());
+    let attempt = firstAttempt(pending.request);
     for (;;) {
-      const { ended, watch } = await this.#attempt(asking.request, attempt);
-      const isOpen = ended.type === 'failed' && mayHaveHappened(asking.request, ended);
+      const { ended, observer } = await this.#attempt(pending.request, attempt);
+      const isOpen = ended.type === 'failed' && mayHaveHappened(pending.request, ended);
       const maybeDone = attempt.maybeDone || isOpen;
-      const retry = this.#retryOf(asking.request, ended, deadline);
-      if (retry === undefined || !maybeDone) this.#end(asking, seen(ended, maybeDone), watch);
+      const retry = this.#retryOf(pending.request, ended, deadline);
+      if (retry === undefined || !maybeDone) this.#end(pending, seen(ended, maybeDone), observer);
       if (retry === undefined) return;
       await scheduler.sleep(retry.afterMs);
       attempt = { ...attempt, failures: attempt.failures + 1, maybeDone };
       // Retry a possibly applied write unchanged. Otherwise use a new value, so that checkers can
       // distinguish the attempts.
-      if (!maybeDone) asking = this.#begin(makeRequest());
+      if (!maybeDone) pending = this.#begin(makeRequest());
     }
   }
 
-  #begin(request: CounterRequest): Asking {
-    const { scheduler, histories } = this.#surroundings;
-    const isNumbered = request.type === 'write' && this.#habits.exactlyOnce;
+  #begin(request: CounterRequest): PendingRequest {
+    const { scheduler, lineages } = this.#deps;
+    const isNumbered = request.type === 'write' && this.#profile.exactlyOnce;
     return {
       request: isNumbered ? { ...request, writeId: this.#session.nextId() } : request,
       calledAtMs: scheduler.now(),
-      committed: histories.committedIndexes(),
+      committed: lineages.committedIndexes(),
     };
   }
 
   async #attempt(
     request: CounterRequest,
     attempt: Attempt,
-  ): Promise<{ readonly ended: Ended; readonly watch: GroupObserver }> {
-    const { call, histories } = this.#surroundings;
+  ): Promise<{ readonly ended: Ended; readonly observer: GroupObserver }> {
+    const { call, lineages } = this.#deps;
     const target = this.#targetOf(request);
-    const asked = { request, caller: callMetadata(GROUP, this.#guard.seen) };
-    const weigh = this.#guard.beginCall(target);
-    const told = await call(target, asked, ATTEMPT_TIMEOUT_MS);
-    const objection = told.server && weigh(told.server);
-    if (told.server !== undefined && objection === undefined) this.#noteDisk(told.server);
-    const words = objection === undefined ? told.words : withoutTrust(told.words);
-    const ended = this.#weigh(words, attempt);
-    if (ended.type === 'failed') this.#turnTo(ended);
+    const envelope = { request, caller: callMetadata(GROUP, this.#guard.seen) };
+    const checkOrigin = this.#guard.beginCall(target);
+    const reply = await call(target, envelope, ATTEMPT_TIMEOUT_MS);
+    const mismatch = reply.server && checkOrigin(reply.server);
+    if (reply.server !== undefined && mismatch === undefined) this.#recordDisk(reply.server);
+    const body = mismatch === undefined ? reply.body : discardResult(reply.body);
+    const ended = this.#classify(body, attempt);
+    if (ended.type === 'failed') this.#updateRoute(ended);
     else if (ended.type === 'registered') this.#session.open(ended.sessionId);
-    return { ended, watch: told.watch ?? histories.first };
+    return { ended, observer: reply.observer ?? lineages.first };
   }
 
   /** Returns the retry decision, or undefined if the operation has ended. */
@@ -202,22 +206,22 @@ export class SimulatedClient {
     const writeId = request.type === 'write' ? request.writeId : undefined;
     // The ID of a closed session may now belong to another client.
     if (writeId !== undefined && !this.#session.holds(writeId)) return undefined;
-    return this.#surroundings.scheduler.now() + decision.afterMs < deadline ? decision : undefined;
+    return this.#deps.scheduler.now() + decision.afterMs < deadline ? decision : undefined;
   }
 
-  #end(asking: Asking, outcome: Seen, watch: GroupObserver): void {
-    const { request } = asking;
+  #end(pending: PendingRequest, outcome: Seen, observer: GroupObserver): void {
+    const { request } = pending;
     if (request.type === 'registerSession') return;
-    this.#witness.ended({ ...asking, request }, outcome, watch);
+    this.#recorder.ended({ ...pending, request }, outcome, observer);
     if (outcome.type !== 'written' && outcome.type !== 'read') return;
     this.#completed++;
     if (outcome.type === 'written') this.#written++;
-    this.#wishes.learn(request, outcome);
+    this.#workload.learn(request, outcome);
   }
 
   #targetOf(request: CounterRequest): PeerId {
-    const isForAnybody = request.type === 'read' && request.consistency === 'member';
-    const member = isForAnybody ? this.#random.pick(this.#routes.refreshPlan(GROUP)) : undefined;
+    const isMemberRead = request.type === 'read' && request.consistency === 'member';
+    const member = isMemberRead ? this.#random.pick(this.#routes.refreshPlan(GROUP)) : undefined;
     return member ?? this.#leader();
   }
 
@@ -231,15 +235,15 @@ export class SimulatedClient {
     return guess;
   }
 
-  #weigh(words: CallOutcome, attempt: Attempt): Ended {
-    if (words.type !== 'failed' && words.type !== 'noResponse') return words;
-    const failure = words.type === 'failed' ? failureOfDetail(words.detail) : CONNECTION_LOST;
-    const { decide } = this.#surroundings;
+  #classify(body: CallOutcome, attempt: Attempt): Ended {
+    if (body.type !== 'failed' && body.type !== 'noResponse') return body;
+    const failure = body.type === 'failed' ? failureOfDetail(body.detail) : CONNECTION_LOST;
+    const { decide } = this.#deps;
     const decision = decide(attempt, failure, this.#random.fraction());
     return { type: 'failed', failure, decision };
   }
 
-  #turnTo({ failure, decision }: Failed): void {
+  #updateRoute({ failure, decision }: Failed): void {
     const isLost = failure.connectionLost === true;
     if (decision.type === 'retry' && decision.at === 'namedLeader') {
       this.#routes.updateLeader(GROUP, failure.leader ?? '');
@@ -274,7 +278,7 @@ function seen(ended: Ended, maybeDone: boolean): Seen {
 }
 
 /** Discards the result and leader hint of a server from another lineage. */
-function withoutTrust(words: CallOutcome): CallOutcome {
-  if (words.type !== 'failed') return { type: 'noResponse' };
-  return { ...words, detail: { ...words.detail, leader: undefined } };
+function discardResult(body: CallOutcome): CallOutcome {
+  if (body.type !== 'failed') return { type: 'noResponse' };
+  return { ...body, detail: { ...body.detail, leader: undefined } };
 }

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../proto/model/ids.ts';
 import type { NodeApi } from '../../server/raft/node/node-api.ts';
-import type { Histories } from './histories.ts';
+import type { Lineages } from './histories.ts';
 import type { SimulationRandom } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { SimulatedServer } from './simulated-server.ts';
@@ -9,10 +9,10 @@ import type { Trace } from './trace.ts';
 /** The administrative API of a leader. */
 type Leader = Omit<NodeApi<unknown>, 'apply'>;
 
-export type OperatorSurroundings = {
+export type OperatorDependencies = {
   readonly scheduler: Scheduler;
   readonly trace: Trace;
-  readonly histories: Histories;
+  readonly lineages: Lineages;
   readonly servers: readonly SimulatedServer[];
   /** Kills a server's process and breaks its connections. */
   readonly stop: (server: SimulatedServer) => void;
@@ -20,9 +20,9 @@ export type OperatorSurroundings = {
 };
 
 const RETRY_MS = 300;
-const PATIENCE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 /** Probability that two membership changes are requested concurrently. */
-const TWO_PEOPLE = 0.5;
+const CONCURRENT_CHANGE_CHANCE = 0.5;
 const MOMENT_MS = 200;
 /** Minimum number of voters that keeps a majority after one disk is lost. */
 const VOTERS_TO_LOSE_ONE = 3;
@@ -33,14 +33,14 @@ const VOTERS_TO_LOSE_ONE = 3;
  * meantime.
  */
 export class SimulatedOperator {
-  readonly #surroundings: OperatorSurroundings;
+  readonly #deps: OperatorDependencies;
   readonly #random: SimulationRandom;
   #busy = false;
   /** The server whose disk was corrupted, until its next start shows whether it is usable. */
   #suspect: SimulatedServer | undefined;
 
-  constructor(surroundings: OperatorSurroundings, random: SimulationRandom) {
-    this.#surroundings = surroundings;
+  constructor(deps: OperatorDependencies, random: SimulationRandom) {
+    this.#deps = deps;
     this.#random = random;
   }
 
@@ -54,18 +54,18 @@ export class SimulatedOperator {
     const leader = this.#leader();
     if (leader === undefined || !this.isIdle()) return false;
     this.#busy = true;
-    void this.#changeAsPeople(leader).finally(() => {
+    void this.#requestChanges(leader).finally(() => {
       this.#busy = false;
     });
     return true;
   }
 
   /** Requests a change, and sometimes a conflicting second change shortly afterwards. */
-  async #changeAsPeople(leader: Leader): Promise<void> {
-    const first = this.#patiently(this.#drawChange(leader));
-    if (this.#random.chance(TWO_PEOPLE)) {
-      await this.#surroundings.scheduler.sleep(this.#random.between(0, MOMENT_MS));
-      await this.#patiently(this.#drawChange(leader));
+  async #requestChanges(leader: Leader): Promise<void> {
+    const first = this.#withTimeout(this.#drawChange(leader));
+    if (this.#random.chance(CONCURRENT_CHANGE_CHANCE)) {
+      await this.#deps.scheduler.sleep(this.#random.between(0, MOMENT_MS));
+      await this.#withTimeout(this.#drawChange(leader));
     }
     await first;
   }
@@ -100,18 +100,18 @@ export class SimulatedOperator {
   async #drawChange(leader: Leader): Promise<unknown> {
     const { configuration } = leader.status().configuration;
     const { voters, learners } = configuration;
-    const peers = this.#surroundings.servers.map(({ peer }) => peer);
-    const strangers = peers.filter((peer) => !voters.has(peer) && !learners.has(peer));
-    const stranger = this.#random.pick(strangers);
+    const peers = this.#deps.servers.map(({ peer }) => peer);
+    const nonMembers = peers.filter((peer) => !voters.has(peer) && !learners.has(peer));
+    const nonMember = this.#random.pick(nonMembers);
     const voter = this.#random.pick([...voters]);
     const learner = this.#random.pick([...learners]);
     switch (this.#random.integer(0, 6)) {
       case 0:
-        return stranger && leader.addPeer(stranger);
+        return nonMember && leader.addPeer(nonMember);
       case 1:
         return voter && leader.removePeer(voter);
       case 2:
-        return stranger && leader.addLearner(stranger);
+        return nonMember && leader.addLearner(nonMember);
       case 3:
         return learner && leader.promoteLearner(learner);
       case 4:
@@ -128,7 +128,7 @@ export class SimulatedOperator {
 
   /** Replaces a member's disk with an empty one and re-adds the member. */
   replace(server: SimulatedServer): void {
-    this.#surroundings.stop(server);
+    this.#deps.stop(server);
     this.#busy = true;
     // This promise rejects only on a violation, which already ends the run.
     void this.#replaceStepByStep(server).finally(() => {
@@ -137,10 +137,10 @@ export class SimulatedOperator {
   }
 
   async #replaceStepByStep(server: SimulatedServer): Promise<void> {
-    const { histories, trace, start } = this.#surroundings;
+    const { lineages, trace, start } = this.#deps;
     const { peer } = server;
     const isMember = (): boolean => {
-      const { voters, outgoing, learners } = histories.newest().configurations.latest();
+      const { voters, outgoing, learners } = lineages.newest().configurations.latest();
       return [voters, outgoing, learners].some((members) => members?.has(peer));
     };
     trace.event('operator', () => `replaces the disk of ${peer}`);
@@ -149,28 +149,31 @@ export class SimulatedOperator {
     const early = this.#random.chance(0.5);
     server.wipe();
     if (early) start(server);
-    await this.#insist(
+    await this.#retryUntil(
       () => !isMember(),
       (leader) => leader.removePeer(peer),
     );
     if (!early) start(server);
     // The disk may join a lineage that is superseded before the member is added. Stop retrying
     // then.
-    const isOutlived = (): boolean =>
-      !server.standing.isEmpty() && server.standing.watch !== histories.newest();
-    await this.#insist(
-      () => isMember() || isOutlived(),
+    const isSuperseded = (): boolean =>
+      !server.tracker.isEmpty() && server.tracker.observer !== lineages.newest();
+    await this.#retryUntil(
+      () => isMember() || isSuperseded(),
       (leader) => leader.addPeer(peer),
     );
     trace.event('operator', () => `has replaced the disk of ${peer}`);
   }
 
   /** Retries a request on the current leader until `isDone` returns true. */
-  async #insist(isDone: () => boolean, ask: (leader: Leader) => Promise<unknown>): Promise<void> {
+  async #retryUntil(
+    isDone: () => boolean,
+    ask: (leader: Leader) => Promise<unknown>,
+  ): Promise<void> {
     while (!isDone()) {
       const leader = this.#leader();
-      if (leader !== undefined) await this.#patiently(ask(leader));
-      await this.#surroundings.scheduler.sleep(RETRY_MS);
+      if (leader !== undefined) await this.#withTimeout(ask(leader));
+      await this.#deps.scheduler.sleep(RETRY_MS);
     }
   }
 
@@ -178,16 +181,16 @@ export class SimulatedOperator {
    * Waits for a request with a timeout, because a crashed leader never responds. Ignores
    * rejections.
    */
-  async #patiently(request: Promise<unknown>): Promise<void> {
-    const answer = request.catch(() => undefined);
-    await Promise.race([answer, this.#surroundings.scheduler.sleep(PATIENCE_MS)]);
+  async #withTimeout(request: Promise<unknown>): Promise<void> {
+    const response = request.catch(() => undefined);
+    await Promise.race([response, this.#deps.scheduler.sleep(TIMEOUT_MS)]);
   }
 
   #leader(): Leader | undefined {
-    const { servers, histories } = this.#surroundings;
-    const watch = histories.newest();
+    const { servers, lineages } = this.#deps;
+    const observer = lineages.newest();
     const leaders = servers
-      .filter(({ standing }) => standing.watch === watch)
+      .filter(({ tracker }) => tracker.observer === observer)
       .flatMap((server) => server.node()?.node ?? [])
       .filter((node) => node.isLeader());
     return leaders.toSorted((a, b) => b.status().term - a.status().term)[0];
@@ -199,7 +202,7 @@ export class SimulatedOperator {
     if (leader === undefined || !this.isIdle()) return false;
     const { term, configuration, committedIndex, changeStage } = leader.status();
     const { voters, outgoing } = configuration.configuration;
-    const { committed } = this.#surroundings.histories.newest();
+    const { committed } = this.#deps.lineages.newest();
     const isSettled =
       outgoing === undefined &&
       changeStage === 'none' &&

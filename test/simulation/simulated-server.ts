@@ -1,11 +1,11 @@
 import type { PeerId } from '../../proto/model/ids.ts';
 import { SimulatedDisk, type DiskOperation } from '../support/simulated-disk.ts';
-import { NOBODY, type Asked, type Told } from './counter-service.ts';
+import { UNAVAILABLE_REPLY, type RequestEnvelope, type Reply } from './counter-service.ts';
 import { ProcessGate } from './process-gate.ts';
 import type { SimulationRandom } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { CounterNode } from './counter-node.ts';
-import type { Standing } from './standing.ts';
+import type { DiskTracker } from './standing.ts';
 
 /** Starts a node of the group in a new process on the server's disk. */
 export type StartNode = (server: SimulatedServer, gate: ProcessGate) => Promise<CounterNode>;
@@ -24,7 +24,7 @@ export class SimulatedServer {
   readonly peer: PeerId;
   readonly number: number;
   readonly speed: DiskSpeed;
-  readonly standing: Standing;
+  readonly tracker: DiskTracker;
   disk = new SimulatedDisk();
   /** The number of processes started on this server. */
   starts = 0;
@@ -47,7 +47,7 @@ export class SimulatedServer {
     readonly scheduler: Scheduler;
     readonly random: SimulationRandom;
     readonly speed: DiskSpeed;
-    readonly standing: Standing;
+    readonly tracker: DiskTracker;
     readonly startNode: StartNode;
   }) {
     this.peer = options.peer;
@@ -56,7 +56,7 @@ export class SimulatedServer {
     this.#scheduler = options.scheduler;
     this.#random = options.random;
     this.#startNode = options.startNode;
-    this.standing = options.standing;
+    this.tracker = options.tracker;
   }
 
   /** Returns the node if its process is running and has finished starting. */
@@ -109,19 +109,19 @@ export class SimulatedServer {
   wipe(): void {
     this.kill();
     this.disk = new SimulatedDisk();
-    this.standing.replaced();
+    this.tracker.replaced();
     this.isJoining = true;
     this.diskIsFaulty = false;
   }
 
   /** Delivers a client's request to the node. Returns false if no process is running. */
-  request(asked: Asked, respond: (told: Told) => void): boolean {
+  request(envelope: RequestEnvelope, respond: (reply: Reply) => void): boolean {
     const gate = this.gate();
     if (gate === undefined) return false;
     gate.enter('input', () => {
       const node = this.node();
-      if (node === undefined) respond(NOBODY);
-      else node.handle(asked, respond);
+      if (node === undefined) respond(UNAVAILABLE_REPLY);
+      else node.handle(envelope, respond);
     });
     return true;
   }

@@ -12,12 +12,12 @@ import { ClientNetwork } from './counter-service.ts';
 import { planFaults } from './fault-plan.ts';
 import { flipSomeBit } from './damage.ts';
 import { inject } from './faults.ts';
-import { Histories } from './histories.ts';
-import { Jury } from './jury.ts';
+import { Lineages } from './histories.ts';
+import { Verifier } from './jury.ts';
 import { SimulatedNetwork, type NetworkQuality } from './network.ts';
 import type { ProcessGate } from './process-gate.ts';
 import { SimulationRandom } from './random.ts';
-import { RecoveryScene } from './recovery/scene.ts';
+import { RecoveryScenario } from './recovery/scene.ts';
 import { Scheduler } from './scheduler.ts';
 import { drawSettings, type FaultKind, type Settings } from './settings.ts';
 import { SimulatedClient } from './simulated-client.ts';
@@ -25,7 +25,7 @@ import { SimulatedClock } from './simulated-clock.ts';
 import { DISK_FAULT } from '../support/simulated-disk.ts';
 import { SimulatedOperator } from './simulated-operator.ts';
 import { OTHER_MS, SimulatedServer } from './simulated-server.ts';
-import { Standing } from './standing.ts';
+import { DiskTracker } from './standing.ts';
 import { Trace } from './trace.ts';
 
 /** The result of one run. */
@@ -86,17 +86,17 @@ class Simulation {
   readonly #options: SimulationOptions;
   readonly #scheduler: Scheduler;
   readonly #trace: Trace;
-  readonly #jury: Jury;
-  readonly #histories: Histories;
+  readonly #verifier: Verifier;
+  readonly #lineages: Lineages;
   readonly #network: SimulatedNetwork;
   readonly #servers: readonly SimulatedServer[];
   readonly #serversByPeer: ReadonlyMap<PeerId, SimulatedServer>;
   readonly #clients: readonly SimulatedClient[];
-  readonly #calm: NetworkQuality;
+  readonly #healthyNetwork: NetworkQuality;
   readonly #random: SimulationRandom;
   readonly #initialVoters: ReadonlySet<PeerId>;
   readonly #operator: SimulatedOperator;
-  readonly #recovery: RecoveryScene | undefined;
+  readonly #recovery: RecoveryScenario | undefined;
   readonly #blackBox: BlackBox | undefined;
   readonly #faults = new Map<FaultKind, number>();
   readonly #processes = {
@@ -114,12 +114,12 @@ class Simulation {
     this.#options = options;
     this.#settings = { ...drawSettings(seed), ...options.settings };
     this.#random = new SimulationRandom(seed, 'processes');
-    const isJudged = seed % BLACK_BOX_EVERY === 0 && !this.#settings.recovery;
-    this.#blackBox = isJudged ? new BlackBox() : undefined;
+    const isChecked = seed % BLACK_BOX_EVERY === 0 && !this.#settings.recovery;
+    this.#blackBox = isChecked ? new BlackBox() : undefined;
     this.#scheduler = new Scheduler(new SimulationRandom(seed, 'order'));
     this.#trace = new Trace(() => this.#scheduler.now(), options.readable ?? false);
     const { latencyMs, servers, spares } = this.#settings;
-    this.#calm = {
+    this.#healthyNetwork = {
       latencyMs,
       jitterMs: latencyMs / 2,
       lossChance: 0,
@@ -128,22 +128,22 @@ class Simulation {
     };
     const peers = Array.from({ length: servers + spares }, (_, number) => peerOf(number));
     this.#initialVoters = new Set(peers.slice(0, servers));
-    this.#jury = new Jury(() => {
+    this.#verifier = new Verifier(() => {
       this.#scheduler.stop();
     });
-    this.#histories = new Histories({
+    this.#lineages = new Lineages({
       initialVoters: this.#initialVoters,
-      jury: this.#jury,
-      promisesOf: (watch, peer, incarnation) =>
-        this.#serverOf(peer)?.standing.promisesIn(watch, incarnation),
+      verifier: this.#verifier,
+      durableStateOf: (observer, peer, incarnation) =>
+        this.#serverOf(peer)?.tracker.durableIn(observer, incarnation),
     });
     this.#network = new SimulatedNetwork({
       scheduler: this.#scheduler,
       random: new SimulationRandom(seed, 'network'),
       trace: this.#trace,
-      quality: this.#calm,
+      quality: this.#healthyNetwork,
       onSend: (from, message) => {
-        this.#histories.of(message.lineage).messageSent(from, message);
+        this.#lineages.of(message.lineage).messageSent(from, message);
       },
     });
     this.#servers = peers.map((peer, number) => this.#newServer(peer, number));
@@ -163,9 +163,9 @@ class Simulation {
       await this.#scheduler.run(endMs);
       await this.#heal();
       await this.#shutDownAll();
-      if (this.#jury.failure() === undefined) this.#blackBox?.check();
+      if (this.#verifier.failure() === undefined) this.#blackBox?.check();
     } catch (error) {
-      this.#jury.fail(error);
+      this.#verifier.fail(error);
     }
     return this.#result();
   }
@@ -181,7 +181,7 @@ class Simulation {
       scheduler: this.#scheduler,
       random: new SimulationRandom(this.#settings.seed, `server ${number}`),
       speed: { syncMs: this.#settings.syncMs, otherMs: OTHER_MS },
-      standing: new Standing(peer, this.#histories),
+      tracker: new DiskTracker(peer, this.#lineages),
       startNode: (starting, gate) => this.#startNode(starting, gate),
     });
     server.isJoining = !this.#initialVoters.has(peer);
@@ -189,27 +189,24 @@ class Simulation {
   }
 
   #newOperator(): SimulatedOperator {
-    const surroundings = {
+    const deps = {
       scheduler: this.#scheduler,
       trace: this.#trace,
-      histories: this.#histories,
+      lineages: this.#lineages,
       servers: this.#servers,
       ...this.#processes,
     };
-    return new SimulatedOperator(
-      surroundings,
-      new SimulationRandom(this.#settings.seed, 'operator'),
-    );
+    return new SimulatedOperator(deps, new SimulationRandom(this.#settings.seed, 'operator'));
   }
 
-  #newRecovery(): RecoveryScene {
+  #newRecovery(): RecoveryScenario {
     const { seed } = this.#settings;
-    return new RecoveryScene({
+    return new RecoveryScenario({
       seed,
       scheduler: this.#scheduler,
       network: this.#network,
       trace: this.#trace,
-      histories: this.#histories,
+      lineages: this.#lineages,
       servers: this.#servers,
       operator: this.#operator,
       ...this.#processes,
@@ -236,9 +233,9 @@ class Simulation {
       },
       delayMs: () => this.#network.delayMs(),
     });
-    const surroundings = {
+    const deps = {
       scheduler: this.#scheduler,
-      histories: this.#histories,
+      lineages: this.#lineages,
       trace: this.#trace,
       call: network.call,
       decide: this.#options.bug?.decide ?? decide,
@@ -248,7 +245,7 @@ class Simulation {
       servers: () => this.#servers.map(({ peer }) => peer),
     };
     return Array.from({ length: clients }, (_, number) => {
-      const habits = {
+      const profile = {
         number,
         thinkMs,
         registers,
@@ -258,7 +255,7 @@ class Simulation {
         exactlyOnce: number % 2 === 1,
       };
       const own = new SimulationRandom(seed, `client ${number}`);
-      return new SimulatedClient(surroundings, habits, own);
+      return new SimulatedClient(deps, profile, own);
     });
   }
 
@@ -268,7 +265,7 @@ class Simulation {
     const startMs = this.#random.between(1_000, 1_000_000);
     return startCounterNode({
       server,
-      jury: this.#jury,
+      verifier: this.#verifier,
       settings: this.#settings,
       clock: new SimulatedClock(this.#scheduler, gate, { rate, startMs }),
       transport: this.#network.attach(server.peer, gate),
@@ -301,7 +298,7 @@ class Simulation {
   /** Handles a node failure, which is a violation unless a disk fault caused it. */
   #nodeFailed(server: SimulatedServer, reason: string): void {
     this.#trace.event(server.peer, () => `stops: ${reason}`);
-    this.#jury.hear(() => {
+    this.#verifier.tryVerify(() => {
       const isExplained = server.diskIsFaulty || reason.includes(DISK_FAULT);
       check(isExplained, 'unexpected stop', () => `${server.peer} stopped: ${reason}`);
     });
@@ -332,10 +329,10 @@ class Simulation {
       scheduler: this.#scheduler,
       network: this.#network,
       servers: this.#servers,
-      calm: this.#calm,
+      healthyNetwork: this.#healthyNetwork,
       syncMs: this.#settings.syncMs,
       operator: this.#operator,
-      damage: (server: SimulatedServer, random: SimulationRandom) => this.#damage(server, random),
+      corrupt: (server: SimulatedServer, random: SimulationRandom) => this.#corrupt(server, random),
       restartAfter: (server: SimulatedServer, delayMs: number) => {
         this.#restartAfter(server, delayMs);
       },
@@ -358,9 +355,9 @@ class Simulation {
     this.#faults.set(kind, (this.#faults.get(kind) ?? 0) + 1);
   }
 
-  #damage(server: SimulatedServer, random: SimulationRandom): boolean {
-    const damage = this.#options.bug?.damage ?? flipSomeBit;
-    const where = damage(server.disk, random);
+  #corrupt(server: SimulatedServer, random: SimulationRandom): boolean {
+    const corrupt = this.#options.bug?.corrupt ?? flipSomeBit;
+    const where = corrupt(server.disk, random);
     if (where === undefined) return false;
     this.#trace.event(server.peer, () => `disk is corrupted: ${where}`);
     server.diskIsFaulty = true;
@@ -373,29 +370,29 @@ class Simulation {
    * lineage. In other runs one client is enough, because the group may be overloaded.
    */
   async #heal(): Promise<void> {
-    if (this.#jury.failure() !== undefined) return;
+    if (this.#verifier.failure() !== undefined) return;
     for (const client of this.#clients) client.stop();
-    this.#recovery?.calmDown();
-    this.#mend();
-    await this.#comeTo(() => this.#disagreement());
+    this.#recovery?.stopFaults();
+    this.#clearFaults();
+    await this.#runUntilResolved(() => this.#disagreement());
     const written = this.#clients.map((client) => client.written());
     for (const client of this.#clients) client.start();
-    await this.#comeTo(() => {
+    await this.#runUntilResolved(() => {
       const disks = new Set(this.#servers.flatMap((server) => server.node()?.disk() ?? []));
-      for (const client of this.#clients) client.startAnewWithout(disks);
-      const refused = this.#clients.filter((client, at) => client.written() === written[at]);
-      const bearable = this.#recovery === undefined ? this.#clients.length - 1 : 0;
-      return refused.length <= bearable ? undefined : `${refused.length} clients cannot write`;
+      for (const client of this.#clients) client.restartIfLineageLost(disks);
+      const blocked = this.#clients.filter((client, at) => client.written() === written[at]);
+      const tolerated = this.#recovery === undefined ? this.#clients.length - 1 : 0;
+      return blocked.length <= tolerated ? undefined : `${blocked.length} clients cannot write`;
     });
     for (const client of this.#clients) client.stop();
-    await this.#comeTo(() => this.#disagreement());
+    await this.#runUntilResolved(() => this.#disagreement());
   }
 
   /**
    * Runs until `problem` returns undefined, within a bounded time (TigerBeetle's liveness check). A
    * member that catches up slowly gets more time as long as it makes progress.
    */
-  async #comeTo(problem: () => string | undefined): Promise<void> {
+  async #runUntilResolved(problem: () => string | undefined): Promise<void> {
     const { electionTimeoutMs } = this.#settings;
     const start = this.#scheduler.now();
     let [left, since] = [problem(), start];
@@ -405,8 +402,8 @@ class Simulation {
       const isEndless = now >= start + CATCH_UP_TIMEOUTS * electionTimeoutMs;
       check(!isStuck && !isEndless, 'liveness', () => left ?? '');
       await this.#scheduler.run(now + electionTimeoutMs);
-      if (this.#jury.failure() !== undefined) return;
-      this.#mend();
+      if (this.#verifier.failure() !== undefined) return;
+      this.#clearFaults();
       const next = problem();
       if (next !== left) since = this.#scheduler.now();
       left = next;
@@ -416,7 +413,7 @@ class Simulation {
   /** Shuts the servers down one at a time, so that all but the last can transfer leadership. */
   async #shutDownAll(): Promise<void> {
     for (const server of this.#servers) {
-      if (this.#jury.failure() !== undefined) return;
+      if (this.#verifier.failure() !== undefined) return;
       if (server.node() === undefined) continue;
       void this.#shutDown(server).then(() => {
         this.#scheduler.stop();
@@ -426,9 +423,9 @@ class Simulation {
     }
   }
 
-  #mend(): void {
-    this.#network.mendAll();
-    this.#network.quality = this.#calm;
+  #clearFaults(): void {
+    this.#network.restoreAll();
+    this.#network.quality = this.#healthyNetwork;
     for (const server of this.#servers) {
       server.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
       server.speed.syncMs = this.#settings.syncMs;
@@ -450,14 +447,14 @@ class Simulation {
     if (unfinished !== undefined) return unfinished;
     if (this.#clients.some((client) => client.isBusy()))
       return 'a client operation is still pending';
-    return disagreement(this.#servers, this.#histories);
+    return disagreement(this.#servers, this.#lineages);
   }
 
   #result(): SimulationResult {
     const completed = sum(this.#clients, (client) => client.completed());
     const faults = sum([...this.#faults.values()], (count) => count);
-    const watches = [...this.#histories.all()];
-    const leaderChanges = sum(watches, ({ elections }) => elections.changes());
+    const observers = [...this.#lineages.all()];
+    const leaderChanges = sum(observers, ({ elections }) => elections.changes());
     const simulatedMs = this.#scheduler.now();
     const counted =
       simulatedMs >= RUN_MS &&
@@ -465,7 +462,7 @@ class Simulation {
       completed >= COMPLETED_MIN &&
       leaderChanges >= 1 &&
       this.#recovery?.hasHappened() !== false;
-    const failure = this.#jury.failure();
+    const failure = this.#verifier.failure();
     return {
       seed: this.#settings.seed,
       simulatedMs,
@@ -475,7 +472,7 @@ class Simulation {
       counted,
       traceHash: this.#trace.hash(),
       events: this.#scheduler.events(),
-      memberChanges: sum(watches, ({ configurations }) => configurations.changes()),
+      memberChanges: sum(observers, ({ configurations }) => configurations.changes()),
       faultsByKind: Object.fromEntries(this.#faults),
       violation: failure?.message,
       foundBy: failure && checkerOf(failure),

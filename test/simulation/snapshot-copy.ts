@@ -44,14 +44,14 @@ function exchange<T>(
   request: (source: SnapshotCopySource) => Promise<T>,
 ): Promise<T> {
   const { scheduler, requester, source } = connection;
-  const answer = Promise.withResolvers<T>();
+  const response = Promise.withResolvers<T>();
   const abort = (): void => {
-    answer.reject(new RaftError('ECANCELED', 'the copy was cancelled'));
+    response.reject(new RaftError('ECANCELED', 'the copy was cancelled'));
   };
   signal.addEventListener('abort', abort);
   const cancelTimeout = scheduler.after(CHUNK_TIMEOUT_MS, () => {
     requester.gate.enter('timer', () => {
-      answer.reject(new RaftError('ETIMEDOUT', `no chunk from ${source}`));
+      response.reject(new RaftError('ETIMEDOUT', `no chunk from ${source}`));
     });
   });
   const settle = (deliver: () => void): void => {
@@ -63,24 +63,24 @@ function exchange<T>(
     const offered = target.receiver?.openCopy(connection.copyId, requester.peer);
     if (offered === undefined) {
       settle(() => {
-        answer.reject(new RaftError('ENOENT', `${source} no longer offers this snapshot`));
+        response.reject(new RaftError('ENOENT', `${source} no longer offers this snapshot`));
       });
       return;
     }
     request(offered).then(
       (value) => {
         settle(() => {
-          answer.resolve(value);
+          response.resolve(value);
         });
       },
       (error: unknown) => {
         settle(() => {
-          answer.reject(error instanceof Error ? error : new Error(String(error)));
+          response.reject(error instanceof Error ? error : new Error(String(error)));
         });
       },
     );
   });
-  return answer.promise.finally(() => {
+  return response.promise.finally(() => {
     cancelTimeout();
     signal.removeEventListener('abort', abort);
   });

@@ -1,4 +1,4 @@
-const WHO_WIDTH = 10;
+const ACTOR_WIDTH = 10;
 
 /** Returns the host part of a peer ID. */
 export const shortName = (peer: string): string => peer.replace(/:.*$/, '');
@@ -33,10 +33,10 @@ export class Trace {
   }
 
   /** Adds a line about `actor` if readable lines are enabled. */
-  event(who: string, describe: () => string): void {
+  event(actor: string, describe: () => string): void {
     if (this.#lines === undefined) return;
     const time = this.#now().toFixed(3).padStart(10);
-    this.#lines.push(`${time}  ${shortName(who).padEnd(WHO_WIDTH)}  ${describe()}`);
+    this.#lines.push(`${time}  ${shortName(actor).padEnd(ACTOR_WIDTH)}  ${describe()}`);
   }
 
   /** Returns the hash as 16 hex digits. */

@@ -12,11 +12,11 @@ const SHIFT = 40n;
 /** Returns a value that identifies one write attempt of one client. */
 export function uniqueValue(author: {
   readonly client: number;
-  readonly serial: number;
+  readonly sequence: number;
   readonly huge: boolean;
 }): bigint {
   const shift = author.huge ? HUGE_SHIFT : SHIFT;
-  return (BigInt(author.client + 1) << shift) | BigInt(author.serial);
+  return (BigInt(author.client + 1) << shift) | BigInt(author.sequence);
 }
 
 /** Returns whether this write targets a register, where every written value is unique. */

@@ -4,10 +4,10 @@ import type { PodObject } from '../../../operator/observation/kubernetes-objects
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import { ordinalOf, peerId, type ClusterName } from '../../../operator/resources/names.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import { Judge, type JudgedWorld } from '../../model/judge.ts';
+import { SafetyChecker, type CheckedWorld } from '../../model/judge.ts';
 import {
   RaftGroup,
-  Refused,
+  Rejected,
   type Configuration,
   type Disk,
   type Entry,
@@ -35,12 +35,12 @@ export type FakeGroupOptions = {
  * Simulates the servers of one AtomicCluster with the Raft group model, for pods on a real API
  * server. The model's invariant checker observes it.
  */
-export class FakeGroup implements JudgedWorld, FakeProcesses {
+export class FakeGroup implements CheckedWorld, FakeProcesses {
   readonly group: RaftGroup;
-  readonly checker: Judge;
+  readonly checker: SafetyChecker;
   readonly nodes: FakeNodes;
   readonly disks: Disk[] = [];
-  readonly answeredAtMs = new Map<string, number>();
+  readonly respondedAtMs = new Map<string, number>();
   nowMs = 0;
   stuckAtMs = -Infinity;
   readonly #view: ClusterView;
@@ -56,13 +56,13 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
     this.#cluster = cluster;
     this.#random = new SimulationRandom(seed, 'group');
     this.group = new RaftGroup(this.#random);
-    this.checker = new Judge(this);
+    this.checker = new SafetyChecker(this);
     const { pods, claims } = view;
     const { namespace } = cluster;
     this.nodes = new FakeNodes({ api, namespace, pods, claims, processes: this });
   }
 
-  get objects(): JudgedWorld['objects'] {
+  get objects(): CheckedWorld['objects'] {
     const key = keyText(this.#cluster);
     const cluster = this.#view.clusters.get(key);
     const set = this.#view.sets.get(key);
@@ -86,15 +86,15 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
     this.nowMs = nowMs;
     void this.nodes.sync();
     this.#endDisks();
-    const reachable = this.taking();
+    const reachable = this.participating();
     if (this.#random.chance(WRITE_PROBABILITY)) this.group.write(reachable);
     this.group.step(reachable, nowMs);
     if (reachable.some((one) => this.group.isConfirmed(one, reachable))) {
       this.#leaderlessSinceMs = nowMs;
     }
     if (nowMs - this.#leaderlessSinceMs > STUCK_MS) this.stuckAtMs = nowMs;
-    for (const { disk } of reachable) this.answeredAtMs.set(disk.incarnation, nowMs);
-    this.checker.watch();
+    for (const { disk } of reachable) this.respondedAtMs.set(disk.incarnation, nowMs);
+    this.checker.checkInvariants();
     for (const waiter of this.#afterStep.splice(0)) waiter();
   }
 
@@ -105,7 +105,7 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
     });
   }
 
-  taking(): Server[] {
+  participating(): Server[] {
     return this.nodes.pods().flatMap(({ metadata }) => this.group.get(metadata.uid ?? '') ?? []);
   }
 
@@ -155,17 +155,17 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
 
   /** Requests a leadership transfer. Returns whether the member is now the leader. */
   transferLeadership(ordinal: number): boolean {
-    const leader = this.taking().find(({ leads }) => leads);
+    const leader = this.participating().find(({ leads }) => leads);
     try {
-      if (leader !== undefined) this.group.transfer(leader, ordinal, this.taking());
+      if (leader !== undefined) this.group.transfer(leader, ordinal, this.participating());
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
+      if (!(error instanceof Rejected)) throw error;
     }
     return this.#serverOf(ordinal)?.leads ?? false;
   }
 
   #serverOf(ordinal: number): Server | undefined {
-    return this.taking().find((one) => one.ordinal === ordinal);
+    return this.participating().find((one) => one.ordinal === ordinal);
   }
 
   /**
@@ -252,7 +252,7 @@ export class FakeGroup implements JudgedWorld, FakeProcesses {
       knownCommit: 0,
       term: 0,
       lost: false,
-      damaged: false,
+      corrupt: false,
     };
     this.disks.push(disk);
     this.#disksOfClaims.set(claimUid, disk);

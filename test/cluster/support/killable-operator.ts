@@ -10,8 +10,8 @@ import type { Logger } from '../../../operator/controller/logger.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ordinalOf, ordinalOfPeer, type ClusterName } from '../../../operator/resources/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
-import { Judge } from '../../model/judge.ts';
-import { Refused, type Guard, type Server } from '../../model/raft-group.ts';
+import { SafetyChecker } from '../../model/judge.ts';
+import { Rejected, type Guard, type Server } from '../../model/raft-group.ts';
 import { noResets } from '../../support/operator/no-resets.ts';
 import { rejection, type FakeGroup } from './fake-group.ts';
 import type { AcceleratedTime } from './accelerated-time.ts';
@@ -86,8 +86,8 @@ export class KillableOperator {
   async #call<T>(call: string, action: CheckedAction, effect: () => Promise<T>): Promise<T> {
     const { world, onCall } = this.#options;
     if (this.#isDead()) return never();
-    const checker = new Judge(world);
-    if (action !== undefined) checker.judge(action);
+    const checker = new SafetyChecker(world);
+    if (action !== undefined) checker.checkAction(action);
     const result = await effect();
     world.checker.violations.push(...checker.violations);
     if (!this.#isDead() && onCall(call)) this.kill();
@@ -161,7 +161,7 @@ export class KillableOperator {
       status: ({ linearizable }) =>
         this.#read(() => {
           const server = world.at(ip);
-          if (linearizable && !group.isConfirmed(server, world.taking())) {
+          if (linearizable && !group.isConfirmed(server, world.participating())) {
             throw rejection('EPERM', 'not the leader, or no quorum has confirmed it');
           }
           return Promise.resolve(world.statusOf(server));
@@ -199,7 +199,7 @@ export class KillableOperator {
       transferLeader: (peer) => {
         const to = this.#ordinalOf(peer);
         return this.#request('transferLeader', undefined, () => {
-          group.transfer(world.at(ip), to, world.taking());
+          group.transfer(world.at(ip), to, world.participating());
         });
       },
       [Symbol.dispose]: () => undefined,
@@ -213,7 +213,7 @@ export class KillableOperator {
       try {
         effect();
       } catch (error) {
-        throw error instanceof Refused ? rejection('EBUSY', error.message) : error;
+        throw error instanceof Rejected ? rejection('EBUSY', error.message) : error;
       }
     });
   }

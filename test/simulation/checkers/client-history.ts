@@ -6,7 +6,7 @@ import { check } from './violation.ts';
  * it could write to two diverged groups. The client may return to the parent lineage only if the
  * current one was rolled back before it accepted writes.
  */
-export class ClientHistory {
+export class ClientLineage {
   readonly #client: string;
   #taken: GroupObserver | undefined;
 
@@ -15,20 +15,20 @@ export class ClientHistory {
   }
 
   /** Records that the client accepted a response from the lineage of `observer`. */
-  believes(watch: GroupObserver): void {
+  accepted(observer: GroupObserver): void {
     let taken = this.#taken;
-    while (taken?.isTakenBack === true) taken = taken.beginning.from;
+    while (taken?.isRolledBack === true) taken = taken.beginning.from;
     check(
-      taken === undefined || comesFrom(watch, taken),
+      taken === undefined || isDescendant(observer, taken),
       'client lineage',
       () => `${this.#client} accepts a response from a lineage that it knows to be superseded`,
     );
-    this.#taken = watch;
+    this.#taken = observer;
   }
 }
 
-function comesFrom(later: GroupObserver, earlier: GroupObserver): boolean {
-  let watch: GroupObserver | undefined = later;
-  while (watch !== undefined && watch !== earlier) watch = watch.beginning.from;
-  return watch === earlier;
+function isDescendant(later: GroupObserver, earlier: GroupObserver): boolean {
+  let observer: GroupObserver | undefined = later;
+  while (observer !== undefined && observer !== earlier) observer = observer.beginning.from;
+  return observer === earlier;
 }

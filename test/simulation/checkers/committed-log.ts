@@ -8,13 +8,13 @@ import {
 } from '../../../proto/model/ids.ts';
 import type { RaftLog } from '../../../server/raft/core/log.ts';
 import type { Configuration } from '../../../server/raft/core/membership.ts';
-import type { DiskPromises } from './disk-promises.ts';
+import type { DurableState } from './disk-promises.ts';
 import { entryHash } from './entry-hash.ts';
 import type { LogMatching } from './log-matching.ts';
 import { check } from './violation.ts';
 
 /** Returns the durable state of a server's disk. Defaults to the current incarnation. */
-export type DiskLookup = (peer: PeerId, incarnation?: Incarnation) => DiskPromises | undefined;
+export type DiskLookup = (peer: PeerId, incarnation?: Incarnation) => DurableState | undefined;
 
 export type Committed = { readonly entry: LogEntry; readonly hash: number };
 

@@ -7,7 +7,7 @@ import { check } from './violation.ts';
  * truncated one (§6). The exception is a peer reset, which overrides the configuration until a
  * leader writes a new one.
  */
-export function checkInForce(
+export function checkActiveConfiguration(
   { options, log, configurations }: RaftState,
   written: LogMatching,
 ): void {

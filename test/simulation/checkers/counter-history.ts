@@ -28,15 +28,15 @@ const RULE = 'linearizability';
 export class CounterHistory {
   readonly #versions = new Map<bigint, Version[]>();
   /** Executed writes that have not been acknowledged to a client, by written value. */
-  readonly #untold = new Map<bigint, Execution[]>();
+  readonly #unacknowledged = new Map<bigint, Execution[]>();
   /** Values of writes that were reported to the client as definitely not applied. */
-  readonly #refused: Set<bigint>;
+  readonly #rejected: Set<bigint>;
   readonly #written: Set<bigint>;
   #lastIndex = 0;
 
   /** `before` is the model of the parent lineage. Writes rejected there must not commit here. */
   constructor(before?: CounterHistory) {
-    this.#refused = before === undefined ? new Set() : before.#refused;
+    this.#rejected = before === undefined ? new Set() : before.#rejected;
     this.#written = before === undefined ? new Set() : before.#written;
   }
 
@@ -45,7 +45,7 @@ export class CounterHistory {
     check(index >= this.#lastIndex, RULE, () => `replayed ${index} after ${this.#lastIndex}`);
     this.#lastIndex = index;
     check(
-      !this.#refused.has(write.value),
+      !this.#rejected.has(write.value),
       'definite failures',
       () =>
         `the write of ${write.value} was rejected as not proposed, but is committed at ${index}`,
@@ -54,9 +54,9 @@ export class CounterHistory {
     const oldValue = this.#valueNow(write.id);
     const exchanged = write.type === 'exchange' || oldValue === write.expected;
     const execution = { index, write, result: { exchanged, oldValue } };
-    const untold = this.#untold.get(write.value);
-    if (untold === undefined) this.#untold.set(write.value, [execution]);
-    else untold.push(execution);
+    const unacknowledged = this.#unacknowledged.get(write.value);
+    if (unacknowledged === undefined) this.#unacknowledged.set(write.value, [execution]);
+    else unacknowledged.push(execution);
     if (!exchanged) return;
     const versions = this.#versions.get(write.id);
     if (versions === undefined) this.#versions.set(write.id, [{ from: index, value: write.value }]);
@@ -64,27 +64,27 @@ export class CounterHistory {
   }
 
   /** Records that the write of the unique `value` was reported as definitely not applied. */
-  refusedWrite(value: bigint): void {
+  writeRejected(value: bigint): void {
     check(
       !this.#written.has(value),
       'definite failures',
       () => `the write of ${value} was rejected as not proposed, but was already committed`,
     );
-    this.#refused.add(value);
+    this.#rejected.add(value);
   }
 
   /**
    * Checks the `result` of a write that ran between the commit indexes `calledAfter` (exclusive)
    * and `returnedAt`.
    */
-  answeredWrite(
+  writeCompleted(
     write: Write,
     result: WriteResult,
     { calledAfter, returnedAt }: { readonly calledAfter: number; readonly returnedAt: number },
   ): void {
-    const untold = this.#untold.get(write.value) ?? [];
+    const unacknowledged = this.#unacknowledged.get(write.value) ?? [];
     // Match the earliest execution, which leaves the most candidates for later responses.
-    const at = untold.findIndex(
+    const at = unacknowledged.findIndex(
       (one) =>
         one.index > calledAfter &&
         one.index <= returnedAt &&
@@ -98,15 +98,15 @@ export class CounterHistory {
       () =>
         `a response says that the write of ${write.value} to ${write.id} between ${calledAfter} ` +
         `and ${returnedAt} found ${result.oldValue} (${result.exchanged ? '' : 'not '}exchanged); ` +
-        `committed are ${untold.map(executionText).join(', ') || 'none'}`,
+        `committed are ${unacknowledged.map(executionText).join(', ') || 'none'}`,
     );
-    untold.splice(at, 1);
+    unacknowledged.splice(at, 1);
   }
 
   /**
    * Checks a read of `value` that ran between the commit indexes `calledAfter` and `returnedAt`.
    */
-  answeredRead(
+  readCompleted(
     id: bigint,
     value: bigint,
     span: { readonly calledAfter: number; readonly returnedAt: number },

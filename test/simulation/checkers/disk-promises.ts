@@ -16,7 +16,7 @@ type Slot = { readonly term: Term; readonly entry: LogEntry | undefined };
  * Tracks what the storage of one disk has reported as durable. Checks that messages never
  * acknowledge more than this, and that recovery after a crash never returns less.
  */
-export class DiskPromises {
+export class DurableState {
   readonly #name: string;
   /** Entries passed to the log and not truncated since, by index. */
   readonly #slots: (Slot | undefined)[] = [];
@@ -32,8 +32,8 @@ export class DiskPromises {
   }
 
   /** Returns a copy, so that the disk can move to a new lineage and later roll back. */
-  copy(): DiskPromises {
-    const copy = new DiskPromises(this.#name);
+  copy(): DurableState {
+    const copy = new DurableState(this.#name);
     copy.#slots.push(...this.#slots);
     copy.#lastIndex = this.#lastIndex;
     copy.#durableIndex = this.#durableIndex;

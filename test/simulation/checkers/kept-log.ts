@@ -6,7 +6,7 @@ import { check } from './violation.ts';
 const RULE = 'kept log';
 
 /** How much of the acknowledged log a recovery plan claims to keep (RecoveryPlan.kept). */
-type Promised = {
+type KeptClaim = {
   readonly what: 'Everything' | 'UpTo' | 'Unknown';
   readonly index?: number | undefined;
 };
@@ -22,7 +22,7 @@ export class KeptLog {
   constructor(plan: {
     readonly from: { readonly logs: LogMatching; readonly committed: CommittedLog };
     readonly lastLog: LogId;
-    readonly kept: Promised;
+    readonly kept: KeptClaim;
   }) {
     const { from, lastLog, kept } = plan;
     this.#terms = from.logs.termsUpTo(lastLog);

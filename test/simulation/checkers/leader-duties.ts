@@ -17,9 +17,9 @@ export function checkMayLead({ options, role, configurations, commitIndex }: Raf
 /**
  * Checks that a leader accepts no tasks during a transfer, so the transferee can catch up (§3.10).
  */
-export function checkHandover({ options, role }: RaftState, wasHandingOver: boolean): void {
+export function checkTransfer({ options, role }: RaftState, wasTransferring: boolean): void {
   check(
-    !wasHandingOver || role.type !== 'leader' || role.transfer === undefined,
+    !wasTransferring || role.type !== 'leader' || role.transfer === undefined,
     'leadership transfer',
     () => `${options.id} appends tasks during a leadership transfer`,
   );
@@ -29,9 +29,9 @@ export function checkHandover({ options, role }: RaftState, wasHandingOver: bool
  * Checks that a leader does not use its lease during a transfer: the transferee does not wait for
  * the lease to expire (§6.4.1).
  */
-export function checkLease({ options }: RaftState, wasHandingOver: boolean): void {
+export function checkLease({ options }: RaftState, wasTransferring: boolean): void {
   check(
-    !wasHandingOver,
+    !wasTransferring,
     'leader lease',
     () => `${options.id} serves a read by lease during a leadership transfer`,
   );

@@ -5,7 +5,7 @@ import { check } from './violation.ts';
 const RULE = 'no leaks';
 
 /** Checks that a node has no open files or pending timers after it shuts down. */
-export function checkNothingLeft(
+export function checkNoLeaks(
   name: string,
   { disk, clock }: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock },
 ): void {

@@ -9,7 +9,7 @@ const RULE = 'lineage isolation';
  * Checks that nodes follow leaders, accept entries and snapshots, and vote for candidates only
  * within their own lineage.
  */
-export class OwnHistory {
+export class LineageIsolation {
   readonly #elections: ElectionSafety;
   readonly #candidates = new Set<string>();
 

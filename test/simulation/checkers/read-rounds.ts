@@ -9,25 +9,25 @@ import { check } from './violation.ts';
  */
 export class ReadRounds {
   /** The last acknowledged round, by follower, leader and term. */
-  readonly #answered = new Map<string, number>();
+  readonly #acknowledged = new Map<string, number>();
 
   messageSent(message: Message): void {
     if (message.type !== 'heartbeatResponse') return;
     const { from, to, term, round } = message;
     const key = keyOf(from, to, term);
-    this.#answered.set(key, Math.max(round, this.#answered.get(key) ?? 0));
+    this.#acknowledged.set(key, Math.max(round, this.#acknowledged.get(key) ?? 0));
   }
 
   /** Checks the acknowledgements that a leader relies on when it serves a read. */
-  readAnswered({ options, role: leader, hardState: { term } }: RaftState): void {
+  readServed({ options, role: leader, hardState: { term } }: RaftState): void {
     if (leader.type !== 'leader') return;
     for (const { peer, ackedRound } of leader.progress.values()) {
-      const answered = this.#answered.get(keyOf(peer, options.id, term)) ?? 0;
+      const acknowledged = this.#acknowledged.get(keyOf(peer, options.id, term)) ?? 0;
       check(
-        ackedRound <= answered,
+        ackedRound <= acknowledged,
         'read rounds',
         () =>
-          `${options.id} counts ${peer} for round ${ackedRound}, but it acknowledged only ${answered}`,
+          `${options.id} counts ${peer} for round ${ackedRound}, but it acknowledged only ${acknowledged}`,
       );
     }
   }

@@ -2,7 +2,7 @@ import type { GroupObserver } from '../group-observer.ts';
 import { check } from './violation.ts';
 
 /** Checks that a lineage is rolled back only if it has no committed client writes. */
-export function checkTakenBack(peer: string, { beginning, committed }: GroupObserver): void {
+export function checkRollback(peer: string, { beginning, committed }: GroupObserver): void {
   for (let index = committed.lastIndex(); index > 0; index--) {
     const { id, kind } = committed.at(index)?.entry ?? {};
     if (id === undefined || id.term < beginning.sinceTerm) return;

@@ -3,7 +3,7 @@ import { quorumValue } from '../../../server/raft/core/quorum.ts';
 import { configurationOfState, matchIndexOf } from '../../../server/raft/core/state.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { SMALL_APPENDS, type Mutant } from './mutant.ts';
-import { committing, heldBy, received, saying, vague } from './steps.ts';
+import { committing, heldBy, received, rewriteOutgoing, lowHint } from './steps.ts';
 
 /** Bugs in advancing the commit index (§5.3, §5.4.2). */
 export const COMMITS: readonly Mutant[] = [
@@ -45,7 +45,7 @@ export const COMMITS: readonly Mutant[] = [
     name: 'commits beyond the entries matched with its leader',
     bug: {
       step: (state, event) => {
-        const effects = vague(state, event);
+        const effects = lowHint(state, event);
         const request = received(event, 'appendRequest');
         if (request === undefined || !effects.some(({ type }) => type === 'persist'))
           return effects;
@@ -72,7 +72,7 @@ export const COMMITS: readonly Mutant[] = [
   {
     name: 'sends a commit index beyond the match index in heartbeats',
     bug: {
-      step: saying((message, { commitIndex }) =>
+      step: rewriteOutgoing((message, { commitIndex }) =>
         message.type === 'heartbeatRequest' ? { ...message, commitIndex } : message,
       ),
     },

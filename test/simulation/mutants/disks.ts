@@ -28,7 +28,7 @@ const SLOW_REPAIR = {
 };
 
 /** Corrupts disks that have many closed segments and no log compaction. */
-const DAMAGE = {
+const CORRUPTION = {
   faultKinds: new Set(['corruption', 'kill', 'partition'] as const),
   segmentBytesMax: 1_024,
   snapshotLogBytes: 0,
@@ -39,12 +39,12 @@ const DAMAGE = {
 export const DISKS: readonly Mutant[] = [
   {
     name: 'does not sync the directory after renaming a segment',
-    bug: { disk: leavingSegmentsUnnamed },
+    bug: { disk: skippingRenameSyncs },
     settings: { ...POWER_CUTS, segmentBytesMax: 1_024 },
   },
   {
     name: 'assumes that directory entries found at startup are durable',
-    bug: { disk: trustingNames },
+    bug: { disk: skippingStartupSyncs },
     settings: {
       servers: 3,
       syncMs: 50,
@@ -81,8 +81,8 @@ export const DISKS: readonly Mutant[] = [
   {
     name: 'does not check its log records',
     // Corruption with valid checksums has the same effect as not verifying checksums.
-    bug: { damage: forgeSomeRecord },
-    settings: DAMAGE,
+    bug: { corrupt: forgeSomeRecord },
+    settings: CORRUPTION,
   },
   {
     name: 'treats a torn tail as corruption',
@@ -106,14 +106,14 @@ export const DISKS: readonly Mutant[] = [
           try {
             return await open();
           } catch (error) {
-            const damaged = /\S+\/log_\d+_\d+(?= is corrupt)/.exec(String(error))?.[0];
-            if (damaged === undefined) throw error;
-            await cutFrom(disk, damaged);
+            const corruptPath = /\S+\/log_\d+_\d+(?= is corrupt)/.exec(String(error))?.[0];
+            if (corruptPath === undefined) throw error;
+            await cutFrom(disk, corruptPath);
           }
         }
       },
     },
-    settings: DAMAGE,
+    settings: CORRUPTION,
   },
   {
     name: 'does not erase truncated log records',
@@ -163,7 +163,7 @@ function onFiles(
 }
 
 /** Skips the directory sync after a segment is renamed. */
-function leavingSegmentsUnnamed(disk: FileSystem): FileSystem {
+function skippingRenameSyncs(disk: FileSystem): FileSystem {
   let named = '';
   return replaced(disk, {
     rename: (from, to) => {
@@ -211,17 +211,17 @@ async function cutFrom(disk: FileSystem, segment: string): Promise<void> {
 }
 
 /** Skips directory syncs until the process first opens a file or creates a directory. */
-function trustingNames(disk: FileSystem): FileSystem {
-  let isLooking = true;
+function skippingStartupSyncs(disk: FileSystem): FileSystem {
+  let isStarting = true;
   return replaced(disk, {
     open: (path, mode) => {
-      isLooking = false;
+      isStarting = false;
       return disk.open(path, mode);
     },
     makeDirectory: (path) => {
-      isLooking = false;
+      isStarting = false;
       return disk.makeDirectory(path);
     },
-    syncDirectory: (path) => (isLooking ? Promise.resolve() : disk.syncDirectory(path)),
+    syncDirectory: (path) => (isStarting ? Promise.resolve() : disk.syncDirectory(path)),
   });
 }

@@ -3,7 +3,7 @@ import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from '../bug.ts';
 import { unsynced } from './disks.ts';
 import { POWER_CUTS, type Mutant } from './mutant.ts';
-import { hasty, hearing, received } from './steps.ts';
+import { sendEarly, rewriteIncoming, received } from './steps.ts';
 
 /** Bugs in elections: votes, terms and the election restriction (§5.2, §5.4.1). */
 export const ELECTIONS: readonly Mutant[] = [
@@ -41,18 +41,21 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     name: 'responds before its new term is on disk',
-    bug: { step: hasty(['voteResponse']) },
+    bug: { step: sendEarly(['voteResponse']) },
   },
   {
     name: 'votes for a candidate whose log is behind',
     bug: {
-      step: hearing('voteRequest', (request, { log }) => ({ ...request, lastLog: log.lastId() })),
+      step: rewriteIncoming('voteRequest', (request, { log }) => ({
+        ...request,
+        lastLog: log.lastId(),
+      })),
     },
   },
   {
     name: 'compares only the lengths of logs before it votes',
     bug: {
-      step: hearing('voteRequest', (request, { log }) => {
+      step: rewriteIncoming('voteRequest', (request, { log }) => {
         const { index, term } = log.lastId();
         const isLonger = request.lastLog.index >= index;
         const lastLog = { term: isLonger ? term : Term(0), index: request.lastLog.index };

@@ -2,28 +2,28 @@ import { LogIndex } from '../../../proto/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from '../bug.ts';
 import { POWER_CUTS, SMALL_APPENDS, type Mutant } from './mutant.ts';
-import { hasty, hearing, received, saying, vague } from './steps.ts';
+import { sendEarly, rewriteIncoming, received, rewriteOutgoing, lowHint } from './steps.ts';
 
 /** Bugs in how a follower appends, truncates and acknowledges entries (figure 2, AppendEntries). */
 export const FOLLOWER_LOGS: readonly Mutant[] = [
   {
     name: 'acknowledges before its disk has the entries',
-    bug: { step: hasty(['appendResponse', 'installSnapshotResponse']) },
+    bug: { step: sendEarly(['appendResponse', 'installSnapshotResponse']) },
   },
   {
     name: 'acknowledges its whole log instead of the matched prefix',
     bug: {
-      step: saying((message, { log }) => {
+      step: rewriteOutgoing((message, { log }) => {
         if (message.type !== 'appendResponse' || !message.outcome.accepted) return message;
         return { ...message, outcome: { accepted: true, matchIndex: log.lastIndex() } };
-      }, vague),
+      }, lowHint),
     },
     settings: SMALL_APPENDS,
   },
   {
     name: 'keeps entries that conflict with the leader',
     bug: {
-      step: hearing('appendRequest', (request, { log }) => ({
+      step: rewriteIncoming('appendRequest', (request, { log }) => ({
         ...request,
         entries: request.entries.map((entry) => {
           const { index, term } = entry.id;

@@ -16,7 +16,7 @@ const RECOVERY: Partial<Settings> = {
 };
 
 /** Bugs related to a peer reset, which starts a new lineage. */
-export const HISTORIES: readonly Mutant[] = [
+export const LINEAGES: readonly Mutant[] = [
   {
     name: 'accepts entries from a leader of another lineage',
     bug: { receive: unchecked('appendRequest') },

@@ -1,5 +1,5 @@
 import { simulate } from '../simulation.ts';
-import { ROUGH_WORLD, type Mutant } from './mutant.ts';
+import { MUTANT_SETTINGS, type Mutant } from './mutant.ts';
 
 /** The result of searching for one mutant. */
 export type Hunt = {
@@ -16,7 +16,7 @@ const RUN_MS = 30_000;
 
 /** Runs consecutive seeds until one detects the mutant or the CPU time limit is reached. */
 export async function hunt({ bug, settings }: Mutant, cpuSecondsMax: number): Promise<Hunt> {
-  const world = { forMs: RUN_MS, settings: { ...ROUGH_WORLD, ...settings } };
+  const world = { forMs: RUN_MS, settings: { ...MUTANT_SETTINGS, ...settings } };
   const startedAt = process.cpuUsage();
   const cpuSeconds = (): number => {
     const { user, system } = process.cpuUsage(startedAt);
@@ -31,9 +31,12 @@ export async function hunt({ bug, settings }: Mutant, cpuSecondsMax: number): Pr
     if (violation === undefined) continue;
     const found = ended(foundBy, violation);
     // The violation counts only if the same seed passes without the injected bug.
-    const { violation: ownFault } = await simulate({ ...world, seed });
-    if (ownFault === undefined) return found;
-    return ended(undefined, `seed ${seed} also fails without the injected bug: ${ownFault}`);
+    const { violation: baselineViolation } = await simulate({ ...world, seed });
+    if (baselineViolation === undefined) return found;
+    return ended(
+      undefined,
+      `seed ${seed} also fails without the injected bug: ${baselineViolation}`,
+    );
   }
   return ended(undefined, `no checker reported a violation in seeds 1..${seed}`);
 }

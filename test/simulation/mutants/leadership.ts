@@ -1,14 +1,14 @@
 import { step } from '../../../server/raft/core/step.ts';
 import { replaced } from '../bug.ts';
 import type { Mutant } from './mutant.ts';
-import { forgettingHandover } from './steps.ts';
+import { ignoringTransfer } from './steps.ts';
 
 /** Bugs in task handling and leadership transfer (dissertation §3.10). */
 export const LEADERSHIP: readonly Mutant[] = [
   {
     name: 'accepts tasks during a leadership transfer',
     bug: {
-      step: forgettingHandover('propose'),
+      step: ignoringTransfer('propose'),
       // The service checks the state machine before the node, so hide the transfer from both.
       machine: (machine) => replaced(machine, { onLeaderStop: () => undefined }),
     },

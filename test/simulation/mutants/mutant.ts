@@ -11,7 +11,7 @@ export type Mutant = {
 };
 
 /** Default settings: frequent faults that depose a leader unnoticed, one register and no leases. */
-export const ROUGH_WORLD: Partial<Settings> = {
+export const MUTANT_SETTINGS: Partial<Settings> = {
   servers: 5,
   spares: 0,
   clients: 10,

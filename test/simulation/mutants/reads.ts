@@ -3,10 +3,10 @@ import { LogIndex, MonotonicMs } from '../../../proto/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
 import type { Settings } from '../settings.ts';
 import type { Mutant } from './mutant.ts';
-import { forgettingHandover, hearing, received } from './steps.ts';
+import { ignoringTransfer, rewriteIncoming, received } from './steps.ts';
 
 /** A new leader starts long before the old leader learns about it. */
-const HANDOVERS: Partial<Settings> = {
+const TRANSFERS: Partial<Settings> = {
   servers: 3,
   clients: 30,
   thinkMs: 300,
@@ -41,11 +41,11 @@ export const READS: readonly Mutant[] = [
   {
     name: 'counts a stale heartbeat response for the current round',
     bug: {
-      step: hearing('heartbeatResponse', (response, { role: leader }) => {
+      step: rewriteIncoming('heartbeatResponse', (response, { role: leader }) => {
         return leader.type === 'leader' ? { ...response, round: leader.round } : response;
       }),
     },
-    settings: HANDOVERS,
+    settings: TRANSFERS,
   },
   {
     name: 'serves reads before an entry of its own term is committed',
@@ -83,8 +83,8 @@ export const READS: readonly Mutant[] = [
   },
   {
     name: 'keeps its lease during a leadership transfer',
-    bug: { step: forgettingHandover('read') },
-    settings: { ...HANDOVERS, leaderLease: true, clockDriftMaxMs: 200 },
+    bug: { step: ignoringTransfer('read') },
+    settings: { ...TRANSFERS, leaderLease: true, clockDriftMaxMs: 200 },
   },
   {
     name: 'drops its follower lease when the leader disconnects',

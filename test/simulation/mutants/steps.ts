@@ -21,7 +21,7 @@ export function received<Type extends Message['type']>(
 }
 
 /** Returns a step function that rewrites incoming messages of one type. */
-export function hearing<Type extends Message['type']>(
+export function rewriteIncoming<Type extends Message['type']>(
   type: Type,
   change: (message: MessageOf<Type>, state: RaftState) => Message,
 ): typeof step {
@@ -33,7 +33,7 @@ export function hearing<Type extends Message['type']>(
 }
 
 /** Returns a step function that rewrites every outgoing message. */
-export function saying(
+export function rewriteOutgoing(
   change: (message: Message, state: RaftState) => Message,
   inner = step,
 ): typeof step {
@@ -48,7 +48,7 @@ export function saying(
 /**
  * Returns a step function in which a leader ignores its pending transfer for events of one type.
  */
-export function forgettingHandover(type: Event['type']): typeof step {
+export function ignoringTransfer(type: Event['type']): typeof step {
   return (state, event) => {
     const { role: leader } = state;
     if (event.type !== type || leader.type !== 'leader') return step(state, event);
@@ -61,13 +61,13 @@ export function forgettingHandover(type: Event['type']): typeof step {
 }
 
 /** Returns a step function that sends messages of these types before their state is durable. */
-export function hasty(types: readonly Message['type'][]): typeof step {
+export function sendEarly(types: readonly Message['type'][]): typeof step {
   return (state, event) =>
     step(state, event).flatMap((effect): Effect[] => {
       if (effect.type !== 'persist') return [effect];
-      const isHasty = ({ type }: Message): boolean => types.includes(type);
-      const early = effect.thenSend.filter(isHasty);
-      const thenSend = effect.thenSend.filter((message) => !isHasty(message));
+      const isEarly = ({ type }: Message): boolean => types.includes(type);
+      const early = effect.thenSend.filter(isEarly);
+      const thenSend = effect.thenSend.filter((message) => !isEarly(message));
       return [
         ...early.map((message) => ({ type: 'send' as const, message })),
         { ...effect, thenSend },
@@ -80,14 +80,14 @@ export function hasty(types: readonly Message['type'][]): typeof step {
  * correct but slower. With exact hints, a follower's first accepted entries are always the
  * conflicting ones, which hides some classic bugs.
  */
-export const vague = saying((message) => {
+export const lowHint = rewriteOutgoing((message) => {
   if (message.type !== 'appendResponse' || message.outcome.accepted) return message;
   const { hint } = message.outcome;
-  const index = LogIndex(Math.max(0, hint.index - VAGUE_BY));
+  const index = LogIndex(Math.max(0, hint.index - HINT_OFFSET));
   return { ...message, outcome: { ...message.outcome, hint: { ...hint, index } } };
 });
 
-const VAGUE_BY = 4;
+const HINT_OFFSET = 4;
 
 /** Returns a step function after which a leader commits the index that `held` returns. */
 export function committing(

@@ -1,13 +1,13 @@
-import type { Histories } from '../histories.ts';
+import type { Lineages } from '../histories.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { SimulatedOperator } from '../simulated-operator.ts';
 import type { SimulatedServer } from '../simulated-server.ts';
 
-const LOOK_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
-type Surroundings = {
+type Dependencies = {
   readonly scheduler: Scheduler;
-  readonly histories: Histories;
+  readonly lineages: Lineages;
   readonly servers: readonly SimulatedServer[];
   readonly operator: SimulatedOperator;
   readonly isReachable: (server: SimulatedServer) => boolean;
@@ -16,11 +16,11 @@ type Surroundings = {
 };
 
 /** Re-adds the members that a reset excluded, one at a time, each with an empty disk. */
-export class Aftermath {
-  readonly #surroundings: Surroundings;
+export class Rejoiner {
+  readonly #deps: Dependencies;
 
-  constructor(surroundings: Surroundings) {
-    this.#surroundings = surroundings;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   start(): void {
@@ -29,20 +29,20 @@ export class Aftermath {
 
   /** Returns a reachable server that is not a voter of the newest lineage, if there is one. */
   leftBehind(): SimulatedServer | undefined {
-    const { servers, isReachable, histories } = this.#surroundings;
-    const watch = histories.newest();
-    const { voters } = watch.configurations.latest();
+    const { servers, isReachable, lineages } = this.#deps;
+    const observer = lineages.newest();
+    const { voters } = observer.configurations.latest();
     return servers.find((server) => {
-      const { peer, standing } = server;
-      const isIn = voters.has(peer) && standing.watch === watch && !standing.isEmpty();
+      const { peer, tracker } = server;
+      const isIn = voters.has(peer) && tracker.observer === observer && !tracker.isEmpty();
       return !isIn && isReachable(server) && server.node() !== undefined;
     });
   }
 
   async #work(): Promise<void> {
-    const { scheduler, operator, mayAct } = this.#surroundings;
+    const { scheduler, operator, mayAct } = this.#deps;
     for (;;) {
-      await scheduler.sleep(LOOK_MS);
+      await scheduler.sleep(POLL_INTERVAL_MS);
       if (!mayAct() || !operator.isIdle() || !this.#isLed()) continue;
       const server = this.leftBehind();
       if (server !== undefined) operator.replace(server);
@@ -50,10 +50,10 @@ export class Aftermath {
   }
 
   #isLed(): boolean {
-    const { servers, histories } = this.#surroundings;
-    const watch = histories.newest();
+    const { servers, lineages } = this.#deps;
+    const observer = lineages.newest();
     return servers.some(
-      (server) => server.standing.watch === watch && server.node()?.node.isLeader() === true,
+      (server) => server.tracker.observer === observer && server.node()?.node.isLeader() === true,
     );
   }
 }

@@ -1,4 +1,4 @@
-import type { Histories } from '../histories.ts';
+import type { Lineages } from '../histories.ts';
 import type { SimulatedNetwork } from '../network.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -10,7 +10,7 @@ import type { Trace } from '../trace.ts';
  * still reach every running server, so members that are cut off together may continue as the old
  * group. `outboundCut` and `inboundCut` affect one direction only.
  */
-const WAYS = [
+const LOSS_MODES = [
   'down',
   'diskLost',
   'cutOff',
@@ -19,10 +19,10 @@ const WAYS = [
   'outboundCut',
   'inboundCut',
 ] as const;
-type Way = (typeof WAYS)[number];
+type LossMode = (typeof LOSS_MODES)[number];
 
 /** Healthy time before each loss, during which the group serves requests. */
-const WELL_MS = { from: 3_000, to: 8_000 };
+const HEALTHY_MS = { from: 3_000, to: 8_000 };
 const AWAY_MS = { from: 1_000, to: 25_000 };
 /** Probability that a partitioned member first reconnects in one direction only. */
 const HALF_BACK = 0.4;
@@ -30,50 +30,50 @@ const HALF_MS = { from: 500, to: 6_000 };
 /** No members are lost after this time, which leaves time for the reset. */
 const LAST_LOSS_MS = 42_000;
 
-type Surroundings = {
+type Dependencies = {
   readonly scheduler: Scheduler;
   readonly network: SimulatedNetwork;
   readonly trace: Trace;
   readonly servers: readonly SimulatedServer[];
-  readonly histories: Histories;
+  readonly lineages: Lineages;
   readonly stop: (server: SimulatedServer) => void;
   readonly start: (server: SimulatedServer) => void;
 };
 
 /** Repeatedly makes a majority unavailable and restores its members in random order. */
 export class LostMajority {
-  readonly #surroundings: Surroundings;
+  readonly #deps: Dependencies;
   readonly #random: SimulationRandom;
-  readonly #lost = new Map<SimulatedServer, Way>();
+  readonly #lost = new Map<SimulatedServer, LossMode>();
   #returned = 0;
   #isOver = false;
 
-  constructor(surroundings: Surroundings, random: SimulationRandom) {
-    this.#surroundings = surroundings;
+  constructor(deps: Dependencies, random: SimulationRandom) {
+    this.#deps = deps;
     this.#random = random;
   }
 
   schedule(): void {
-    const { scheduler } = this.#surroundings;
-    scheduler.after(this.#random.between(WELL_MS.from, WELL_MS.to), () => {
+    const { scheduler } = this.#deps;
+    scheduler.after(this.#random.between(HEALTHY_MS.from, HEALTHY_MS.to), () => {
       if (!this.#isOver && scheduler.now() < LAST_LOSS_MS) this.#loseSome();
     });
   }
 
   /** Draws which members are lost, how, and for how long. */
   #loseSome(): void {
-    const { scheduler, servers } = this.#surroundings;
+    const { scheduler, servers } = this.#deps;
     const random = this.#random;
     const survivorsMax = Math.ceil(servers.length / 2) - 1;
     const survivors = random.integer(1, survivorsMax);
     const lost = random.shuffle(servers).slice(survivors);
     // If all are lost in the same way, the old majority stays connected and may return with its own
     // leader.
-    const common = random.chance(0.5) ? random.pick(WAYS) : undefined;
+    const common = random.chance(0.5) ? random.pick(LOSS_MODES) : undefined;
     const together = random.chance(0.3) ? this.#awayMs() : undefined;
     for (const server of lost) {
-      const way = common ?? random.pick(WAYS) ?? 'down';
-      this.#lose(server, way === 'diskLost' && this.#isLastCopy(server) ? 'down' : way);
+      const mode = common ?? random.pick(LOSS_MODES) ?? 'down';
+      this.#lose(server, mode === 'diskLost' && this.#isLastCopy(server) ? 'down' : mode);
       scheduler.after(together ?? this.#awayMs(), () => {
         if (this.#random.chance(HALF_BACK)) this.#bringHalfBack(server);
         else this.#bringBack(server);
@@ -87,7 +87,7 @@ export class LostMajority {
   }
 
   /** Returns how a member is currently lost, or undefined if it is available. */
-  wayOf(server: SimulatedServer): Way | undefined {
+  modeOf(server: SimulatedServer): LossMode | undefined {
     return this.#lost.get(server);
   }
 
@@ -106,21 +106,21 @@ export class LostMajority {
     return this.#random.between(AWAY_MS.from, AWAY_MS.to);
   }
 
-  #lose(server: SimulatedServer, way: Way): void {
-    const { stop, trace } = this.#surroundings;
-    trace.event(server.peer, () => `is lost: ${way}`);
-    this.#lost.set(server, way);
-    if (way === 'down' || way === 'diskLost') {
+  #lose(server: SimulatedServer, mode: LossMode): void {
+    const { stop, trace } = this.#deps;
+    trace.event(server.peer, () => `is lost: ${mode}`);
+    this.#lost.set(server, mode);
+    if (mode === 'down' || mode === 'diskLost') {
       server.isOff = true;
       stop(server);
     }
-    if (way === 'diskLost') server.wipe();
+    if (mode === 'diskLost') server.wipe();
     this.#cut();
   }
 
   /** Restores the member's outbound links first and its inbound links later. */
   #bringHalfBack(server: SimulatedServer): void {
-    const { scheduler, trace } = this.#surroundings;
+    const { scheduler, trace } = this.#deps;
     if (this.#lost.get(server) === 'cutOff') {
       trace.event(server.peer, () => 'can send again');
       this.#lost.set(server, 'inboundCut');
@@ -133,7 +133,7 @@ export class LostMajority {
 
   #bringBack(server: SimulatedServer): void {
     if (!this.#lost.delete(server)) return;
-    const { start, trace } = this.#surroundings;
+    const { start, trace } = this.#deps;
     trace.event(server.peer, () => 'comes back');
     this.#returned++;
     this.#cut();
@@ -145,20 +145,20 @@ export class LostMajority {
 
   /** Returns whether `server` has the only remaining voter disk of the newest lineage. */
   #isLastCopy(server: SimulatedServer): boolean {
-    const watch = this.#surroundings.histories.newest();
-    const { voters } = watch.configurations.latest();
-    return !this.#surroundings.servers.some(
+    const observer = this.#deps.lineages.newest();
+    const { voters } = observer.configurations.latest();
+    return !this.#deps.servers.some(
       (other) =>
         other !== server &&
         voters.has(other.peer) &&
-        other.standing.watch === watch &&
-        !other.standing.isEmpty(),
+        other.tracker.observer === observer &&
+        !other.tracker.isEmpty(),
     );
   }
 
   /** Cuts lost members off from the survivors, but not from each other. */
   #cut(): void {
-    const { network, servers } = this.#surroundings;
+    const { network, servers } = this.#deps;
     for (const from of servers) {
       for (const to of servers) {
         if (from === to) continue;

@@ -8,7 +8,7 @@ const WATERMARK_INTERVAL_MS = 5_000;
  * The cluster status that the operator recorded while the group was healthy (status.ts). It
  * survives operator restarts.
  */
-export class NotedCluster {
+export class RecordedStatus {
   #lineage = '';
   #voters: ReadonlySet<number> = new Set();
   #configurationIndex = 0;
@@ -18,7 +18,7 @@ export class NotedCluster {
    * Records the view of a leader confirmed by a quorum. `isKept` means that no recovery in progress
    * can roll back the leader's lineage.
    */
-  sees(
+  recordLeader(
     group: GroupView,
     { now, isKept }: { readonly now: string; readonly isKept: boolean },
   ): void {

@@ -10,13 +10,13 @@ const ROLLS_BACK = 0.25;
 /** Matches the operator's message about a plan that an earlier recovery left on the disks. */
 const LEFT_BEHIND = /approvedPlanHash ([0-9a-f]+)/;
 
-const HOPELESS = 'cannot be completed';
+const CANNOT_COMPLETE = 'cannot be completed';
 
 /**
  * Returns the spec that an administrator sets after reading a recovery's status: approve the plan,
  * continue, roll back or occasionally abort. With `isCautious`, only follows the operator's advice.
  */
-export function decideAsPerson(
+export function decideAsAdministrator(
   { spec, status }: Recovery,
   { random, isCautious }: { readonly random: SimulationRandom; readonly isCautious: boolean },
 ): RecoverySpec {
@@ -25,12 +25,12 @@ export function decideAsPerson(
   if (mayChange && random.chance(CHANGES_MIND)) {
     return { ...spec, resolution: random.chance(0.5) ? 'Abort' : 'RollBack' };
   }
-  return goOn({ spec, status }, () => !isCautious && random.chance(ROLLS_BACK));
+  return advance({ spec, status }, () => !isCautious && random.chance(ROLLS_BACK));
 }
 
-function goOn(
+function advance(
   { spec, status }: Pick<Recovery, 'spec' | 'status'>,
-  goesBack: () => boolean,
+  rollsBack: () => boolean,
 ): RecoverySpec {
   switch (status.state) {
     case 'Incomplete':
@@ -43,8 +43,8 @@ function goOn(
       return status.message?.includes('RollBack') ? { ...spec, resolution: 'RollBack' } : spec;
     case 'ReadOnly':
       // In this state the message offers both options, unless the plan cannot be completed.
-      if (status.message?.includes(HOPELESS)) return { ...spec, resolution: 'RollBack' };
-      return resolved(spec, goesBack() ? 'RollBack' : 'Reopen');
+      if (status.message?.includes(CANNOT_COMPLETE)) return { ...spec, resolution: 'RollBack' };
+      return resolved(spec, rollsBack() ? 'RollBack' : 'Reopen');
     default:
       return spec;
   }

@@ -1,19 +1,19 @@
 import { compareLogIds, type PeerId } from '../../../proto/model/ids.ts';
-import type { Histories } from '../histories.ts';
+import type { Lineages } from '../histories.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { SimulatedServer } from '../simulated-server.ts';
 import type { Trace } from '../trace.ts';
 
-const LOOK_MS = 300;
-const PATIENCE_MS = 2_000;
+const POLL_INTERVAL_MS = 300;
+const TIMEOUT_MS = 2_000;
 
-type Surroundings = {
+type Dependencies = {
   readonly scheduler: Scheduler;
   readonly trace: Trace;
   readonly random: SimulationRandom;
   readonly servers: readonly SimulatedServer[];
-  readonly histories: Histories;
+  readonly lineages: Lineages;
   readonly isReachable: (server: SimulatedServer) => boolean;
 };
 
@@ -22,11 +22,11 @@ type Surroundings = {
  * without the operator (braft reset_peers). There is no prepare step and no rollback.
  */
 export class PlainReset {
-  readonly #surroundings: Surroundings;
-  #isUnderWay = false;
+  readonly #deps: Dependencies;
+  #isInProgress = false;
 
-  constructor(surroundings: Surroundings) {
-    this.#surroundings = surroundings;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   start(): void {
@@ -34,32 +34,32 @@ export class PlainReset {
   }
 
   /** Returns whether a reset is in progress, which blocks membership changes. */
-  actsAlone(): boolean {
-    return this.#isUnderWay;
+  isExclusive(): boolean {
+    return this.#isInProgress;
   }
 
   /** Describes the work in progress, or returns undefined if there is none. */
   activity(): string | undefined {
-    return this.#isUnderWay ? 'the peers are being reset' : undefined;
+    return this.#isInProgress ? 'the peers are being reset' : undefined;
   }
 
   async #work(): Promise<void> {
-    const { scheduler } = this.#surroundings;
+    const { scheduler } = this.#deps;
     let ledAt = 0;
     for (;;) {
-      await scheduler.sleep(LOOK_MS);
+      await scheduler.sleep(POLL_INTERVAL_MS);
       const isLed = this.#reachable().some(({ leader }) => leader !== undefined);
-      if (!isLed && scheduler.now() - ledAt > PATIENCE_MS) await this.#resetSome();
-      if (isLed || this.#isUnderWay) ledAt = scheduler.now();
-      this.#isUnderWay = false;
+      if (!isLed && scheduler.now() - ledAt > TIMEOUT_MS) await this.#resetSome();
+      if (isLed || this.#isInProgress) ledAt = scheduler.now();
+      this.#isInProgress = false;
     }
   }
 
   async #resetSome(): Promise<void> {
     const voters = this.#choose();
     if (voters.size === 0) return;
-    this.#isUnderWay = true;
-    this.#surroundings.trace.event('admin', () => `resets the peers to ${[...voters].join(' ')}`);
+    this.#isInProgress = true;
+    this.#deps.trace.event('admin', () => `resets the peers to ${[...voters].join(' ')}`);
     for (const peer of voters) await this.#reset(peer, voters);
   }
 
@@ -69,19 +69,19 @@ export class PlainReset {
    * because others would start a competing lineage.
    */
   #choose(): ReadonlySet<PeerId> {
-    const { servers, histories } = this.#surroundings;
-    const newest = histories.newest();
+    const { servers, lineages } = this.#deps;
+    const newest = lineages.newest();
     const members = servers.filter(
-      ({ standing }) => standing.watch === newest && !standing.isEmpty(),
+      ({ tracker }) => tracker.observer === newest && !tracker.isEmpty(),
     );
     const found = this.#reachable()
       .filter(({ peer }) => members.length === 0 || members.some((one) => one.peer === peer))
       .sort((a, b) => compareLogIds(b.lastLog, a.lastLog));
-    return new Set(found.slice(0, this.#surroundings.random.integer(1, 2)).map(({ peer }) => peer));
+    return new Set(found.slice(0, this.#deps.random.integer(1, 2)).map(({ peer }) => peer));
   }
 
   #reachable() {
-    const { servers, isReachable } = this.#surroundings;
+    const { servers, isReachable } = this.#deps;
     return servers.flatMap((server) => {
       const status = isReachable(server) ? server.node()?.node.status() : undefined;
       if (status?.identity.joined !== true) return [];
@@ -91,10 +91,10 @@ export class PlainReset {
   }
 
   async #reset(peer: PeerId, voters: ReadonlySet<PeerId>): Promise<void> {
-    const { scheduler, servers, isReachable } = this.#surroundings;
+    const { scheduler, servers, isReachable } = this.#deps;
     const server = servers.find((one) => one.peer === peer);
     for (;;) {
-      await scheduler.sleep(LOOK_MS);
+      await scheduler.sleep(POLL_INTERVAL_MS);
       const node = server && isReachable(server) ? server.node()?.node : undefined;
       if (node === undefined) continue;
       // The server has lost its disk in the meantime. Resetting an empty disk would create a new
@@ -105,7 +105,7 @@ export class PlainReset {
         () => true,
         () => false,
       );
-      const gaveUp = scheduler.sleep(PATIENCE_MS).then(() => false);
+      const gaveUp = scheduler.sleep(TIMEOUT_MS).then(() => false);
       if (await Promise.race([isReset, gaveUp])) return;
     }
   }

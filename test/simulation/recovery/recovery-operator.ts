@@ -26,14 +26,14 @@ import { podName } from '../../../operator/resources/names.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Trace } from '../trace.ts';
-import { NotedCluster } from './noted-cluster.ts';
-import { decideAsPerson } from './person.ts';
+import { RecordedStatus } from './noted-cluster.ts';
+import { decideAsAdministrator } from './person.ts';
 import type { Recovery } from './recovery.ts';
-import { CLUSTER, type AskedReplica } from './simulated-replica.ts';
+import { CLUSTER, type RecoveryReplica } from './simulated-replica.ts';
 
 /** A server as the operator sees it through Kubernetes and the network. */
-export type SeenServer = {
-  readonly replica: AskedReplica;
+export type ObservedServer = {
+  readonly replica: RecoveryReplica;
   /** Returns whether the server's machine and disk are permanently lost. */
   readonly isLost: () => boolean;
   /** Returns whether the server's process is running. */
@@ -44,7 +44,7 @@ export type OperatorParts = {
   readonly scheduler: Scheduler;
   readonly trace: Trace;
   readonly random: SimulationRandom;
-  readonly servers: readonly SeenServer[];
+  readonly servers: readonly ObservedServer[];
   /** Called before the first survivor commits the reset. */
   readonly onPlan: (plan: NonNullable<RecoveryStatus['plan']>) => void;
 };
@@ -54,8 +54,8 @@ type Seen = { readonly group: GroupView | undefined; readonly inventory: Invento
 
 const GRACE_MS = 1_500;
 /** Interval between reconciliations while the group is healthy. */
-const CALM_MS = 1_000;
-const PASS_MS = { from: 100, to: 400 };
+const HEALTHY_INTERVAL_MS = 1_000;
+const UNHEALTHY_INTERVAL_MS = { from: 100, to: 400 };
 const STATUS_TIMEOUT_MS = 1_000;
 /** The simulated wall clock at the start. */
 const EPOCH_MS = Date.UTC(2030, 0, 1);
@@ -68,7 +68,7 @@ const CRASH_CHANCE = 0.05;
  */
 export class RecoveryOperator {
   readonly #parts: OperatorParts;
-  readonly #noted = new NotedCluster();
+  readonly #recorded = new RecordedStatus();
   #reader = new DiskReader(CLUSTER);
   #recovery: Recovery | undefined;
   /** Finished recoveries, oldest first. */
@@ -87,7 +87,7 @@ export class RecoveryOperator {
   }
 
   /** Stops operator crashes and makes the administrator follow the operator's advice. */
-  calmDown(): void {
+  stopFaults(): void {
     this.#isCautious = true;
   }
 
@@ -98,7 +98,7 @@ export class RecoveryOperator {
   }
 
   /** Returns whether the recovery currently has exclusive control of the group. */
-  actsAlone(): boolean {
+  isExclusive(): boolean {
     const state = this.#recovery?.status.state;
     return hasStarted(state) && state !== 'Rejoining';
   }
@@ -106,10 +106,14 @@ export class RecoveryOperator {
   async #work(): Promise<void> {
     const { scheduler, random } = this.#parts;
     for (;;) {
-      const isCalm = this.#recovery === undefined && this.#noLeaderSince === undefined;
-      await scheduler.sleep(isCalm ? CALM_MS : random.between(PASS_MS.from, PASS_MS.to));
+      const isHealthy = this.#recovery === undefined && this.#noLeaderSince === undefined;
+      await scheduler.sleep(
+        isHealthy
+          ? HEALTHY_INTERVAL_MS
+          : random.between(UNHEALTHY_INTERVAL_MS.from, UNHEALTHY_INTERVAL_MS.to),
+      );
       if (random.chance(CRASH_CHANCE) && !this.#isCautious) this.#crash();
-      await this.#pass();
+      await this.#reconcile();
     }
   }
 
@@ -121,9 +125,9 @@ export class RecoveryOperator {
     this.#noLeaderSince = undefined;
   }
 
-  async #pass(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const group = await this.#findLeader();
-    this.#noteGroup(group);
+    this.#recordGroup(group);
     const isWhole = group?.voters.every(({ participating }) => participating) ?? false;
     if (this.#recovery === undefined && isWhole) return;
     const inventory = await this.#takeInventory();
@@ -133,8 +137,8 @@ export class RecoveryOperator {
   }
 
   #isLost(group: GroupView | undefined): boolean {
-    const wasWell = this.#noted.facts().lineage !== '';
-    return wasWell && group === undefined && this.#noLeaderForMs() >= GRACE_MS;
+    const wasHealthy = this.#recorded.facts().lineage !== '';
+    return wasHealthy && group === undefined && this.#noLeaderForMs() >= GRACE_MS;
   }
 
   /** Readmits members that were excluded by a plan that has been rolled back. */
@@ -144,25 +148,25 @@ export class RecoveryOperator {
     return call !== undefined && (await this.#ask('operator', call)) === undefined;
   }
 
-  #noteGroup(group: GroupView | undefined): void {
+  #recordGroup(group: GroupView | undefined): void {
     const now = this.#now();
     const { state, plan } = this.#recovery?.status ?? {};
-    if (plan !== undefined && wasReopened(state)) this.#noted.follows(plan.newLineage);
+    if (plan !== undefined && wasReopened(state)) this.#recorded.follows(plan.newLineage);
     if (group === undefined) {
       this.#noLeaderSince ??= this.#parts.scheduler.now();
       return;
     }
     this.#noLeaderSince = undefined;
     const isKept = this.#recovery === undefined || wasReopened(this.#recovery.status.state);
-    this.#noted.sees(group, { now, isKept });
+    this.#recorded.recordLeader(group, { now, isKept });
   }
 
   async #advance(recovery: Recovery, seen: Seen): Promise<void> {
     const { random, onPlan } = this.#parts;
-    recovery.spec = decideAsPerson(recovery, { random, isCautious: this.#isCautious });
-    const look = this.#look(recovery, seen);
-    const step = recoveryStep(look);
-    this.#note(recovery, step, look.now);
+    recovery.spec = decideAsAdministrator(recovery, { random, isCautious: this.#isCautious });
+    const observation = this.#observe(recovery, seen);
+    const step = recoveryStep(observation);
+    this.#updateStatus(recovery, step, observation.now);
     this.#lastCall = undefined;
     const { call, plan } = step;
     if (step.finished) {
@@ -177,15 +181,15 @@ export class RecoveryOperator {
     if (failure?.rejected === true) this.#reader.clearCache();
   }
 
-  async #ask(who: string, call: ResetCall): Promise<CallFailure | undefined> {
+  async #ask(actor: string, call: ResetCall): Promise<CallFailure | undefined> {
     const { trace } = this.#parts;
-    trace.event(who, () => `asks ${call.members.join(' ')} to ${call.type}`);
+    trace.event(actor, () => `asks ${call.members.join(' ')} to ${call.type}`);
     const addresses = new Map(this.#parts.servers.map((_, ordinal) => [ordinal, String(ordinal)]));
     const failure = await executeCall(call, {
       observation: { ...CLUSTER, addresses },
       replicas: { at: (address) => this.#replica(Number(address)) },
     });
-    trace.event(who, () => `call result: ${failure?.message ?? 'success'}`);
+    trace.event(actor, () => `call result: ${failure?.message ?? 'success'}`);
     return failure;
   }
 
@@ -194,7 +198,7 @@ export class RecoveryOperator {
     return { name: `recovery-${String(this.#finished.length + 1)}`, spec, status: {} };
   }
 
-  #note(recovery: Recovery, step: RecoveryStep, now: string): void {
+  #updateStatus(recovery: Recovery, step: RecoveryStep, now: string): void {
     const { state, message, plan, replicas } = step;
     if (state !== recovery.status.state) {
       this.#parts.trace.event(recovery.name, () => `is ${state}: ${message}`);
@@ -208,7 +212,7 @@ export class RecoveryOperator {
     };
   }
 
-  #look({ name, spec, status }: Recovery, { group, inventory }: Seen): RecoveryObservation {
+  #observe({ name, spec, status }: Recovery, { group, inventory }: Seen): RecoveryObservation {
     const { now } = inventory;
     const { plan } = status;
     const isAsked = spec.approvedPlanHash !== '' && plan !== undefined;
@@ -245,17 +249,17 @@ export class RecoveryOperator {
       ),
     );
     const replicas = members.length;
-    return { ...CLUSTER, ...this.#noted.facts(), members, replicas, now: this.#now() };
+    return { ...CLUSTER, ...this.#recorded.facts(), members, replicas, now: this.#now() };
   }
 
-  #member(server: SeenServer, ordinal: number, report: DiskReport | undefined): ObservedMember {
+  #member(server: ObservedServer, ordinal: number, report: DiskReport | undefined): ObservedMember {
     const lost = server.isLost();
     const running = server.runs();
     const name = podName(CLUSTER.name, ordinal);
     return {
       ordinal,
       name,
-      votes: this.#noted.votes(ordinal),
+      votes: this.#recorded.votes(ordinal),
       report,
       volume: undefined,
       pod: {
@@ -284,13 +288,13 @@ export class RecoveryOperator {
     const [first] = statuses
       .flatMap(({ replica, status }) => (status?.state === 'LEADER' ? [{ replica, status }] : []))
       .sort(
-        (a, b) => byHistory(a.status.lineage, b.status.lineage) || b.status.term - a.status.term,
+        (a, b) => byLineage(a.status.lineage, b.status.lineage) || b.status.term - a.status.term,
       );
     const confirmed = first && (await statusOf(first.replica, true));
     return confirmed && groupView(CLUSTER, confirmed);
   }
 
-  #replica(ordinal: number): AskedReplica {
+  #replica(ordinal: number): RecoveryReplica {
     const server = this.#parts.servers[ordinal];
     if (server === undefined) throw new RangeError(`there is no server ${String(ordinal)}`);
     return server.replica;
@@ -307,7 +311,7 @@ export class RecoveryOperator {
 }
 
 async function statusOf(
-  replica: AskedReplica,
+  replica: RecoveryReplica,
   linearizable: boolean,
 ): Promise<ReplicaStatus | undefined> {
   try {
@@ -318,7 +322,7 @@ async function statusOf(
   }
 }
 
-function byHistory(a: string, b: string): number {
+function byLineage(a: string, b: string): number {
   if (supersedes(a, b)) return -1;
   return supersedes(b, a) ? 1 : 0;
 }

@@ -1,4 +1,4 @@
-import type { Histories } from '../histories.ts';
+import type { Lineages } from '../histories.ts';
 import type { SimulatedNetwork } from '../network.ts';
 import { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -7,18 +7,18 @@ import type { SimulatedServer } from '../simulated-server.ts';
 import type { Trace } from '../trace.ts';
 import { Lineage, LogIndex, Term } from '../../../proto/model/ids.ts';
 import { KeptLog } from '../checkers/kept-log.ts';
-import { Aftermath } from './aftermath.ts';
+import { Rejoiner } from './aftermath.ts';
 import { LostMajority } from './lost-majority.ts';
 import { PlainReset } from './plain-reset.ts';
 import { RecoveryOperator } from './recovery-operator.ts';
 import { simulatedReplica } from './simulated-replica.ts';
 
-export type SceneParts = {
+export type ScenarioParts = {
   readonly seed: number;
   readonly scheduler: Scheduler;
   readonly network: SimulatedNetwork;
   readonly trace: Trace;
-  readonly histories: Histories;
+  readonly lineages: Lineages;
   readonly servers: readonly SimulatedServer[];
   readonly operator: SimulatedOperator;
   readonly stop: (server: SimulatedServer) => void;
@@ -34,65 +34,65 @@ const PLAIN_SHARE = 0.2;
  * The recovery scenario: a majority is lost, the survivors are reset, and lost members return at
  * random times.
  */
-export class RecoveryScene {
+export class RecoveryScenario {
   readonly #loss: LostMajority;
-  readonly #rescue: RecoveryOperator | PlainReset;
-  readonly #aftermath: Aftermath;
-  readonly #histories: Histories;
-  #isCalm = false;
+  readonly #recovery: RecoveryOperator | PlainReset;
+  readonly #rejoiner: Rejoiner;
+  readonly #lineages: Lineages;
+  #faultsStopped = false;
 
-  constructor(parts: SceneParts) {
-    const { seed, histories, scheduler, trace, servers } = parts;
-    this.#histories = histories;
+  constructor(parts: ScenarioParts) {
+    const { seed, lineages, scheduler, trace, servers } = parts;
+    this.#lineages = lineages;
     const random = new SimulationRandom(seed, 'recovery');
     this.#loss = new LostMajority(parts, new SimulationRandom(seed, 'loss'));
     const isReachable = (server: SimulatedServer): boolean => !this.#loss.isAway(server);
-    this.#rescue = random.chance(PLAIN_SHARE)
-      ? new PlainReset({ scheduler, trace, random, servers, histories, isReachable })
+    this.#recovery = random.chance(PLAIN_SHARE)
+      ? new PlainReset({ scheduler, trace, random, servers, lineages, isReachable })
       : this.#newOperator(parts, random);
-    const mayAct = (): boolean => !this.#rescue.actsAlone();
-    this.#aftermath = new Aftermath({ ...parts, isReachable, mayAct });
+    const mayAct = (): boolean => !this.#recovery.isExclusive();
+    this.#rejoiner = new Rejoiner({ ...parts, isReachable, mayAct });
   }
 
   start(): void {
     this.#loss.schedule();
-    this.#rescue.start();
-    this.#aftermath.start();
+    this.#recovery.start();
+    this.#rejoiner.start();
   }
 
   /** Restores all lost members and stops crashes and erratic administrator actions. */
-  calmDown(): void {
-    this.#isCalm = true;
+  stopFaults(): void {
+    this.#faultsStopped = true;
     this.#loss.bringAllBack();
-    if (this.#rescue instanceof RecoveryOperator) this.#rescue.calmDown();
+    if (this.#recovery instanceof RecoveryOperator) this.#recovery.stopFaults();
   }
 
   /** Describes the remaining work, or returns undefined if the recovery is complete. */
   unfinished(): string | undefined {
-    const left = this.#aftermath.leftBehind();
-    return this.#rescue.activity() ?? (left && `${left.peer} has not rejoined`);
+    const left = this.#rejoiner.leftBehind();
+    return this.#recovery.activity() ?? (left && `${left.peer} has not rejoined`);
   }
 
   /** Returns whether the group was reset and at least one lost member returned. */
   hasHappened(): boolean {
-    return this.#histories.all().size > 1 && this.#loss.returned() > 0;
+    return this.#lineages.all().size > 1 && this.#loss.returned() > 0;
   }
 
-  #newOperator(parts: SceneParts, random: SimulationRandom): RecoveryOperator {
-    const { scheduler, trace, servers, histories, stop, start, crash } = parts;
+  #newOperator(parts: ScenarioParts, random: SimulationRandom): RecoveryOperator {
+    const { scheduler, trace, servers, lineages, stop, start, crash } = parts;
     const restart = (server: SimulatedServer): void => {
       stop(server);
       start(server);
     };
     const isReachable = (server: SimulatedServer): boolean => !this.#loss.isAway(server);
-    const surroundings = {
+    const deps = {
       scheduler,
       random,
       servers,
       isReachable,
       restart,
       crash: (server: SimulatedServer) => {
-        if (!this.#isCalm) crash(server);
+        if (!this.#faultsStopped) crash(server);
       },
     };
     return new RecoveryOperator({
@@ -100,16 +100,16 @@ export class RecoveryScene {
       trace,
       random,
       servers: servers.map((server) => ({
-        replica: simulatedReplica(server, surroundings),
-        isLost: () => this.#loss.wayOf(server) === 'diskLost',
+        replica: simulatedReplica(server, deps),
+        isLost: () => this.#loss.modeOf(server) === 'diskLost',
         runs: () => server.gate() !== undefined,
       })),
       onPlan: ({ lineage, newLineage, kept, ...plan }) => {
-        histories.jury.hear(() => {
+        lineages.verifier.tryVerify(() => {
           const { term, index } = plan.lastLog;
           const lastLog = { term: Term(term), index: LogIndex(index) };
-          const from = histories.of(Lineage(lineage));
-          histories.expect(Lineage(newLineage), new KeptLog({ from, lastLog, kept }));
+          const from = lineages.of(Lineage(lineage));
+          lineages.expect(Lineage(newLineage), new KeptLog({ from, lastLog, kept }));
         });
       },
     });

@@ -25,9 +25,9 @@ const CRASH_CHANCE = 0.08;
 const CHANGE_MS = 40;
 
 /** The replica methods that the operator calls during a recovery. */
-export type AskedReplica = Pick<Replica, 'replica' | 'status' | 'prepareReset' | 'resetStep'>;
+export type RecoveryReplica = Pick<Replica, 'replica' | 'status' | 'prepareReset' | 'resetStep'>;
 
-type Surroundings = {
+type Dependencies = {
   readonly scheduler: Scheduler;
   readonly random: SimulationRandom;
   readonly servers: readonly SimulatedServer[];
@@ -40,13 +40,10 @@ type Surroundings = {
 };
 
 /** Returns an admin client for a simulated server. Calls are delayed and sometimes lost. */
-export function simulatedReplica(
-  server: SimulatedServer,
-  surroundings: Surroundings,
-): AskedReplica {
-  const { servers, restart, scheduler, random, crash } = surroundings;
+export function simulatedReplica(server: SimulatedServer, deps: Dependencies): RecoveryReplica {
+  const { servers, restart, scheduler, random, crash } = deps;
   const call = <T>(timeoutMs: number, act: (running: CounterNode) => Promise<T>): Promise<T> =>
-    callServer(server, { ...surroundings, timeoutMs, act });
+    callServer(server, { ...deps, timeoutMs, act });
   const change: typeof call = (timeoutMs, act) =>
     call(timeoutMs, (running) => {
       if (random.chance(CRASH_CHANCE)) {
@@ -99,69 +96,72 @@ type Named = {
 };
 
 /** Translates simulated peer IDs to the peer IDs that the operator uses. */
-function withNames<T extends Named>(said: T, named: (peer: string) => string): T {
+function withNames<T extends Named>(report: T, named: (peer: string) => string): T {
   return {
-    ...said,
-    peerId: named(said.peerId),
-    peers: said.peers.map(named),
-    outgoingPeers: said.outgoingPeers.map(named),
-    learners: said.learners.map(named),
+    ...report,
+    peerId: named(report.peerId),
+    peers: report.peers.map(named),
+    outgoingPeers: report.outgoingPeers.map(named),
+    learners: report.learners.map(named),
   };
 }
 
 async function callServer<T>(
   server: SimulatedServer,
-  call: Surroundings & {
+  call: Dependencies & {
     readonly timeoutMs: number;
     readonly act: (running: CounterNode) => Promise<T>;
   },
 ): Promise<T> {
   const { scheduler, random, timeoutMs, act, isReachable } = call;
-  const answer = Promise.withResolvers<T>();
+  const response = Promise.withResolvers<T>();
   const cancelTimeout = scheduler.after(timeoutMs, () => {
-    answer.reject(silence('the call timed out'));
+    response.reject(unreachableError('the call timed out'));
   });
   const carry = (deliver: () => void): void => {
     const arrives = isReachable(server) && !random.chance(LOSS_CHANCE);
     const delayMs = arrives ? random.exponential(DELAY_MS) : BREAK_MS;
     scheduler.after(delayMs, () => {
       if (arrives) deliver();
-      else answer.reject(silence('the connection broke'));
+      else response.reject(unreachableError('the connection broke'));
     });
   };
   carry(() => {
     const gate = server.gate();
     if (gate === undefined) {
-      answer.reject(silence('the server is not listening'));
+      response.reject(unreachableError('the server is not listening'));
       return;
     }
     gate.enter('input', () => {
       const running = server.node();
       const work =
-        running === undefined ? Promise.reject(silence('the server is starting')) : act(running);
+        running === undefined
+          ? Promise.reject(unreachableError('the server is starting'))
+          : act(running);
       work.then(
         (value) => {
           carry(() => {
-            answer.resolve(value);
+            response.resolve(value);
           });
         },
         (error: unknown) => {
           carry(() => {
-            answer.reject(asMembershipError(error));
+            response.reject(asMembershipError(error));
           });
         },
       );
     });
   });
-  return answer.promise.finally(cancelTimeout);
+  return response.promise.finally(cancelTimeout);
 }
 
-function silence(message: string): MembershipError {
+function unreachableError(message: string): MembershipError {
   return new MembershipError('EHOSTDOWN', message, { number: 112, outcome: 'unknown' });
 }
 
 function asMembershipError(error: unknown): Error {
-  if (!(error instanceof RaftError)) return error instanceof Error ? error : silence(String(error));
+  if (!(error instanceof RaftError))
+    return error instanceof Error ? error : unreachableError(String(error));
   const { code, message, number, outcome } = error;
   return new MembershipError(code, message, { number, outcome });
 }
