@@ -3,7 +3,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { requireRealDisk } from '../bench/report/machine.ts';
-import { commit } from '../simulation/record.ts';
+import { commit } from '../simulation/report/record.ts';
 import { writeJestReport } from './jest-report.ts';
 import { hasPrivateMachine, runStoppable, stopAsked } from './private-machine.ts';
 import { record, reportText } from './report.ts';

@@ -1,7 +1,7 @@
 import type { ReadConsistency } from '../../client/pipeline/operation.ts';
-import { updateTable } from '../simulation/proof-page.ts';
+import { updateTable } from '../simulation/report/proof-page.ts';
 import type { Column } from '../support/markdown-table.ts';
-import { commit } from '../simulation/record.ts';
+import { commit } from '../simulation/report/record.ts';
 import { PARTITIONS, type Counts } from './tally.ts';
 
 /** What a run did and saw. */

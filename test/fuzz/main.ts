@@ -1,7 +1,7 @@
 import { SingleBar } from 'cli-progress';
 import { Command } from 'commander';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
-import { commit } from '../simulation/record.ts';
+import { commit } from '../simulation/report/record.ts';
 import { flipBits } from './bit-flips.ts';
 import { fuzzDecoder, type Tally } from './decoder.ts';
 import { allDecoders } from './decoders.ts';

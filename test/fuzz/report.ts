@@ -1,6 +1,6 @@
-import { updateTable } from '../simulation/proof-page.ts';
+import { updateTable } from '../simulation/report/proof-page.ts';
 import type { Column } from '../support/markdown-table.ts';
-import { commit } from '../simulation/record.ts';
+import { commit } from '../simulation/report/record.ts';
 import type { FlipCounts } from './bit-flips.ts';
 import type { Tally } from './decoder.ts';
 import type { Footprint } from './victim.ts';

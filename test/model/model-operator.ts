@@ -10,7 +10,7 @@ import type {
 } from '../../operator/observation/observed.ts';
 import { disruptionBudget } from '../../operator/resources/protection.ts';
 import { statusOf } from '../../operator/cluster/status/status.ts';
-import type { SafetyChecker } from './judge.ts';
+import type { SafetyChecker } from './safety-checker.ts';
 import { hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
 import { Rejected, wipe, type Server } from './raft-group.ts';
 

@@ -2,7 +2,7 @@ import type { Plan } from '../../operator/cluster/plan/action.ts';
 import { quantityBytes } from '../../operator/api/quantity.ts';
 import type { Observed } from '../../operator/observation/observed.ts';
 import { SimulationRandom } from '../simulation/random.ts';
-import { SafetyChecker } from './judge.ts';
+import { SafetyChecker } from './safety-checker.ts';
 import { hashOf, revisionOf, World, type Objects, type WorldOptions } from './kubernetes.ts';
 import { Killed, ModelOperator, summary } from './model-operator.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { BlackBox } from './black-box.ts';
-import type { Seen } from './client-record.ts';
-import type { CounterOperation } from './counter-service.ts';
+import { BlackBox } from './checkers/black-box.ts';
+import type { Seen } from './clients/client-record.ts';
+import type { CounterOperation } from './clients/counter-service.ts';
 
 const read: CounterOperation = { type: 'read', id: 1n, consistency: 'linearizable' };
 const exchange = (value: bigint): CounterOperation => ({

@@ -1,9 +1,9 @@
 import { SingleBar } from 'cli-progress';
-import { BRANCHES, ReachedBranches, type CoreStep } from './branches.ts';
-import { coreTraceLine } from './core-trace.ts';
+import { BRANCHES, ReachedBranches, type CoreStep } from './report/branches.ts';
+import { coreTraceLine } from './report/core-trace.ts';
 import { flagsText, readFlags, type Replay } from './flags.ts';
-import { commit, record } from './record.ts';
-import { reportText, Tally, type Report } from './report.ts';
+import { commit, record } from './report/record.ts';
+import { reportText, Tally, type Report } from './report/report.ts';
 import { drawRecoverySettings, type Settings } from './settings.ts';
 import { shrink } from './shrink.ts';
 import { simulate, type SimulationOptions, type SimulationResult } from './simulation.ts';

@@ -1,5 +1,5 @@
 import { simulate, RUN_MS, type SimulationOptions, type SimulationResult } from './simulation.ts';
-import { planFaults } from './fault-plan.ts';
+import { planFaults } from './faults/fault-plan.ts';
 import { drawSettings, type Settings } from './settings.ts';
 
 /** The smallest failing run that was found. */

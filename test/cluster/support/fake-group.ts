@@ -4,7 +4,7 @@ import type { PodObject } from '../../../operator/observation/kubernetes-objects
 import { keyText } from '../../../operator/controller/kubernetes-object.ts';
 import { ordinalOf, peerId, type ClusterName } from '../../../operator/resources/names.ts';
 import { GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import { SafetyChecker, type CheckedWorld } from '../../model/judge.ts';
+import { SafetyChecker, type CheckedWorld } from '../../model/safety-checker.ts';
 import {
   RaftGroup,
   Rejected,

@@ -10,7 +10,7 @@ import type { Logger } from '../../../operator/controller/logger.ts';
 import type { ControllerMetrics } from '../../../operator/controller/metrics.ts';
 import { ordinalOf, ordinalOfPeer, type ClusterName } from '../../../operator/resources/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../../../operator/resources/resource-types.ts';
-import { SafetyChecker } from '../../model/judge.ts';
+import { SafetyChecker } from '../../model/safety-checker.ts';
 import { Rejected, type Guard, type Server } from '../../model/raft-group.ts';
 import { noResets } from '../../support/operator/no-resets.ts';
 import { rejection, type FakeGroup } from './fake-group.ts';

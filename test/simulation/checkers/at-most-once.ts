@@ -1,4 +1,4 @@
-import { isWrittenOnce } from '../written-values.ts';
+import { isWrittenOnce } from '../clients/written-values.ts';
 import type { Write } from './counter-history.ts';
 import { check } from './violation.ts';
 

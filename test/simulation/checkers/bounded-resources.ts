@@ -1,5 +1,5 @@
 import type { SimulatedDisk } from '../../support/simulated-disk.ts';
-import type { SimulatedClock } from '../simulated-clock.ts';
+import type { SimulatedClock } from '../runtime/simulated-clock.ts';
 import { check } from './violation.ts';
 
 const RULE = 'bounded resources';

@@ -8,7 +8,7 @@ import {
 } from '../../../proto/model/ids.ts';
 import type { RaftLog } from '../../../server/raft/core/log.ts';
 import type { Configuration } from '../../../server/raft/core/membership.ts';
-import type { DurableState } from './disk-promises.ts';
+import type { DurableState } from './durable-state.ts';
 import { entryHash } from './entry-hash.ts';
 import type { LogMatching } from './log-matching.ts';
 import { check } from './violation.ts';

@@ -3,7 +3,7 @@ import { COMMITS } from './commits.ts';
 import { DISKS } from './disks.ts';
 import { ELECTIONS } from './elections.ts';
 import { FOLLOWER_LOGS } from './follower-logs.ts';
-import { LINEAGES } from './histories.ts';
+import { LINEAGES } from './lineages.ts';
 import { LEADERSHIP } from './leadership.ts';
 import { MEMBERSHIPS } from './memberships.ts';
 import type { Mutant } from './mutant.ts';

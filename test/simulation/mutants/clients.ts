@@ -1,6 +1,6 @@
 import { decide } from '../../../client/routing/retry.ts';
 import type { UnaryResult } from '../../../server/atomic/grpc/unary.ts';
-import { replaced } from '../bug.ts';
+import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs in client retries and in the service that handles client requests. */

@@ -1,8 +1,8 @@
 import { RecordCursor } from '../../../server/raft/encoding/record.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { FileHandle, FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
-import { replaced } from '../bug.ts';
-import { forgeSomeRecord } from '../damage.ts';
+import { replaced } from './bug.ts';
+import { forgeSomeRecord } from '../faults/corruption.ts';
 import { POWER_CUTS, type Mutant } from './mutant.ts';
 
 const LOG = '/data/log';

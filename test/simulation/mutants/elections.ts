@@ -1,6 +1,6 @@
 import { Term } from '../../../proto/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
-import { replaced } from '../bug.ts';
+import { replaced } from './bug.ts';
 import { unsynced } from './disks.ts';
 import { POWER_CUTS, type Mutant } from './mutant.ts';
 import { sendEarly, rewriteIncoming, received } from './steps.ts';

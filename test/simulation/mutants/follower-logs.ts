@@ -1,6 +1,6 @@
 import { LogIndex } from '../../../proto/model/ids.ts';
 import { step } from '../../../server/raft/core/step.ts';
-import { replaced } from '../bug.ts';
+import { replaced } from './bug.ts';
 import { POWER_CUTS, SMALL_APPENDS, type Mutant } from './mutant.ts';
 import { sendEarly, rewriteIncoming, received, rewriteOutgoing, lowHint } from './steps.ts';
 

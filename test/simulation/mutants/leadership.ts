@@ -1,5 +1,5 @@
 import { step } from '../../../server/raft/core/step.ts';
-import { replaced } from '../bug.ts';
+import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
 import { ignoringTransfer } from './steps.ts';
 

@@ -1,4 +1,4 @@
-import type { Bug } from '../bug.ts';
+import type { Bug } from './bug.ts';
 import type { Settings } from '../settings.ts';
 
 /** A variant of the product with one injected bug. */

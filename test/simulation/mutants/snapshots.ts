@@ -1,7 +1,7 @@
 import { next } from '../../../proto/model/ids.ts';
 import type { SnapshotMeta } from '../../../server/raft/core/message.ts';
 import { step } from '../../../server/raft/core/step.ts';
-import { replaced } from '../bug.ts';
+import { replaced } from './bug.ts';
 import { unsynced } from './disks.ts';
 import { MEMBERS_CHANGE, POWER_CUTS, type Mutant } from './mutant.ts';
 

@@ -1,4 +1,4 @@
-import { updateTable } from '../proof-page.ts';
+import { updateTable } from '../report/proof-page.ts';
 import type { Column, Row } from '../../support/markdown-table.ts';
 import type { Hunt } from './hunt.ts';
 

@@ -1,9 +1,9 @@
-import type { Lineages } from '../histories.ts';
-import type { SimulatedNetwork } from '../network.ts';
+import type { Lineages } from '../observers/lineages.ts';
+import type { SimulatedNetwork } from '../runtime/network.ts';
 import type { SimulationRandom } from '../random.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { SimulatedServer } from '../simulated-server.ts';
-import type { Trace } from '../trace.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { SimulatedServer } from '../servers/simulated-server.ts';
+import type { Trace } from '../runtime/trace.ts';
 
 /**
  * The ways in which a member becomes unavailable to the other members and the operator. Clients

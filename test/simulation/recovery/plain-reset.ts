@@ -1,9 +1,9 @@
 import { compareLogIds, type PeerId } from '../../../proto/model/ids.ts';
-import type { Lineages } from '../histories.ts';
+import type { Lineages } from '../observers/lineages.ts';
 import type { SimulationRandom } from '../random.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { SimulatedServer } from '../simulated-server.ts';
-import type { Trace } from '../trace.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { SimulatedServer } from '../servers/simulated-server.ts';
+import type { Trace } from '../runtime/trace.ts';
 
 const POLL_INTERVAL_MS = 300;
 const TIMEOUT_MS = 2_000;

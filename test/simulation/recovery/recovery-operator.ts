@@ -24,10 +24,10 @@ import { hasStarted, wasReopened } from '../../../operator/recovery/phases/step-
 import { readmitCall } from '../../../operator/recovery/phases/superseded-members.ts';
 import { podName } from '../../../operator/resources/names.ts';
 import type { SimulationRandom } from '../random.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { Trace } from '../trace.ts';
-import { RecordedStatus } from './noted-cluster.ts';
-import { decideAsAdministrator } from './person.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { Trace } from '../runtime/trace.ts';
+import { RecordedStatus } from './recorded-status.ts';
+import { decideAsAdministrator } from './administrator.ts';
 import type { Recovery } from './recovery.ts';
 import { CLUSTER, type RecoveryReplica } from './simulated-replica.ts';
 

@@ -6,10 +6,10 @@ import { RaftError } from '../../../proto/model/error.ts';
 import { replicaToWire } from '../../../server/raft/admin/replica-status.ts';
 import { planFrom } from '../../../server/raft/admin/reset-service.ts';
 import { statusToWire } from '../../../server/raft/admin/node-status.ts';
-import type { CounterNode } from '../counter-node.ts';
+import type { CounterNode } from '../servers/counter-node.ts';
 import type { SimulationRandom } from '../random.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { SimulatedServer } from '../simulated-server.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { SimulatedServer } from '../servers/simulated-server.ts';
 
 /** The cluster name under which the operator addresses the simulated servers. */
 export const CLUSTER: ClusterName = { namespace: 'simulation', name: 'server' };

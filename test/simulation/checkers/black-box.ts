@@ -1,0 +1,29 @@
+import type { HistoryOperation } from '../../../client/testing/history.ts';
+import { checkHistory, operationText } from '../../../client/testing/verdict.ts';
+import { check } from './violation.ts';
+import { operationOf, type ClientRecord } from '../clients/client-record.ts';
+
+/**
+ * Checks the clients' operations for linearizability per register, without looking at the log. This
+ * catches bugs that the white-box checkers miss.
+ */
+export class BlackBox {
+  readonly #operations: HistoryOperation[] = [];
+
+  record(record: ClientRecord): void {
+    this.#operations.push(operationOf(record));
+  }
+
+  /** Throws a Violation if no order of the operations explains the responses. */
+  check(): void {
+    const { violations, undecided } = checkHistory({
+      initialValues: new Map(),
+      operations: this.#operations,
+    });
+    const [violation] = violations;
+    check(undecided.length === 0, 'linearizability', () => 'the history is too complex to check');
+    check(violation === undefined, 'linearizability', () =>
+      [violation?.reason, ...(violation?.operations ?? []).map(operationText)].join('\n  '),
+    );
+  }
+}

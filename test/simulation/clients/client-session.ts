@@ -1,0 +1,38 @@
+import type { WriteNumbers } from '../../../client/pipeline/batch.ts';
+import { WriteNumbering } from '../../../client/pipeline/write-numbering.ts';
+import type { WriteId } from '../../../server/atomic/state/write-id.ts';
+
+/** The exactly-once session of a client that has at most one write in flight. */
+export class ClientSession {
+  #numbering: WriteNumbering | undefined;
+  #numbers: WriteNumbers | undefined;
+
+  open(sessionId: number): void {
+    this.close();
+    this.#numbering = new WriteNumbering(sessionId);
+  }
+
+  close(): void {
+    this.#numbering = undefined;
+    this.#numbers = undefined;
+  }
+
+  isOpen(): boolean {
+    return this.#numbering !== undefined;
+  }
+
+  /** Returns the ID for a new write and releases the previous one, which will not be retried. */
+  nextId(): WriteId | undefined {
+    const numbering = this.#numbering;
+    if (numbering === undefined) return undefined;
+    if (this.#numbers !== undefined) numbering.release(this.#numbers);
+    this.#numbers = numbering.take(1);
+    const { sessionId, firstSequence: sequence } = this.#numbers;
+    return { sessionId, sequence, lowestPending: numbering.lowestPending };
+  }
+
+  /** Returns whether this ID belongs to the open session, so that its write may be retried. */
+  holds({ sessionId }: WriteId): boolean {
+    return this.#numbering?.sessionId === sessionId;
+  }
+}

@@ -1,0 +1,284 @@
+import { Metadata, status } from '@grpc/grpc-js';
+import { callMetadata, reportedOrigin } from '../../../client/connection/call-metadata.ts';
+import { failureOfCall, failureOfDetail } from '../../../client/errors/failure.ts';
+import { LineageGuard } from '../../../client/routing/lineage-guard.ts';
+import type { Attempt, decide, Decision, Failure } from '../../../client/routing/retry.ts';
+import { RouteTable } from '../../../client/routing/route-table.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
+import type { Seen } from './client-record.ts';
+import { ClientSession } from './client-session.ts';
+import {
+  ClientRecorder,
+  type OperationStart,
+  type RecorderDependencies,
+} from './client-recorder.ts';
+import { ClientWorkload, type ClientProfile } from './client-workload.ts';
+import type { Call, CallOutcome, CounterRequest, CounterResponse } from './counter-service.ts';
+import type { GroupObserver } from '../observers/group-observer.ts';
+import type { SimulationRandom } from '../random.ts';
+
+export type ClientDependencies = RecorderDependencies & {
+  readonly call: Call;
+  /** The client library's retry policy. */
+  readonly decide: typeof decide;
+  readonly servers: () => readonly PeerId[];
+};
+
+/** A failed attempt and the retry decision for it. */
+type Failed = { readonly type: 'failed'; readonly failure: Failure; readonly decision: Decision };
+
+type Retry = Extract<Decision, { readonly type: 'retry' }>;
+
+type Ended = Exclude<CounterResponse, { readonly type: 'failed' }> | Failed;
+
+type PendingRequest = OperationStart & { readonly request: CounterRequest };
+
+const GROUP = 'simulated';
+/** Time without a response after which the connection is considered lost. */
+const ATTEMPT_TIMEOUT_MS = 3_000;
+const OPERATION_TIMEOUT_MS = 5_000;
+
+/** The failure of a call whose connection was lost. */
+const CONNECTION_LOST = failureOfCall({
+  code: status.UNAVAILABLE,
+  details: 'no response',
+  metadata: new Metadata(),
+});
+
+/**
+ * A client that runs one operation at a time. It uses the real client library for routing, lineage
+ * checks and retry decisions.
+ */
+export class SimulatedClient {
+  readonly #deps: ClientDependencies;
+  readonly #profile: ClientProfile;
+  readonly #random: SimulationRandom;
+  readonly #workload: ClientWorkload;
+  readonly #session = new ClientSession();
+  readonly #routes = new RouteTable();
+  #guard = new LineageGuard({ clusterId: '', lineage: '' });
+  /** The latest lineage that each disk was reported to hold, or to be superseded by. */
+  readonly #reported = { held: new Map<string, string>(), superseded: new Map<string, string>() };
+  readonly #recorder: ClientRecorder;
+  #stopped = false;
+  #busy = false;
+  /** Whether the next operation is scheduled or in progress. */
+  #awake = false;
+  #completed = 0;
+  #written = 0;
+
+  constructor(deps: ClientDependencies, profile: ClientProfile, random: SimulationRandom) {
+    this.#deps = deps;
+    this.#profile = profile;
+    this.#random = random;
+    this.#workload = new ClientWorkload(profile, random);
+    this.#recorder = new ClientRecorder(deps, profile.number);
+    this.#watchGuard();
+    this.#routes.updateConfiguration(GROUP, deps.servers().join(','));
+  }
+
+  /** Returns the number of operations that succeeded. */
+  completed(): number {
+    return this.#completed;
+  }
+
+  /** Returns the number of writes that succeeded. */
+  written(): number {
+    return this.#written;
+  }
+
+  /** Returns whether an operation is in progress. */
+  isBusy(): boolean {
+    return this.#busy;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /**
+   * Simulates a manual client restart if none of `disks` reported the client's current lineage. No
+   * remaining server could then notify the client that this lineage was rolled back.
+   */
+  restartIfLineageLost(disks: ReadonlySet<string>): void {
+    const { lineage } = this.#guard.seen;
+    const reporters = (heard: ReadonlyMap<string, string>): readonly string[] =>
+      [...heard].filter(([, reported]) => reported === lineage).map(([disk]) => disk);
+    const held = reporters(this.#reported.held);
+    const witnesses = held.length > 0 ? held : reporters(this.#reported.superseded);
+    if (lineage === '' || witnesses.some((disk) => disks.has(disk))) return;
+    this.#guard = new LineageGuard({ clusterId: '', lineage: '' });
+    this.#watchGuard();
+    this.#session.close();
+  }
+
+  /** Runs operations until `stop` is called. */
+  start(): void {
+    this.#stopped = false;
+    if (!this.#awake) this.#scheduleNext();
+  }
+
+  #watchGuard(): void {
+    this.#guard.onChange(() => {
+      this.#session.close();
+    });
+  }
+
+  #recordDisk(metadata: Metadata): void {
+    const { lineage, incarnation, superseded } = reportedOrigin(metadata);
+    if (incarnation !== '') this.#reported.held.set(incarnation, lineage);
+    if (superseded !== '') this.#reported.superseded.set(superseded, lineage);
+  }
+
+  #scheduleNext(): void {
+    this.#awake = true;
+    this.#deps.scheduler.after(this.#random.exponential(this.#profile.thinkMs), () => {
+      if (this.#stopped) {
+        this.#awake = false;
+        return;
+      }
+      this.#busy = true;
+      const done = (): void => {
+        this.#busy = false;
+        this.#scheduleNext();
+      };
+      // A rejection is a violation that has already been reported and has ended the run.
+      this.#operate().then(done, done);
+    });
+  }
+
+  async #operate(): Promise<void> {
+    const { scheduler } = this.#deps;
+    const deadline = scheduler.now() + OPERATION_TIMEOUT_MS;
+    const wantsSession = this.#profile.exactlyOnce && !this.#session.isOpen();
+    const makeRequest = wantsSession ? registerSession : this.#workload.draw();
+    let pending = this.#begin(makeRequest());
+    let attempt = firstAttempt(pending.request);
+    for (;;) {
+      const { ended, observer } = await this.#attempt(pending.request, attempt);
+      const isOpen = ended.type === 'failed' && mayHaveHappened(pending.request, ended);
+      const maybeDone = attempt.maybeDone || isOpen;
+      const retry = this.#retryOf(pending.request, ended, deadline);
+      if (retry === undefined || !maybeDone) this.#end(pending, seen(ended, maybeDone), observer);
+      if (retry === undefined) return;
+      await scheduler.sleep(retry.afterMs);
+      attempt = { ...attempt, failures: attempt.failures + 1, maybeDone };
+      // Retry a possibly applied write unchanged. Otherwise use a new value, so that checkers can
+      // distinguish the attempts.
+      if (!maybeDone) pending = this.#begin(makeRequest());
+    }
+  }
+
+  #begin(request: CounterRequest): PendingRequest {
+    const { scheduler, lineages } = this.#deps;
+    const isNumbered = request.type === 'write' && this.#profile.exactlyOnce;
+    return {
+      request: isNumbered ? { ...request, writeId: this.#session.nextId() } : request,
+      calledAtMs: scheduler.now(),
+      committed: lineages.committedIndexes(),
+    };
+  }
+
+  async #attempt(
+    request: CounterRequest,
+    attempt: Attempt,
+  ): Promise<{ readonly ended: Ended; readonly observer: GroupObserver }> {
+    const { call, lineages } = this.#deps;
+    const target = this.#targetOf(request);
+    const envelope = { request, caller: callMetadata(GROUP, this.#guard.seen) };
+    const checkOrigin = this.#guard.beginCall(target);
+    const reply = await call(target, envelope, ATTEMPT_TIMEOUT_MS);
+    const mismatch = reply.server && checkOrigin(reply.server);
+    if (reply.server !== undefined && mismatch === undefined) this.#recordDisk(reply.server);
+    const body = mismatch === undefined ? reply.body : discardResult(reply.body);
+    const ended = this.#classify(body, attempt);
+    if (ended.type === 'failed') this.#updateRoute(ended);
+    else if (ended.type === 'registered') this.#session.open(ended.sessionId);
+    return { ended, observer: reply.observer ?? lineages.first };
+  }
+
+  /** Returns the retry decision, or undefined if the operation has ended. */
+  #retryOf(request: CounterRequest, ended: Ended, deadline: number): Retry | undefined {
+    if (ended.type !== 'failed' || ended.decision.type === 'giveUp' || this.#stopped)
+      return undefined;
+    const { decision } = ended;
+    if (decision.newSession) this.#session.close();
+    const writeId = request.type === 'write' ? request.writeId : undefined;
+    // The ID of a closed session may now belong to another client.
+    if (writeId !== undefined && !this.#session.holds(writeId)) return undefined;
+    return this.#deps.scheduler.now() + decision.afterMs < deadline ? decision : undefined;
+  }
+
+  #end(pending: PendingRequest, outcome: Seen, observer: GroupObserver): void {
+    const { request } = pending;
+    if (request.type === 'registerSession') return;
+    this.#recorder.ended({ ...pending, request }, outcome, observer);
+    if (outcome.type !== 'written' && outcome.type !== 'read') return;
+    this.#completed++;
+    if (outcome.type === 'written') this.#written++;
+    this.#workload.learn(request, outcome);
+  }
+
+  #targetOf(request: CounterRequest): PeerId {
+    const isMemberRead = request.type === 'read' && request.consistency === 'member';
+    const member = isMemberRead ? this.#random.pick(this.#routes.refreshPlan(GROUP)) : undefined;
+    return member ?? this.#leader();
+  }
+
+  /** Returns the known leader, or a random member if no leader is known. */
+  #leader(): PeerId {
+    const known = this.#routes.selectLeader(GROUP);
+    if (known.type === 'leader') return known.peer;
+    const guess = this.#random.pick(this.#routes.refreshPlan(GROUP));
+    if (guess === undefined) throw new Error('the client has no servers in its route table');
+    this.#routes.updateLeader(GROUP, guess);
+    return guess;
+  }
+
+  #classify(body: CallOutcome, attempt: Attempt): Ended {
+    if (body.type !== 'failed' && body.type !== 'noResponse') return body;
+    const failure = body.type === 'failed' ? failureOfDetail(body.detail) : CONNECTION_LOST;
+    const { decide } = this.#deps;
+    const decision = decide(attempt, failure, this.#random.fraction());
+    return { type: 'failed', failure, decision };
+  }
+
+  #updateRoute({ failure, decision }: Failed): void {
+    const isLost = failure.connectionLost === true;
+    if (decision.type === 'retry' && decision.at === 'namedLeader') {
+      this.#routes.updateLeader(GROUP, failure.leader ?? '');
+    } else if (isLost || (decision.type === 'retry' && decision.at === 'anyLeader')) {
+      this.#routes.updateLeader(GROUP, '');
+    }
+  }
+}
+
+const registerSession = (): CounterRequest => ({ type: 'registerSession' });
+
+function firstAttempt(request: CounterRequest): Attempt {
+  const isNumbered =
+    request.type === 'registerSession' ||
+    (request.type === 'write' && request.writeId !== undefined);
+  const operation = isNumbered ? 'numberedWrite' : request.type;
+  return { operation, failures: 1, maybeDone: false };
+}
+
+function mayHaveHappened({ type }: CounterRequest, { failure }: Failed): boolean {
+  return type === 'write' && failure.outcome === 'unknown';
+}
+
+/** Returns the outcome that the caller of an operation observes. */
+function seen(ended: Ended, maybeDone: boolean): Seen {
+  if (ended.type === 'written' || ended.type === 'read') return ended;
+  const isUnknown =
+    ended.type === 'failed' && ended.decision.type === 'giveUp'
+      ? ended.decision.outcome === 'unknown'
+      : maybeDone;
+  return { type: isUnknown ? 'unknown' : 'rejected' };
+}
+
+/** Discards the result and leader hint of a server from another lineage. */
+function discardResult(body: CallOutcome): CallOutcome {
+  if (body.type !== 'failed') return { type: 'noResponse' };
+  return { ...body, detail: { ...body.detail, leader: undefined } };
+}

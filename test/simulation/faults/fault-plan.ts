@@ -1,0 +1,31 @@
+import { SimulationRandom } from '../random.ts';
+import type { FaultKind, Settings } from '../settings.ts';
+
+/** A scheduled fault. Its details are drawn from its own seed. */
+export type Fault = {
+  /** Position in the plan, which identifies the fault when a failing run is shrunk. */
+  readonly number: number;
+  readonly kind: FaultKind;
+  readonly atMs: number;
+  readonly durationMs: number;
+  readonly seed: number;
+};
+
+/** Fault-free time at the start, for electing a leader and serving some requests. */
+const QUIET_START_MS = 3_000;
+
+/** Returns the faults of the run described by `settings`, in time order. */
+export function planFaults(settings: Settings, endMs: number): readonly Fault[] {
+  const random = new SimulationRandom(settings.seed, 'faults');
+  const kinds = [...settings.faultKinds];
+  const faults: Fault[] = [];
+  let atMs = QUIET_START_MS;
+  for (;;) {
+    atMs += random.exponential(settings.faultIntervalMs);
+    const kind = random.pick(kinds);
+    if (atMs > endMs || kind === undefined) break;
+    const durationMs = random.between(200, 6_000);
+    faults.push({ number: faults.length, kind, atMs, durationMs, seed: random.bits() });
+  }
+  return faults;
+}

@@ -1,0 +1,251 @@
+import type { SimulatedNetwork, NetworkQuality } from '../runtime/network.ts';
+import type { Fault } from './fault-plan.ts';
+import { SimulationRandom } from '../random.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { FaultKind } from '../settings.ts';
+import type { SimulatedOperator } from '../servers/simulated-operator.ts';
+import { OTHER_MS, type SimulatedServer } from '../servers/simulated-server.ts';
+
+/** The parts of the simulation that faults act on. */
+export type FaultTargets = {
+  readonly scheduler: Scheduler;
+  readonly network: SimulatedNetwork;
+  readonly servers: readonly SimulatedServer[];
+  readonly healthyNetwork: NetworkQuality;
+  readonly syncMs: number;
+  readonly operator: SimulatedOperator;
+  /** Corrupts the disk of a stopped server. Returns whether anything was corrupted. */
+  readonly corrupt: (server: SimulatedServer, random: SimulationRandom) => boolean;
+  /** Restarts a server after `delayMs`, unless it is already running. */
+  readonly restartAfter: (server: SimulatedServer, delayMs: number) => void;
+  /** Shuts a node down gracefully, then ends its process. */
+  readonly shutDown: (server: SimulatedServer) => Promise<void>;
+  /** Counts a fault that took effect asynchronously. */
+  readonly count: (kind: FaultKind) => void;
+};
+
+const JOINT_WAIT_MS = 1_000;
+/** Maximum free space on a "full" disk: enough for a few entries or a small file. */
+const FREE_BYTES_MAX = 3_000;
+
+/** Injects a fault and schedules its end. Returns true if it took effect immediately. */
+export function inject(fault: Fault, targets: FaultTargets): boolean {
+  const random = new SimulationRandom(fault.seed, fault.kind);
+  const leader = targets.servers.find((server) => server.node()?.node.isLeader() === true);
+  const randomServer = random.pick(targets.servers);
+  const target = random.chance(0.5) ? (leader ?? randomServer) : randomServer;
+  if (target === undefined) return false;
+  const details: Details = { targets, random };
+  if (isIn(['kill', 'powerLoss', 'pause', 'shutdown'], fault))
+    return injectProcessFault(fault, target, targets);
+  if (isIn(['partition', 'oneWayCut', 'reset'], fault)) return injectCut(fault, target, details);
+  if (isIn(['loss', 'duplicates', 'reordering', 'latency'], fault)) {
+    return injectNoise(fault, targets, random);
+  }
+  if (isIn(['slowDisk', 'slowReads', 'syncError', 'diskFull'], fault)) {
+    return injectDiskFault(fault, target, details);
+  }
+  if (isIn(['membership', 'diskLoss', 'corruption'], fault)) {
+    return injectMemberFault(fault, target, details);
+  }
+  return injectRequest(fault, target, { targets, leader });
+}
+
+function isIn(kinds: readonly FaultKind[], fault: Fault): boolean {
+  return kinds.includes(fault.kind);
+}
+
+function injectRequest(
+  fault: Fault,
+  target: SimulatedServer,
+  {
+    targets,
+    leader,
+  }: { readonly targets: FaultTargets; readonly leader: SimulatedServer | undefined },
+): boolean {
+  if (fault.kind === 'readonly') return injectReadonly(fault, target, targets);
+  const pending =
+    fault.kind === 'snapshot'
+      ? target.node()?.node.snapshot()
+      : leader?.node()?.node.transferLeadershipTo('any');
+  return request(pending, () => {
+    targets.count(fault.kind);
+  });
+}
+
+type Details = { readonly targets: FaultTargets; readonly random: SimulationRandom };
+
+function injectProcessFault(fault: Fault, target: SimulatedServer, targets: FaultTargets): boolean {
+  const gate = target.gate();
+  if (gate === undefined || gate.isPaused()) return false;
+  if (fault.kind === 'pause') {
+    gate.pause();
+    targets.scheduler.after(fault.durationMs, () => {
+      gate.resume();
+    });
+    return true;
+  }
+  if (fault.kind === 'shutdown') {
+    if (target.node() === undefined) return false;
+    void targets.shutDown(target).then(() => {
+      targets.restartAfter(target, fault.durationMs);
+    });
+    return true;
+  }
+  if (fault.kind === 'kill') target.kill();
+  else target.losePower();
+  targets.network.detach(target.peer);
+  targets.restartAfter(target, fault.durationMs);
+  return true;
+}
+
+function injectMemberFault(
+  fault: Fault,
+  target: SimulatedServer,
+  { targets, random }: Details,
+): boolean {
+  const { operator, network, corrupt, restartAfter } = targets;
+  if (fault.kind === 'membership') {
+    if (random.chance(0.7)) injectDuringJoint(fault, { targets, random }, JOINT_WAIT_MS);
+    return operator.change();
+  }
+  if (fault.kind === 'diskLoss') return operator.loseDisk(target);
+  if (!operator.suspect(target)) return false;
+  target.kill();
+  network.detach(target.peer);
+  restartAfter(target, fault.durationMs);
+  return corrupt(target, random);
+}
+
+/**
+ * Waits up to `waitMs` for a leader to enter joint consensus, which lasts only milliseconds, and
+ * then injects a fault.
+ */
+function injectDuringJoint(fault: Fault, details: Details, waitMs: number): void {
+  const { targets, random } = details;
+  if (waitMs < 0) return;
+  const leader = targets.servers.find((server) => {
+    const node = server.node()?.node;
+    return node?.isLeader() === true && node.status().changeStage === 'joint';
+  });
+  if (leader === undefined) {
+    targets.scheduler.after(1, () => {
+      injectDuringJoint(fault, details, waitMs - 1);
+    });
+    return;
+  }
+  const kind = random.pick(['kill', 'pause', 'partition', 'snapshot'] as const) ?? 'kill';
+  targets.scheduler.after(random.exponential(2), () => {
+    if (kind === 'partition') injectCut({ ...fault, kind }, leader, details);
+    else if (kind !== 'snapshot') injectProcessFault({ ...fault, kind }, leader, targets);
+    else snapshotEverywhere(targets);
+  });
+}
+
+/**
+ * Takes several snapshots, because each server learns of the committed configuration at a different
+ * time.
+ */
+function snapshotEverywhere({ scheduler, servers }: FaultTargets): void {
+  for (const delayMs of [0, 1, 2, 4, 8, 16]) {
+    scheduler.after(delayMs, () => {
+      for (const server of servers) request(server.node()?.node.snapshot());
+    });
+  }
+}
+
+function injectCut(fault: Fault, target: SimulatedServer, { targets, random }: Details): boolean {
+  const { network, servers, scheduler } = targets;
+  const others = servers.filter((server) => server !== target);
+  const far = random.chance(0.5) ? others : others.filter(() => random.chance(0.5));
+  if (far.length === 0) return false;
+  if (fault.kind === 'reset') {
+    for (const other of far) network.reset(target.peer, other.peer);
+    return true;
+  }
+  const directions = fault.kind === 'partition' ? [true, true] : [true, false];
+  if (fault.kind === 'oneWayCut' && random.chance(0.5)) directions.reverse();
+  const setCut = (cut: boolean): void => {
+    for (const { peer } of far) {
+      if (directions[0] === true) network.setCut(target.peer, peer, { cut });
+      if (directions[1] === true) network.setCut(peer, target.peer, { cut });
+    }
+  };
+  setCut(true);
+  scheduler.after(fault.durationMs, () => {
+    setCut(false);
+  });
+  return true;
+}
+
+function injectNoise(fault: Fault, targets: FaultTargets, random: SimulationRandom): boolean {
+  const { network, healthyNetwork, scheduler } = targets;
+  const noise: Partial<NetworkQuality> =
+    fault.kind === 'loss'
+      ? { lossChance: random.between(0.01, 0.4) }
+      : fault.kind === 'duplicates'
+        ? { duplicateChance: random.between(0.01, 0.5) }
+        : fault.kind === 'reordering'
+          ? { reorderChance: random.between(0.01, 0.5) }
+          : { latencyMs: random.between(5, 200), jitterMs: random.between(5, 300) };
+  network.quality = { ...network.quality, ...noise };
+  scheduler.after(fault.durationMs, () => {
+    network.quality = healthyNetwork;
+  });
+  return true;
+}
+
+function injectDiskFault(
+  fault: Fault,
+  target: SimulatedServer,
+  { targets, random }: Details,
+): boolean {
+  const { scheduler, syncMs } = targets;
+  const { disk } = target;
+  switch (fault.kind) {
+    case 'slowDisk':
+      target.speed.syncMs = random.between(20, 500);
+      scheduler.after(fault.durationMs, () => {
+        target.speed.syncMs = syncMs;
+      });
+      return true;
+    case 'slowReads':
+      target.speed.otherMs = random.between(1, 50);
+      scheduler.after(fault.durationMs, () => {
+        target.speed.otherMs = OTHER_MS;
+      });
+      return true;
+    case 'diskFull':
+      disk.capacityBytes = disk.usedBytes + random.integer(0, FREE_BYTES_MAX);
+      scheduler.after(fault.durationMs, () => {
+        disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+      });
+      return true;
+    default:
+      target.failingSyncs = 1;
+      return true;
+  }
+}
+
+function injectReadonly(fault: Fault, target: SimulatedServer, targets: FaultTargets): boolean {
+  const node = target.node();
+  if (node === undefined) return false;
+  targets.scheduler.after(fault.durationMs, () => {
+    request(node.node.leaveReadonlyMode());
+  });
+  return request(node.node.enterReadonlyMode(), () => {
+    targets.count(fault.kind);
+  });
+}
+
+/**
+ * Calls `done` if the request succeeds and ignores a rejection. Returns false, so that the caller
+ * does not count the fault yet.
+ */
+function request(
+  response: Promise<unknown> | undefined,
+  done: () => void = () => undefined,
+): false {
+  response?.then(done, () => undefined);
+  return false;
+}

@@ -1,0 +1,52 @@
+import type { decide } from '../../../client/routing/retry.ts';
+import type { Proposal } from '../../../server/atomic/proposal.ts';
+import type { UnaryOperations } from '../../../server/atomic/grpc/unary.ts';
+import type { Lineage } from '../../../proto/model/ids.ts';
+import type { step } from '../../../server/raft/core/step.ts';
+import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
+import type { FileSystem } from '../../../server/raft/storage/fs/file-system.ts';
+import type { OpenStorage } from '../../../server/raft/storage/open-storage.ts';
+import type { AddressedMessage, Transport } from '../../../server/raft/transport/transport.ts';
+import type { flipSomeBit } from '../faults/corruption.ts';
+
+/** A bug injected by replacing a dependency. Omitted fields use the real implementation. */
+export type Bug = {
+  readonly step?: typeof step;
+  /** Rewrites an incoming message. `own` is the lineage of the receiver's disk. */
+  readonly receive?: (message: AddressedMessage, own: Lineage | undefined) => AddressedMessage;
+  /** Wraps the file system for the lifetime of one process. */
+  readonly disk?: (disk: FileSystem) => FileSystem;
+  readonly storage?: (open: () => Promise<OpenStorage>, disk: FileSystem) => Promise<OpenStorage>;
+  readonly machine?: (machine: StateMachine<Proposal>) => StateMachine<Proposal>;
+  /** Replaces the function that corrupts a disk. */
+  readonly corrupt?: typeof flipSomeBit;
+  /** Wraps the operations that a server offers to clients. */
+  readonly operations?: (operations: UnaryOperations) => UnaryOperations;
+  /** Replaces the client's retry decision after a failed attempt. */
+  readonly decide?: typeof decide;
+};
+
+/** Returns a proxy of `original` in which the members in `parts` are replaced. */
+export function replaced<T extends object>(original: T, parts: Partial<T>): T {
+  return new Proxy(original, {
+    get: (target, name): unknown => {
+      const part: unknown = Reflect.get(name in parts ? parts : target, name);
+      // Methods that use private fields must be bound to the original object.
+      return typeof part === 'function' ? part.bind(target) : part;
+    },
+  });
+}
+
+/** Wraps a transport so that `receive` rewrites each incoming message. */
+export function tamperedTransport(
+  transport: Transport,
+  receive: (message: AddressedMessage) => AddressedMessage,
+): Transport {
+  return replaced(transport, {
+    register: (local, receiver) =>
+      transport.register(
+        local,
+        replaced(receiver, { receive: (message) => receiver.receive(receive(message)) }),
+      ),
+  });
+}

@@ -1,0 +1,144 @@
+import type { PeerId } from '../../../proto/model/ids.ts';
+import { SimulatedDisk, type DiskOperation } from '../../support/simulated-disk.ts';
+import { UNAVAILABLE_REPLY, type RequestEnvelope, type Reply } from '../clients/counter-service.ts';
+import { ProcessGate } from '../runtime/process-gate.ts';
+import type { SimulationRandom } from '../random.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { CounterNode } from './counter-node.ts';
+import type { DiskTracker } from '../observers/disk-tracker.ts';
+
+/** Starts a node of the group in a new process on the server's disk. */
+export type StartNode = (server: SimulatedServer, gate: ProcessGate) => Promise<CounterNode>;
+
+/** The current mean latencies of a disk. */
+export type DiskSpeed = { syncMs: number; otherMs: number };
+
+/** Latency of a healthy disk for operations other than sync. */
+export const OTHER_MS = 0.02;
+
+/** One process lifetime on a server. */
+type Process = { readonly gate: ProcessGate; node: CounterNode | undefined };
+
+/** One simulated machine, with a disk that persists across process restarts. */
+export class SimulatedServer {
+  readonly peer: PeerId;
+  readonly number: number;
+  readonly speed: DiskSpeed;
+  readonly tracker: DiskTracker;
+  disk = new SimulatedDisk();
+  /** The number of processes started on this server. */
+  starts = 0;
+  /** Whether the disk was corrupted, which permits the node to stop or fail to start. */
+  diskIsFaulty = false;
+  /** The number of upcoming syncs that fail with EIO. */
+  failingSyncs = 0;
+  /** Whether the machine is powered off or lost, which prevents automatic restarts. */
+  isOff = false;
+  /** Whether the server started with an empty disk and is waiting to be added. */
+  isJoining = false;
+  readonly #scheduler: Scheduler;
+  readonly #random: SimulationRandom;
+  readonly #startNode: StartNode;
+  #process: Process | undefined;
+
+  constructor(options: {
+    readonly peer: PeerId;
+    readonly number: number;
+    readonly scheduler: Scheduler;
+    readonly random: SimulationRandom;
+    readonly speed: DiskSpeed;
+    readonly tracker: DiskTracker;
+    readonly startNode: StartNode;
+  }) {
+    this.peer = options.peer;
+    this.number = options.number;
+    this.speed = { ...options.speed };
+    this.#scheduler = options.scheduler;
+    this.#random = options.random;
+    this.#startNode = options.startNode;
+    this.tracker = options.tracker;
+  }
+
+  /** Returns the node if its process is running and has finished starting. */
+  node(): CounterNode | undefined {
+    return this.#process?.gate.isAlive() === true ? this.#process.node : undefined;
+  }
+
+  /** Returns the gate of the running or starting process. */
+  gate(): ProcessGate | undefined {
+    return this.#process?.gate.isAlive() === true ? this.#process.gate : undefined;
+  }
+
+  /** Starts a process; rejects when the node cannot start. */
+  async start(): Promise<void> {
+    const gate = new ProcessGate(this.#scheduler);
+    const process: Process = { gate, node: undefined };
+    this.#process = process;
+    // Starting a lost server means that its machine was replaced.
+    this.isOff = false;
+    this.starts++;
+    this.disk.delay = (operation) => this.#delay(gate, operation);
+    this.disk.fault = (operation) => this.#faultOf(operation);
+    process.node = await this.#startNode(this, gate);
+  }
+
+  /** Stops accepting requests, shuts the node down gracefully and then ends the process. */
+  async shutDown(): Promise<void> {
+    const process = this.#process;
+    const node = this.node();
+    if (process === undefined || node === undefined) return;
+    process.node = undefined;
+    await node.shutDown();
+    this.kill();
+  }
+
+  /** Kills the process. Unsynced writes remain in the page cache. */
+  kill(): void {
+    this.#process?.gate.kill();
+    this.#process = undefined;
+    this.disk.closeAll();
+  }
+
+  /** Kills the process and loses a random part of the unsynced writes. */
+  losePower(): void {
+    this.kill();
+    this.disk.crash(() => this.#random.fraction());
+  }
+
+  /** Replaces the disk by an empty one. */
+  wipe(): void {
+    this.kill();
+    this.disk = new SimulatedDisk();
+    this.tracker.replaced();
+    this.isJoining = true;
+    this.diskIsFaulty = false;
+  }
+
+  /** Delivers a client's request to the node. Returns false if no process is running. */
+  request(envelope: RequestEnvelope, respond: (reply: Reply) => void): boolean {
+    const gate = this.gate();
+    if (gate === undefined) return false;
+    gate.enter('input', () => {
+      const node = this.node();
+      if (node === undefined) respond(UNAVAILABLE_REPLY);
+      else node.handle(envelope, respond);
+    });
+    return true;
+  }
+
+  #delay(gate: ProcessGate, operation: DiskOperation): Promise<void> {
+    const isSync = operation.type === 'sync' || operation.type === 'syncDirectory';
+    const mean = isSync ? this.speed.syncMs : this.speed.otherMs;
+    return new Promise((resolve) => {
+      this.#scheduler.after(mean * this.#random.between(0.5, 1.5), () => {
+        gate.enter('input', resolve);
+      });
+    });
+  }
+
+  #faultOf(operation: DiskOperation): string | undefined {
+    if (operation.type !== 'sync' || this.failingSyncs === 0) return undefined;
+    this.failingSyncs--;
+    return 'EIO';
+  }
+}
