@@ -23,7 +23,7 @@ const open = (disk: SimulatedDisk, segmentBytesMax: number): Promise<SegmentedLo
 const write = (log: SegmentedLog, term: number, first: number, last: number): Promise<void> =>
   log.write({ entries: range(first, last).map((index) => data(index, term)) });
 
-/** What stands at each index, read one by one; undefined: nothing. */
+/** Reads each index separately; undefined marks a missing entry. */
 function read(log: SegmentedLog, first: number, last: number): Promise<(string | undefined)[]> {
   return Promise.all(
     range(first, last).map(async (index) => {
@@ -54,13 +54,13 @@ describe('the log on disk', () => {
     expect(await read(await open(disk, segmentBytesMax), 0, 9)).toEqual(expected);
   };
 
-  it('openSegment: the open file is read, cut and written again, also after a restart', () =>
+  it('openSegment: reads, truncates and rewrites the open segment, also across a restart', () =>
     expectCutsToHold(8_192, /^log_inprogress/));
 
-  it('closedSegment: a closed file is, too, and is the open one from then on', () =>
+  it('closedSegment: truncates a closed segment and reopens it for appends', () =>
     expectCutsToHold(200, /^log_0/));
 
-  it('multiSegmentAndSegmentLogstorage: a file goes when its last entry goes, at either end', async () => {
+  it('multiSegmentAndSegmentLogstorage: deletes a segment with its last entry, at either end', async () => {
     const disk = new SimulatedDisk();
     const log = await open(disk, 1_000);
     for (let index = 1; index <= 500; index += 5) await write(log, 1, index, index + 4);
@@ -82,7 +82,7 @@ describe('the log on disk', () => {
     expect(recovered).toMatchObject({ firstIndex: end + 1, lastIndex: secondEnd });
   });
 
-  it('appendCloseLoadAppend: goes on where it was closed', async () => {
+  it('appendCloseLoadAppend: continues appending after a close and reopen', async () => {
     const disk = new SimulatedDisk();
     const first = await open(disk, 1_000);
     for (let index = 1; index <= 100; index += 5) await write(first, 1, index, index + 4);
@@ -93,7 +93,7 @@ describe('the log on disk', () => {
     expect(await read(second, 1, 200)).toEqual(expected);
   });
 
-  it('fullSegmentHasGarbage: a closed file with more in it than its name says is refused', async () => {
+  it('fullSegmentHasGarbage: rejects a closed segment that is longer than its name says', async () => {
     const disk = new SimulatedDisk();
     const log = await open(disk, 200);
     for (const index of range(1, 20)) await write(log, 1, index, index);
@@ -104,7 +104,7 @@ describe('the log on disk', () => {
     await expect(open(disk, 200)).rejects.toThrow(/is corrupt at offset .* nothing was changed/);
   });
 
-  it('logMetaMissing: a log without log_meta is refused, not deleted as braft does', async () => {
+  it('logMetaMissing: rejects a log without log_meta, which braft would delete', async () => {
     const disk = new SimulatedDisk();
     const log = await open(disk, 200);
     for (const index of range(1, 20)) await write(log, 1, index, index);
@@ -117,7 +117,7 @@ describe('the log on disk', () => {
     expect(await segmentsOn(disk)).toEqual(before);
   });
 
-  it('appendReadBadcase: a file that cannot be opened or was damaged later is an error, not an end', async () => {
+  it('appendReadBadcase: fails with EIO on an unreadable or corrupt segment', async () => {
     const disk = new SimulatedDisk();
     const log = await open(disk, 4_096);
     await write(log, 1, 1, 5);
@@ -162,13 +162,13 @@ describe('the log on disk', () => {
     expect((await open(disk, 300)).recovered.configurations).toEqual(found.slice(0, 1));
   };
 
-  it('logConfiguration: configurations are found again after a restart, and after a cut', () =>
+  it('logConfiguration: recovers configurations after a restart and after a truncation', () =>
     expectConfigurationsToLast({}));
 
-  it('jointConfiguration: joint ones are found again with both halves', () =>
+  it('jointConfiguration: recovers both halves of a joint configuration', () =>
     expectConfigurationsToLast({ outgoing: new Set([peer('a'), peer('z')]) }));
 
-  it('multiReadSingleModifyThreadSafe: reads during appends and cuts give the entry or nothing', async () => {
+  it('multiReadSingleModifyThreadSafe: reads the right entry or none during concurrent changes', async () => {
     const log = await open(new SimulatedDisk(), 400);
     for (const index of range(1, 100)) await write(log, 1, index, index);
     const changes = [
@@ -189,7 +189,7 @@ describe('the log on disk', () => {
     expect(await read(log, 89, 91)).toEqual([textOf(89, 1), textOf(90, 2), undefined]);
   });
 
-  it('largeEntry: an entry larger than a segment has one of its own', async () => {
+  it('largeEntry: stores an entry that is larger than a segment', async () => {
     const disk = new SimulatedDisk();
     const log = await open(disk, 4_096);
     const large = 'x'.repeat(3_000_000);
@@ -202,7 +202,7 @@ describe('the log on disk', () => {
     expect(second === large).toBe(true);
   });
 
-  it('setSnapshot, truncateSuffixToLastSnapshot, flushAndGetLastId: goes on behind a snapshot alone', async () => {
+  it('setSnapshot, truncateSuffixToLastSnapshot, flushAndGetLastId: appends after a reset to a snapshot', async () => {
     const disk = new SimulatedDisk();
     const log = await open(disk, 4_096);
     await write(log, 1, 1, 10);

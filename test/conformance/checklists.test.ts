@@ -4,13 +4,13 @@ import { describe, expect, it } from '@jest/globals';
 const root = new URL('../../', import.meta.url);
 const textOf = (path: string): string => readFileSync(new URL(path, root), 'utf8');
 
-/** The names in a checklist: all words but comments and `file:`. */
+/** Returns the test names in a checklist, skipping comments and `file:` headings. */
 function checklist(name: string): readonly string[] {
   const text = textOf(`test/fixtures/checklists/${name}.txt`);
   return text.replaceAll(/^#.*$|^\S.*:$/gm, '').match(/\w+/g) ?? [];
 }
 
-/** The points of a page as `names: what is said of them`. */
+/** Maps each test name in a document's bullet list to the explanation that follows it. */
 function points(path: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   for (const point of textOf(path).split(/\n(?=- )|\n\n/)) {
@@ -23,7 +23,7 @@ function points(path: string): ReadonlyMap<string, string> {
   return found;
 }
 
-/** The words before the colon of each title that has one. */
+/** Returns the names that precede the colon in the titles of our tests. */
 function namesInTitles(): ReadonlySet<string> {
   const files = readdirSync(new URL('test/', root), { recursive: true, encoding: 'utf8' });
   const sources = files
@@ -36,7 +36,7 @@ function namesInTitles(): ReadonlySet<string> {
 }
 
 describe('the tests of other implementations', () => {
-  it("each of braft's has a test of its name here, or a reason on the page of parity", () => {
+  it('cover each braft test with a test of the same name or a documented reason', () => {
     const names = checklist('braft');
     const tested = namesInTitles();
     const excused = points('docs/braft-parity.md');
@@ -46,7 +46,7 @@ describe('the tests of other implementations', () => {
     expect([...excused.keys()].filter((name) => !names.includes(name))).toEqual([]);
   });
 
-  it("each of raft-rs' is on its page, with our test or with the reason why there is none", () => {
+  it('list each raft-rs test with our counterpart or the reason for having none', () => {
     const names = checklist('raft-rs');
     const known = points('docs/raft-checklist.md');
     expect(names.length).toBeGreaterThan(200);

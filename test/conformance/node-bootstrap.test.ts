@@ -9,10 +9,10 @@ import { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const { prepared } = nodeGroups();
 
-/** Servers started with nothing but an empty disk. */
+/** Returns a group whose servers start with an empty disk and no voters. */
 const waiting = (): NodeGroup => prepared('', { initialState: 'existing' });
 
-/** A disk as it is when only the identity was written. */
+/** Returns a disk on which only the identity has been written. */
 async function diskWith(identity: { clusterId: string; joined: boolean }): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
   const storage = await openStorage(disk, {
@@ -35,7 +35,7 @@ describe('bootstrap', () => {
     const { node } = member;
     await nodes.clock.advance(20_000);
     expect(node.status()).toMatchObject({ state: 'follower', term: 1, lastIndex: 0 });
-    // Without waiting for an election timeout: the clock stands still.
+    // The clock does not advance, so this cannot rely on an election timeout.
     await node.bootstrap('c1');
     expect(node.status()).toMatchObject({ state: 'leader', identity: { clusterId: 'c1' } });
     expect(node.status().committedConfigurationIndex).toBeGreaterThan(0);
@@ -43,7 +43,7 @@ describe('bootstrap', () => {
     await nodes.apply(member, 'counted');
   });
 
-  it('is harmless when repeated, also at once, after a restart, and in a group that grew', async () => {
+  it('is idempotent, also concurrently, after a restart and after the group has grown', async () => {
     const nodes = waiting();
     const { node } = await nodes.start('a');
     const attempts = await Promise.allSettled([node.bootstrap('c1'), node.bootstrap('c1')]);
@@ -59,7 +59,7 @@ describe('bootstrap', () => {
     expect(again.node.listPeers()).toEqual([peer('a'), peer('b')]);
   });
 
-  it('gives those that join its cluster id', async () => {
+  it('passes its cluster id to members that join', async () => {
     const nodes = waiting();
     const { node } = await nodes.start('a');
     await node.bootstrap('c1');
@@ -71,7 +71,7 @@ describe('bootstrap', () => {
     expect(node.listPeers()).toHaveLength(2);
   });
 
-  it('goes on where a crash left a disk with an identity and no log; nothing happens meanwhile', async () => {
+  it('resumes after a crash that left an identity but no log', async () => {
     const nodes = waiting();
     const disk = await diskWith({ clusterId: 'c1', joined: true });
     const { node } = await nodes.start('a', { disk });
@@ -85,7 +85,7 @@ describe('bootstrap', () => {
     });
   });
 
-  it('survives a crash at any moment', async () => {
+  it('survives a crash at any disk operation', async () => {
     for (let point = 0, done = false; !done; point++) {
       const nodes = waiting();
       const first = await nodes.start('a');
@@ -109,20 +109,20 @@ describe('bootstrap', () => {
     }
   });
 
-  it.each(['', 'x'.repeat(201)])('refuses a cluster id of wrong length', async (clusterId) => {
+  it.each(['', 'x'.repeat(201)])('rejects a cluster id of invalid length', async (clusterId) => {
     const { node } = await waiting().start('a');
     await expect(node.bootstrap(clusterId)).rejects.toMatchObject({ code: 'EINVAL' });
     expect(node.status().identity).toMatchObject({ clusterId: '', joined: false });
   });
 
-  it('refuses a disk that was told of another cluster', async () => {
+  it('rejects a disk that belongs to another cluster', async () => {
     const disk = await diskWith({ clusterId: 'c1', joined: false });
     const { node } = await waiting().start('a', { disk });
     await expect(node.bootstrap('c2')).rejects.toMatchObject({ code: 'EEXIST' });
     await node.bootstrap('c1');
   });
 
-  it('refuses a member of a group that has no cluster id', async () => {
+  it('rejects a member of a group that has no cluster id', async () => {
     const nodes = prepared('a');
     const { node } = await nodes.start('a');
     await nodes.leader();
@@ -130,7 +130,7 @@ describe('bootstrap', () => {
     await expect(node.bootstrap('c1')).rejects.toThrow(text);
   });
 
-  it('refuses a server that was started with voters', async () => {
+  it('rejects a server that was started with voters', async () => {
     const nodes = prepared('ab', { initialState: 'existing' });
     const { node } = await nodes.start('a');
     await expect(node.bootstrap('c1')).rejects.toMatchObject({ code: 'EINVAL' });

@@ -9,11 +9,11 @@ const { started } = nodeGroups();
 const peersOf = (letters: string): ReadonlySet<ReturnType<typeof peer>> =>
   new Set(letters.split('').map(peer));
 
-/** What may fail while leaders come and go. */
+/** Whether an error is expected while leadership changes. */
 const isPassing = (reason: unknown): boolean =>
   reason instanceof RaftError && ['EPERM', 'EBUSY', 'ECATCHUP'].includes(reason.code);
 
-/** Members change at random, three at a time, under writes; what was acknowledged is everywhere. */
+/** Changes membership at random under writes and checks that no acknowledged write is lost. */
 async function chaos(options: {
   readonly seed: number;
   readonly snapshots: boolean;
@@ -53,7 +53,7 @@ async function chaos(options: {
 }
 
 describe('changePeers', () => {
-  it('changePeers: a group of one moves through ten servers, and the leader with it', async () => {
+  it('changePeers: moves a single-member group across ten servers', async () => {
     const nodes = await started('a');
     const texts: string[] = [];
     for (const letter of 'bcdefghij') {
@@ -72,7 +72,7 @@ describe('changePeers', () => {
     expect(last.machine.texts).toEqual(texts);
   });
 
-  it('changePeersAddMultipleNode: fails with ECATCHUP until all that are added are up', async () => {
+  it('changePeersAddMultipleNode: fails with ECATCHUP until all new members are running', async () => {
     const nodes = await started('a');
     const { node } = await nodes.leader();
     for (const letter of 'bcd') {
@@ -85,12 +85,12 @@ describe('changePeers', () => {
     expect(node.listPeers()).toHaveLength(4);
   });
 
-  it('changePeersChaosWithSnapshot: members change at random while the log is compacted', () =>
+  it('changePeersChaosWithSnapshot: survives random changes while the log is compacted', () =>
     chaos({ seed: 1, snapshots: true, writesPerChange: 20 }));
 
-  it('changePeersChaosWithoutSnapshot: members change at random, the log has it all', () =>
+  it('changePeersChaosWithoutSnapshot: survives random changes without compaction', () =>
     chaos({ seed: 2, snapshots: false, writesPerChange: 5 }));
 
-  it('changePeersChaosApply: members change at random under many writes at once', () =>
+  it('changePeersChaosApply: survives random changes under many concurrent writes', () =>
     chaos({ seed: 3, snapshots: false, writesPerChange: 100 }));
 });

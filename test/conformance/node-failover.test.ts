@@ -6,13 +6,13 @@ const { started } = nodeGroups();
 
 const RAFT_META = '/data/raft_meta/raft_meta';
 
-/** Lets everybody catch up, and expects the same of all. */
+/** Lets all members catch up and expects each to have applied `texts`. */
 async function expectAllToHold(nodes: NodeGroup, texts: readonly string[]): Promise<void> {
   await nodes.clock.advance(2_000);
   for (const { machine } of nodes.members.values()) expect(machine.texts).toEqual(texts);
 }
 
-/** A follower that was killed, and the group without it. */
+/** Starts a group of three and kills one follower. */
 async function withoutFollower(): Promise<{
   readonly nodes: NodeGroup;
   readonly leader: Member;
@@ -27,8 +27,8 @@ async function withoutFollower(): Promise<{
   return { nodes, leader, killed };
 }
 
-describe('a leader that dies', () => {
-  it('leaderFail: another one takes over; the old one comes back as a follower with the same log', async () => {
+describe('a leader crash', () => {
+  it('leaderFail: elects a new leader, and the old one rejoins with the same log', async () => {
     const nodes = await started('abc');
     const old = await nodes.leader();
     await nodes.apply(old, 'before');
@@ -43,7 +43,7 @@ describe('a leader that dies', () => {
     expect(next.node.isLeader()).toBe(true);
   });
 
-  it('voteTimedout: one that is left alone only asks for pre-votes, and leads or follows later', async () => {
+  it('voteTimedout: keeps the term of a lone survivor unchanged until the others return', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -59,8 +59,8 @@ describe('a leader that dies', () => {
   });
 });
 
-describe('a follower that dies', () => {
-  it('recoverFollower: gets what it missed from the log', async () => {
+describe('a follower crash', () => {
+  it('recoverFollower: catches up from the log after a restart', async () => {
     const { nodes, leader, killed } = await withoutFollower();
     const missed = Array.from({ length: 100 }, (_, at) => `missed ${String(at)}`);
     for (const text of missed) await nodes.apply(leader, text);
@@ -69,7 +69,7 @@ describe('a follower that dies', () => {
     expect(back.machine.calls).not.toContain('snapshotLoad');
   });
 
-  it('removeFollower: is removed while it is down, and joins again with an empty disk', async () => {
+  it('removeFollower: removes a stopped follower, which rejoins with an empty disk', async () => {
     const { nodes, leader, killed } = await withoutFollower();
     await nodes.during(leader.node.removePeer(killed.node.peer));
     await nodes.apply(leader, 'without it');
@@ -83,13 +83,13 @@ describe('a follower that dies', () => {
     ['missing', undefined],
     ['older than the log', 'from before the first election'],
   ])(
-    'restartWithoutStableMeta: is refused when its vote is %s, unless that is accepted',
+    'restartWithoutStableMeta: fails to start if the vote is %s, unless acceptLostVote is set',
     async (problem, old) => {
       const { nodes, leader, killed } = await withoutFollower();
       const { disk, letter } = killed;
       await nodes.apply(leader, 'after');
       await disk.remove(RAFT_META);
-      // As of a disk that has seen no election: term 1 and no vote.
+      // The file of a disk that has seen no election: term 1 and no vote.
       if (old !== undefined) disk.plant(RAFT_META, newDisksMeta());
       await expect(nodes.start(letter, { disk })).rejects.toMatchObject({
         code: 'EIO',
@@ -104,7 +104,7 @@ describe('a follower that dies', () => {
     },
   );
 
-  it('restartWithoutStableMeta: one that may have voted and has no entry yet is refused as well', async () => {
+  it('restartWithoutStableMeta: also rejects a member that has no entries but may have voted', async () => {
     const nodes = await started('abc');
     const { disk } = nodes.member('a');
     await nodes.kill('a');
@@ -112,7 +112,7 @@ describe('a follower that dies', () => {
     await expect(nodes.start('a', { disk })).rejects.toThrow('raft_meta is missing');
   });
 
-  it('a member without its log is refused, though there is a snapshot: it had more', async () => {
+  it('rejects a member whose log is missing, even if it has a snapshot', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -126,7 +126,7 @@ describe('a follower that dies', () => {
   });
 });
 
-/** The file as braft writes it for term 1 without a vote: length, term, `0.0.0.0:0:0:0`. */
+/** Returns braft's raft_meta for term 1 without a vote: length, term, `0.0.0.0:0:0:0`. */
 function newDisksMeta(): Uint8Array {
   const vote = new TextEncoder().encode('0.0.0.0:0:0:0');
   return Uint8Array.of(0, 0, 0, 4 + vote.length, 8, 1, 18, vote.length, ...vote);

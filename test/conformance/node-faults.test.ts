@@ -4,7 +4,7 @@ import { NodeGroup, type Member } from '../support/node-group.ts';
 
 const STEPS = 60;
 
-/** Drives a group through random faults while it is written to, and remembers what was promised. */
+/** Injects random faults into a group under writes and records the acknowledged writes. */
 class FaultRun {
   readonly acknowledged = new Set<string>();
   readonly leaders = new Map<number, string>();
@@ -48,7 +48,7 @@ class FaultRun {
     if (this.#down.size >= 2 || this.#down.has(letter)) return;
     const { node, disk } = this.#group.member(letter);
     disk.crash(this.#random);
-    // Its disk operations never end: the process is gone as far as it can tell.
+    // Not awaited: disk operations begun before a crash never settle.
     void node.shutdown();
     this.#down.add(letter);
     await this.#group.clock.advance(10);
@@ -99,10 +99,10 @@ class FaultRun {
   }
 }
 
-describe('three nodes under crashes, partitions, losses, transfers and snapshots', () => {
+describe('three nodes under crashes, partitions, message loss, transfers and snapshots', () => {
   const seeds = Array.from({ length: 20 }, (_, position) => position + 1);
   it.each(seeds)(
-    'seed %i: one leader a term, equal states, nothing acknowledged is lost',
+    'seed %i: keep one leader per term, equal states and all acknowledged writes',
     async (seed) => {
       const group = new NodeGroup('abc', { snapshotLogBytes: 600 });
       await group.startAll();

@@ -64,7 +64,7 @@ const textsOf = (group: string): string[][] =>
   members.filter(({ node }) => node.group === group).map(({ machine }) => machine.texts);
 
 describe('several groups', () => {
-  it('server: several groups on the same servers elect, write and fail each for itself', async () => {
+  it('server: runs several groups independently on the same servers', async () => {
     for (const group of ['One', 'Two']) {
       for (const letter of ['a', 'b', 'c']) await start(group, letter);
     }
@@ -81,12 +81,12 @@ describe('several groups', () => {
     expect(kept.node.isLeader()).toBe(true);
   });
 
-  it('a message for another history of the group is refused and counted', async () => {
+  it('rejects and counts messages from another lineage of the group', async () => {
     for (const letter of ['a', 'b', 'c']) await start('One', letter);
     const { node: leader } = await leaderOf('One');
     await clock.advance(500);
     const survivor = members.find(({ node }) => node !== leader);
-    if (survivor === undefined) throw new Error('a follower expected');
+    if (survivor === undefined) throw new Error('expected a follower');
     await survivor.node.resetPeers(new Set([survivor.node.peer]));
     await clock.advance(3_000);
     expect(survivor.node.isLeader()).toBe(true);

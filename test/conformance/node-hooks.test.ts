@@ -9,7 +9,7 @@ const callsOf = ({ machine }: Member, kind: RegExp): string[] =>
   machine.calls.filter((call) => kind.test(call));
 
 describe('onStartFollowing and onStopFollowing', () => {
-  it('onStartFollowingAndOnStopFollowing: alternate, and grow by one per change of leader', async () => {
+  it('onStartFollowingAndOnStopFollowing: alternate, once per leader change', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -31,7 +31,7 @@ describe('onStartFollowing and onStopFollowing', () => {
 });
 
 describe('onConfigurationCommitted', () => {
-  it('comes once per stable configuration and never for a joint one', async () => {
+  it('is called once per stable configuration and never for a joint one', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     for (const letter of ['b', 'c']) await nodes.start(letter, { voters: '' });
@@ -44,7 +44,7 @@ describe('onConfigurationCommitted', () => {
 });
 
 describe('onError', () => {
-  it('appendEntriesWhenFollowerIsInErrorState: a node in error neither takes requests nor holds up its group; a restart heals it', async () => {
+  it('appendEntriesWhenFollowerIsInErrorState: rejects requests without blocking the group, until a restart', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -75,7 +75,7 @@ describe('onError', () => {
     expect(healed.machine.texts).toEqual(['bad', 'more']);
   });
 
-  it('a leader in error lets a successor take over at once', async () => {
+  it('hands over leadership at once when the leader fails', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -89,7 +89,7 @@ describe('onError', () => {
 });
 
 describe('snapshot', () => {
-  it('noSnapshot: without support it is refused with EINVAL and the node stays', async () => {
+  it('noSnapshot: fails with EINVAL if the state machine does not support snapshots', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     Object.assign(leader.machine, { onSnapshotSave: undefined });
@@ -99,7 +99,7 @@ describe('snapshot', () => {
     expect(leader.node.status().state).toBe('leader');
   });
 
-  it('a second one while one is saved is refused with EBUSY', async () => {
+  it('rejects a second snapshot with EBUSY while one is being saved', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -110,7 +110,7 @@ describe('snapshot', () => {
     expect(leader.node.status()).toMatchObject({ snapshotActivity: 'idle', snapshotIndex: 2 });
   });
 
-  it('one that the state machine fails is reported, leaves nothing, and may be tried again', async () => {
+  it('reports a state machine failure and allows a retry', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -123,7 +123,7 @@ describe('snapshot', () => {
     expect(leader.node.status().snapshotIndex).toBeGreaterThan(0);
   });
 
-  it('autoSnapshot: the interval saves one by itself', async () => {
+  it('autoSnapshot: saves a snapshot at the configured interval', async () => {
     const nodes = await started('a', { snapshotIntervalMs: 5_000 });
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');

@@ -5,7 +5,7 @@ import { nodeGroups } from '../support/node-groups.ts';
 
 const { started } = nodeGroups();
 
-/** So many texts and snapshots that whoever has none of it needs a snapshot. */
+/** Writes and compacts the log so that a member without entries needs a snapshot. */
 async function compact(nodes: NodeGroup, leader: Member): Promise<void> {
   for (let round = 0; round < 2; round++) {
     for (let i = 0; i < 10; i++) await nodes.apply(leader, `${String(round)}/${String(i)}`);
@@ -13,7 +13,7 @@ async function compact(nodes: NodeGroup, leader: Member): Promise<void> {
   }
 }
 
-/** Nothing that `member` fetches gets to its disk until the gate is opened. */
+/** Blocks the disk writes of the member's snapshot download until `open` is called. */
 function holdDownload({ disk }: Member): { readonly open: () => void } {
   const gate = Promise.withResolvers<undefined>();
   disk.delay = async ({ path }) => {
@@ -27,7 +27,7 @@ function holdDownload({ disk }: Member): { readonly open: () => void } {
   };
 }
 
-/** A group of three whose log is compacted, and a newcomer that is just fetching the snapshot. */
+/** Starts a group of three with a compacted log and a new member that is downloading a snapshot. */
 async function withNewcomer(): Promise<{
   readonly nodes: NodeGroup;
   readonly leader: Member;
@@ -41,15 +41,15 @@ async function withNewcomer(): Promise<{
   const newcomer = await nodes.start('d', { voters: '' });
   const gate = holdDownload(newcomer);
   const added = leader.node.addPeer(peer('d'));
-  // Whoever waits for it sees the failure; until then nobody does.
+  // Prevents an unhandled rejection; tests that await `added` still see the failure.
   added.catch(() => undefined);
   await nodes.clock.advance(300);
   expect(newcomer.node.status().snapshotActivity).toBe('downloading');
   return { nodes, leader, newcomer, gate, added };
 }
 
-describe('while a snapshot is installed', () => {
-  it('installSnapshotExceedMaxTaskNum: two followers that lag behind both get it', async () => {
+describe('snapshot installation', () => {
+  it('installSnapshotExceedMaxTaskNum: serves two lagging followers', async () => {
     const nodes = await started('abcde');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -64,7 +64,7 @@ describe('while a snapshot is installed', () => {
     }
   });
 
-  it('leaderStepDownDuringInstallSnapshot: the change fails with EPERM; the next leader does it', async () => {
+  it('leaderStepDownDuringInstallSnapshot: fails the change with EPERM, and the next leader can retry it', async () => {
     const { nodes, leader, newcomer, gate, added } = await withNewcomer();
     const successor = nodes.follower(leader);
     await nodes.during(successor.node.vote(1_000));
@@ -80,21 +80,21 @@ describe('while a snapshot is installed', () => {
     expect(newcomer.machine.texts).toEqual(successor.machine.texts);
   });
 
-  it('reportErrorDuringInstallSnapshot: a state machine that cannot load it stops its node alone', async () => {
+  it('reportErrorDuringInstallSnapshot: stops only the node that cannot load the snapshot', async () => {
     const { nodes, leader, newcomer, gate, added } = await withNewcomer();
     Object.assign(newcomer.machine, { onSnapshotLoad: () => Promise.reject(new Error('no')) });
     gate.open();
     await nodes.clock.advance(500);
     expect(newcomer.machine.errors.map(({ type }) => type)).toEqual(['snapshot']);
     expect(newcomer.node.status().state).toBe('error');
-    await nodes.apply(leader, 'the group goes on');
+    await nodes.apply(leader, 'after the failure');
     const healed = await nodes.restart('d');
     await nodes.during(added);
     await nodes.clock.advance(500);
     expect(healed.machine.texts).toEqual(leader.machine.texts);
   });
 
-  it('transferShouldWorkAfterInstallSnapshot: a transfer waits until its target is brought up', async () => {
+  it('transferShouldWorkAfterInstallSnapshot: delays a transfer until the target has caught up', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -114,12 +114,12 @@ describe('while a snapshot is installed', () => {
     expect(target.machine.texts).toEqual([...leader.machine.texts, 'mine'].slice(0, 21));
   });
 
-  it('a leader that falls silent is replaced as its source by the next one, also with the same snapshot', async () => {
+  it('switches from an unresponsive leader to the next one, even for the same snapshot', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
     const [other, lagging] = [...nodes.members.values()].filter((one) => one !== leader);
-    if (other === undefined || lagging === undefined) throw new Error('three members');
+    if (other === undefined || lagging === undefined) throw new Error('expected three members');
     nodes.isolate(lagging.letter);
     for (let round = 0; round < 2; round++) {
       for (let i = 0; i < 10; i++) await nodes.apply(leader, `${String(round)}/${String(i)}`);
@@ -137,7 +137,7 @@ describe('while a snapshot is installed', () => {
     expect(nodes.clock.now() - start).toBeLessThan(10_000);
   });
 
-  it('a follower stops whose disk cannot sync it, and takes nothing that was lost for stored', async () => {
+  it('stops a follower whose sync fails, and recovers after a restart', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const follower = nodes.follower(leader);

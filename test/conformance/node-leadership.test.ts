@@ -17,7 +17,7 @@ describe('syncs that take twenty seconds', () => {
     ['the leader', { leads: true, follows: false }, 1],
     ['both followers', { leads: false, follows: true }, 2],
     ['all members', { leads: true, follows: true }, 3],
-  ])('at %s cause no election, and the write is done after them', async (_, slow, count) => {
+  ])('on %s cause no election, and the write completes afterwards', async (_, slow, count) => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const members = [...nodes.members.values()];
@@ -45,7 +45,7 @@ describe('syncs that take twenty seconds', () => {
 });
 
 describe('a leader whose own disk falls behind', () => {
-  it('commits by its followers up to a bound, and then waits for it instead of filling its memory', async () => {
+  it('commits through its followers up to a limit, then waits for the disk to bound memory', async () => {
     const nodes = await started('abc');
     const { node, disk } = await nodes.leader();
     const synced = Promise.withResolvers<undefined>();
@@ -65,7 +65,7 @@ describe('a leader whose own disk falls behind', () => {
     expect(done).toEqual(writes.map((_, at) => at));
   });
 
-  it('hands over when that disk gets no further, and the group goes on', async () => {
+  it('transfers leadership when the disk makes no progress', async () => {
     const nodes = await started('abc');
     const old = await nodes.leader();
     const synced = Promise.withResolvers<undefined>();
@@ -83,8 +83,8 @@ describe('a leader whose own disk falls behind', () => {
   });
 });
 
-describe('a quiet group', () => {
-  it('leaderShouldNotChange: keeps leader and term', async () => {
+describe('a stable group', () => {
+  it('leaderShouldNotChange: keeps its leader and term', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const { term } = leader.node.status();
@@ -93,7 +93,7 @@ describe('a quiet group', () => {
     expect(leader.node.status().term).toBe(term);
   });
 
-  it('replaces a leader that is cut off, whose writes it never sees', async () => {
+  it('replaces a partitioned leader and discards its uncommitted writes', async () => {
     const nodes = await started('abc');
     const old = await nodes.leader();
     await nodes.apply(old, 'kept');
@@ -108,12 +108,12 @@ describe('a quiet group', () => {
       expect(machine.texts).toEqual(['kept', 'new']);
   });
 
-  it('a restarted leader never applies what it had proposed in vain', async () => {
+  it('never applies the uncommitted entries of a restarted leader', async () => {
     const nodes = await started('abc');
     const old = await nodes.leader();
     for (let i = 0; i < 10; i++) await nodes.apply(old, `kept ${String(i)}`);
     nodes.isolate(old.letter);
-    const vain = Array.from({ length: 8 }, (_, i) => nodes.apply(old, `vain ${String(i)}`));
+    const vain = Array.from({ length: 8 }, (_, i) => nodes.apply(old, `uncommitted ${String(i)}`));
     expect((await Promise.allSettled(vain)).every(({ status }) => status === 'rejected')).toBe(
       true,
     );
@@ -122,13 +122,13 @@ describe('a quiet group', () => {
     const next = await nodes.leader();
     for (let i = 0; i < 10; i++) await nodes.apply(next, `new ${String(i)}`);
     nodes.heal();
-    // Its log still ends in the lost suffix when the first commit reaches it.
+    // Its log still ends with the uncommitted entries when it first learns the commit index.
     const again = await nodes.start(old.letter, { disk: old.disk });
     await nodes.clock.advance(3_000);
     expect(again.machine.texts).toEqual(next.machine.texts);
   });
 
-  it('a candidate names the disk it has heard of a voter that no configuration binds yet', async () => {
+  it('addresses vote requests to the announced incarnation of a voter that is not yet bound', async () => {
     const nodes = prepared('abc');
     const disks: string[] = [];
     nodes.network.deliver = ({ message }) => {
@@ -145,7 +145,7 @@ describe('a quiet group', () => {
     for (const disk of disks) expect(known).toContain(disk);
   });
 
-  it('leaderId and nodeId name the members as braft does', async () => {
+  it('formats leaderId and nodeId as braft does', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     for (const { node } of nodes.members.values()) expect(node.leaderId()).toBe(leader.node.peer);
@@ -176,14 +176,14 @@ describe('a stall of the event loop', () => {
     expect((await nodes.leader()).letter).toBe(leader.letter);
     for (const { node, machine } of nodes.members.values()) {
       expect(node.status().term).toBe(term);
-      // Nobody so much as doubted the leader.
+      // No member lost its leader, even briefly.
       expect(machine.calls.filter((call) => /leaderStop|stopFollowing/.test(call))).toEqual([]);
     }
   });
 });
 
 describe('transferLeadershipTo', () => {
-  it('to itself is done; to a stranger EINVAL; on a follower EPERM; ANY_PEER is chosen', async () => {
+  it('succeeds for the leader itself, and fails for a non-member or on a follower', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const { node } = leader;
@@ -194,7 +194,7 @@ describe('transferLeadershipTo', () => {
     await expect(follower.transferLeadershipTo('any')).rejects.toMatchObject({ code: 'EPERM' });
   });
 
-  it('transferLeadershipTimeout: that does not come about ends in the same term, with another lease and a second start', async () => {
+  it('transferLeadershipTimeout: resumes leading in the same term with a new lease', async () => {
     const nodes = await started('abc', leases);
     const leader = await nodes.leader();
     const { node, machine } = leader;
@@ -220,7 +220,7 @@ describe('transferLeadershipTo', () => {
     await nodes.apply(leader, 'y');
   });
 
-  it('waits until the target holds the whole log', async () => {
+  it('waits until the target has the whole log', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const target = nodes.follower(leader);
@@ -238,7 +238,7 @@ describe('transferLeadershipTo', () => {
 });
 
 describe('leases', () => {
-  it('transferLeadershipSuccess: a transfer moves the lease: expired here, valid there', async () => {
+  it('transferLeadershipSuccess: moves the lease to the new leader', async () => {
     const nodes = await started('abc', leases);
     const leader = await nodes.leader();
     const target = nodes.follower(leader);
@@ -248,7 +248,7 @@ describe('leases', () => {
     expect(target.node.leaderLeaseStatus().state).toBe('valid');
   });
 
-  it('leaseChaos: two leases are never valid at once while leaders are cut off', async () => {
+  it('leaseChaos: never has two valid leases while leaders are partitioned', async () => {
     const nodes = await started('abcde', leases);
     let leadersSeen = 0;
     for (let round = 0; round < 6; round++) {
@@ -266,7 +266,7 @@ describe('leases', () => {
     expect(leadersSeen).toBeGreaterThan(0);
   });
 
-  it('disabled: the status says so and a lease read asks a majority', async () => {
+  it('fall back to a quorum read when they are disabled', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     expect(leader.node.leaderLeaseStatus().state).toBe('disabled');
@@ -275,7 +275,7 @@ describe('leases', () => {
     await expect(read).rejects.toMatchObject({ code: 'EPERM' });
   });
 
-  it('a lease read is answered without a message to anybody', async () => {
+  it('serve a read without sending any message', async () => {
     const nodes = await started('abc', leases);
     const leader = await nodes.leader();
     const { index } = await nodes.apply(leader, 'x');
@@ -283,7 +283,7 @@ describe('leases', () => {
     await expect(leader.node.readIndex({ consistency: 'lease' })).resolves.toBe(index);
   });
 
-  it('a majority is lost: the lease ends before another leader can exist', async () => {
+  it('expire before another leader is elected when the majority is lost', async () => {
     const nodes = await started('abc', leases);
     const leader = await nodes.leader();
     nodes.isolate(leader.letter);
@@ -298,11 +298,11 @@ describe('leases', () => {
 });
 
 describe('resetElectionTimeoutMs', () => {
-  it('a quiet group keeps its leader when the timeout falls from a minute to half a second', async () => {
+  it('keeps the leader when the timeout drops from a minute to half a second', async () => {
     const nodes = await started('abc', { electionTimeoutMs: 60_000 });
     const leader = await nodes.leader();
     const { term } = leader.node.status();
-    // The last answers are old by then, and the next tick may be far.
+    // By then the last responses are old, and the next tick may be far off.
     await nodes.clock.advance(4_200);
     for (const { node } of nodes.members.values()) await node.resetElectionTimeoutMs(500);
     await nodes.clock.advance(5_000);
@@ -311,7 +311,7 @@ describe('resetElectionTimeoutMs', () => {
 });
 
 describe('vote', () => {
-  it('vote: elects within half a second in spite of leases, and moves the drift by the difference', async () => {
+  it('vote: elects within half a second despite leases, and adjusts the allowed clock drift', async () => {
     const nodes = await started('abc', leases);
     const leader = await nodes.leader();
     const follower = nodes.follower(leader);
@@ -325,7 +325,7 @@ describe('vote', () => {
     await follower.node.resetElectionTimeoutMs(1_500);
   });
 
-  it('longer than election timeout and drift together is refused with EINVAL', async () => {
+  it('rejects a timeout above election timeout plus clock drift with EINVAL', async () => {
     const nodes = await started('abc', leases);
     const { node } = nodes.follower(await nodes.leader());
     await expect(node.vote(1_501)).rejects.toMatchObject({ code: 'EINVAL' });
@@ -333,11 +333,11 @@ describe('vote', () => {
   });
 });
 
-describe('a leader whose disk has no room for more', () => {
-  /** Enough for small files, and not for another segment. */
+describe('a leader whose disk is full', () => {
+  /** Enough for small files, but not for another segment. */
   const ROOM = 2_000;
 
-  it('hands over to the member that has some', async () => {
+  it('transfers leadership to a member with free space', async () => {
     const nodes = await started('abc');
     const first = await nodes.leader();
     await nodes.apply(first, 'x');
@@ -357,7 +357,7 @@ describe('a leader whose disk has no room for more', () => {
     expect(await isTaken()).toBe(true);
   });
 
-  it.each([0, ROOM])('stays where nobody has any, and reads go on: %i bytes left', async (room) => {
+  it.each([0, ROOM])('keeps leading and serves reads if all disks are full (%i bytes left)', async (room) => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     for (const { disk } of nodes.members.values()) disk.capacityBytes = disk.usedBytes + ROOM;

@@ -12,7 +12,7 @@ const leases = { leaderLease: true, electionTimeoutMs: 1_000, clockDriftMaxMs: 5
 const holdersIn = (nodes: NodeGroup): readonly Member[] =>
   [...nodes.members.values()].filter(({ node }) => node.isLeaderLeaseValid());
 
-/** Lets half a second pass; never may two leases be valid. Who holds one then. */
+/** Advances half a second, checking that at most one lease is valid, and returns its holder. */
 async function holderAfterHalfASecond(nodes: NodeGroup): Promise<Member | undefined> {
   for (let waited = 0; waited < 500; waited += 10) {
     await nodes.clock.advance(10);
@@ -22,13 +22,13 @@ async function holderAfterHalfASecond(nodes: NodeGroup): Promise<Member | undefi
 }
 
 describe('the leader lease', () => {
-  it('leaseChangePeers: is held by one member at most while members come and go', async () => {
+  it('leaseChangePeers: has at most one holder during membership changes', async () => {
     const nodes = await started('a', leases);
     for (const letter of 'bcd') await nodes.start(letter, { voters: '' });
     await nodes.leader();
     for (const voters of ['ab', 'abc', 'bcd', 'cd', 'd', 'abcd']) {
       const holder = await holderAfterHalfASecond(nodes);
-      if (holder === undefined) throw new Error('nobody holds the lease');
+      if (holder === undefined) throw new Error('no member holds the lease');
       await nodes.during(holder.node.changePeers(new Set(voters.split('').map(peer))));
       expect((await holderAfterHalfASecond(nodes))?.letter).toMatch(new RegExp(`[${voters}]`));
     }
@@ -44,13 +44,13 @@ describe('the leader lease', () => {
     expect(successor?.letter).not.toBe(leader.letter);
   };
 
-  it('leaderRemoveItself: a successor holds it within half a second', () =>
+  it('leaderRemoveItself: passes to a successor within half a second', () =>
     expectSuccessor(({ node }) => node.removePeer(node.peer)));
 
-  it('leaderStepDown: a successor holds it within half a second', () =>
+  it('leaderStepDown: passes to a successor within half a second', () =>
     expectSuccessor(({ node }) => node.shutdown()));
 
-  it('applyThreadHung: is not ready while the state machine lags behind the election', async () => {
+  it('applyThreadHung: is not ready until the state machine has caught up', async () => {
     const nodes = await started('abc', leases);
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -76,7 +76,7 @@ describe('the leader lease', () => {
     expect(target.machine.texts).toEqual(['x', 'y']);
   });
 
-  /** What the lease of `old` still answers once the others have written without it. */
+  /** Writes through a new leader, then returns the result of a lease read on `old`. */
   async function readAfterOthers(old: Member, nodes: NodeGroup): Promise<unknown> {
     await nodes.apply(await nodes.leader(old.letter), 'new');
     let answer: unknown = 'nothing';
@@ -90,7 +90,7 @@ describe('the leader lease', () => {
     return answer;
   }
 
-  /** A group whose member a leads, which was started last. */
+  /** Starts a group led by a, whose election timeout is `last` ms instead of the group's. */
   async function ledByA(options: { electionTimeoutMs: number }, last: number): Promise<NodeGroup> {
     const nodes = prepared('abc', options);
     await nodes.start('b');
@@ -108,13 +108,13 @@ describe('the leader lease', () => {
     return nodes;
   }
 
-  it('ends in time while a longer election timeout is rolled out, which the leader has already', async () => {
+  it('expires in time when only the leader has a longer election timeout', async () => {
     const nodes = await ledByA({ ...leases }, 5_000);
     nodes.isolate('a');
     expect(await readAfterOthers(nodes.member('a'), nodes)).toBe('nothing');
   });
 
-  it('ends in time while a shorter election timeout is rolled out, which the others get just then', async () => {
+  it('expires in time when the followers restart with a shorter election timeout', async () => {
     const options = { ...leases, electionTimeoutMs: 5_000 };
     const nodes = await ledByA(options, 5_000);
     nodes.isolate('a');
@@ -123,11 +123,11 @@ describe('the leader lease', () => {
     expect(await readAfterOthers(nodes.member('a'), nodes)).toBe('nothing');
   });
 
-  it('may count on a member that restarts before its first term is on disk', async () => {
+  it('does not rely on a member whose first term is not yet durable', async () => {
     const nodes = prepared('abc', leases);
     await nodes.start('a');
     await nodes.start('b');
-    // From the moment on that the disk of c knows whose it is, no sync of a vote ends there.
+    // Once c has stored its identity, every sync of its vote hangs.
     const disk = new SimulatedDisk();
     await nodes.start('c', { disk });
     disk.delay = ({ type, path }) =>
@@ -139,7 +139,7 @@ describe('the leader lease', () => {
     const isCut = (one: PeerId, two: PeerId): boolean => one !== peer('c') && two !== peer('c');
     nodes.network.deliver = ({ message: { from, to } }) => !isCut(from, to);
     await nodes.clock.advance(5_000);
-    // It promised nothing that it could forget.
+    // Member c has not acknowledged anything that a crash could make it forget.
     expect(holdersIn(nodes)).toEqual([]);
     await nodes.kill('c');
     disk.delay = undefined;

@@ -10,7 +10,7 @@ import { SimulatedDisk } from '../support/simulated-disk.ts';
 const { prepared, started } = nodeGroups();
 
 describe('init', () => {
-  it('a second call is refused with EINVAL and disturbs nothing', async () => {
+  it('rejects a second call with EINVAL and keeps running', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     const again = leader.node.init({
@@ -26,7 +26,7 @@ describe('init', () => {
     await nodes.apply(leader, 'x');
   });
 
-  it('that is overtaken by a shutdown fails with EPERM and leaves nothing running', async () => {
+  it('fails with EPERM and leaves nothing running if shutdown is called meanwhile', async () => {
     const nodes = prepared('a');
     const node = new Node<string>('Test', peer('a'));
     const disk = new SimulatedDisk();
@@ -49,7 +49,7 @@ describe('init', () => {
     expect(machine.calls).toEqual([]);
   });
 
-  it('shutdownAndJoinWorkAfterInitFails: that fails to load its snapshot can be shut down and joined', async () => {
+  it('shutdownAndJoinWorkAfterInitFails: allows shutdown and join after a failed snapshot load', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -75,14 +75,14 @@ describe('init', () => {
     expect(node.state()).toBe('shutdown');
   });
 
-  it('a node that knows no members waits to be contacted', async () => {
+  it('waits to be contacted if it knows no members', async () => {
     const nodes = prepared('');
     const { node } = await nodes.start('a');
     await nodes.clock.advance(10_000);
     expect(node.status()).toMatchObject({ state: 'follower', leader: undefined });
   });
 
-  it('an empty disk of an existing group does not campaign', async () => {
+  it('does not campaign with an empty disk in an existing group', async () => {
     const nodes = await started('abc', { initialState: 'existing' });
     await nodes.clock.advance(10_000);
     for (const { node } of nodes.members.values()) {
@@ -93,7 +93,7 @@ describe('init', () => {
 });
 
 describe('join', () => {
-  it('resolves when the node has stopped, not before', async () => {
+  it('resolves only after the node has stopped', async () => {
     const nodes = await started('a');
     const { node } = await nodes.leader();
     let joined = false;
@@ -109,7 +109,7 @@ describe('join', () => {
 });
 
 describe('shutdown', () => {
-  it('answers every request that waits', async () => {
+  it('rejects all pending requests', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -129,7 +129,7 @@ describe('shutdown', () => {
 });
 
 describe('read-only mode', () => {
-  it('readonly: a majority that is read-only makes the leader so; it ends when one of them writes again', async () => {
+  it('readonly: makes the leader read-only while a majority is read-only', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -147,7 +147,7 @@ describe('read-only mode', () => {
     expect(leader.machine.texts).toEqual(['y']);
   });
 
-  it('readonly: members are added and removed, and snapshots saved, all the same', async () => {
+  it('readonly: still allows membership changes and snapshots', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -159,7 +159,7 @@ describe('read-only mode', () => {
     expect(leader.node.listPeers()).toHaveLength(3);
   });
 
-  it('is forgotten by a restart', async () => {
+  it('does not survive a restart', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await leader.node.enterReadonlyMode();
@@ -170,7 +170,7 @@ describe('read-only mode', () => {
 });
 
 describe('a full disk', () => {
-  it('refuses tasks with ENOSPC before they are proposed, and the group stays up', async () => {
+  it('rejects tasks with ENOSPC before proposing them, and keeps the group running', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -206,7 +206,7 @@ function openOther(disk = new SimulatedDisk()): Promise<Storage> {
   });
 }
 
-/** The same log on a disk whose reserve is in use. */
+/** Wraps a log so that it reports no free space. */
 function withoutSpace(log: Storage['log']): Storage['log'] {
   return {
     recovered: log.recovered,

@@ -5,8 +5,8 @@ import { nodeGroups } from '../support/node-groups.ts';
 
 const { prepared, started } = nodeGroups();
 
-describe('changes of the configuration', () => {
-  it('noLeader: without a majority apply, addPeer and removePeer fail with EPERM', async () => {
+describe('configuration changes', () => {
+  it('noLeader: fails apply, addPeer and removePeer with EPERM without a majority', async () => {
     const nodes = prepared('abc');
     const lone = await nodes.start('a');
     await nodes.clock.advance(3_000);
@@ -21,7 +21,7 @@ describe('changes of the configuration', () => {
     }
   });
 
-  it('joinNode: adding a member and removing a stranger succeed without writing anything', async () => {
+  it('joinNode: writes nothing when adding an existing member or removing a non-member', async () => {
     const nodes = await started('abc');
     const { node } = await nodes.leader();
     await nodes.clock.advance(500);
@@ -32,7 +32,7 @@ describe('changes of the configuration', () => {
     expect(node.listPeers()).toHaveLength(3);
   });
 
-  it('joinNode: one change at a time, a second one and a transfer fail with EBUSY', async () => {
+  it('joinNode: rejects a second change and a transfer with EBUSY during a change', async () => {
     const nodes = await started('abc');
     const { node } = await nodes.leader();
     await nodes.clock.advance(500);
@@ -44,21 +44,21 @@ describe('changes of the configuration', () => {
     expect(node.status().changeStage).toBe('none');
   });
 
-  it('an empty set of voters is refused with EINVAL', async () => {
+  it('reject an empty set of voters with EINVAL', async () => {
     const nodes = await started('a');
     const { node } = await nodes.leader();
     await expect(node.changePeers(new Set())).rejects.toMatchObject({ code: 'EINVAL' });
     await expect(node.resetPeers(new Set())).rejects.toMatchObject({ code: 'EINVAL' });
   });
 
-  it('the last member cannot be removed: such a group could never commit again', async () => {
+  it('reject the removal of the last voter', async () => {
     const nodes = await started('a');
     const { node } = await nodes.leader();
     await expect(node.removePeer(peer('a'))).rejects.toMatchObject({ code: 'EINVAL' });
     expect(node.listPeers()).toEqual([peer('a')]);
   });
 
-  it('removeLeader, removingLeaderTriggersTimeoutNow: a leader that removes itself hands over at once', async () => {
+  it('removeLeader, removingLeaderTriggersTimeoutNow: hands over at once when the leader removes itself', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'kept');
@@ -75,7 +75,7 @@ describe('changes of the configuration', () => {
     }
   });
 
-  it('a former member is added again by a leader that has never led it', async () => {
+  it('add a former member again under a different leader', async () => {
     const nodes = await started('abc');
     const first = await nodes.leader();
     const [next, former] = [...nodes.members.values()].filter((one) => one !== first);
@@ -90,7 +90,7 @@ describe('changes of the configuration', () => {
     expect(former.machine.texts).toContain('together again');
   });
 
-  it('preVote: a removed member that hears nothing more cannot raise the term of the group', async () => {
+  it('preVote: prevents a partitioned, removed member from raising the term', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -107,7 +107,7 @@ describe('changes of the configuration', () => {
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  it('changePeersStepsDownInJointConsensus: a change that loses its majority while joint is finished by the next leader', async () => {
+  it('changePeersStepsDownInJointConsensus: lets the next leader finish a joint change', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -115,7 +115,7 @@ describe('changes of the configuration', () => {
     const target = new Set([leader.node.peer, peer('d'), peer('e')]);
     const change = leader.node.changePeers(target);
     const refused = expect(change).rejects.toMatchObject({ code: 'EPERM', outcome: 'unknown' });
-    // The joint entry reaches everybody, but no answer reaches the leader.
+    // The joint entry reaches all members, but no response reaches the leader.
     let deaf = false;
     nodes.network.deliver = ({ message }) => {
       deaf ||= leader.node.status().changeStage === 'joint';
@@ -132,7 +132,7 @@ describe('changes of the configuration', () => {
     expect(configuration.outgoing).toBeUndefined();
   });
 
-  it('a learner receives the log, never votes, and can be promoted or removed', async () => {
+  it('replicate to a learner, which can be promoted or removed', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -150,8 +150,8 @@ describe('changes of the configuration', () => {
   });
 });
 
-describe('guards of a change', () => {
-  it('an expected index that has passed is refused and changes nothing', async () => {
+describe('preconditions of a change', () => {
+  it('reject a stale expected configuration index and change nothing', async () => {
     const nodes = await started('abc');
     const { node } = await nodes.leader();
     await nodes.clock.advance(500);
@@ -166,7 +166,7 @@ describe('guards of a change', () => {
     expect(node.listPeers()).toHaveLength(2);
   });
 
-  it('a fence that was overtaken is refused', async () => {
+  it('reject a stale fence', async () => {
     const nodes = await started('abc');
     const { node } = await nodes.leader();
     await nodes.clock.advance(500);
@@ -175,7 +175,7 @@ describe('guards of a change', () => {
     expect(node.status().configuration.fence).toBe(7);
   });
 
-  it('a repeated operation id returns the first result and writes nothing', async () => {
+  it('return the first result for a duplicate operation id and write nothing', async () => {
     const nodes = await started('ab');
     await nodes.start('d', { voters: '' });
     const { node } = await nodes.leader();
@@ -189,7 +189,7 @@ describe('guards of a change', () => {
 });
 
 describe('resetPeers', () => {
-  it('setPeer1: gives a node that knows no members its first ones', async () => {
+  it('setPeer1: sets the first members of an unconfigured node', async () => {
     const nodes = prepared('');
     const { node } = await nodes.start('a');
     await nodes.clock.advance(2_000);
@@ -200,10 +200,10 @@ describe('resetPeers', () => {
     expect(leader.machine.texts).toEqual(['x']);
   });
 
-  it('repeated on an empty disk that its group has just taken in, leaves it there', async () => {
+  it('keeps the lineage of an empty disk that has just joined the same group', async () => {
     const nodes = prepared('');
     for (const letter of 'abc') await nodes.start(letter);
-    // What c hears of its group first is that it belongs to it.
+    // Member c learns the lineage before it receives any entry.
     nodes.network.deliver = ({ message: { type, to } }) =>
       to !== peer('c') || type !== 'appendRequest';
     const voters = new Set(['a', 'b', 'c'].map(peer));
@@ -221,7 +221,7 @@ describe('resetPeers', () => {
     expect(machine.texts).toEqual(['x']);
   });
 
-  it('setPeer2: to the same members does nothing, and is refused with EBUSY during a change', async () => {
+  it('setPeer2: does nothing for the same members, and fails with EBUSY during a change', async () => {
     const nodes = await started('abc');
     const { node } = await nodes.leader();
     await nodes.clock.advance(500);
@@ -235,7 +235,7 @@ describe('resetPeers', () => {
     await expect(nodes.during(change)).rejects.toMatchObject({ code: 'ECATCHUP' });
   });
 
-  it('three survivors of seven keep the longest log when the one that has it is reset first', async () => {
+  it('keeps the longest log of three survivors if its holder is reset first', async () => {
     const nodes = await started('abcdefg');
     await nodes.apply(await nodes.leader(), 'kept');
     await nodes.clock.advance(500);
@@ -255,7 +255,7 @@ describe('resetPeers', () => {
     }
   });
 
-  it('two survivors given the same members agree on the history and form a group', async () => {
+  it('gives two survivors the same lineage, so that they form a group', async () => {
     const nodes = await started('abcde');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'kept');
@@ -274,7 +274,7 @@ describe('resetPeers', () => {
     for (const { machine } of survivors) expect(machine.texts).toEqual(['kept', 'more']);
   });
 
-  it('begins terms out of reach of the old history, which may lead other survivors on meanwhile', async () => {
+  it('jumps to a term that the old lineage cannot reach', async () => {
     const nodes = await started('abcde');
     const { node } = await nodes.leader();
     const { term } = node.status();
@@ -285,7 +285,7 @@ describe('resetPeers', () => {
     expect(node.status().term).toBeGreaterThan(next + 100_000);
   });
 
-  it('outlives a crash of all survivors before any of them has led', async () => {
+  it('survives a restart of all survivors before the first election', async () => {
     const nodes = await started('abcde');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'kept');

@@ -10,7 +10,7 @@ import { nodeGroups } from '../support/node-groups.ts';
 const { started } = nodeGroups();
 const HASH = 'c0ffee01';
 
-/** Five members of which a and b are left, and what was acknowledged before. */
+/** Starts five members, commits one write, and stops all but a and b. */
 async function survivorsOfFive(): Promise<NodeGroup> {
   const nodes = await started('abcde');
   await nodes.apply(await nodes.leader(), 'kept');
@@ -20,11 +20,11 @@ async function survivorsOfFive(): Promise<NodeGroup> {
   return nodes;
 }
 
-/** A plan for `letters`, as it fits the member. */
+/** Returns a plan with voters `letters` that matches the member's current state. */
 function planFor({ node }: Member, letters = 'ab', changes: Partial<ResetPlan> = {}): ResetPlan {
   const { identity, lastIndex, lastTerm, term } = node.status();
   const { incarnation, lineage } = identity;
-  if (lineage === undefined) throw new Error('a member of a group has a lineage');
+  if (lineage === undefined) throw new Error('the member has no lineage');
   const lastLog = { term: lastTerm, index: lastIndex };
   return {
     planHash: HASH,
@@ -52,13 +52,13 @@ async function reopen(nodes: NodeGroup, letters = 'ab'): Promise<void> {
   for (const letter of letters) await nodes.during(nodes.member(letter).node.reopenReset(HASH));
 }
 
-/** The leader among `letters`. */
+/** Waits for a leader among `letters`. */
 async function leaderOf(nodes: NodeGroup, letters = 'ab'): Promise<Member> {
   return nodes.leader('abcde'.replaceAll(new RegExp(`[${letters}]`, 'g'), ''));
 }
 
 describe('a planned reset', () => {
-  it('brings two survivors of five back with all that they hold, in the new lineage', async () => {
+  it('restores two survivors of five with all their data in a new lineage', async () => {
     const nodes = await survivorsOfFive();
     await prepare(nodes);
     const before = nodes.member('a').node.status().identity.lineage;
@@ -74,7 +74,7 @@ describe('a planned reset', () => {
     }
   });
 
-  it('is prepared once when whoever asks has given up and asks again meanwhile', async () => {
+  it('is prepared only once when the request is retried concurrently', async () => {
     const nodes = await survivorsOfFive();
     const member = nodes.member('a');
     const { node, disk } = member;
@@ -89,7 +89,7 @@ describe('a planned reset', () => {
     });
   });
 
-  it('keeps a prepared disk as it is: no leader of the old majority reaches it', async () => {
+  it('keeps a prepared disk unchanged by a leader of the old majority', async () => {
     const nodes = await survivorsOfFive();
     await prepare(nodes);
     const before = nodes.member('a').node.status();
@@ -104,7 +104,7 @@ describe('a planned reset', () => {
     }
   });
 
-  it('ends in one group of each lineage, never in a mixed log, when the dead return', async () => {
+  it('never mixes the logs of two lineages when the lost members return', async () => {
     const nodes = await survivorsOfFive();
     await prepare(nodes);
     await commit(nodes, 'a');
@@ -125,7 +125,7 @@ describe('a planned reset', () => {
     }
   });
 
-  it('leaves members behind that serve nobody and tell which history has gone on', async () => {
+  it('makes superseded members reject requests and report the new lineage', async () => {
     const nodes = await survivorsOfFive();
     await prepare(nodes);
     for (const letter of 'cde') await nodes.start(letter, { disk: nodes.member(letter).disk });
@@ -162,7 +162,7 @@ describe('a planned reset', () => {
         await commit(nodes, 'ab');
       },
     ],
-  ])('that is %s outlives a crash', async (_, bring) => {
+  ])('survives a restart after it is %s', async (_, bring) => {
     const nodes = await survivorsOfFive();
     await bring(nodes);
     for (const letter of 'ab') await nodes.restart(letter);
@@ -174,7 +174,7 @@ describe('a planned reset', () => {
     expect(leader.machine.texts).toEqual(['kept', 'more']);
   });
 
-  it('may be repeated, each half', async () => {
+  it('is idempotent in each phase', async () => {
     const nodes = await survivorsOfFive();
     await prepare(nodes);
     await prepare(nodes);
@@ -188,7 +188,7 @@ describe('a planned reset', () => {
   });
 
   it.each(['prepared', 'committed'])(
-    'that is %s on one survivor can be undone: the old group goes on with it',
+    'can be undone after it is %s on one survivor',
     async (phase) => {
       const nodes = await survivorsOfFive();
       await prepare(nodes);
@@ -205,7 +205,7 @@ describe('a planned reset', () => {
     },
   );
 
-  it('cannot be undone once the new history has an entry, unless it is closed first', async () => {
+  it('cannot be undone without closing it once the new lineage has an entry', async () => {
     const nodes = await survivorsOfFive();
     await prepare(nodes);
     await commit(nodes);
@@ -243,7 +243,7 @@ describe('a planned reset', () => {
     expect(disk.contents(copiedVote)).toEqual(disk.contents(vote));
   });
 
-  it('can be given up on a disk that has no room for the safety copy', async () => {
+  it('can be undone on a disk that has no space for the safety copy', async () => {
     const nodes = await started('abc');
     for (let i = 0; i < 20; i++) await nodes.apply(await nodes.leader(), 'x'.repeat(2_000));
     await nodes.clock.advance(500);
@@ -258,7 +258,7 @@ describe('a planned reset', () => {
     expect(await nodes.during(node.undoReset(HASH))).toBe('undone');
   });
 
-  it('is refused while the group has a leader', async () => {
+  it('is rejected while the group has a leader', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -270,7 +270,7 @@ describe('a planned reset', () => {
     await nodes.apply(leader, 'undisturbed');
   });
 
-  it('is refused, and changes nothing, when the disk is not as the plan found it', async () => {
+  it('is rejected without changes if the disk does not match the plan', async () => {
     const nodes = await survivorsOfFive();
     const member = nodes.member('a');
     const { node } = member;
@@ -308,12 +308,12 @@ describe('a planned reset', () => {
     await nodes.apply(await leaderOf(nodes, 'abc'), 'undisturbed');
   });
 
-  it('is refused, and changes nothing, when a bit of the log has flipped since it was written', async () => {
+  it('is rejected without changes if the log is corrupt', async () => {
     const nodes = await survivorsOfFive();
     const member = nodes.member('a');
     const { disk, node } = member;
     const segment = disk.paths().find((path) => path.includes('log_inprogress'));
-    if (segment === undefined) throw new Error('a log that was written has a segment');
+    if (segment === undefined) throw new Error('the log has no open segment');
     const last = new TextDecoder().decode(disk.contents(segment)).lastIndexOf('kept');
     disk.flipBit(segment, last * 8);
     const refused = nodes.during(node.prepareReset(planFor(member)));
@@ -323,7 +323,7 @@ describe('a planned reset', () => {
     await nodes.during(node.prepareReset(planFor(member)));
   });
 
-  it('is refused beside another plan, and so is a plain reset', async () => {
+  it('blocks other plans and resetPeers while it is prepared', async () => {
     const nodes = await survivorsOfFive();
     await prepare(nodes);
     const member = nodes.member('a');
@@ -335,20 +335,20 @@ describe('a planned reset', () => {
   });
 });
 
-describe('a snapshot of the old history that is on its way', () => {
+describe('a snapshot download from the old lineage', () => {
   it.each([
     [
-      'a disk is prepared',
+      'a planned reset is committed',
       async (nodes: NodeGroup, { letter }: Member) => {
         await prepare(nodes, letter);
         await commit(nodes, letter);
       },
     ],
     [
-      'the peers are reset by hand',
+      'resetPeers is called',
       (nodes: NodeGroup, { node }: Member) => nodes.during(node.resetPeers(new Set([node.peer]))),
     ],
-  ])('does not arrive any more when %s', async (_, reset) => {
+  ])('is discarded when %s', async (_, reset) => {
     const arrival = Promise.withResolvers<unknown>();
     const nodes = await started('abc', {
       copySnapshot: async (copy) => {

@@ -8,7 +8,7 @@ import { nodeGroups } from '../support/node-groups.ts';
 const { started } = nodeGroups();
 const HASH = 'c0ffee02';
 
-/** Of five members a and b are left, and have gone over to a plan; the others may be started. */
+/** Starts five members, stops all but a and b, and commits a reset plan on those two. */
 async function committed(): Promise<{ readonly nodes: NodeGroup; readonly leader: Member }> {
   const nodes = await started('abcde');
   await nodes.apply(await nodes.leader(), 'kept');
@@ -20,7 +20,7 @@ async function committed(): Promise<{ readonly nodes: NodeGroup; readonly leader
     const { node } = nodes.member(letter);
     const { identity, lastTerm, lastIndex } = node.status();
     const { incarnation, lineage } = identity;
-    if (lineage === undefined) throw new Error('a member has a lineage');
+    if (lineage === undefined) throw new Error('the member has no lineage');
     await nodes.during(
       node.prepareReset({
         planHash: HASH,
@@ -46,7 +46,7 @@ async function rollBack(nodes: NodeGroup): Promise<void> {
 }
 
 describe('a group whose planned reset is committed', () => {
-  it('can be read, and is not written to or changed', async () => {
+  it('serves reads but rejects writes and membership changes', async () => {
     const { nodes, leader } = await committed();
     await nodes.during(leader.node.readIndex());
     expect(leader.machine.texts).toEqual(['kept']);
@@ -60,14 +60,14 @@ describe('a group whose planned reset is committed', () => {
     await expect(reset).rejects.toMatchObject({ code: 'EREADONLY' });
   });
 
-  it('stays read-only when its servers start again', async () => {
+  it('stays read-only after a restart', async () => {
     const { nodes } = await committed();
     for (const letter of 'ab') await nodes.restart(letter);
     const leader = await nodes.leader('cde');
     await expect(nodes.apply(leader, 'no')).rejects.toMatchObject({ code: 'EREADONLY' });
   });
 
-  it('takes writes and members once it is reopened, and cannot be taken back then', async () => {
+  it('accepts writes and new members once reopened, and can no longer be rolled back', async () => {
     const { nodes, leader } = await committed();
     for (const letter of 'ab') await nodes.during(nodes.member(letter).node.reopenReset(HASH));
     await nodes.apply(leader, 'more');
@@ -81,7 +81,7 @@ describe('a group whose planned reset is committed', () => {
     await nodes.during(leader.node.addPeer(peer('f')));
   });
 
-  it('is silent once it is closed, also after a restart', async () => {
+  it('stops serving once it is closed, also after a restart', async () => {
     const { nodes, leader } = await committed();
     await nodes.during(leader.node.closeReset(HASH));
     await nodes.during(leader.node.closeReset(HASH));
@@ -94,7 +94,7 @@ describe('a group whose planned reset is committed', () => {
     expect(nodes.member(leader.letter === 'a' ? 'b' : 'a').node.isLeader()).toBe(false);
   });
 
-  it('can be taken back: the old history goes on with all that it held', async () => {
+  it('can be rolled back to the old lineage with all its data', async () => {
     const { nodes } = await committed();
     const { lineage } = nodes.member('a').node.status().identity;
     await rollBack(nodes);
@@ -112,7 +112,7 @@ describe('a group whose planned reset is committed', () => {
     }
   });
 
-  it('can be taken back although a member of the old group was superseded meanwhile', async () => {
+  it('can be rolled back even if a member of the old group was superseded', async () => {
     const { nodes } = await committed();
     const old = await nodes.start('c', { disk: nodes.member('c').disk });
     await nodes.clock.advance(5_000);
@@ -127,7 +127,7 @@ describe('a group whose planned reset is committed', () => {
     await nodes.apply(leader, 'more');
   });
 
-  it('turns nobody away any more once it was taken back, whatever a superseded member knows', async () => {
+  it('supersedes no further members after a rollback', async () => {
     const { nodes } = await committed();
     const away = await nodes.start('c', { disk: nodes.member('c').disk });
     await nodes.clock.advance(5_000);
@@ -141,7 +141,7 @@ describe('a group whose planned reset is committed', () => {
     expect(away.node.state()).toBe('superseded');
   });
 
-  it.each(['a', 'b'])('is taken back wherever a crash comes in, of %s', async (letter) => {
+  it.each(['a', 'b'])('completes a rollback despite restarts between the steps (member %s)', async (letter) => {
     const { nodes } = await committed();
     const crash = async (): Promise<void> => {
       await nodes.restart(letter);

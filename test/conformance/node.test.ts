@@ -7,14 +7,14 @@ import { nodeGroups } from '../support/node-groups.ts';
 const { started } = nodeGroups();
 
 describe('init, shutdown, join', () => {
-  it('initShutdown: a node that was never started refuses tasks and shuts down', async () => {
+  it('initShutdown: rejects tasks before init, and shuts down', async () => {
     const node = new Node<string>('Test', peer('a'));
     await expect(node.apply({ data: new Uint8Array(1) })).rejects.toMatchObject({ code: 'EPERM' });
     await node.shutdown();
     await node.join();
   });
 
-  it('shutdown may be called twice; tasks afterwards fail with EPERM; onShutdown is last', async () => {
+  it('allow a second shutdown, call onShutdown last and then reject tasks with EPERM', async () => {
     const nodes = await started('a');
     const { node, machine } = await nodes.leader();
     await node.shutdown();
@@ -23,7 +23,7 @@ describe('init, shutdown, join', () => {
     await expect(node.apply({ data: new Uint8Array(1) })).rejects.toMatchObject({ code: 'EPERM' });
   });
 
-  it('shuttingLeaderTriggersTimeoutNow: a leader that shuts down wakes a successor at once', async () => {
+  it('shuttingLeaderTriggersTimeoutNow: hands over at once when the leader shuts down', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await leader.node.shutdown();
@@ -42,7 +42,7 @@ describe('apply and the state machine', () => {
     expect(leader.machine.contexts[3]).toBe('context 3');
   });
 
-  it('tripleNode: all apply the same, contexts only where proposed', async () => {
+  it('tripleNode: applies the same entries everywhere, with contexts only on the proposer', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await Promise.all(['x', 'y', 'z'].map((text) => nodes.apply(leader, text, text)));
@@ -54,7 +54,7 @@ describe('apply and the state machine', () => {
     }
   });
 
-  it('a follower refuses tasks with EPERM and names the leader', async () => {
+  it('reject tasks on a follower with EPERM and name the leader', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -66,7 +66,7 @@ describe('apply and the state machine', () => {
     });
   });
 
-  it('a task for another term is refused with EPERM', async () => {
+  it('reject a task for another term with EPERM', async () => {
     const nodes = await started('a');
     const { node } = await nodes.leader();
     const expectedTerm = node.status().term + 1;
@@ -74,7 +74,7 @@ describe('apply and the state machine', () => {
     await expect(refused).rejects.toMatchObject({ code: 'EPERM', outcome: 'notProposed' });
   });
 
-  it('a task whose leader is deposed fails with an unknown outcome', async () => {
+  it('fail a task with an unknown outcome when the leader steps down', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     nodes.isolate(leader.letter);
@@ -82,7 +82,7 @@ describe('apply and the state machine', () => {
     await expect(lost).rejects.toMatchObject({ code: 'EPERM', outcome: 'unknown' });
   });
 
-  it('too many waiting tasks are refused with EBUSY', async () => {
+  it('reject tasks above the pending limit with EBUSY', async () => {
     const nodes = await started('abc', { pendingTasksMax: 2 });
     const leader = await nodes.leader();
     nodes.isolate(leader.letter);
@@ -93,7 +93,7 @@ describe('apply and the state machine', () => {
     expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
   });
 
-  it('onLeaderStart comes only after everything older is applied; stop follows start', async () => {
+  it('call onLeaderStart only after all earlier entries are applied', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'old');
@@ -107,7 +107,7 @@ describe('apply and the state machine', () => {
     expect(next.machine.calls.at(-1)).toContain('leaderStart');
   });
 
-  it('setErrorAndRollback stops the node with onError, once', async () => {
+  it('stop the node and call onError once after setErrorAndRollback', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     leader.machine.poison = 'bad';
@@ -121,7 +121,7 @@ describe('apply and the state machine', () => {
 });
 
 describe('restart', () => {
-  it('what was applied is there again', async () => {
+  it('restores all applied entries', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     for (let i = 0; i < 300; i++) await nodes.apply(leader, `entry ${String(i)}`);
@@ -131,13 +131,13 @@ describe('restart', () => {
     for (const { machine } of nodes.members.values()) expect(machine.texts).toHaveLength(300);
   });
 
-  it('a crash of all disks at once loses nothing that was acknowledged', async () => {
+  it('loses no acknowledged write when all disks crash at once', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     for (let i = 0; i < 50; i++) await nodes.apply(leader, `entry ${String(i)}`);
     for (const { node, disk } of nodes.members.values()) {
       disk.crash(() => 0.5);
-      // Its disk operations never end any more: the process is gone as far as it can tell.
+      // Not awaited: disk operations begun before a crash never settle.
       void node.shutdown();
     }
     for (const { letter, disk } of [...nodes.members.values()]) await nodes.start(letter, { disk });
@@ -148,7 +148,7 @@ describe('restart', () => {
 });
 
 describe('membership', () => {
-  it('joinNode: addPeer, listPeers, removePeer', async () => {
+  it('joinNode: adds, lists and removes a peer', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'before');
@@ -163,7 +163,7 @@ describe('membership', () => {
     expect(() => nodes.follower(leader).node.listPeers()).toThrow('Not leader');
   });
 
-  it('joinNode: addPeer of a peer that does not answer fails with ECATCHUP', async () => {
+  it('joinNode: fails with ECATCHUP when the new peer does not respond', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const failed = nodes.during(leader.node.addPeer(peer('z')));
@@ -180,7 +180,7 @@ describe('membership', () => {
     expect([...leader.node.listPeers()].sort()).toEqual([...target].sort());
   });
 
-  it('leaderFail: a member with a wiped disk cannot vote as its former self', async () => {
+  it('leaderFail: does not accept a wiped disk as the former member', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(500);
@@ -197,7 +197,7 @@ describe('membership', () => {
     expect(fresh.node.status().identity.joined).toBe(true);
   });
 
-  it('setPeer2: resetPeers brings a lone survivor back as a group of its own', async () => {
+  it('setPeer2: turns a lone survivor into a single-member group', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'kept');
@@ -218,7 +218,7 @@ describe('membership', () => {
 });
 
 describe('leadership', () => {
-  it('leaderTransfer: transferLeadershipTo makes exactly that follower leader', async () => {
+  it('leaderTransfer: makes the chosen follower the leader', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -227,7 +227,7 @@ describe('leadership', () => {
     expect((await nodes.leader()).letter).toBe(target.letter);
   });
 
-  it('leaderTransferBeforeLogIsCompleleted, leaderTransferResumeOnFailure: one to a peer that is down is refused with EHOSTUNREACH, and changes nothing', async () => {
+  it('leaderTransferBeforeLogIsCompleleted, leaderTransferResumeOnFailure: rejects a transfer to a stopped peer with EHOSTUNREACH', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -243,7 +243,7 @@ describe('leadership', () => {
     expect(back.machine.texts).toEqual(['still the leader']);
   });
 
-  it('vote makes a follower lead; on a leader it is refused with EPERM', async () => {
+  it('vote elects a follower, and fails with EPERM on a leader', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -254,7 +254,7 @@ describe('leadership', () => {
     expect(follower.node.isLeader()).toBe(true);
   });
 
-  it('leaseTripleNode: valid on the leader alone, expired without a majority', async () => {
+  it('leaseTripleNode: keeps the lease valid only on a leader with a majority', async () => {
     const nodes = await started('abc', { leaderLease: true, clockDriftMaxMs: 100 });
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
@@ -265,7 +265,7 @@ describe('leadership', () => {
     expect(leader.node.isLeaderLeaseValid()).toBe(false);
   });
 
-  it('resetElectionTimeoutMs refuses what exceeds the sum with the drift', async () => {
+  it('resetElectionTimeoutMs rejects a value above election timeout plus clock drift', async () => {
     const nodes = await started('a');
     const { node } = await nodes.leader();
     await expect(node.resetElectionTimeoutMs(5_000)).rejects.toMatchObject({ code: 'EINVAL' });
@@ -277,7 +277,7 @@ describe('leadership', () => {
 });
 
 describe('reads', () => {
-  it('readIndex on the leader covers what was applied before; on a follower it is refused', async () => {
+  it('readIndex covers earlier writes on the leader and fails on a follower', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const { index } = await nodes.apply(leader, 'x');
@@ -286,11 +286,11 @@ describe('reads', () => {
     await expect(refused).rejects.toMatchObject({ code: 'EPERM' });
   });
 
-  it('readIndex with member answers on a follower once that has applied what was committed', async () => {
+  it('readIndex with member consistency waits until a follower has applied committed writes', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const { node, machine } = nodes.follower(leader);
-    // The follower hears of the write, not yet that it is committed.
+    // The follower receives the entry but does not yet learn that it is committed.
     nodes.network.deliver = ({ message: { type, to } }) =>
       to !== node.peer || type !== 'heartbeatRequest';
     const { index } = await nodes.apply(leader, 'x');
@@ -301,7 +301,7 @@ describe('reads', () => {
     expect(machine.texts).toEqual(['x']);
   });
 
-  it('readCommittedUserLog: finds the next user entry, with the errors of braft', async () => {
+  it('readCommittedUserLog: returns the next user entry, or braft\'s errors', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     const { index } = await nodes.apply(leader, 'x');
@@ -315,7 +315,7 @@ describe('reads', () => {
 });
 
 describe('snapshots', () => {
-  it('restoreSnapshot: a restart loads the snapshot and applies only what follows it', async () => {
+  it('restoreSnapshot: loads the snapshot on restart and applies only later entries', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     for (let i = 0; i < 20; i++) await nodes.apply(leader, String(i));
@@ -329,7 +329,7 @@ describe('snapshots', () => {
     expect(again.machine.contexts).toHaveLength(1);
   });
 
-  it('a snapshot without anything new succeeds and saves nothing', async () => {
+  it('succeed without saving if nothing has changed', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'x');
@@ -338,7 +338,7 @@ describe('snapshots', () => {
     expect(leader.machine.calls.filter((call) => call === 'snapshotSave')).toHaveLength(1);
   });
 
-  it('installSnapshot: a follower that missed two snapshots is brought up by an installed one', async () => {
+  it('installSnapshot: installs a snapshot on a follower that missed two compactions', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     const down = nodes.follower(leader);
@@ -356,7 +356,7 @@ describe('snapshots', () => {
     await expect(node.readCommittedUserLog(1)).rejects.toMatchObject({ code: 'ELOGDELETED' });
   });
 
-  it('the log is compacted by size without anybody asking', async () => {
+  it('compact the log automatically when it exceeds its size limit', async () => {
     const nodes = await started('a', { snapshotLogBytes: 2_000 });
     const leader = await nodes.leader();
     for (let i = 0; i < 200; i++) await nodes.apply(leader, 'x'.repeat(50));
@@ -367,7 +367,7 @@ describe('snapshots', () => {
 });
 
 describe('read-only mode', () => {
-  it('readonly: a read-only leader refuses writes with EREADONLY and reads on', async () => {
+  it('readonly: rejects writes with EREADONLY and still serves reads', async () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await leader.node.enterReadonlyMode();
@@ -381,7 +381,7 @@ describe('read-only mode', () => {
 });
 
 describe('a failing disk', () => {
-  it('a failed sync stops the node: nothing is acknowledged after it', async () => {
+  it('stops the node after a failed sync without acknowledging the write', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'good');

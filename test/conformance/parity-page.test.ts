@@ -6,7 +6,10 @@ const root = new URL('../../', import.meta.url);
 const textOf = (path: string): string => readFileSync(new URL(path, root), 'utf8');
 const parity = textOf('docs/braft-parity.md');
 
-/** Every `file.test.ts`: "title", "title" of a page; `folder` is that of files without one. */
+/**
+ * Returns the citations of the form `file.test.ts`: "title", "title" in a document. File names
+ * without a folder are relative to `folder`.
+ */
 function citations(page: string, folder: string): [file: string, title: string][] {
   const flat = page.replaceAll(/\s+/g, ' ');
   const found: [string, string][] = [];
@@ -38,7 +41,7 @@ describe('docs/raft-checklist.md', () => {
     expect(textOf(file)).toContain(title);
   });
 
-  it('says of each test where ours is, or why there is none', () => {
+  it('gives each raft-rs test either our counterpart or the reason for having none', () => {
     const [there = '', missing = ''] = page.split('## Not here');
     const points = there.split(/\n- /).slice(1);
     const transcripts = [...there.matchAll(/`([\w-]+\.txt)`/g)].map(([, name = '']) => name);

@@ -2,16 +2,18 @@ import { describe, expect, it } from '@jest/globals';
 import { globSync, readFileSync } from 'node:fs';
 import { flipBits } from '../fuzz/bit-flips.ts';
 
-/** Few enough for seconds, and no multiple of a byte; `npm run fuzz` flips all. */
+/**
+ * Flips every 7th bit, which takes seconds and varies the bit position. `npm run fuzz` flips all.
+ */
 const ONE_IN = 7;
 
 /**
- * Whoever writes files in the server. A new one may mean a new kind of file: it belongs onto
- * a disk of fuzz/bit-flips.ts, unless no member starts from it.
+ * The server modules that write files. A new module may write a new kind of file, which must be
+ * added to the disks in fuzz/bit-flips.ts if a member reads it at startup.
  */
 const WRITERS = [
   'server/atomic/snapshot/files.ts',
-  // Orders that a start carries out before it reads any data.
+  // These carry out requests at startup, before any data is read.
   'server/data-dir/fresh-start.ts',
   'server/data-dir/restore.ts',
   'server/raft/storage/fs/directory-lock.ts',
@@ -23,21 +25,21 @@ const WRITERS = [
   'server/raft/storage/safety-copy.ts',
   'server/raft/storage/log/segment-factory.ts',
   'server/raft/storage/snapshot/content.ts',
-  // What arrives is checked before it counts.
+  // Downloaded files are verified before they are used.
   'server/raft/storage/snapshot/intake.ts',
 ];
 const WRITING =
   /\b(replaceFile|saveMetaFile|writeFile|appendFile|copyFile)\(|open\(.*'w'|\? 'create'|, 'create'/;
 
 describe('one flipped bit in the data directory of a member', () => {
-  it('is looked for in everything that the server writes', () => {
+  it('is tested for every module that writes files', () => {
     const writers = globSync('server/**/*.ts').filter((file) => {
       return WRITING.test(readFileSync(file, 'utf8'));
     });
     expect(writers.sort()).toEqual([...WRITERS].sort());
   });
 
-  it('gives the right state or a refusal, never another state', async () => {
+  it('leads to the correct state or a rejection, never to a different state', async () => {
     const counts = await flipBits(ONE_IN);
     const verdicts = counts.map(({ kind, ...ofKind }) => [kind, Object.keys(ofKind).sort()]);
     expect(Object.fromEntries(verdicts)).toEqual({

@@ -7,7 +7,7 @@ import { SimulatedDisk } from '../support/simulated-disk.ts';
 const repeated = (term: number, count: number): readonly number[] =>
   Array<number>(count).fill(term);
 
-/** A disk that has been in use: 24 entries in three segments, a snapshot at 10, a vote. */
+/** Returns a disk with 24 entries in three segments, a snapshot at index 10 and a vote. */
 async function usedDisk(): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
   const user = await DiskUser.start(disk);
@@ -19,26 +19,26 @@ async function usedDisk(): Promise<SimulatedDisk> {
 
 type Row = readonly [
   name: string,
-  /** Each of them is promised before the next one begins. */
+  /** Each step is acknowledged before the next one begins. */
   steps: readonly ((user: DiskUser) => Promise<void>)[],
-  /** Kinds of operation that must have been interrupted, or the row tests less than it says. */
+  /** Types of disk operation that the row must interrupt, to prove that it covers them. */
   operations: string,
 ];
 
 const ROWS: readonly Row[] = [
   ['append', [(user) => user.append(2, 2), (user) => user.append(3, 1)], 'write sync'],
   [
-    'append of a later term',
+    'an append in a later term',
     [(user) => user.append(6, 1), (user) => user.overwrite(20, 7, 2)],
     'create write sync rename syncDirectory',
   ],
   [
-    'append that closes a segment',
+    'an append that closes a segment',
     [(user) => user.appendAtOnce(2, [1, 2, 4]), (user) => user.append(2, 5)],
     'write truncate sync rename syncDirectory create',
   ],
   [
-    'overwriting of what another leader wrote',
+    'overwriting the entries of another leader',
     [(user) => user.overwrite(15, 3, 2), (user) => user.append(3, 2)],
     'write sync rename remove syncDirectory',
   ],
@@ -49,22 +49,22 @@ const ROWS: readonly Row[] = [
   ],
   ['compaction', [(user) => user.compact(10)], 'create write sync rename remove syncDirectory'],
   [
-    'saving of a snapshot, and compaction up to the one before',
+    'saving a snapshot and compacting up to the previous one',
     [(user) => user.saveSnapshot(20), (user) => user.compact(11)],
     'makeDirectory create write sync rename remove syncDirectory',
   ],
   [
-    'installing of a snapshot in place of the log',
+    'installing a snapshot that replaces the log',
     [(user) => user.install({ index: 30, term: 3, resetLog: true }), (user) => user.append(4, 1)],
     'makeDirectory create write sync rename remove syncDirectory',
   ],
   [
-    'installing of a snapshot that the log goes beyond',
+    'installing a snapshot that covers a prefix of the log',
     [(user) => user.install({ index: 20, term: 2, resetLog: false }), (user) => user.append(2, 1)],
     'makeDirectory create write sync rename remove syncDirectory',
   ],
   [
-    'change of the identity',
+    'an identity update',
     [(user) => user.bind(), (user) => user.append(2, 1)],
     'create write sync rename syncDirectory',
   ],
@@ -72,8 +72,8 @@ const ROWS: readonly Row[] = [
 ];
 
 /**
- * The log is as it was last promised, or on the way to what the step under way makes of it: entries
- * are cut from the end and arrive in order.
+ * Expects the last acknowledged state, or an intermediate state of the step in progress. Entries
+ * are truncated from the end and appended in order.
  */
 function expectOnTheWay(found: History, promised: History, next: History): void {
   const [before, after] = [promised.terms, next.terms];
@@ -89,7 +89,7 @@ function expectOnTheWay(found: History, promised: History, next: History): void 
   expect([promised.snapshot, next.snapshot]).toContain(found.snapshot);
 }
 
-/** What is written after a crash is there at the next start, and nothing else has come back. */
+/** Expects a write after the crash to survive the next crash, and no old data to reappear. */
 async function expectToGoOn(user: DiskUser, disk: SimulatedDisk): Promise<void> {
   await user.vote(9);
   await user.append(9, 1);
@@ -98,8 +98,8 @@ async function expectToGoOn(user: DiskUser, disk: SimulatedDisk): Promise<void> 
   expect((await DiskUser.start(disk)).history()).toEqual(written);
 }
 
-describe('a disk, killed before and after each operation that changes it', () => {
-  it('the first start of a disk leaves one that starts, as the same from when it was ready', async () => {
+describe('a crash before or after each disk modification', () => {
+  it('during the first start leaves a usable disk, and keeps an acknowledged incarnation', async () => {
     for await (const { disk, acknowledged } of crashes(new SimulatedDisk(), async (it, tell) => {
       tell.ready();
       await DiskUser.start(it, { incarnation: 'first' });
@@ -112,7 +112,7 @@ describe('a disk, killed before and after each operation that changes it', () =>
     }
   });
 
-  it('a start that finds the work of a crash leaves all that was promised', async () => {
+  it('during crash recovery loses nothing that was acknowledged', async () => {
     const used = await usedDisk();
     const before = (await DiskUser.start(used)).history();
     for (let seed = 1; seed <= 3; seed++) {
@@ -134,7 +134,7 @@ describe('a disk, killed before and after each operation that changes it', () =>
     }
   });
 
-  it.each(ROWS)('%s leaves all that was promised', async (_, steps, operations) => {
+  it.each(ROWS)('during %s loses nothing that was acknowledged', async (_, steps, operations) => {
     const start = await usedDisk();
     const whole = await DiskUser.start(start.durableCopy());
     const histories = [whole.history()];
@@ -153,7 +153,7 @@ describe('a disk, killed before and after each operation that changes it', () =>
     })) {
       interrupted.add(before?.split(' ')[0] ?? 'nothing');
       const promised = histories[acknowledged];
-      if (promised === undefined) throw new Error('more was promised than there is');
+      if (promised === undefined) throw new Error('more steps were acknowledged than exist');
       const user = await DiskUser.start(disk);
       expectOnTheWay(user.history(), promised, histories[acknowledged + 1] ?? promised);
       await expectToGoOn(user, disk);

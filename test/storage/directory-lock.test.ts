@@ -10,7 +10,7 @@ import { requires } from '../support/requires.ts';
 
 type Starter = {
   readonly child: ChildProcessByStdio<Writable, Readable, null>;
-  /** What it says: that it holds the lock, or why not. */
+  /** The first output of the process: `holds`, or why it could not take the lock. */
   readonly says: string;
 };
 
@@ -42,7 +42,7 @@ async function startAtOnce(count: number): Promise<readonly Starter[]> {
   return Promise.all(Array.from({ length: count }, () => start()));
 }
 
-it('one of many that start at once wins; the others name it', async () => {
+it('gives the lock to exactly one of several processes that start at once', async () => {
   const all = await startAtOnce(6);
   const [holder, second] = holders(all);
   expect(second).toBeUndefined();
@@ -54,7 +54,7 @@ it('one of many that start at once wins; the others name it', async () => {
   }
 });
 
-it('a holder that was killed leaves it to exactly one of those that come next', async () => {
+it('passes the lock of a killed holder to exactly one new process', async () => {
   const first = await start();
   const ended = once(first.child, 'exit');
   first.child.kill('SIGKILL');
@@ -62,7 +62,7 @@ it('a holder that was killed leaves it to exactly one of those that come next', 
   expect(holders(await startAtOnce(6))).toHaveLength(1);
 });
 
-it('is free again once its holder has let go', async () => {
+it('frees the lock when its holder releases it', async () => {
   const first = await start();
   const ended = once(first.child, 'exit');
   first.child.stdin.end();
@@ -70,7 +70,7 @@ it('is free again once its holder has let go', async () => {
   expect((await start()).says).toBe('holds');
 });
 
-it('can be asked about, which neither takes nor changes it', async () => {
+it('reports the holder without taking or changing the lock', async () => {
   expect(await lockHolder(directory)).toBeUndefined();
   expect(readdirSync(directory)).toEqual([]);
   const { child } = await start();
@@ -82,7 +82,7 @@ it('can be asked about, which neither takes nor changes it', async () => {
   expect((await start()).says).toBe('holds');
 });
 
-it('keeps out a second server of the same process, and one that cannot tell whose it is', async () => {
+it('rejects a second lock in the same process, also if the pid file is missing', async () => {
   const release = await lockDirectory(directory);
   const inUse = `the data directory ${directory} is in use by`;
   await expect(lockDirectory(directory)).rejects.toThrow(
@@ -96,14 +96,14 @@ it('keeps out a second server of the same process, and one that cannot tell whos
   )();
 });
 
-it('cannot be taken where there is no directory', async () => {
+it('fails if the directory does not exist', async () => {
   rmSync(directory, { recursive: true });
   await expect(lockDirectory(directory)).rejects.toThrow(
     `cannot lock the data directory ${directory}`,
   );
 });
 
-it('a lock file of an earlier layout, left behind, locks nobody out', async () => {
+it('ignores a leftover lock file of an earlier layout', async () => {
   const leaveBehind = (): void => {
     writeFileSync(join(directory, 'lock'), '4711 1234567\n');
   };
@@ -116,6 +116,6 @@ it('a lock file of an earlier layout, left behind, locks nobody out', async () =
   expect(holders(await startAtOnce(6))).toHaveLength(1);
 });
 
-requires('linux')('says why a directory cannot be written', async () => {
+requires('linux')('reports why a directory is not writable', async () => {
   await expect(lockDirectory('/proc')).rejects.toThrow(/^cannot lock the data directory \/proc: /);
 });

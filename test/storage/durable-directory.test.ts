@@ -17,8 +17,8 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-describe('a folder that is to survive a crash', () => {
-  it('is made with its parents, or found', async () => {
+describe('makeDurableDirectory', () => {
+  it('creates missing parents and accepts an existing directory', async () => {
     const path = join(folder, 'a/b/c');
     await makeDurableDirectory(nodeFileSystem, path);
     await makeDurableDirectory(nodeFileSystem, path);
@@ -39,11 +39,11 @@ describe('a folder that is to survive a crash', () => {
     },
   );
 
-  requires('linux')('is refused, not waited for, where none can be made', async () => {
+  requires('linux')('fails instead of hanging where no directory can be created', async () => {
     await expect(makeDurableDirectory(nodeFileSystem, '/proc/x/y')).rejects.toThrow(/ENOENT/);
   });
 
-  it('is refused where a pipe stands', async () => {
+  it('rejects a path that is a named pipe', async () => {
     const path = join(folder, 'pipe');
     execFileSync('mkfifo', [path]);
     await expect(makeDurableDirectory(nodeFileSystem, path)).rejects.toThrow(

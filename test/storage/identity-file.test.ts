@@ -21,7 +21,7 @@ const IDENTITY: Identity = {
   formatVersion: 1,
 };
 
-/** A planned reset as it was saved before there were phases. */
+/** A planned reset in the format that had no phases. */
 const GOAL = { voters: ['a:1:0:0'], term: 7 };
 const PLANNED = { planHash: 'h', from: 'first', lastLog: { term: 6, index: 9 } };
 
@@ -37,7 +37,7 @@ async function open(disk: SimulatedDisk): Promise<Identity> {
   return opened.current();
 }
 
-/** A disk that holds `IDENTITY` as this program writes it. */
+/** Returns a disk that holds `IDENTITY` in the current format. */
 async function written(): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
   await disk.makeDirectory('/d');
@@ -60,12 +60,12 @@ function planted(content: object): SimulatedDisk {
   return disk;
 }
 
-describe('the identity of a disk', () => {
-  it('comes back as it was saved', async () => {
+describe('the identity file', () => {
+  it('reads back what was saved', async () => {
     expect(await open(await written())).toEqual(IDENTITY);
   });
 
-  it('remembers a reset of the peers, in a format that older programs refuse', async () => {
+  it('stores a peer reset in a format version that older programs reject', async () => {
     const disk = await written();
     const { group, peer: own } = IDENTITY;
     const storage = await openIdentity(disk, '/d', {
@@ -89,25 +89,25 @@ describe('the identity of a disk', () => {
   });
 
   it.each([
-    ['no list', { voters: 'a:1:0:0', term: 7 }],
-    ['no peer', { voters: ['a'], term: 7 }],
+    ['voters that are not a list', { voters: 'a:1:0:0', term: 7 }],
+    ['an invalid peer', { voters: ['a'], term: 7 }],
     ['no term', { voters: ['a:1:0:0'] }],
-    ['a term that is none', { voters: ['a:1:0:0'], term: -1 }],
-    ['half a plan', { voters: ['a:1:0:0'], term: 7, planned: { planHash: 'h' } }],
-    ['no end of the log', { ...GOAL, planned: { ...PLANNED, lastLog: { term: 6 } } }],
+    ['an invalid term', { voters: ['a:1:0:0'], term: -1 }],
+    ['an incomplete plan', { voters: ['a:1:0:0'], term: 7, planned: { planHash: 'h' } }],
+    ['an incomplete last log id', { ...GOAL, planned: { ...PLANNED, lastLog: { term: 6 } } }],
     ['an unknown phase', { ...GOAL, planned: { ...PLANNED, phase: 'half' } }],
-  ])('with a reset that has %s is refused', async (_, reset) => {
+  ])('is rejected if its reset has %s', async (_, reset) => {
     await expect(open(planted({ ...IDENTITY, reset }))).rejects.toThrow(
       '"reset" is missing or invalid',
     );
   });
 
-  it('of before there were phases has a reset that is committed', async () => {
+  it('treats a reset without a phase as committed', async () => {
     const { reset } = await open(planted({ ...IDENTITY, reset: { ...GOAL, planned: PLANNED } }));
     expect(reset).toEqual({ ...GOAL, planned: { ...PLANNED, phase: 'committed' } });
   });
 
-  it('remembers that its history was superseded, whatever happens to it later', async () => {
+  it('keeps the lineage that superseded it', async () => {
     const supersededBy = Lineage('second');
     expect(await open(planted({ ...IDENTITY, supersededBy }))).toEqual({
       ...IDENTITY,
@@ -119,7 +119,7 @@ describe('the identity of a disk', () => {
     ['group Atomic, not Other', { group: 'Other' }],
     ['peer a:1:0:0, not b:1:0:0', { peer: 'b:1:0:0' }],
     ['cluster c1, not c2', { clusterId: 'c2' }],
-  ])('keeps a directory for its owner: it belongs to %s', async (owner, change) => {
+  ])('rejects another owner: the directory belongs to %s', async (owner, change) => {
     const { group, peer, clusterId } = IDENTITY;
     const disk = await written();
     const before = disk.contents(PATH);
@@ -136,7 +136,7 @@ describe('the identity of a disk', () => {
     expect(disk.contents(PATH)).toEqual(before);
   });
 
-  it('is never another one after a flipped bit', async () => {
+  it('never yields a different identity after a bit flip', async () => {
     const disk = await written();
     const bits = disk.contents(PATH).length * 8;
     for (let bit = 0; bit < bits; bit++) {
@@ -148,7 +148,7 @@ describe('the identity of a disk', () => {
     }
   });
 
-  it('that is damaged is refused with file, problem and remedy', async () => {
+  it('reports corruption with the file, the cause and the remedy', async () => {
     const disk = planted({ ...IDENTITY, crc32c: '00000000' });
     await expect(open(disk)).rejects.toThrow(
       '/d/identity.json is corrupt: its checksum does not match; ' +
@@ -156,7 +156,7 @@ describe('the identity of a disk', () => {
     );
   });
 
-  it('of an older layout, without a checksum, is accepted', async () => {
+  it('accepts the older layout without a checksum', async () => {
     expect(await open(planted(IDENTITY))).toEqual(IDENTITY);
     expect(await open(planted({ ...IDENTITY, lineage: undefined }))).toEqual({
       ...IDENTITY,
@@ -165,14 +165,14 @@ describe('the identity of a disk', () => {
   });
 
   it.each([
-    ['a field that is missing', { bound: undefined }, /"bound" is missing/],
-    ['a field of another type', { joined: 'yes' }, /"joined" is missing or invalid/],
-    ['a text of another type', { group: 7 }, /"group" is missing or invalid/],
-    ['no format', { formatVersion: undefined }, /"formatVersion" is missing or invalid/],
-    ['half an order', { prepared: {} }, /"prepared" is missing or invalid/],
-    ['a field that was never there', { crc32d: '00000000' }, /"crc32d" is an unknown field/],
+    ['a missing field', { bound: undefined }, /"bound" is missing/],
+    ['a boolean of the wrong type', { joined: 'yes' }, /"joined" is missing or invalid/],
+    ['a string of the wrong type', { group: 7 }, /"group" is missing or invalid/],
+    ['no format version', { formatVersion: undefined }, /"formatVersion" is missing or invalid/],
+    ['an incomplete prepared reset', { prepared: {} }, /"prepared" is missing or invalid/],
+    ['an unknown field', { crc32d: '00000000' }, /"crc32d" is an unknown field/],
     ['a newer format', { formatVersion: 3 }, /format version 3, which this program cannot read/],
-  ])('without a checksum and with %s is refused', async (_, change, message) => {
+  ])('is rejected if it has no checksum and %s', async (_, change, message) => {
     await expect(open(planted({ ...IDENTITY, ...change }))).rejects.toThrow(message);
   });
 });

@@ -19,7 +19,7 @@ describe('a log that depends on the shared journal of an earlier build', () => {
   });
 
   it('is not reported as intact by an inspection', async () => {
-    const { corruption: damage } = await readDisk(await journaledDisk(), '/data');
-    expect(damage).toContain('depends on a shared journal');
+    const { corruption } = await readDisk(await journaledDisk(), '/data');
+    expect(corruption).toContain('depends on a shared journal');
   });
 });

@@ -26,8 +26,8 @@ async function boundsAfter(log: SegmentedLog): Promise<readonly number[]> {
   return [reopened.recovered.firstIndex, reopened.recovered.lastIndex];
 }
 
-describe('a log whose beginning is given up', () => {
-  it('starts there, and at nothing that was given up before', async () => {
+describe('a log with a truncated prefix', () => {
+  it('starts at the new first index, which never moves back', async () => {
     const log = await open();
     await append(log, 1, 20);
     await log.truncatePrefix(LogIndex(12));
@@ -38,7 +38,7 @@ describe('a log whose beginning is given up', () => {
     expect(await boundsAfter(log)).toEqual([12, 20]);
   });
 
-  it('up to beyond its end is empty and goes on there', async () => {
+  it('is empty if truncated beyond its end, and continues from there', async () => {
     const log = await open();
     await append(log, 1, 3);
     await log.truncatePrefix(LogIndex(9));
@@ -47,12 +47,12 @@ describe('a log whose beginning is given up', () => {
   });
 });
 
-describe('a log that need not survive a power failure (raft_sync=false)', () => {
-  it('waits for no sync of what is written, closed or cut', async () => {
+describe('a log without syncs (raft_sync=false)', () => {
+  it('does not sync when it appends, closes a segment or truncates', async () => {
     const log = await open({ sync: false });
     const synced: string[] = [];
     disk.fault = ({ type, path }) => {
-      // The reserve is made ahead of need, in the background.
+      // Spare segments are preallocated and synced in the background.
       if (type === 'sync' && path.includes('log_inprogress')) synced.push(path);
       return undefined;
     };
@@ -62,7 +62,7 @@ describe('a log that need not survive a power failure (raft_sync=false)', () => 
     expect(await boundsAfter(log)).toEqual([1, 10]);
   });
 
-  it('and has lost what its snapshot covers goes on after the snapshot', async () => {
+  it('continues after the snapshot if a crash lost the entries that it covers', async () => {
     const log = await open({ sync: false, segmentBytesMax: 10_000 });
     await append(log, 1, 9);
     await log.truncatePrefix(LogIndex(6));
@@ -74,7 +74,7 @@ describe('a log that need not survive a power failure (raft_sync=false)', () => 
   });
 });
 
-it('an entry that was damaged since it was written is not handed out', async () => {
+it('fails to read an entry that was corrupted after it was written', async () => {
   const log = await open();
   await append(log, 1, 2);
   disk.flipBit('/log/log_inprogress_00000000000000000001', 8 * 26);
@@ -82,7 +82,7 @@ it('an entry that was damaged since it was written is not handed out', async () 
   await expect(read).rejects.toMatchObject({ code: 'EIO' });
 });
 
-it('a file that was emptied beneath the server is not taken for the end of the log', async () => {
+it('does not mistake an externally truncated segment for the end of the log', async () => {
   const log = await open();
   await append(log, 1, 2);
   await disk.open('/log/log_inprogress_00000000000000000001', 'create');
@@ -90,7 +90,7 @@ it('a file that was emptied beneath the server is not taken for the end of the l
   await expect(read).rejects.toThrow(/cannot read entries 1 to 2: the segment changed/);
 });
 
-it('a full disk is told as such, and noticed again once there is room', async () => {
+it('reports a full disk, and notices when space is free again', async () => {
   const log = await open();
   disk.capacityBytes = 0;
   let acknowledged = 0;

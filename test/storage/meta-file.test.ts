@@ -11,21 +11,21 @@ const MESSAGE = { term: 1, votedfor: 'abc' };
 const ENCODED = StablePBMeta.encode(StablePBMeta.fromPartial(MESSAGE)).finish();
 const NEW_DISK = { lastLogTerm: 0, mayHaveVoted: false, acceptLostVote: false };
 
-describe('a small file of the log, the vote or a snapshot', () => {
-  it('protobufFile: comes back as it was saved', async () => {
+describe('a metadata file of the log, the vote or a snapshot', () => {
+  it('protobufFile: reads back what was saved', async () => {
     const disk = new SimulatedDisk();
     await disk.makeDirectory('/d');
     await saveMetaFile(disk, '/d/meta', ENCODED);
     expect(await loadMetaFile(disk, '/d/meta', StablePBMeta)).toEqual(MESSAGE);
   });
 
-  it("without our checksum is read as braft's", async () => {
+  it('is read in braft\'s format if it has no checksum', async () => {
     const disk = new SimulatedDisk();
     disk.plant('/d/meta', Uint8Array.of(0, 0, 0, ENCODED.length, ...ENCODED));
     expect(await loadMetaFile(disk, '/d/meta', StablePBMeta)).toEqual(MESSAGE);
   });
 
-  it('is refused when damage reaches from the message into the mark of the checksum', async () => {
+  it('is rejected if corruption spans both the message and the checksum marker', async () => {
     const disk = new SimulatedDisk();
     await disk.makeDirectory('/d');
     await saveMetaFile(disk, '/d/meta', ENCODED);
@@ -37,7 +37,7 @@ describe('a small file of the log, the vote or a snapshot', () => {
     );
   });
 
-  it("is refused when it is braft's and has a field that is not known here", async () => {
+  it('is rejected if it is in braft\'s format and has an unknown field', async () => {
     const disk = new SimulatedDisk();
     const unknown = [0x78, 1];
     const length = ENCODED.length + unknown.length;
@@ -47,7 +47,7 @@ describe('a small file of the log, the vote or a snapshot', () => {
     );
   });
 
-  it('singleStableStorage: a new disk has term 1 and no vote; what was saved last comes back', async () => {
+  it('singleStableStorage: starts at term 1 without a vote, and recovers the last save', async () => {
     const disk = new SimulatedDisk();
     const meta = await openRaftMeta(disk, '/d', NEW_DISK);
     expect(meta.recovered).toEqual({ term: 1 });
@@ -61,8 +61,8 @@ describe('a small file of the log, the vote or a snapshot', () => {
   it.each([
     ['no term', { votedfor: peer('a') }, 'term or vote is missing'],
     ['no vote', { term: 7 }, 'term or vote is missing'],
-    ['a vote for nobody known', { term: 7, votedfor: 'x' }, '"x" is not a peer id'],
-  ])('that is whole but holds %s is refused: it may have voted', async (_, fields, problem) => {
+    ['a vote for an invalid peer id', { term: 7, votedfor: 'x' }, '"x" is not a peer id'],
+  ])('is rejected if its checksum is valid but it holds %s', async (_, fields, problem) => {
     const disk = new SimulatedDisk();
     await disk.makeDirectory('/d');
     const nothing = { term: undefined, votedfor: undefined, votedIncarnation: undefined };
@@ -72,7 +72,7 @@ describe('a small file of the log, the vote or a snapshot', () => {
     await expect(opened).rejects.toThrow(`/d/raft_meta is corrupt: ${problem}`);
   });
 
-  it('never gives another term or vote after a flipped bit', async () => {
+  it('never yields a different term or vote after a bit flip', async () => {
     const disk = new SimulatedDisk();
     const meta = await openRaftMeta(disk, '/d', NEW_DISK);
     const saved = { term: Term(7), votedFor: peer('a'), votedIncarnation: undefined };

@@ -14,22 +14,22 @@ afterAll(() => {
 });
 
 describe('nodeFileSystem', () => {
-  it.each(['read', 'write', 'create'] as const)('follows no link (%s)', async (mode) => {
+  it.each(['read', 'write', 'create'] as const)('does not follow symbolic links (%s)', async (mode) => {
     const target = join(folder, 'secret');
     const link = join(folder, `link to ${mode}`);
-    writeFileSync(target, 'of somebody else');
+    writeFileSync(target, 'foreign content');
     symlinkSync(target, link);
     await expect(nodeFileSystem.open(link, mode)).rejects.toThrow(/ELOOP/);
-    expect(readFileSync(target, 'utf8')).toBe('of somebody else');
+    expect(readFileSync(target, 'utf8')).toBe('foreign content');
   });
 
-  it('does not take a path that cannot be looked at for a file that is missing', async () => {
+  it('does not report an inaccessible path as a missing file', async () => {
     const file = join(folder, 'a file');
     writeFileSync(file, '');
     await expect(nodeFileSystem.stat(join(file, 'below'))).rejects.toThrow(/ENOTDIR/);
   });
 
-  requires('linux')('says why a log cannot be made', async () => {
+  requires('linux')('reports why a log cannot be created', async () => {
     const opened = SegmentedLog.open(nodeFileSystem, '/proc/x', { segmentBytesMax: 1, sync: true });
     await expect(opened).rejects.toThrow(/cannot open the log in \/proc\/x: .*ENOENT/);
   });
@@ -38,7 +38,7 @@ describe('nodeFileSystem', () => {
 it.each([
   ['this machine', nodeFileSystem],
   ['the simulator', new SimulatedDisk()],
-])('the disk of %s does what the storage counts on', async (_, disk) => {
+])('the disk of %s behaves as the storage layer expects', async (_, disk) => {
   const path = join(folder, 'd');
   await disk.makeDirectory(folder);
   await disk.makeDirectory(path);
@@ -48,7 +48,7 @@ it.each([
   await file.truncate(3);
   await file.sync();
   const target = new Uint8Array(5);
-  // What a file does not have is not waited for.
+  // A read past the end of the file returns fewer bytes.
   expect([await file.read(target, 1), file.readNow(target, 2), await file.size()]).toEqual([
     2, 1, 3,
   ]);

@@ -13,7 +13,7 @@ import { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const LAST = 40;
 const SNAPSHOT = 12;
-/** In each file. */
+/** Number of bits flipped in each file. */
 const FLIPS = 25;
 const READING = ['open', 'list', 'stat', 'read'];
 
@@ -44,7 +44,7 @@ const open = (disk: SimulatedDisk): Promise<OpenStorage> =>
     segmentBytesMax: 300,
   });
 
-/** A member with a snapshot, several closed segments and an open one. */
+/** Returns a disk with a snapshot, several closed segments and an open one. */
 async function usedDisk(): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
   const storage = await open(disk);
@@ -67,7 +67,7 @@ async function usedDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-/** What a server would say that starts from a copy of this disk; empty: it starts. */
+/** Returns the error with which a server fails to start from this disk, or '' if it starts. */
 async function refusalOf(disk: SimulatedDisk): Promise<string> {
   try {
     await (await open(disk)).close();
@@ -78,7 +78,7 @@ async function refusalOf(disk: SimulatedDisk): Promise<string> {
   }
 }
 
-describe('reading the disk of a member', () => {
+describe('readDisk', () => {
   let disk: SimulatedDisk;
   let whole: DiskContent;
 
@@ -87,7 +87,7 @@ describe('reading the disk of a member', () => {
     whole = await readDisk(disk, '/data');
   });
 
-  it('finds what a server would start with', async () => {
+  it('returns the state that a server would recover', async () => {
     const storage = await open(disk.durableCopy());
     expect(whole).toEqual({
       identity: storage.identity.current(),
@@ -100,13 +100,13 @@ describe('reading the disk of a member', () => {
     expect(whole.snapshot?.lastIncluded.index).toBe(SNAPSHOT);
   });
 
-  it('does nothing but read', async () => {
+  it('never writes to the disk', async () => {
     const readOnly = disk.durableCopy();
     readOnly.fault = ({ type }) => (READING.includes(type) ? undefined : 'EROFS');
     expect(await readDisk(readOnly, '/data')).toEqual(whole);
   });
 
-  it('gives the verdict of a server, word for word, on a bit flipped anywhere', async () => {
+  it('reports the same error as a server for a bit flip in any file', async () => {
     const prng = createPrng(1);
     let refused = 0;
     for (const path of disk.paths()) {
@@ -114,23 +114,23 @@ describe('reading the disk of a member', () => {
       for (let flip = 0; flip < FLIPS; flip++) {
         const copy = disk.durableCopy();
         copy.flipBit(path, Math.floor(prng.next() * bits));
-        const { corruption: damage } = await readDisk(copy, '/data');
+        const { corruption } = await readDisk(copy, '/data');
         const refusal = await refusalOf(copy);
-        expect(damage).toBe(refusal);
+        expect(corruption).toBe(refusal);
         if (refusal !== '') refused++;
       }
     }
     expect(refused).toBeGreaterThan(5 * FLIPS);
   });
 
-  it('names file and offset of a damaged entry, and tells what stands in front of it', async () => {
+  it('reports the file and offset of a corrupt entry, and the entries before it', async () => {
     const closed = disk.paths().filter((path) => /log_\d{20}_\d{20}$/.test(path));
     const damaged = closed[2] ?? '';
     const first = Number(/log_(\d{20})/.exec(damaged)?.[1]);
     const copy = disk.durableCopy();
     copy.flipBit(damaged, 8 * 30);
-    const { corruption: damage, log, identity, hardState } = await readDisk(copy, '/data');
-    expect(damage).toContain(`${damaged} is corrupt at offset 0: the payload checksum`);
+    const { corruption, log, identity, hardState } = await readDisk(copy, '/data');
+    expect(corruption).toContain(`${damaged} is corrupt at offset 0: the payload checksum`);
     expect(log.lastIndex).toBe(first - 1);
     expect({ identity, hardState }).toEqual({
       identity: whole.identity,
@@ -138,56 +138,56 @@ describe('reading the disk of a member', () => {
     });
   });
 
-  it('tells how far a log goes whose meta is missing', async () => {
+  it('reports the last index of a log whose log_meta is missing', async () => {
     const copy = disk.durableCopy();
     await copy.remove('/data/log/log_meta');
-    const { corruption: damage, log } = await readDisk(copy, '/data');
-    expect(damage).toContain('/data/log/log_meta is missing although the log was in use');
+    const { corruption, log } = await readDisk(copy, '/data');
+    expect(corruption).toContain('/data/log/log_meta is missing although the log was in use');
     expect(log.lastIndex).toBe(LAST);
   });
 
   it.each(['/data/raft_meta/raft_meta', '/data/log'])(
-    'gives the verdict of a server, word for word, when %s is gone',
+    'reports the same error as a server when %s is missing',
     async (path) => {
       const copy = disk.durableCopy();
       await copy.remove(path);
-      const { corruption: damage } = await readDisk(copy, '/data');
-      expect(damage).toContain(path);
-      expect(damage).toBe(await refusalOf(copy));
+      const { corruption } = await readDisk(copy, '/data');
+      expect(corruption).toContain(path);
+      expect(corruption).toBe(await refusalOf(copy));
     },
   );
 
-  it('tells what a snapshot is of that cannot be used', async () => {
+  it('returns the metadata of a corrupt snapshot', async () => {
     const copy = disk.durableCopy();
     const path = disk.paths().find((one) => one.endsWith('/data')) ?? '';
     copy.flipBit(path, 8 * 100);
-    const { corruption: damage, snapshot } = await readDisk(copy, '/data');
-    expect(damage).toContain(`${path} is corrupt: its checksum does not match`);
+    const { corruption, snapshot } = await readDisk(copy, '/data');
+    expect(corruption).toContain(`${path} is corrupt: its checksum does not match`);
     expect(snapshot).toEqual(whole.snapshot);
   });
 
-  it('goes on without an identity that cannot be read', async () => {
+  it('still reads the log when the identity is corrupt', async () => {
     const copy = disk.durableCopy();
     copy.flipBit('/data/identity.json', 8 * 40);
-    const { corruption: damage, identity, log } = await readDisk(copy, '/data');
-    expect(damage).toContain('/data/identity.json is corrupt');
+    const { corruption, identity, log } = await readDisk(copy, '/data');
+    expect(corruption).toContain('/data/identity.json is corrupt');
     expect(identity).toMatchObject({ group: '', peer: '', incarnation: '', joined: true });
     expect(log).toEqual(whole.log);
   });
 
-  it('finds nothing wrong with a disk that nobody has used', async () => {
-    const { corruption: damage, log, hardState } = await readDisk(new SimulatedDisk(), '/data');
-    expect(damage).toBe('');
+  it('reports no corruption on an empty disk', async () => {
+    const { corruption, log, hardState } = await readDisk(new SimulatedDisk(), '/data');
+    expect(corruption).toBe('');
     expect([log.lastIndex, hardState.term]).toEqual([0, 1]);
   });
 
-  it('does not guess at what a newer program has written', async () => {
+  it('rejects a newer format version', async () => {
     const copy = disk.durableCopy();
     copy.plant('/data/identity.json', new TextEncoder().encode('{"formatVersion":99}'));
     await expect(readDisk(copy, '/data')).rejects.toThrow(/format version 99.* upgrade it/);
   });
 
-  it('reads what braft has written, which has no identity', async () => {
+  it('reads a directory written by braft, which has no identity', async () => {
     const braft = new SimulatedDisk();
     const files = [
       'log/log_meta',
@@ -197,8 +197,8 @@ describe('reading the disk of a member', () => {
     for (const file of files) {
       braft.plant(`/data/${file}`, readFileSync(`test/fixtures/braft-data/log-only/${file}`));
     }
-    const { corruption: damage, identity, log } = await readDisk(braft, '/data');
-    expect(damage).toBe('');
+    const { corruption, identity, log } = await readDisk(braft, '/data');
+    expect(corruption).toBe('');
     expect(identity).toMatchObject({ incarnation: '', joined: true });
     expect(log.configurations[0]?.configuration.voters.size).toBe(3);
   });

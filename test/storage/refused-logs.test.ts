@@ -12,7 +12,7 @@ const OPEN = '/log/log_inprogress_00000000000000000001';
 const open = (disk: SimulatedDisk, segmentBytesMax: number): Promise<SegmentedLog> =>
   SegmentedLog.open(disk, '/log', { segmentBytesMax, sync: true });
 
-/** The disk of a log that was closed in order; with small segments there are several. */
+/** Returns the disk of a cleanly closed log. A small `segmentBytesMax` gives several segments. */
 async function diskWith(
   entries: readonly LogEntry[],
   segmentBytesMax = 10_000,
@@ -27,7 +27,7 @@ async function diskWith(
 const ENTRIES = Array.from({ length: 9 }, (_, at) => entryAt(at + 1, 2));
 const RECORD_BYTES = 24 + '1@2'.length;
 
-/** The disk of a log in segments of three entries, without those at `positions`. */
+/** Returns a log with three entries per segment, minus the segments at `positions`. */
 async function without(...positions: readonly number[]): Promise<SimulatedDisk> {
   const disk = await diskWith(ENTRIES, 3 * RECORD_BYTES);
   const segments = disk.paths().filter((path) => /log_(inprogress_)?\d/.test(path));
@@ -43,7 +43,7 @@ async function withZeros(): Promise<SimulatedDisk> {
   return disk;
 }
 
-/** With a last entry, whole in itself, of a kind that does not exist yet. */
+/** Returns a log whose last entry has a valid checksum but an unknown kind. */
 async function withForeignEntry(): Promise<SimulatedDisk> {
   const disk = await diskWith(ENTRIES);
   const bytes = disk.contents(OPEN);
@@ -72,18 +72,18 @@ it.each<[string, () => Promise<SimulatedDisk>, RegExp]>([
   ['its last segments are missing', () => without(1, 2), /ends at entry 3, but 9 was durable/],
   ['it holds entries twice', withTwice, /starts at 1, expected 4: .* there are two/],
   ['durable entries have become zeros', withZeros, /entry 5 was durable but is missing/],
-  ['a newer program has written in it', withForeignEntry, /the entry kind 9 is unknown/],
+  ['it has an entry of an unknown kind', withForeignEntry, /the entry kind 9 is unknown/],
   [
-    'its terms fall',
+    'its terms decrease',
     () => diskWith([entryAt(1, 3), entryAt(2, 2)]),
     /the term of entry 2 is lower than that of the previous entry/,
   ],
   [
-    'nobody knows where it starts',
+    'its first index is missing',
     withoutFirstIndex,
     /log_meta is corrupt: its first index is invalid/,
   ],
-])('a log is refused, and left as it is, when %s', async (_, diskOf, problem) => {
+])('rejects a log and leaves it unchanged when %s', async (_, diskOf, problem) => {
   const disk = await diskOf();
   const before = disk.paths().map((path) => [path, disk.contents(path)]);
   await expect(open(disk, 10_000)).rejects.toThrow(problem);

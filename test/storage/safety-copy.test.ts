@@ -26,7 +26,9 @@ const entry = (index: number, text: string): LogEntry => ({
   data: new TextEncoder().encode(text),
 });
 
-/** Goes over to the history of a plan, writes there, and has the next start bring the old one back. */
+/**
+ * Commits a planned reset, writes to the new lineage, and requests a rollback at the next start.
+ */
 async function thereAndBack(storage: OpenStorage): Promise<void> {
   const { identity, safetyCopy, log } = storage;
   const goal = { voters: [peer('a')], term: Term(2) };
@@ -41,7 +43,7 @@ async function thereAndBack(storage: OpenStorage): Promise<void> {
   await storage.close();
 }
 
-/** What is there after a start; a plan that a crash left in the middle is taken back first. */
+/** Opens the storage, first rolling back any reset that a crash interrupted. */
 async function found(disk: SimulatedDisk): Promise<OpenStorage> {
   const storage = await open(disk);
   const { prepared, reset } = storage.identity.current();
@@ -53,7 +55,7 @@ async function found(disk: SimulatedDisk): Promise<OpenStorage> {
   return open(disk);
 }
 
-it('brings the old history back after a crash at any operation, also when the plan is made again', async () => {
+it('restores the old lineage after a crash at any operation, also when the plan is retried', async () => {
   const start = new SimulatedDisk();
   for await (const { disk } of crashes(start, async (disk, tell) => {
     const storage = await open(disk);
@@ -71,7 +73,7 @@ it('brings the old history back after a crash at any operation, also when the pl
   }
 });
 
-it('only the newest one is kept', async () => {
+it('keeps only the newest copy', async () => {
   const disk = new SimulatedDisk();
   const storage = await open(disk);
   for (const planHash of ['first', PLAN_HASH, PLAN_HASH]) await storage.safetyCopy(planHash);
@@ -81,9 +83,9 @@ it('only the newest one is kept', async () => {
 
 it.each([
   ['gone', undefined, 'cannot roll back the reset: the safety copy is incomplete'],
-  ['another text', '{}', 'the checksum does not match'],
-  ['no text', '\0', 'cannot read'],
-])('a copy whose list is %s brings nothing back, and nothing is changed', async (_, list, text) => {
+  ['different JSON', '{}', 'the checksum does not match'],
+  ['not JSON', '\0', 'cannot read'],
+])('restores and changes nothing if the file list of the copy is %s', async (_, list, text) => {
   const disk = new SimulatedDisk();
   const storage = await open(disk);
   await storage.log.write({ entries: [entry(1, 'kept')] });
@@ -96,7 +98,7 @@ it.each([
   expect(disk.paths().map((one) => disk.contents(one))).toEqual(before);
 });
 
-it('is not the copy of an earlier preparation, after which the disk has voted', async () => {
+it('does not restore the copy of an earlier preparation, which lacks a later vote', async () => {
   const disk = new SimulatedDisk();
   const storage = await open(disk);
   await storage.identity.update({ lineage: OLD });
@@ -112,7 +114,7 @@ it('is not the copy of an earlier preparation, after which the disk has voted', 
   await back.close();
 });
 
-it('is refused when the list of what was copied is corrupt: what is back already would go', async () => {
+it('rejects a corrupt file list, which would delete files that are already restored', async () => {
   const disk = new SimulatedDisk();
   const storage = await open(disk);
   await storage.identity.update({ lineage: OLD });

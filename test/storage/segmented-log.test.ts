@@ -26,7 +26,7 @@ async function textsOf(log: SegmentedLog): Promise<string[]> {
   return texts;
 }
 
-/** Appends, cuts and appends again; `acknowledged` is the log as it was last promised. */
+/** Appends, truncates and appends again, reporting the log after each acknowledged write. */
 async function script(log: SegmentedLog, promise: (texts: string[]) => void): Promise<void> {
   const texts: string[] = [];
   const append = async (count: number, term: number): Promise<void> => {
@@ -43,8 +43,8 @@ async function script(log: SegmentedLog, promise: (texts: string[]) => void): Pr
   for (let i = 0; i < 4; i++) await append(2, 3);
 }
 
-describe('the segmented log on a disk that loses what was not synced', () => {
-  it('keeps what was acknowledged, and revives nothing that was cut, at every crash point', async () => {
+describe('the segmented log on a disk that loses unsynced data', () => {
+  it('keeps acknowledged entries and revives no truncated ones, at every crash point', async () => {
     const whole = new SimulatedDisk();
     await script(await SegmentedLog.open(whole, '/log', OPTIONS), () => undefined);
     const points = whole.operations;
@@ -61,7 +61,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
     }
   });
 
-  it('dataLost: opens with a prefix when the open segment ends at any byte of its last records', async () => {
+  it('dataLost: recovers a prefix when the open segment is torn at any byte', async () => {
     const disk = new SimulatedDisk();
     const log = await SegmentedLog.open(disk, '/log', { ...OPTIONS, segmentBytesMax: 4_096 });
     for (let index = 1; index <= 5; index++) await log.write({ entries: [entry(index, 2)] });
@@ -80,7 +80,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
     }
   });
 
-  it('dataCorrupt: a flipped bit never gives another state, the log is right, shorter or refused', async () => {
+  it('dataCorrupt: recovers a correct prefix or fails after a bit flip', async () => {
     const disk = new SimulatedDisk();
     const log = await SegmentedLog.open(disk, '/log', OPTIONS);
     for (let index = 1; index <= 14; index++) await log.write({ entries: [entry(index, 2)] });
@@ -97,7 +97,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
     }
   });
 
-  it('after a failed sync nothing is acknowledged and the file is not synced again', async () => {
+  it('acknowledges nothing and does not sync again after a failed sync', async () => {
     const disk = new SimulatedDisk();
     const log = await SegmentedLog.open(disk, '/log', OPTIONS);
     await log.write({ entries: [entry(1, 2)] });
@@ -116,12 +116,12 @@ describe('the segmented log on a disk that loses what was not synced', () => {
     ['an older', 2, 3],
     ['a newer', 3, 2],
   ])(
-    'brings back nothing of %s term that was cut, though the sync of the cut had failed',
+    'revives no truncated entry of %s term after the sync of the truncation failed',
     async (_which, cutTerm, newTerm) => {
       const disk = new SimulatedDisk();
       const options = { ...OPTIONS, segmentBytesMax: 8_192 };
       const before = await SegmentedLog.open(disk, '/log', options);
-      // Records of 64 bytes: what is written next ends where a sector does.
+      // Records are 64 bytes long, so the next write ends on a sector boundary.
       const entries = (from: number, to: number, term: number) =>
         Array.from({ length: to - from + 1 }, (_, at) => entry(from + at, term, 'x'.repeat(40)));
       await before.write({ entries: [...entries(1, 8, 1), ...entries(9, 32, cutTerm)] });
@@ -131,7 +131,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
       await expect(before.write(replaced)).rejects.toThrow(RaftError);
       disk.fault = undefined;
       await before.close();
-      // The process starts again, and reads from memory what the disk has never got.
+      // The restarted process reads data from the page cache that never reached the disk.
       const after = await SegmentedLog.open(disk, '/log', options);
       expect(after.recovered.lastIndex).toBe(8);
       await after.write({ entries: entries(9, 16, newTerm) });
@@ -142,7 +142,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
   );
 
   it.each([1, 65_535, 65_536, 199_000])(
-    'makes zero what a crash left behind the records, %i bytes further as well',
+    'zeroes garbage that a crash left %i bytes after the last record',
     async (distance) => {
       const disk = new SimulatedDisk();
       const log = await SegmentedLog.open(disk, '/log', { ...OPTIONS, segmentBytesMax: 200_000 });
@@ -156,7 +156,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
     },
   );
 
-  it('dataCorrupt: a short log damaged in its first record is refused once it was closed or opened again', async () => {
+  it('dataCorrupt: rejects a cleanly closed log whose first record is corrupt', async () => {
     const disk = new SimulatedDisk();
     const log = await SegmentedLog.open(disk, '/log', OPTIONS);
     for (let index = 1; index <= 3; index++) await log.write({ entries: [entry(index, 2)] });
@@ -165,7 +165,7 @@ describe('the segmented log on a disk that loses what was not synced', () => {
     await expect(SegmentedLog.open(disk, '/log', OPTIONS)).rejects.toThrow(/is corrupt at offset/);
   });
 
-  it('dataLost: refuses to open when entries that were durable are gone', async () => {
+  it('dataLost: fails to open when durable entries are missing', async () => {
     const disk = new SimulatedDisk();
     const log = await SegmentedLog.open(disk, '/log', OPTIONS);
     for (let index = 1; index <= 30; index++) await log.write({ entries: [entry(index, 2)] });
@@ -223,11 +223,11 @@ function open(disk: SimulatedDisk): Promise<OpenStorage> {
   });
 }
 
-/** Runs the script until the disk dies at its `point`th operation. */
+/** Runs the script until the disk fails at its `point`th operation. */
 async function crashAt(point: number): Promise<{
   readonly disk: SimulatedDisk;
   readonly before: readonly string[];
-  /** What the log is to be after the operation under way; empty at the end of the script. */
+  /** The log as the operation in progress would leave it; empty at the end of the script. */
   readonly running: readonly (readonly string[])[];
 }> {
   const states: string[][] = [[]];
@@ -248,8 +248,8 @@ async function crashAt(point: number): Promise<{
 }
 
 /**
- * The log as last acknowledged, or somewhere on the way to what the operation under way makes of it:
- * appends arrive in order, a cut takes entries from the end.
+ * Whether `found` is the last acknowledged log or an intermediate state of the operation in
+ * progress. Entries are appended in order and truncated from the end.
  */
 function isCorrect(
   found: readonly string[],
@@ -266,7 +266,7 @@ function isCorrect(
 async function openedTexts(disk: SimulatedDisk): Promise<string[] | undefined> {
   try {
     const log = await SegmentedLog.open(disk, '/log', OPTIONS);
-    // A later first index without a snapshot is refused when the node starts (braft 5.6).
+    // The node rejects a later first index without a snapshot at startup (braft 5.6).
     return log.recovered.firstIndex === 1 ? await textsOf(log) : undefined;
   } catch (error) {
     if (error instanceof RaftError) return undefined;
@@ -274,7 +274,7 @@ async function openedTexts(disk: SimulatedDisk): Promise<string[] | undefined> {
   }
 }
 
-it('a log that closes takes nothing any more, and leaves no file open, not even on a full disk', async () => {
+it('rejects operations while closing and leaves no file open, even on a full disk', async () => {
   for (const isFull of [false, true]) {
     const disk = new SimulatedDisk();
     const log = await SegmentedLog.open(disk, '/log', OPTIONS);

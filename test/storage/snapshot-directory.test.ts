@@ -35,7 +35,7 @@ async function save(snapshots: SnapshotDirectory, disk: SimulatedDisk, index: nu
   });
 }
 
-/** Receives the first `bytes` of the file, and finishes if that is all. */
+/** Receives the first `bytes` of the file, and finishes the download if that is the whole file. */
 async function receive(snapshots: SnapshotDirectory, index: number, bytes = CONTENT.length) {
   const receiver = await snapshots.receive(metaAt(index), [FILE]);
   await receiver.write(FILE, 0, CONTENT.subarray(0, bytes));
@@ -46,7 +46,7 @@ async function incoming(disk: SimulatedDisk): Promise<readonly string[]> {
   return (await disk.list('/s')).filter((name) => name.startsWith('incoming_'));
 }
 
-describe('the folder of snapshots', () => {
+describe('SnapshotDirectory', () => {
   it('writerAndReader: lists and verifies the checksum of a file of several chunks', async () => {
     const disk = new SimulatedDisk();
     await save(await SnapshotDirectory.open(disk, '/s'), disk, 7);
@@ -56,7 +56,7 @@ describe('the folder of snapshots', () => {
     await expect(SnapshotDirectory.open(disk, '/s')).rejects.toThrow(/its checksum does not match/);
   });
 
-  it('threadSafety: a snapshot stays while somebody reads it, and goes with its last reader', async () => {
+  it('threadSafety: keeps an old snapshot until its last reader is closed', async () => {
     const disk = new SimulatedDisk();
     const snapshots = await SnapshotDirectory.open(disk, '/s');
     await save(snapshots, disk, 7);
@@ -72,7 +72,7 @@ describe('the folder of snapshots', () => {
     expect(await found()).toEqual(['9']);
   });
 
-  it('installs what was checked on arrival without reading it again', async () => {
+  it('installs a verified download without reading it again', async () => {
     const disk = new SimulatedDisk();
     const snapshots = await SnapshotDirectory.open(disk, '/s');
     await receive(snapshots, 7);
@@ -86,7 +86,7 @@ describe('the folder of snapshots', () => {
     expect((await snapshots.open())?.files).toEqual([FILE]);
   });
 
-  it('installs nothing that was not finished', async () => {
+  it('does not install an unfinished download', async () => {
     const disk = new SimulatedDisk();
     const snapshots = await SnapshotDirectory.open(disk, '/s');
     await receive(snapshots, 7, 100);
@@ -96,7 +96,7 @@ describe('the folder of snapshots', () => {
     expect(snapshots.lastIndex()).toBe(0);
   });
 
-  it('takes no more writes once it was finished', async () => {
+  it('rejects writes to a finished download', async () => {
     const snapshots = await SnapshotDirectory.open(new SimulatedDisk(), '/s');
     const receiver = await snapshots.receive(metaAt(7), [FILE]);
     await receiver.write(FILE, 0, CONTENT);
@@ -104,7 +104,7 @@ describe('the folder of snapshots', () => {
     await expect(receiver.write(FILE, 0, Uint8Array.of(1))).rejects.toThrow(/is already complete/);
   });
 
-  it('fetches a file again that arrived damaged, from its start', async () => {
+  it('downloads a corrupt file again from the start', async () => {
     const snapshots = await SnapshotDirectory.open(new SimulatedDisk(), '/s');
     const receiver = await snapshots.receive(metaAt(7), [FILE]);
     await receiver.write(FILE, 0, CONTENT.with(9, 0xff));
@@ -116,7 +116,7 @@ describe('the folder of snapshots', () => {
     expect(snapshots.lastIndex()).toBe(7);
   });
 
-  it('takes only the files that were announced, and drops what came of others', async () => {
+  it('accepts only the listed files and deletes leftover ones', async () => {
     const disk = new SimulatedDisk();
     disk.plant('/s/incoming_7_2/other', CONTENT);
     const receiver = await (await SnapshotDirectory.open(disk, '/s')).receive(metaAt(7), [FILE]);
@@ -125,7 +125,7 @@ describe('the folder of snapshots', () => {
     await expect(other).rejects.toThrow('other is not a file of this snapshot');
   });
 
-  it('goes back to no older snapshot', async () => {
+  it('rejects a snapshot that is not newer than the current one', async () => {
     const disk = new SimulatedDisk();
     const snapshots = await SnapshotDirectory.open(disk, '/s');
     await save(snapshots, disk, 9);
@@ -135,7 +135,7 @@ describe('the folder of snapshots', () => {
     expect(await disk.list('/s')).toEqual(['snapshot_00000000000000000009']);
   });
 
-  it('keeps the newer one whichever of a saved and an installed one is ready first', async () => {
+  it('keeps the newer snapshot when a save and an install race', async () => {
     for (let turns = 0; turns < 80; turns++) {
       const disk = new SimulatedDisk();
       const snapshots = await SnapshotDirectory.open(disk, '/s');
@@ -149,7 +149,7 @@ describe('the folder of snapshots', () => {
     }
   });
 
-  it('another download removes what came of an older one', async () => {
+  it('deletes an older partial download when a new one starts', async () => {
     const disk = new SimulatedDisk();
     const snapshots = await SnapshotDirectory.open(disk, '/s');
     await receive(snapshots, 7, 100);
@@ -157,7 +157,7 @@ describe('the folder of snapshots', () => {
     expect(await incoming(disk)).toEqual(['incoming_12_2']);
   });
 
-  it('goes on with a copy that broke off where it had come to', async () => {
+  it('resumes an interrupted download', async () => {
     const snapshots = await SnapshotDirectory.open(new SimulatedDisk(), '/s');
     const brokenOff = await snapshots.receive(metaAt(10), [FILE]);
     await brokenOff.write(FILE, 0, CONTENT.subarray(0, 100));
@@ -166,7 +166,7 @@ describe('the folder of snapshots', () => {
     expect(await resumed.receivedBytes(FILE)).toBe(100);
   });
 
-  it('keeps nothing of a copy that was under way when the process ended', async () => {
+  it('deletes uninstalled downloads at startup', async () => {
     const disk = new SimulatedDisk();
     await receive(await SnapshotDirectory.open(disk, '/s'), 8);
     expect(await incoming(disk)).toEqual(['incoming_8_2']);
@@ -174,7 +174,7 @@ describe('the folder of snapshots', () => {
     expect(await incoming(disk)).toEqual([]);
   });
 
-  it('says that the disk has failed when it cannot sync what arrived', async () => {
+  it('reports a disk failure when it cannot sync a download', async () => {
     const disk = new SimulatedDisk();
     const snapshots = await SnapshotDirectory.open(disk, '/s');
     const receiver = await snapshots.receive(metaAt(7), [FILE]);

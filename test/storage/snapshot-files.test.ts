@@ -28,7 +28,7 @@ async function save(...names: readonly string[]): Promise<void> {
   });
 }
 
-/** Changes what the meta of the snapshot says, with right checksums. */
+/** Modifies the snapshot metadata and saves it with a valid checksum. */
 async function rewrite(change: (meta: LocalSnapshotPbMeta) => object): Promise<void> {
   const meta = await loadMetaFile(disk, META, LocalSnapshotPbMeta);
   assert(meta !== undefined, 'the snapshot has no meta');
@@ -42,28 +42,28 @@ beforeEach(async () => {
 
 describe('the files of a snapshot', () => {
   it.each(['', '.', '..', '../secret', 'a/b', 'a\0', '__raft_snapshot_meta', 'x'.repeat(256)])(
-    'cannot lie outside its folder or hide in it: %j',
+    'cannot have an unsafe or reserved name: %j',
     async (name) => {
       await expect(save(name)).rejects.toMatchObject({ code: 'EINVAL' });
       expect(await disk.list('/s')).toEqual([]);
     },
   );
 
-  it('have different names', async () => {
+  it('must have distinct names', async () => {
     await expect(save('data', 'data')).rejects.toMatchObject({ code: 'EEXIST' });
   });
 
-  it('are all that can be read of it, until it is closed', async () => {
+  it('are the only files that a reader can access', async () => {
     await save('data');
     const reader = await snapshots.open();
     expect(await reader?.read('data', 1, 9)).toEqual(Uint8Array.of(2, 3));
     await expect(reader?.read('../snapshot', 0, 9)).rejects.toMatchObject({ code: 'EPERM' });
-    // Closed twice it does not let go of the newest snapshot itself.
+    // A second close must not release the directory's own reference to the newest snapshot.
     for (let times = 0; times < 2; times++) await reader?.close();
     expect(await disk.list(FOLDER)).toContain('data');
   });
 
-  it('are accepted as braft lists them, without sizes and checksums', async () => {
+  it('are accepted in braft\'s format, without sizes and checksums', async () => {
     await save('data');
     await rewrite(({ files }) => ({ files: files.map(({ name }) => ({ name, meta: undefined })) }));
     const reader = await (await SnapshotDirectory.open(disk, '/s')).open();
@@ -72,17 +72,17 @@ describe('the files of a snapshot', () => {
 });
 
 it.each<[string, () => Promise<void> | void, RegExp]>([
-  ['its meta is missing', () => disk.remove(META), /__raft_snapshot_meta is missing/],
+  ['its metadata file is missing', () => disk.remove(META), /__raft_snapshot_meta is missing/],
   ['a file is missing', () => disk.remove(`${FOLDER}/data`), /data is missing/],
   [
-    'a file was cut short',
+    'a file is truncated',
     () => {
       disk.plant(`${FOLDER}/data`, Uint8Array.of(1, 2));
     },
     /data is corrupt: its size differs/,
   ],
   [
-    'nobody knows its place',
+    'its index and term are missing',
     () => rewrite(() => ({ meta: undefined })),
     /the snapshot metadata is missing/,
   ],
@@ -91,7 +91,7 @@ it.each<[string, () => Promise<void> | void, RegExp]>([
     () => rewrite(() => ({ files: [{ name: undefined, meta: undefined }] })),
     /"" is not a valid snapshot file name/,
   ],
-])('a snapshot is refused when %s', async (_, harm, problem) => {
+])('rejects a snapshot when %s', async (_, harm, problem) => {
   await save('data');
   await harm();
   await expect(SnapshotDirectory.open(disk, '/s')).rejects.toThrow(problem);

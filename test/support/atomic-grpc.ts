@@ -17,7 +17,7 @@ import { systemClock } from '../../server/raft/node/clock.ts';
 import { GrpcPort } from '../../server/grpc/grpc-port.ts';
 import { FakeAtomicNode, SteerableClock } from './atomic-node.ts';
 
-/** The counters' services on a loopback port over a group of one that commits at once. */
+/** Serves the counter services on a loopback port, backed by a `FakeAtomicNode`. */
 export class AtomicGrpc implements AsyncDisposable {
   readonly machine = new AtomicStateMachine();
   readonly node = new FakeAtomicNode(this.machine);
@@ -57,7 +57,7 @@ export class AtomicGrpc implements AsyncDisposable {
   }
 }
 
-/** A unary call as a promise. */
+/** Wraps a unary call in a promise. */
 export function called<Response>(
   call: (done: (error: ServiceError | null, response: Response) => void) => unknown,
 ): Promise<Response> {
@@ -69,7 +69,7 @@ export function called<Response>(
   });
 }
 
-/** How a call failed: its status and what the trailer says. */
+/** Returns the status code and the outcome trailer of a call that is expected to fail. */
 export async function failureOf(
   call: Promise<unknown>,
 ): Promise<{ readonly code: number; readonly detail: OutcomeDetail | undefined }> {

@@ -12,7 +12,7 @@ import {
 import type { Proposal } from '../../server/atomic/proposal.ts';
 import type { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 
-/** A peer id from text that is known to be one. */
+/** Parses a peer id; throws if it is invalid. */
 export function peer(text: string): PeerId {
   const parsed = parsePeerId(text);
   if (!parsed.ok) throw new Error(parsed.reason);
@@ -22,7 +22,7 @@ export function peer(text: string): PeerId {
 export const SELF = peer('127.0.0.1:22000');
 export const OTHER = peer('127.0.0.1:22001');
 
-/** One entry as an iterator gives it; notes whether the state machine gave up. */
+/** An apply iterator over one entry. Records the reason if the state machine reports an error. */
 export class OneEntry implements ApplyIterator<Proposal> {
   readonly #index: number;
   readonly #task: Task<Proposal>;
@@ -67,7 +67,7 @@ export class OneEntry implements ApplyIterator<Proposal> {
   }
 }
 
-/** Applies one entry's data; why the state machine gave up, if it did. */
+/** Applies one entry and returns the error that the state machine reported, if any. */
 export function applyData(
   machine: AtomicStateMachine,
   index: number,
@@ -78,7 +78,7 @@ export function applyData(
   return entry.failure;
 }
 
-/** A group of one that commits at once, and members that only follow. Nothing is on disk. */
+/** An in-memory node that commits tasks at once and also applies them to `followers`. */
 export class FakeAtomicNode implements Pick<
   NodeApi<Proposal>,
   'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'listPeers' | 'origin'
@@ -86,7 +86,7 @@ export class FakeAtomicNode implements Pick<
   readonly peer = SELF;
   readonly machine: AtomicStateMachine;
   readonly followers: AtomicStateMachine[] = [];
-  /** Every task proposed. */
+  /** All proposed tasks, in order. */
   readonly proposed: Task<Proposal>[] = [];
   readRounds = 0;
   leader: PeerId | undefined = SELF;
@@ -96,10 +96,10 @@ export class FakeAtomicNode implements Pick<
     lineage: 'a1',
     incarnation: 'disk-1',
   };
-  /** Thrown instead of proposing. */
+  /** If set, `apply` throws this instead of proposing. */
   applyError: unknown;
   readError: unknown;
-  /** Tasks are proposed but stay pending until `release`. */
+  /** While true, tasks and reads stay pending until `release` is called. */
   held = false;
   #waiting: (() => void)[] = [];
   #index = 0;
@@ -152,7 +152,7 @@ export class FakeAtomicNode implements Pick<
     for (const go of this.#waiting.splice(0)) go();
   }
 
-  /** No leader, or another one. */
+  /** Gives up leadership to `leader`, or to no known leader. */
   stepDown(leader: PeerId | undefined): void {
     this.leader = leader;
     this.machine.onLeaderStop(new RaftError('EPERM', 'stepped down'));
@@ -166,7 +166,7 @@ export class FakeAtomicNode implements Pick<
   }
 }
 
-/** The system's clock, whose deadlines a test may make pass. */
+/** The system clock plus an offset, with which a test can make deadlines expire. */
 export class SteerableClock {
   offsetMs = 0;
   now = () => (systemClock.now() + this.offsetMs) as ReturnType<typeof systemClock.now>;

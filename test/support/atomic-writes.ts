@@ -3,7 +3,7 @@ import type { WriteColumns } from '../../server/atomic/state/command.ts';
 /** `['exchange', id, new]` or `['cas', id, expected, new]`. */
 export type Write = readonly [kind: 'exchange' | 'cas', id: bigint, first: bigint, second?: bigint];
 
-/** Writes as columns; a compare-exchange without a second value expects and stores the first. */
+/** Encodes writes as columns. A compare-exchange with one value both expects and stores it. */
 export function writes(operations: readonly Write[]): WriteColumns {
   return {
     kinds: Uint8Array.from(operations, ([kind]) => (kind === 'exchange' ? 2 : 3)),

@@ -8,10 +8,10 @@ import { programFile } from './programs.ts';
 
 const POLL_MS = 20;
 const HANG_GUARD_MS = 120_000;
-/** A frozen server takes connections and never answers. */
+/** Needed because a frozen server accepts connections but never responds. */
 const HTTP_TIMEOUT_MS = 2_000;
 
-/** One server process of a test and what it is started with. */
+/** A server process of a test, with its addresses and files. */
 export type ServerProcess = {
   readonly number: number;
   readonly port: number;
@@ -24,29 +24,29 @@ export type ServerProcess = {
 
 export type ClusterProcessOptions = {
   readonly size: number;
-  /** Ports from here on are used: one for gRPC and one for HTTP a server. */
+  /** Server n uses `firstPort + n` for gRPC and `firstPort + n + 100` for HTTP. */
   readonly firstPort: number;
   /** 1000 by default, as with `npm start`. */
   readonly electionTimeoutMs?: number;
   readonly flags?: readonly string[];
-  /** The file that is run; default: see `programFile`. */
+  /** The file to run. Default: see `programFile`. */
   readonly program?: string;
-  /** For Node itself. */
+  /** Flags for the Node.js runtime. */
   readonly nodeFlags?: readonly string[];
   readonly flagsOf?: (number: number) => readonly string[];
-  /** Where the data of a server lives, if not in the folder of the cluster. */
+  /** Overrides a server's data directory, which is in the cluster's folder by default. */
   readonly dataPathOf?: (number: number) => string | undefined;
-  /** Machines of their own for the servers; default: all on loopback. */
+  /** Runs the servers on separate hosts. Default: all on loopback. */
   readonly hosts?: Hosts;
   readonly env?: Readonly<Record<string, string>>;
-  /** Ctrl-C on the terminal is then for whoever started the servers, not for them. */
+  /** Detaches the servers, so that Ctrl-C reaches only the process that started them. */
   readonly ownProcessGroup?: boolean;
 };
 
-/** Where servers run that do not share one network. */
+/** Places each server on its own host or network namespace. */
 export type Hosts = {
   readonly addressOf: (number: number) => string;
-  /** The command that runs `command` there, in a process of the same id. */
+  /** Wraps `command` to run on the server's host. The wrapper must keep the process id. */
   readonly commandOn: (number: number, command: readonly string[]) => readonly string[];
 };
 
@@ -55,17 +55,17 @@ const LOOPBACK: Hosts = {
   commandOn: (_number, command) => command,
 };
 
-/** What a program printed and how it ended. */
+/** The exit code and output of a program. */
 export type ProgramEnd = {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 };
 
-/** A program that runs in the background until it ends or is told to. */
+/** A program that is running in the background. */
 export type Program = { readonly child: ChildProcess; readonly ended: Promise<ProgramEnd> };
 
-/** Real server processes, on loopback unless told otherwise, with data on a real disk. */
+/** A cluster of real server processes with data on a real disk, on loopback by default. */
 export class ClusterProcess {
   readonly servers: ServerProcess[] = [];
   readonly folder = mkdtempSync(join(tmpdir(), 'atomicraft-'));
@@ -81,7 +81,7 @@ export class ClusterProcess {
     this.conf = numbers.map((number) => this.#addressOf(number)).join(',');
   }
 
-  /** Starts the voters of a new group and waits until all serve. */
+  /** Starts the voters of a new group and waits until all are ready. */
   async start(): Promise<void> {
     for (let number = 0; number < this.#options.size; number++) {
       this.servers.push(this.#launch(number, ['--initial_state=new', `--conf=${this.conf}`]));
@@ -102,7 +102,7 @@ export class ClusterProcess {
     return server;
   }
 
-  /** Ends a process the hard way. */
+  /** Sends `signal` to a server, waits for it to exit and returns its exit code. */
   async kill(server: ServerProcess, signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null> {
     if (server.child.exitCode !== null || server.child.signalCode !== null) {
       return server.child.exitCode;
@@ -113,13 +113,13 @@ export class ClusterProcess {
     return server.child.exitCode;
   }
 
-  /** Starts a stopped server again on its data, as an operator would: without initial_state. */
+  /** Restarts a stopped server on its existing data, without --initial_state. */
   restart(server: ServerProcess, flags: readonly string[] = []): void {
     const conf = this.conf === '' ? [] : [`--conf=${this.conf}`];
     server.child = this.#launch(server.number, conf, flags).child;
   }
 
-  /** Waits until a server says that it is ready. */
+  /** Waits until a server reports that it is ready. */
   async serving(server: ServerProcess): Promise<void> {
     await this.until(`server ${String(server.number)} serves`, async () => {
       if (server.child.exitCode !== null) throw new Error(readFileSync(server.log, 'utf8'));
@@ -150,7 +150,7 @@ export class ClusterProcess {
     return leader;
   }
 
-  /** Waits for a condition; fails with its name when it never comes. */
+  /** Polls `condition` until it is true; throws an error that names `what` on timeout. */
   async until(what: string, condition: () => Promise<boolean>): Promise<void> {
     const end = performance.now() + HANG_GUARD_MS;
     while (!(await condition())) {
@@ -159,19 +159,19 @@ export class ClusterProcess {
     }
   }
 
-  /** Runs the command line client and resolves with what it printed. */
+  /** Runs the command line client and returns its exit code and output. */
   async atomic(...args: readonly string[]): Promise<ProgramEnd> {
     return this.inBackground(...args).ended;
   }
 
-  /** Starts the command line client; it is killed with the cluster if it still runs then. */
+  /** Starts the command line client in the background; `stop` kills it if it is still running. */
   inBackground(...args: readonly string[]): Program {
     const program = startProgram('server/cli/main.ts', args);
     this.#programs.push(program);
     return program;
   }
 
-  /** Ends all processes and removes their files, unless somebody wants to read them. */
+  /** Kills all processes and removes their files, unless `keepFiles` is set. */
   async stop({ keepFiles = false } = {}): Promise<void> {
     for (const { child } of this.#programs) child.kill('SIGKILL');
     for (const { child } of this.servers) child.kill('SIGCONT');
@@ -215,7 +215,7 @@ export class ClusterProcess {
   }
 }
 
-/** Runs one of the project's programs to its end. */
+/** Runs one of the project's programs and waits for it to exit. */
 export async function runProgram(program: string, args: readonly string[]): Promise<ProgramEnd> {
   return startProgram(program, args).ended;
 }

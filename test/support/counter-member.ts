@@ -16,20 +16,20 @@ import { MemoryNetwork } from './memory-transport.ts';
 const GROUP = 'Test';
 const SELF = peer('a');
 const ELECTION_MAX_MS = 2_000;
-/** A node looks after its disk more often than that. */
+/** Longer than the interval of a node's periodic disk maintenance. */
 const DISK_CARE_MS = 3_000;
 
-/** What a server makes of a data directory: all that a client or a peer could learn from it. */
+/** The state that a server recovers from a data directory, as visible to clients and peers. */
 export type ServedState = {
   readonly hardState: HardState;
   readonly identity: Identity;
-  /** The last entry, before this start added one. */
+  /** The last log index before this start appended an entry. */
   readonly lastIndex: number;
-  /** Of all counters and sessions. */
+  /** Hash of all counters and sessions. */
   readonly hash: bigint;
 };
 
-/** The data directory of the only member, without a node on it. */
+/** Opens the member's data directory without starting a node. */
 export function openMemberStorage(fileSystem: FileSystem, dataPath: string): Promise<OpenStorage> {
   return openStorage(fileSystem, {
     dataPath,
@@ -40,7 +40,7 @@ export function openMemberStorage(fileSystem: FileSystem, dataPath: string): Pro
   });
 }
 
-/** The counters, which tell when they lead: everything in the log has been applied then. */
+/** Resolves `leading` on becoming leader, at which point the whole log has been applied. */
 class LeadingMachine extends AtomicStateMachine {
   readonly #leading = Promise.withResolvers<undefined>();
   readonly leading = this.#leading.promise;
@@ -56,7 +56,7 @@ class LeadingMachine extends AtomicStateMachine {
   }
 }
 
-/** A group of one: the product's storage, node and counters on any file system. */
+/** A single-member group with the real storage, node and state machine on any file system. */
 export class CounterMember {
   readonly machine: AtomicStateMachine;
   readonly #node: Node<Proposal>;
@@ -85,7 +85,7 @@ export class CounterMember {
   static async start(fileSystem: FileSystem, dataPath: string): Promise<CounterMember> {
     const storage = await openMemberStorage(fileSystem, dataPath);
     const machine = new LeadingMachine();
-    // Nobody waits for it when the node does not start.
+    // Prevents an unhandled rejection if the node fails to start.
     machine.leading.catch(() => undefined);
     const node = new Node<Proposal>(GROUP, SELF);
     const clock = new ManualClock();
@@ -102,7 +102,7 @@ export class CounterMember {
         initialVoters: new Set([SELF]),
         initialState: 'new',
       });
-      // The first time it elects itself at once, later after a timeout.
+      // A new group elects itself at once; a restarted one waits for an election timeout.
       if (member.#found.lastIndex > 0) await clock.advance(ELECTION_MAX_MS, ELECTION_MAX_MS);
       await machine.leading;
       return member;
@@ -112,7 +112,7 @@ export class CounterMember {
     }
   }
 
-  /** What this start has found and applied. */
+  /** Returns the state that was recovered at startup, with the current state hash. */
   served(): ServedState {
     return { ...this.#found, hash: this.machine.stateHash().hash };
   }
@@ -125,7 +125,7 @@ export class CounterMember {
     await this.#node.apply({ data: encodeRegisterSession({ sessionsMax: 4, resultsMax: 4 }) });
   }
 
-  /** Writes nothing for as long as it takes until the disk has been looked after. */
+  /** Advances the clock until the periodic disk maintenance has run. */
   async rest(): Promise<void> {
     await this.#clock.advance(DISK_CARE_MS);
   }

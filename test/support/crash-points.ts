@@ -1,29 +1,29 @@
 import { createPrng } from '../../server/raft/core/prng.ts';
 import type { DiskOperation, SimulatedDisk } from './simulated-disk.ts';
 
-/** What a program does on a disk. */
+/** A sequence of disk operations to be interrupted by crashes. */
 export type Script = (
   disk: SimulatedDisk,
   tell: {
-    /** From here on it may be killed. */
+    /** Marks the point from which crashes are injected. */
     readonly ready: () => void;
-    /** The next thing has been promised to somebody. */
+    /** Reports that one more step has been acknowledged. */
     readonly promised: () => void;
   },
 ) => Promise<void>;
 
-/** A disk as a crash left it. */
+/** A disk after a crash. */
 export type Crashed = {
   readonly disk: SimulatedDisk;
-  /** How much had been promised by then. */
+  /** Number of steps acknowledged before the crash. */
   readonly acknowledged: number;
-  /** What the crash came before, in words; undefined: it came after the last operation. */
+  /** Type and path of the interrupted operation; undefined if the script had finished. */
   readonly before: string | undefined;
 };
 
 /**
- * What may be left: all that was written, when only the process was killed, in memory or on the disk by now;
- * what was synced, and nothing else; what was synced, and any part of the rest.
+ * The kinds of crash, by what survives: everything, still unsynced (process kill); everything, now
+ * durable; only synced data; synced data and a random part of the rest.
  */
 const CRASHES: readonly ((disk: SimulatedDisk, seed: number) => void)[] = [
   (disk) => {
@@ -42,9 +42,8 @@ const CRASHES: readonly ((disk: SimulatedDisk, seed: number) => void)[] = [
 ];
 
 /**
- * Kills a program, once it is ready, before the first operation that changes the disk, before the
- * second, and so on, and after the last; each time on a fresh copy of `start`. An operation that was
- * reached never ends.
+ * Yields the disk after a crash before each modifying operation that follows `ready`, and after the
+ * last one. Every run uses a fresh copy of `start`. The interrupted operation never completes.
  */
 export async function* crashes(start: SimulatedDisk, script: Script): AsyncGenerator<Crashed> {
   for (let point = 1, ended = false; !ended; point++) {
@@ -68,7 +67,7 @@ export async function* crashes(start: SimulatedDisk, script: Script): AsyncGener
   }
 }
 
-/** Stands still before the `point`th operation that changes the disk. */
+/** Blocks the disk before its `point`th modifying operation. */
 class Stop {
   /** Resolves with the name of that operation. */
   readonly reached: Promise<string>;
@@ -87,7 +86,7 @@ class Stop {
       return this.#isOver;
     };
     disk.delay = (operation) => (isOver(operation) ? never : Promise.resolve());
-    // What is written at once cannot wait: it fails, and nothing that follows ends.
+    // Synchronous reads and writes cannot be delayed, so they fail instead.
     disk.fault = (operation) =>
       isOver(operation) && ['read', 'write'].includes(operation.type) ? 'EIO' : undefined;
   }
@@ -97,7 +96,7 @@ class Stop {
   }
 
   #isReached({ type, ordinal }: DiskOperation): boolean {
-    // The disk asks twice about one operation: whether it fails, and when it ends.
+    // The disk calls both `fault` and `delay` for an operation; count it only once.
     if (!this.#isReady || this.#isOver || ordinal === this.#lastOrdinal) return false;
     this.#lastOrdinal = ordinal;
     if (!READS.has(type)) this.#changesLeft--;
@@ -106,5 +105,5 @@ class Stop {
   }
 }
 
-/** Before one of them a crash finds what it finds before the next change. */
+/** A crash before a read leaves the same disk as a crash before the next modification. */
 const READS: ReadonlySet<DiskOperation['type']> = new Set(['open', 'list', 'stat', 'read']);

@@ -11,17 +11,17 @@ import { entryAt, peer } from './core-cluster.ts';
 import { ManualClock } from './manual-clock.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 
-/** All that a disk is to remember. */
+/** The state that a disk must keep across restarts. */
 export type History = {
-  /** Of every entry from index 1 on, those that only the snapshot stands for included. */
+  /** The term of every entry from index 1, including those that the snapshot covers. */
   readonly terms: readonly number[];
-  /** Of the vote. */
+  /** The term of the hard state. */
   readonly term: number;
   readonly bound: boolean;
   readonly snapshot: number;
 };
 
-/** How a disk is opened. */
+/** Options for opening a disk. */
 export type DiskUse = {
   readonly incarnation?: string;
 };
@@ -34,7 +34,7 @@ const voteIn = (term: number): HardState => ({
   votedIncarnation: undefined,
 });
 
-/** Larger than a sector, and different for each index. */
+/** Returns snapshot content that is larger than a sector and differs for each index. */
 const contentAt = (index: number): Uint8Array =>
   Uint8Array.from({ length: 1_500 }, (_, at) => (at * index) % 251);
 
@@ -46,7 +46,7 @@ function metaAt(index: number, term: number): SnapshotMeta {
   };
 }
 
-/** Uses a disk as a node does: the same start, and one queue for everything that is to last. */
+/** Uses a disk as a node does, with the same recovery code and persist queue. */
 export class DiskUser {
   readonly #disk: SimulatedDisk;
   readonly #storage: OpenStorage;
@@ -72,7 +72,9 @@ export class DiskUser {
     });
   }
 
-  /** Starts as a node does and reads everything; fails when anything is not as it was written. */
+  /**
+   * Recovers as a node does and reads all data; throws if anything differs from what was written.
+   */
   static async start(disk: SimulatedDisk, use: DiskUse = {}): Promise<DiskUser> {
     const { incarnation = 'disk' } = use;
     const storage = await openStorage(disk, {
@@ -115,7 +117,7 @@ export class DiskUser {
     return this.overwrite(this.#terms.length + 1, term, count);
   }
 
-  /** Appends several times without waiting in between, so that one sync may do for all. */
+  /** Starts several appends concurrently, so that they may share one sync. */
   async appendAtOnce(term: number, counts: readonly number[]): Promise<void> {
     let next = this.#terms.length + 1;
     const writes = counts.map((count) => {
@@ -128,8 +130,8 @@ export class DiskUser {
   }
 
   /**
-   * Puts `count` entries at `index` and cuts what stood there and after it. As a follower does, it goes
-   * over to a later term in the same write.
+   * Replaces the log from `index` on with `count` entries. Like a follower, it saves a later term
+   * in the same write.
    */
   async overwrite(index: number, term: number, count: number): Promise<void> {
     const entries = Array.from({ length: count }, (_, at) => entryAt(index + at, term));
@@ -166,7 +168,7 @@ export class DiskUser {
     this.#snapshot = index;
   }
 
-  /** Receives and installs a snapshot of a leader, all of whose entries have one term. */
+  /** Receives and installs a snapshot whose entries all have the same term. */
   async install(snapshot: {
     readonly index: number;
     readonly term: number;
@@ -203,17 +205,17 @@ export class DiskUser {
   }
 }
 
-/** The term of an entry that holds what belongs there. */
+/** Reads an entry, verifies its content and returns its term. */
 async function readTerm({ log }: OpenStorage, index: LogIndex): Promise<number> {
   const [entry] = (await log.read({ from: index, to: index, bytesMax: 1 })) ?? [];
   if (entry?.kind !== 'data') throw new Error(`entry ${String(index)} is missing`);
   const expected = entryAt(index, entry.id.term);
   const isRight = expected.kind === 'data' && Buffer.compare(expected.data, entry.data) === 0;
-  if (!isRight) throw new Error(`entry ${String(index)} holds something else`);
+  if (!isRight) throw new Error(`entry ${String(index)} has unexpected content`);
   return entry.id.term;
 }
 
-/** The terms that the newest snapshot stands for, as `install` and `saveSnapshot` made them. */
+/** Verifies the newest snapshot and returns the terms of the entries that it covers. */
 async function readSnapshot({ snapshots }: OpenStorage): Promise<readonly number[]> {
   const reader = await snapshots.open();
   if (reader === undefined) return [];
@@ -221,6 +223,6 @@ async function readSnapshot({ snapshots }: OpenStorage): Promise<readonly number
   const bytes = await reader.read('data', 0, 10_000);
   await reader.close();
   if (Buffer.compare(bytes, contentAt(index)) !== 0)
-    throw new Error('a snapshot of something else');
+    throw new Error('the snapshot has unexpected content');
   return Array<number>(index).fill(term);
 }

@@ -14,11 +14,11 @@ const DEADLINE_MS = 20_000;
 
 const same = (bytes: Buffer): Buffer => bytes;
 
-/** Serves `/name/echo`, which answers what it is asked, to everybody up to `lastPlane`. */
+/** Serves `/name/echo`, which returns its request, to all caller roles up to `lastRole`. */
 export function addEcho(
   port: GrpcPort,
   name: string,
-  { lastPlane, answered }: { readonly lastPlane?: CallerRole; readonly answered?: () => void } = {},
+  { lastPlane, onResponse }: { readonly lastPlane?: CallerRole; readonly onResponse?: () => void } = {},
 ): void {
   const method: MethodDefinition<Buffer, Buffer> = {
     path: `/${name}/echo`,
@@ -31,12 +31,12 @@ export function addEcho(
   };
   const echo = ({ request }: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>) => {
     done(null, request);
-    answered?.();
+    onResponse?.();
   };
   port.addService({ echo: method }, { echo }, lastPlane);
 }
 
-/** Calls echoes at one address. */
+/** A client for the services of `addEcho`. */
 export class EchoClient implements Disposable {
   readonly #client: Client;
 

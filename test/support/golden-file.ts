@@ -3,8 +3,8 @@ import { Transcript } from './transcript.ts';
 const SEPARATOR = '----';
 
 /**
- * A golden file as it ought to be: its blocks of commands, each followed by `----` and by what the
- * commands do now. Blocks are separated by blank lines; lines that start with `#` are comments.
+ * Runs the commands of a golden file and returns its expected content: each block of commands, then
+ * `----`, then their output. Blank lines separate blocks; lines starting with `#` are comments.
  */
 export function rewritten(text: string): string {
   const transcript = new Transcript();

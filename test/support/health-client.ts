@@ -4,7 +4,7 @@ const CHECK = '/grpc.health.v1.Health/Check';
 const TIMEOUT_MS = 2_000;
 const STATUS = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'];
 
-/** Asks grpc.health.v1 as a supervisor would. */
+/** A client for grpc.health.v1. */
 export class HealthClient implements Disposable {
   readonly #client: Client;
 
@@ -12,7 +12,7 @@ export class HealthClient implements Disposable {
     this.#client = new Client(address, credentials.createInsecure());
   }
 
-  /** The status in the words of the protocol, or what the call failed with. */
+  /** Returns the name of the serving status, or the error message if the call fails. */
   check(service: string): Promise<string> {
     const name = Buffer.from(service);
     // HealthCheckRequest and HealthCheckResponse have one field each.

@@ -6,7 +6,7 @@ const A = peerId('127.0.0.1:8300');
 const B = peerId('127.0.0.1:8301');
 const C = peerId('127.0.0.1:8302');
 
-/** Of a peer that has just answered. */
+/** The status of a follower that has just responded. */
 export const FOLLOWER_STATUS: PeerStatus = {
   incarnation: Incarnation('disk-b'),
   valid: true,
@@ -20,7 +20,7 @@ export const FOLLOWER_STATUS: PeerStatus = {
   consecutiveErrors: 0,
 };
 
-/** Of a leader in the middle of a change from one voter to two, with a learner. */
+/** The status of a leader with a learner, during a change from one voter to two. */
 export const LEADER_STATUS: NodeStatus = {
   state: 'leader',
   peer: A,

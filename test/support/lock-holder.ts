@@ -1,4 +1,4 @@
-// Takes the lock of the directory named on the command line and says so; holds it until told to end.
+// Locks the directory given as argument, prints the result and holds the lock until stdin ends.
 import { lockDirectory } from '../../server/raft/storage/fs/directory-lock.ts';
 
 const [, , directory = ''] = process.argv;

@@ -3,7 +3,7 @@ import type { Clock } from '../../server/raft/node/clock.ts';
 
 type Timer = { readonly at: number; readonly callback: () => void };
 
-/** A clock that moves only when the test says so. */
+/** A clock that moves only when the test calls `advance`. */
 export class ManualClock implements Clock {
   #now = 0;
   readonly #timers = new Set<Timer>();
@@ -24,7 +24,7 @@ export class ManualClock implements Clock {
     setImmediate(callback);
   }
 
-  /** Moves time on and fires what is due, letting everything that follows from it happen. */
+  /** Advances time in steps of `stepMs`, firing due timers and letting their effects settle. */
   async advance(durationMs: number, stepMs = 10): Promise<void> {
     const end = this.#now + durationMs;
     while (this.#now < end) {
@@ -38,7 +38,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Lets promises and immediates that are already on their way finish. */
+/** Lets pending promises and immediates run. */
 export async function settled(): Promise<void> {
   for (let turn = 0; turn < 4; turn++) {
     await new Promise<void>((resolve) => {

@@ -1,8 +1,8 @@
-/** A column; numbers stand at its right. */
+/** A table column. Numeric columns are right-aligned. */
 export type Column = { readonly title: string; readonly isNumber?: boolean };
 export type Row = readonly string[];
 
-/** A Markdown table, as prettier would write it. */
+/** Formats a Markdown table as prettier would. */
 export function markdownTable(columns: readonly Column[], rows: readonly Row[]): string {
   const titles = columns.map(({ title }) => title);
   const widths = titles.map((title, column) =>

@@ -11,7 +11,7 @@ import type {
 const until = (signal: AbortSignal): Promise<never> =>
   new Promise((_, reject) => {
     signal.addEventListener('abort', () => {
-      reject(new RaftError('ECANCELED', 'the copy was given up'));
+      reject(new RaftError('ECANCELED', 'the copy was aborted'));
     });
   });
 
@@ -23,18 +23,18 @@ const SILENT: SnapshotCopyClient = {
 
 type LocalMember = Parameters<Transport['register']>[0];
 
-/** Carries messages between nodes of one process, in order, one microtask later. */
+/** Delivers messages between the nodes of one process, in order, one microtask later. */
 export class MemoryNetwork {
   readonly #receivers = new Map<string, Receiver>();
   readonly #members = new Map<string, LocalMember>();
-  /** Return false to lose a message. */
+  /** Return false to drop a message. */
   deliver: (message: AddressedMessage) => boolean = () => true;
-  /** Return true where nothing gets through, not even the word that a message was not taken. */
+  /** Return true to also drop rejections in that direction. */
   isCut: (from: PeerId, to: PeerId) => boolean = () => false;
-  /** Peers whose files never come, and of which nobody says so. */
+  /** Peers whose snapshot downloads hang without an error. */
   readonly silentSources = new Set<PeerId>();
 
-  /** What one node uses. */
+  /** Returns a transport for one node. */
   transport(): Transport {
     return {
       register: (member, receiver) => {
@@ -59,7 +59,7 @@ export class MemoryNetwork {
     };
   }
 
-  /** As when connections are made: a newcomer and the others of its group say who they are. */
+  /** Simulates the handshake: announces a new node and the rest of its group to each other. */
   #greet(key: string, member: LocalMember): void {
     for (const [otherKey, other] of this.#members) {
       if (otherKey === key || other.group !== member.group) continue;
@@ -76,7 +76,7 @@ export class MemoryNetwork {
     else this.#refuse(addressed, receiver.receive(addressed));
   }
 
-  /** The sender is told, as long as the way back is not cut. */
+  /** Reports a rejection to the sender, unless the return path is cut. */
   #refuse({ group, message }: AddressedMessage, refusal: MessageRejection | undefined): void {
     if (refusal === undefined || this.isCut(message.to, message.from)) return;
     this.#receivers.get(`${group} ${message.from}`)?.rejected(refusal);

@@ -74,7 +74,7 @@ const meta: fc.Arbitrary<SnapshotMeta> = fc.record({
   configurationIndex: index,
 });
 
-/** Appends as a leader makes them: consecutive, terms never falling, none above its own. */
+/** Valid appends: consecutive indexes and non-decreasing terms, none above the leader's term. */
 const appendRequest: fc.Arbitrary<AppendRequest> = fc
   .record({
     ends,
@@ -114,7 +114,7 @@ function kind<Type extends Message['type'], Fields>(
   return fc.tuple(ends, fields).map(([both, rest]) => ({ type, ...both, ...rest }));
 }
 
-/** Every kind of message, by its type. */
+/** An arbitrary for each message type. */
 export const messagesByType = {
   appendRequest,
   appendResponse: kind(
@@ -175,7 +175,7 @@ export const messagesByType = {
   ),
 } satisfies { readonly [Type in Message['type']]: fc.Arbitrary<Extract<Message, { type: Type }>> };
 
-/** A message of any kind with its address. */
+/** A message of any type with its group, cluster id and lineage. */
 export const anyAddressed: fc.Arbitrary<AddressedMessage> = fc.record({
   group: text,
   clusterId: fc.oneof(fc.constant(''), text),

@@ -11,7 +11,7 @@ import { MemoryNetwork } from './memory-transport.ts';
 import { RegisterMachine } from './register-machine.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
-/** One node of a test group with everything it stands on. */
+/** A node of a test group, with its state machine and disk. */
 export type Member = {
   readonly letter: string;
   readonly node: Node<string>;
@@ -19,7 +19,7 @@ export type Member = {
   readonly disk: SimulatedDisk;
 };
 
-/** Real nodes on simulated disks, in one process, with a clock that the test moves. */
+/** Real nodes in one process, on simulated disks and a manual clock. */
 export class NodeGroup {
   readonly clock = new ManualClock();
   readonly network = new MemoryNetwork();
@@ -37,7 +37,7 @@ export class NodeGroup {
     for (const letter of this.#voters.split('')) await this.start(letter);
   }
 
-  /** Starts one node; `voters` other than the group's make it a newcomer. */
+  /** Starts one node. Pass `voters: ''` for a new member that waits to be added. */
   async start(
     letter: string,
     options: {
@@ -82,20 +82,23 @@ export class NodeGroup {
     return member;
   }
 
-  /** Stops a node in order and starts it again on the same disk. */
+  /** Shuts a node down cleanly and restarts it on the same disk. */
   async restart(letter: string): Promise<Member> {
     const { node, disk } = this.member(letter);
     await node.shutdown();
     return this.start(letter, { disk });
   }
 
-  /** Kills a node without a last word: its disk, which is returned, loses what was not synced. */
+  /**
+   * Crashes a node without letting it send anything. Returns its disk, which may lose unsynced
+   * data.
+   */
   async kill(letter: string): Promise<SimulatedDisk> {
     const { node, disk } = this.member(letter);
     const { deliver } = this.network;
     this.network.deliver = (message) => message.message.from !== node.peer && deliver(message);
     disk.crash(() => 0.5);
-    // Its disk operations never end any more: the process is gone as far as it can tell.
+    // Not awaited: disk operations begun before a crash never settle.
     void node.shutdown();
     await settled();
     this.network.deliver = deliver;
@@ -103,7 +106,7 @@ export class NodeGroup {
     return disk;
   }
 
-  /** Waits for exactly one leader that serves. */
+  /** Waits for exactly one leader outside `except` whose configuration is committed. */
   async leader(except = ''): Promise<Member> {
     for (let waited = 0; waited < 30_000; waited += 50) {
       const leaders = [...this.members.values()].filter(
@@ -125,13 +128,13 @@ export class NodeGroup {
     return found;
   }
 
-  /** Applies a text and waits for it, letting time pass. */
+  /** Proposes `text` and advances the clock until it is applied. */
   apply(member: Member, text: string, context?: string): Promise<{ readonly index: number }> {
     const data = new TextEncoder().encode(text);
     return this.during(member.node.apply({ data, ...(context === undefined ? {} : { context }) }));
   }
 
-  /** Lets time pass until `promise` settles. */
+  /** Advances the clock until `promise` settles. */
   async during<Value>(promise: Promise<Value>): Promise<Value> {
     const state = { settled: false };
     const watched = promise.finally(() => {

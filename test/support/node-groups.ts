@@ -3,11 +3,11 @@ import { NodeGroup } from './node-group.ts';
 
 type Options = ConstructorParameters<typeof NodeGroup>[1];
 
-/** The groups of a suite: shut down after each of its tests. */
+/** Returns factories for groups that are shut down after each test. */
 export function nodeGroups(): {
-  /** A group without members yet. */
+  /** Creates a group without starting any member. */
   readonly prepared: (voters: string, options?: Options) => NodeGroup;
-  /** A group with every voter started. */
+  /** Creates a group and starts all its voters. */
   readonly started: (voters: string, options?: Options) => Promise<NodeGroup>;
 } {
   const groups: NodeGroup[] = [];

@@ -10,13 +10,13 @@ import type {
 } from '../../server/raft/storage/snapshot/snapshot-storage.ts';
 import type { FileSystem } from '../../server/raft/storage/fs/file-system.ts';
 
-/** A state machine that keeps every text it was given, and writes down every call. */
+/** A state machine that stores every applied text and records every callback. */
 export class RegisterMachine implements StateMachine<string> {
   readonly calls: string[] = [];
   readonly contexts: (string | undefined)[] = [];
   texts: string[] = [];
   errors: NodeError[] = [];
-  /** A text that makes the machine give up. */
+  /** Applying this text makes the state machine report an error. */
   poison: string | undefined;
   readonly #fileSystem: FileSystem;
 
@@ -49,7 +49,7 @@ export class RegisterMachine implements StateMachine<string> {
   async onSnapshotLoad(reader: SnapshotReader): Promise<void> {
     const bytes = await reader.read('texts', 0, 1_000_000);
     const texts: unknown = JSON.parse(new TextDecoder().decode(bytes));
-    if (!Array.isArray(texts)) throw new Error('the snapshot is no list');
+    if (!Array.isArray(texts)) throw new Error('the snapshot is not a list');
     this.texts = texts.map(String);
     this.calls.push('snapshotLoad');
   }

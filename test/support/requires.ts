@@ -2,7 +2,7 @@ import { it } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-/** What some tests need and not every machine has. */
+/** A prerequisite of some tests that not every machine has. */
 export type Facility =
   | 'chromium'
   | 'expendableNodes'
@@ -58,7 +58,7 @@ function isOnPath(program: string): boolean {
   return folders.some((folder) => existsSync(join(folder, program)));
 }
 
-/** A Chromium that is installed here, or undefined. */
+/** Returns the path of an installed Chromium, or undefined. */
 export function chromiumPath(): string | undefined {
   const configured = process.env['CHROMIUM_PATH'];
   const candidates = configured === undefined ? CHROMIUM_PATHS : [configured];
@@ -66,10 +66,10 @@ export function chromiumPath(): string | undefined {
 }
 
 /**
- * `it` for a test that needs `facilities`. Where one is missing the test is skipped, and its name
- * says why and how to get it; in CI, where everything has to run, it fails instead.
+ * Returns `it` for a test that needs `facilities`. If one is missing, the test is skipped and its
+ * name gives the remedy; in CI it fails instead.
  *
- * The one way to skip a test: the tidy test refuses every other.
+ * This is the only way to skip a test: the tidy test rejects all others.
  */
 export function requires(
   ...facilities: readonly Facility[]

@@ -4,10 +4,10 @@ import type { Random } from './simulated-file.ts';
 
 export type { Random } from './simulated-file.ts';
 
-/** An operation on the disk, as faults and delays see it. */
-/** In the message of every operation that was made to fail. */
+/** Appears in the error message of every simulated failure. */
 export const DISK_FAULT = 'simulated';
 
+/** A disk operation, as passed to `fault` and `delay`. */
 export type DiskOperation = {
   readonly type:
     | 'open'
@@ -23,16 +23,16 @@ export type DiskOperation = {
     | 'remove'
     | 'syncDirectory';
   readonly path: string;
-  /** Counts all operations on this disk from 1. */
+  /** Position among all operations on this disk, from 1. */
   readonly ordinal: number;
 };
 
 export type DiskOptions = {
-  /** Writes that would take more fail with ENOSPC, after filling what is left. Default: no end. */
+  /** Writes beyond this fill the remaining space and fail with ENOSPC. Default: unlimited. */
   readonly capacityBytes?: number;
   /** An asynchronous operation takes effect when this resolves. Default: at once. */
   readonly delay?: (operation: DiskOperation) => Promise<void>;
-  /** Asked before each operation; the code of an error makes it fail. Default: none. */
+  /** Called before each operation; return an error code to make it fail. Default: no faults. */
   readonly fault?: (operation: DiskOperation) => string | undefined;
 };
 
@@ -43,15 +43,15 @@ type Folder = {
 };
 type Inode = Folder | SimulatedFile;
 
-/** One change of names that survives a crash as a whole or not at all. */
+/** A change of a directory entry. The changes of one operation survive a crash atomically. */
 type Change = { readonly folder: Folder; readonly name: string; readonly inode: Inode | undefined };
 
 /**
- * A disk in memory that forgets what was not synced. Per file it keeps a durable image and unsynced
- * sectors, per folder durable names and pending changes; `crash` lets any part of what was not
- * synced survive. Deterministic: whatever is left to chance comes from the `random` handed in.
+ * An in-memory disk that can lose unsynced data. It keeps a durable image and unsynced sectors for
+ * each file, and durable entries and pending changes for each folder. `crash` lets any part of the
+ * unsynced data survive; all randomness comes from its `random` argument.
  *
- * Operations begun before a crash never settle: the program that waits for them is gone.
+ * Operations begun before a crash never settle, because their process is gone.
  */
 export class SimulatedDisk implements FileSystem {
   capacityBytes: number;
@@ -59,11 +59,11 @@ export class SimulatedDisk implements FileSystem {
   fault: DiskOptions['fault'];
   #root: Folder = newFolder();
   #pending: (readonly Change[])[] = [];
-  /** Raised by a crash: operations of an older life have no effect. */
+  /** Incremented by each crash. Operations of an earlier generation have no effect. */
   #life = 0;
   #ordinal = 0;
   #usedBytes = 0;
-  /** One for each handle, with the path of its file. */
+  /** One entry per open handle. */
   readonly #open = new Set<{ readonly path: string }>();
 
   constructor(options: DiskOptions = {}) {
@@ -72,33 +72,36 @@ export class SimulatedDisk implements FileSystem {
     this.fault = options.fault;
   }
 
-  /** How many operations the disk has seen. */
+  /** Number of operations so far. */
   get operations(): number {
     return this.#ordinal;
   }
 
-  /** Bytes that its files take. */
+  /** Total size of all files in bytes. */
   get usedBytes(): number {
     return this.#usedBytes;
   }
 
-  /** The files that programs hold open, once for each handle. */
+  /** Returns the path of each open handle. */
   openFiles(): readonly string[] {
     return [...this.#open].map(({ path }) => path);
   }
 
-  /** The program that had opened files has died: they are closed. */
+  /** Forgets all open handles, as when their process exits. */
   closeAll(): void {
     this.#open.clear();
   }
 
-  /** Its program is killed, and nothing else: what was written is still there, synced or not. */
+  /** Simulates a process kill. All written data remains, whether synced or not. */
   endProgram(): void {
     this.#life++;
     this.closeAll();
   }
 
-  /** Loses power; of what was not synced any part survives. Faults and delays stay as they are. */
+  /**
+   * Simulates a power loss in which any part of the unsynced data survives. Keeps faults and
+   * delays.
+   */
   crash(random: Random): void {
     this.#life++;
     const mood = random();
@@ -109,7 +112,7 @@ export class SimulatedDisk implements FileSystem {
     });
   }
 
-  /** Loses power and everything that was not synced. */
+  /** Simulates a power loss that discards all unsynced data. */
   crashLosingAll(): void {
     this.#life++;
     this.#restart((file) => {
@@ -117,7 +120,7 @@ export class SimulatedDisk implements FileSystem {
     });
   }
 
-  /** A disk of its own that holds what is certainly durable on this one. */
+  /** Returns an independent disk with only the durable data. */
   durableCopy(): SimulatedDisk {
     const copy = new SimulatedDisk({ capacityBytes: this.capacityBytes });
     copy.#root = durableCopyOf(this.#root);
@@ -125,7 +128,7 @@ export class SimulatedDisk implements FileSystem {
     return copy;
   }
 
-  /** A disk of its own that holds what this one would after the end of a process: unsynced writes too. */
+  /** Returns an independent disk with all written data, including unsynced writes. */
   killedCopy(): SimulatedDisk {
     const copy = new SimulatedDisk({ capacityBytes: this.capacityBytes });
     for (const path of this.paths()) copy.plant(path, this.contents(path));
@@ -137,7 +140,7 @@ export class SimulatedDisk implements FileSystem {
     this.#file(path).flipBit(bit);
   }
 
-  /** What a program would read from a file now; no operation, never fails by a fault. */
+  /** Returns the current content of a file. Not counted as an operation or subject to faults. */
   contents(path: string): Uint8Array {
     const file = this.#file(path);
     const bytes = new Uint8Array(file.size);
@@ -145,7 +148,7 @@ export class SimulatedDisk implements FileSystem {
     return bytes;
   }
 
-  /** Puts a file there, durable at once, with its folders. */
+  /** Creates a file and its folders, all immediately durable. */
   plant(path: string, bytes: Uint8Array): void {
     const parts = partsOf(path);
     const name = parts.pop() ?? '';
@@ -163,7 +166,7 @@ export class SimulatedDisk implements FileSystem {
     this.#recount();
   }
 
-  /** Paths of all files, sorted. */
+  /** Returns the sorted paths of all files. */
   paths(): readonly string[] {
     return filesUnder(this.#root, '')
       .map(([path]) => path)
@@ -233,7 +236,7 @@ export class SimulatedDisk implements FileSystem {
 
   async syncDirectory(path: string): Promise<void> {
     const folder = this.#folder(path);
-    // Only what was done before the call is covered.
+    // The sync covers only changes made before the call.
     const covered = this.#pending.filter((changes) => changes.some((it) => it.folder === folder));
     await this.#begin('syncDirectory', path);
     for (const changes of covered) {
@@ -341,7 +344,7 @@ export class SimulatedDisk implements FileSystem {
   }
 
   #removeInside(folder: Folder, name: string, inode: Inode): void {
-    // As `rm -r` does: name by name, so that a crash may leave any part of a folder.
+    // Removes entries one by one, like `rm -r`, so a crash may leave any part of a folder.
     if (inode.directory) {
       for (const [child, childInode] of inode.entries) this.#removeInside(inode, child, childInode);
     }
@@ -416,7 +419,7 @@ function set(entries: Map<string, Inode>, name: string, inode: Inode | undefined
   else entries.set(name, inode);
 }
 
-/** Makes every folder show its durable names only. */
+/** Reverts every folder to its durable entries. */
 function forget(folder: Folder): void {
   folder.entries.clear();
   for (const [name, inode] of folder.durable) {

@@ -1,19 +1,19 @@
-/** What a disk writes in one piece. */
+/** The unit in which the disk writes data. */
 export const SECTOR_BYTES = 512;
 
-/** Uniform in [0, 1); the same seed gives the same numbers. */
+/** Returns a uniform number in [0, 1) from a seeded generator. */
 export type Random = () => number;
 
 const ZERO_SECTOR = new Uint8Array(SECTOR_BYTES);
 const ZEROS = Buffer.alloc(64 * 1024);
 
-/** A sector's content; undefined: zeros. Shared between images, so changed only while owned. */
+/** A sector's content, or undefined for zeros. Images share sectors, which are copied on write. */
 type Sector = Uint8Array | undefined;
 
-/** A sync under way: what it will have made durable when it succeeds. */
+/** A sync in progress, with the data that it will make durable if it succeeds. */
 export type SyncUnderWay = { readonly sectors: Map<number, Sector>; readonly size: number };
 
-/** One file of the simulated disk: what programs see, and what would be left after a crash. */
+/** A file of the simulated disk, with its visible content and its durable content. */
 export class SimulatedFile {
   readonly directory = false;
   size = 0;
@@ -78,9 +78,9 @@ export class SimulatedFile {
   }
 
   /**
-   * Ends a sync. A failed one leaves what Linux leaves: the pages count as clean, still show the
-   * new content, and never reach the disk. One that succeeds waits for the pages that syncs begun
-   * before it are still writing: nothing older reaches the disk after it.
+   * Completes a sync. As on Linux, after a failed sync the pages count as clean and show the new
+   * content, but never reach the disk. A successful sync also completes the syncs begun before it,
+   * so that older data cannot overwrite it.
    */
   endSync(sync: SyncUnderWay, succeeded: boolean): void {
     if (!this.#syncs.has(sync)) return;
@@ -96,7 +96,7 @@ export class SimulatedFile {
     this.#durableSize = sync.size;
   }
 
-  /** Flips a bit of what is on disk, unseen by any write. */
+  /** Flips a bit in both the visible and the durable content. */
   flipBit(bit: number): void {
     const at = bit >> 3;
     const sector = Math.floor(at / SECTOR_BYTES);
@@ -107,7 +107,7 @@ export class SimulatedFile {
     }
   }
 
-  /** Loses power: of what was not synced any part survives, `random` says which. */
+  /** Simulates a power loss; `random` decides which unsynced data survives. */
   crash(random: Random): void {
     for (const sync of this.#syncs) this.#settle(sync.sectors, sync.size, random);
     const latest = new Map<number, Sector>();
@@ -116,7 +116,7 @@ export class SimulatedFile {
     this.becomeDurable();
   }
 
-  /** Loses power and everything that was not synced. */
+  /** Simulates a power loss that discards all unsynced data. */
   becomeDurable(): void {
     this.#syncs.clear();
     this.#dirty = new Set();
@@ -125,7 +125,7 @@ export class SimulatedFile {
     for (const [sector, content] of this.#durable) this.#visible.set(sector, content);
   }
 
-  /** A file of its own with what is durable here. */
+  /** Returns an independent file with only the durable content. */
   durableCopy(): SimulatedFile {
     const copy = new SimulatedFile();
     for (const [sector, content] of this.#durable) copy.#durable.set(sector, content);
@@ -135,7 +135,7 @@ export class SimulatedFile {
   }
 
   #settle(sectors: ReadonlyMap<number, Sector>, size: number, random: Random): void {
-    // Whole-or-nothing outcomes are the rarest by chance and the likeliest in life.
+    // Favor all-or-nothing outcomes, which are common in practice but rare under uniform sampling.
     const mood = random();
     const share = mood < 0.2 ? 0 : mood < 0.4 ? 1 : random();
     let mayTear = random() < 0.5;
@@ -161,7 +161,7 @@ export class SimulatedFile {
     }
   }
 
-  /** How many zero bytes from here go to sectors that never held anything: nothing to keep. */
+  /** Returns how many leading zero bytes fall into never-written sectors and need not be stored. */
   #untouchedZeros(bytes: Uint8Array, offset: number, sector: number): number {
     const length = Math.min(ZEROS.length, bytes.length - offset);
     if (bytes[offset] !== 0 || length < SECTOR_BYTES) return 0;
@@ -187,7 +187,7 @@ function put(image: Map<number, Uint8Array>, sector: number, content: Sector): v
   else image.set(sector, content);
 }
 
-/** Part of the old and part of the new content, cut at any byte. */
+/** Returns a torn sector: old and new content, split at a random byte. */
 function torn(before: Sector, after: Sector, random: Random): Uint8Array {
   const cut = Math.floor(random() * SECTOR_BYTES);
   const [head, tail] = random() < 0.8 ? [after, before] : [before, after];

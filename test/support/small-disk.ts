@@ -15,10 +15,10 @@ import { join } from 'node:path';
 
 const MEBIBYTE = 1_048_576;
 
-/** A small ext4 file system of its own, which can be filled and emptied. Needs root on Linux. */
+/** A small ext4 file system on a loop device, for disk fault tests. Needs root on Linux. */
 export class SmallDisk {
   readonly path: string;
-  /** The file that holds all of it. */
+  /** The backing image file. */
   readonly image: string;
   readonly #folder = mkdtempSync(join(tmpdir(), 'atomicraft-disk-'));
 
@@ -33,7 +33,7 @@ export class SmallDisk {
     this.#mount();
   }
 
-  /** Takes all space there is, but `leftBytes`. */
+  /** Fills the file system until only `leftBytes` are free. */
   fill(leftBytes = 0): void {
     const file = openSync(join(this.path, 'ballast'), 'w');
     try {
@@ -44,7 +44,7 @@ export class SmallDisk {
     }
   }
 
-  /** Gives it back, and syncs that: after a power cut the disk would be full again. */
+  /** Undoes `fill` and syncs, so that the disk is not full again after a power loss. */
   free(): void {
     rmSync(join(this.path, 'ballast'));
     const folder = openSync(this.path, 'r');
@@ -52,18 +52,18 @@ export class SmallDisk {
     closeSync(folder);
   }
 
-  /** Refuses all writes from now on, as after an error of the device. */
+  /** Makes all further writes fail, as after a device error. */
   fail(): void {
     execFileSync('mount', ['-o', 'remount,abort', this.path]);
   }
 
-  /** Mounts it anew, with what was synced; nobody may use it at this moment. */
+  /** Remounts the file system, keeping only synced data. It must not be in use. */
   repair(): void {
     execFileSync('umount', [this.path]);
     this.#mount();
   }
 
-  /** Lets all writes wait until `during` has ended. */
+  /** Blocks all writes until `during` completes. */
   async stall(during: () => Promise<void>): Promise<void> {
     execFileSync('fsfreeze', ['--freeze', this.path]);
     try {

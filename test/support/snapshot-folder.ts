@@ -8,7 +8,7 @@ import {
   type SnapshotWriter,
 } from '../../server/raft/index.ts';
 
-/** A folder that is written as a snapshot and read as one. */
+/** A temporary folder that serves as both a snapshot writer and a snapshot reader. */
 export class SnapshotFolder implements SnapshotWriter, AsyncDisposable {
   readonly path: string;
   readonly added: string[] = [];
@@ -25,7 +25,7 @@ export class SnapshotFolder implements SnapshotWriter, AsyncDisposable {
     this.added.push(name);
   }
 
-  /** Reads this folder, or another one. */
+  /** Returns a reader for `path`, which defaults to this folder. */
   async reader(index = 1, path = this.path): Promise<SnapshotReader> {
     const names = (await readdir(path)).filter((name) => !name.startsWith('__'));
     const files = await Promise.all(

@@ -5,8 +5,8 @@ import { letterOf } from './core-cluster.ts';
 import type { NodeGroup } from './node-group.ts';
 
 /**
- * The process of one node, whose event loop can stand still: time goes on, but timers fire and
- * messages arrive only when it resumes, the timers first, as in Node's loop.
+ * Simulates event loop stalls for one node. Time passes during a stall, but timers fire and
+ * messages arrive only on `resume`, timers first, as in Node.js.
  */
 export class StallingProcess implements Clock {
   readonly #group: NodeGroup;

@@ -5,9 +5,8 @@ type Direction = 'toTarget' | 'toClient';
 type Pair = { readonly client: Socket; readonly target: Socket };
 
 /**
- * A real TCP proxy whose connections can be made to fail in the ways of a network. Bytes that a
- * blocked direction holds back are dropped, as by a firewall; both ends keep thinking that all is
- * well (half-open).
+ * A TCP proxy that injects network faults. A blocked direction drops bytes silently, like a
+ * firewall, so neither end notices (a half-open connection).
  */
 export class TcpProxy implements AsyncDisposable {
   readonly #server: Server;
@@ -16,13 +15,13 @@ export class TcpProxy implements AsyncDisposable {
   readonly #blocked = new Set<Direction>();
   #delayMs = 0;
   #refusing = false;
-  /** Connections taken so far. */
+  /** Number of connections accepted so far. */
   connections = 0;
-  /** Bytes passed on to the target so far. */
+  /** Bytes forwarded to the target so far. */
   bytesToTarget = 0;
-  /** Bytes passed on to clients so far. */
+  /** Bytes forwarded to clients so far. */
   bytesToClient = 0;
-  /** Told all that clients send. */
+  /** Called with each chunk that is forwarded from a client. */
   onSent: ((client: Socket, bytes: Buffer) => void) | undefined;
 
   private constructor(targetPort: () => number) {
@@ -32,7 +31,7 @@ export class TcpProxy implements AsyncDisposable {
     });
   }
 
-  /** Listens at `port` of 127.0.0.1 and passes on to `targetPort`, asked for each connection. */
+  /** Listens on 127.0.0.1:`port` and forwards to `targetPort`, which is called per connection. */
   static async listen(port: number, targetPort: () => number): Promise<TcpProxy> {
     const proxy = new TcpProxy(targetPort);
     const listening = Promise.withResolvers<undefined>();
@@ -44,12 +43,12 @@ export class TcpProxy implements AsyncDisposable {
     return proxy;
   }
 
-  /** Open connections. */
+  /** Number of open connections. */
   get openConnections(): number {
     return this.#pairs.size;
   }
 
-  /** Ends all connections in order and refuses new ones until `restore`. */
+  /** Closes all connections and rejects new ones until `restore`. */
   cut(): void {
     this.#refusing = true;
     for (const { client, target } of [...this.#pairs]) {
@@ -58,7 +57,7 @@ export class TcpProxy implements AsyncDisposable {
     }
   }
 
-  /** Ends all connections with a reset; new ones pass. */
+  /** Resets all connections; new ones are still accepted. */
   reset(): void {
     for (const { client, target } of [...this.#pairs]) {
       client.resetAndDestroy();
@@ -66,17 +65,17 @@ export class TcpProxy implements AsyncDisposable {
     }
   }
 
-  /** Drops bytes of one direction, or of both (accept, then silence). */
+  /** Drops all bytes in the given directions while still accepting connections. */
   block(...directions: readonly Direction[]): void {
     for (const direction of directions) this.#blocked.add(direction);
   }
 
-  /** Passes each chunk on only after this long. */
+  /** Delays each chunk by `delayMs`. */
   delay(delayMs: number): void {
     this.#delayMs = delayMs;
   }
 
-  /** Everything passes again; connections that lost bytes are ended, as TCP would. */
+  /** Clears all faults. Resets the connections if bytes may have been dropped. */
   restore(): void {
     const lossy = this.#blocked.size > 0;
     this.#refusing = false;
@@ -125,7 +124,7 @@ export class TcpProxy implements AsyncDisposable {
       if (this.#delayMs === 0) to.write(bytes);
       else setTimeout(() => to.write(bytes), this.#delayMs);
     });
-    // An error is followed by a close, which is passed on.
+    // An error is followed by a close event, which closes the other side.
     from.on('error', () => undefined);
     from.on('close', () => {
       this.#pairs.delete(pair);

@@ -24,14 +24,14 @@ import { IDLE_HEARTBEAT_FIELDS } from './core-cluster.ts';
 
 const HANG_GUARD_MS = 20_000;
 
-/** The canonical form of a peer id that is known to be one. */
+/** Parses a peer id into its canonical form; throws if it is invalid. */
 export function peerId(text: string): PeerId {
   const parsed = parsePeerId(text);
   if (!parsed.ok) throw new Error(parsed.reason);
   return parsed.peer;
 }
 
-/** Waits until `condition` holds; fails after a long time that no working program needs. */
+/** Polls until `condition` holds; throws an error that names `what` after a generous timeout. */
 export async function until(condition: () => boolean, what: string): Promise<void> {
   const giveUpAt = performance.now() + HANG_GUARD_MS;
   while (!condition()) {
@@ -40,18 +40,18 @@ export async function until(condition: () => boolean, what: string): Promise<voi
   }
 }
 
-/** A node that writes down what a transport tells it. */
+/** A receiver that records every call from the transport. */
 export class RecordingReceiver implements Receiver {
   readonly messages: AddressedMessage[] = [];
   readonly unreachablePeers: PeerId[] = [];
   readonly hungUpPeers: PeerId[] = [];
   readonly announcements: { readonly peer: PeerId; readonly announcement: PeerAnnouncement }[] = [];
   readonly copies = new Map<string, SnapshotCopySource>();
-  /** Refuses everything with this while set. */
+  /** While set, all messages are rejected with this reason. */
   refusal: RejectionReason | undefined;
-  /** Told with a refusal. */
+  /** The lineage that is reported with a rejection. */
   lineage: Lineage | undefined;
-  /** Called with each message taken. */
+  /** Called with each accepted message. */
   onMessage: (message: AddressedMessage) => void = () => undefined;
 
   isFollower = true;
@@ -94,7 +94,7 @@ export class RecordingLogger implements Logger {
   readonly lines: string[] = [];
 
   debug(): void {
-    // Nothing of interest at this level.
+    // Debug lines are not recorded.
   }
 
   info(message: string): void {
@@ -111,7 +111,7 @@ export class RecordingLogger implements Logger {
 }
 
 type HostOptions = {
-  /** Where the server listens; the peer id unless told otherwise (a proxy in between). */
+  /** The port to listen on. It also determines the peer id, unless `peer` names a proxy. */
   readonly port: number;
   readonly peer?: PeerId;
   readonly limits?: Partial<TransportLimits>;
@@ -122,7 +122,7 @@ type HostOptions = {
   readonly clock?: Clock;
 };
 
-/** One process's transport with a real server and one recording node of group `g`. */
+/** A real transport and gRPC server with one recording node in group `g`. */
 export class TransportHost implements AsyncDisposable {
   readonly peer: PeerId;
   readonly receiver = new RecordingReceiver();
@@ -162,7 +162,7 @@ export class TransportHost implements AsyncDisposable {
     this.transport.send(messages.map((message) => addressed(message)));
   }
 
-  /** Stops as a killed process would: nothing is drained. */
+  /** Stops without draining connections, like a killed process. */
   async kill(): Promise<void> {
     await this.#port.close(0);
     await this.transport.close();
@@ -193,7 +193,7 @@ export function heartbeatAnswer(from: PeerId, to: PeerId, round = 1): Message {
   return { type: 'heartbeatResponse', ...endsOf(from, to), ...fields };
 }
 
-/** An append with one DATA entry of `bytes` bytes. */
+/** Returns an append request with one DATA entry of `bytes` bytes. */
 export function append(from: PeerId, to: PeerId, index: number, bytes: number): Message {
   const id = { term: Term(3), index: LogIndex(index) };
   return {
@@ -205,7 +205,7 @@ export function append(from: PeerId, to: PeerId, index: number, bytes: number): 
   };
 }
 
-/** Of the heartbeats that came, and of the answers to them. */
+/** Returns the rounds of the received heartbeat requests and responses. */
 export function rounds({ messages }: RecordingReceiver): number[] {
   return messages.flatMap(({ message }) =>
     message.type === 'heartbeatRequest' || message.type === 'heartbeatResponse'
@@ -225,5 +225,5 @@ export async function beatUntil(
     if (condition()) return true;
     sender.send(heartbeat(sender.peer, target, ++round));
     return false;
-  }, 'a heartbeat led to what was expected');
+  }, 'the expected effect of the heartbeats');
 }

@@ -6,8 +6,8 @@ import { CounterMember } from './counter-member.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
 /**
- * /data as the product itself writes it on a real disk: three segments and a snapshot, some seconds after the
- * last write, and no farewell.
+ * Returns a copy of a data directory that the real server code wrote: three segments and a
+ * snapshot, taken a few seconds after the last write and without a clean shutdown.
  */
 export async function usedDisk(): Promise<SimulatedDisk> {
   const folder = mkdtempSync(join(tmpdir(), 'atomicraft-flips-'));

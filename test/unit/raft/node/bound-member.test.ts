@@ -2,11 +2,11 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { NodeGroup } from '../../../support/node-group.ts';
 import { peer } from '../../../support/core-cluster.ts';
 
-describe('a leader that has not heard of a member in its term', () => {
+describe('a leader that has had no response from a member in its term', () => {
   const group = new NodeGroup('ABC');
   afterEach(() => group.shutdown());
 
-  it('names the disk that the membership binds', async () => {
+  it('reports the incarnation that the configuration binds the member to', async () => {
     await group.startAll();
     const old = await group.leader();
     const bound = () => old.node.status().configuration.configuration.incarnations;

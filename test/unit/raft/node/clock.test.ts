@@ -3,7 +3,7 @@ import { systemClock } from '../../../../server/raft/node/clock.ts';
 
 const DELAY_MS = 5;
 
-/** Sets timers that are due together, and resolves with those that have run once all must have. */
+/** Starts `count` timers with the same delay and returns the numbers of those that fired. */
 async function whatRuns(
   count: number,
   interfere: (cancels: readonly (() => void)[], ran: number) => void,
@@ -21,7 +21,7 @@ async function whatRuns(
 }
 
 describe('timers of the system clock that are due together', () => {
-  it('run but for those that were cancelled', async () => {
+  it('fire unless they were cancelled', async () => {
     const ran = await whatRuns(20, (cancels, number) => {
       if (number === -1) for (const [at, cancel] of cancels.entries()) if (at % 3 > 0) cancel();
     });

@@ -49,16 +49,16 @@ function newState(): RaftState {
   );
 }
 
-/** A driver around a scripted core. */
+/** A driver with a scripted core. */
 class Bench {
   readonly events: Event[] = [];
   readonly sends: number[][] = [];
-  /** What had to leave before `send` returned. */
+  /** Rounds of the messages that were sent with `atOnce`. */
   readonly hurried: number[] = [];
   readonly faults: unknown[] = [];
   readonly clock = new ManualClock();
   readonly driver: Driver;
-  /** What the core answers to an event. */
+  /** Returns the core's effects for an event. */
   script: (event: Event) => readonly Effect[] = () => [];
   carryOut: (effect: Effect) => void = () => undefined;
 
@@ -86,7 +86,7 @@ const commit = (index: number): Effect => ({ type: 'commit', index: LogIndex(ind
 const send = (round: number): Effect => ({ type: 'send', message: message(round) });
 
 describe('Driver', () => {
-  it('events that effects cause wait their turn, and all messages of a turn leave at once', () => {
+  it('queues events caused by effects, and sends all messages of a turn together', () => {
     const bench = new Bench();
     const order: string[] = [];
     bench.script = (event) => {
@@ -105,7 +105,7 @@ describe('Driver', () => {
     expect(bench.sends).toEqual([[1, 2, 3]]);
   });
 
-  it('followers get what they have to write before the leader begins to write it', () => {
+  it('sends entries to followers before the leader starts its own write', () => {
     const bench = new Bench();
     const persist: Effect = { type: 'persist', write: { entries: [] }, thenSend: [] };
     bench.script = (event) => {
@@ -121,13 +121,13 @@ describe('Driver', () => {
     expect(bench.hurried).toEqual([1, 2]);
   });
 
-  it('what became durable between turns leaves at once', () => {
+  it('sends messages immediately between turns', () => {
     const bench = new Bench();
     bench.driver.sendNow([message(7)]);
     expect(bench.sends).toEqual([[7]]);
   });
 
-  it('ticks four times per heartbeat interval, and never late when it is not', async () => {
+  it('ticks four times per heartbeat interval and reports no false lateness', async () => {
     const bench = new Bench();
     bench.driver.start();
     await bench.clock.advance(1_000, 5);
@@ -136,7 +136,7 @@ describe('Driver', () => {
     expect(ticks.every(({ lateByMs }) => lateByMs === 0)).toBe(true);
   });
 
-  it('groups that started at different moments tick in one callback, so that they send together', async () => {
+  it('aligns the ticks of groups that started at different times', async () => {
     let log = '';
     const drivers = ['a', 'b'].map((name) => {
       const bench = new Bench(systemClock);
@@ -156,7 +156,7 @@ describe('Driver', () => {
     expect(log.match(/ab|ba/g)?.length).toBeGreaterThan(3);
   });
 
-  it('after a stall what has arrived is heard first, and the tick says how late it is', async () => {
+  it('handles pending messages before a late tick, and reports the delay', async () => {
     const bench = new Bench();
     bench.driver.start();
     const advancing = bench.clock.advance(3_000, 3_000);
@@ -166,7 +166,7 @@ describe('Driver', () => {
     expect(bench.events[1]).toMatchObject({ lateByMs: 2_975 });
   });
 
-  it('stopping handles one last event and takes no more', async () => {
+  it('handles one last event when stopped, and ignores later ones', async () => {
     const bench = new Bench();
     bench.driver.start();
     bench.script = (event) => (event.type === 'resign' ? [send(1)] : []);
@@ -178,7 +178,7 @@ describe('Driver', () => {
     expect(bench.sends).toEqual([[1]]);
   });
 
-  it('stopping in the middle of a turn still handles the last event', () => {
+  it('handles the last event when stopped in the middle of a turn', () => {
     const bench = new Bench();
     bench.script = ({ type }) => (type === 'applied' ? [commit(1)] : [send(9)]);
     bench.carryOut = () => {
@@ -208,7 +208,7 @@ describe('Driver', () => {
         };
       },
     ],
-  ])('a fault in %s stops the loop and sends nothing', async (_, plant) => {
+  ])('stops and sends nothing after an exception in %s', async (_, plant) => {
     const bench = new Bench();
     const fault = new Error('a bug');
     plant(bench, fault);

@@ -43,16 +43,16 @@ const readerOf = (meta: SnapshotMeta): SnapshotReader => ({
   close: () => Promise.resolve(),
 });
 
-/** A caller over a log that the test can cut short, and everything its machine was told. */
+/** An FsmCaller over a log that the test controls; records the calls to the state machine. */
 class Bench {
   readonly calls: string[] = [];
   readonly errors: NodeError[] = [];
   readonly applied: number[] = [];
   readonly pending = new PendingTasks<string>({ tasksMax: 100, bytesMax: 1_000 });
   log: LogEntry[];
-  /** Entries below this are not in memory. */
+  /** Entries below this index are read asynchronously, as if from disk. */
   inMemoryFrom = 0;
-  /** Entries below this are nowhere. */
+  /** Entries below this index have been compacted. */
   goneBelow = 0;
   readonly fsm: FsmCaller<string>;
 
@@ -104,14 +104,14 @@ const rising = (count: number): LogEntry[] =>
   Array.from({ length: count }, (_, position) => data(position + 1));
 
 describe('FsmCaller', () => {
-  it('fsmCallerSanity: one onApply per run of DATA entries; joint configurations stay hidden', () => {
+  it('fsmCallerSanity: calls onApply once per run of DATA entries and hides joint configurations', () => {
     const bench = new Bench([data(1), data(2), joint(3), data(4), configuration(5), data(6)]);
     bench.fsm.commit(LogIndex(6));
     expect(bench.calls).toEqual(['apply 1 2', 'apply 4', 'configuration 5', 'apply 6']);
     expect(bench.applied.at(-1)).toBe(6);
   });
 
-  it('onLeaderStartAndStop: leaderStart waits for the leader entry; a leader that stops before never starts', () => {
+  it('onLeaderStartAndStop: calls onLeaderStart only once the leader\'s first entry is applied', () => {
     const bench = new Bench([data(1), configuration(2), data(3)]);
     bench.fsm.leaderStart(LogIndex(2), Term(2));
     bench.fsm.commit(LogIndex(3));
@@ -126,7 +126,7 @@ describe('FsmCaller', () => {
     ]);
   });
 
-  it('a later commit does not overtake what was queued before it', async () => {
+  it('keeps commits and callbacks in queue order', async () => {
     const bench = new Bench(rising(6));
     bench.inMemoryFrom = 5;
     bench.fsm.commit(LogIndex(2));
@@ -137,7 +137,7 @@ describe('FsmCaller', () => {
     expect(bench.calls).toEqual(['apply 1 2', 'apply 3', 'leaderStop', 'apply 4 5 6']);
   });
 
-  it('a backlog that a waiting snapshot replaces is skipped, and what follows it is applied', async () => {
+  it('skips a backlog that a pending snapshot covers, and applies later entries', async () => {
     const bench = new Bench(rising(12));
     bench.inMemoryFrom = 11;
     bench.goneBelow = 11;
@@ -156,7 +156,7 @@ describe('FsmCaller', () => {
     await answered;
   });
 
-  it('a committed entry that is missing without such a snapshot stops the node', async () => {
+  it('stops the node if a committed entry is missing and no snapshot covers it', async () => {
     const bench = new Bench(rising(5));
     bench.inMemoryFrom = 3;
     bench.goneBelow = 3;
@@ -166,7 +166,7 @@ describe('FsmCaller', () => {
     expect(bench.calls).toEqual(['error']);
   });
 
-  it('of two snapshots installed in a row the newer one is loaded once', async () => {
+  it('loads only the newer of two snapshots installed in a row', async () => {
     const bench = new Bench(rising(30));
     const newest = readerOf(metaAt(20));
     const first = bench.fsm.load(metaAt(10), () => Promise.resolve(newest));
@@ -177,7 +177,7 @@ describe('FsmCaller', () => {
     expect(bench.calls).toEqual(['load 20', 'configuration 1', 'apply 21']);
   });
 
-  it('a snapshot that could not be made durable is not loaded', async () => {
+  it('does not load a snapshot that could not be made durable', async () => {
     const bench = new Bench([]);
     const loading = bench.fsm.load(metaAt(10), () => {
       bench.fsm.fail({ type: 'log', error: new RaftError('EIO', 'sync failed') });
@@ -187,7 +187,7 @@ describe('FsmCaller', () => {
     expect(bench.calls).toEqual(['error']);
   });
 
-  it('after a failure nothing is called but onShutdown, and a waiting save is answered', async () => {
+  it('calls only onShutdown after a failure, and rejects a pending save', async () => {
     const bench = new Bench(rising(3));
     const error = new RaftError('EIO', 'broken');
     bench.fsm.fail({ type: 'log', error });
@@ -200,7 +200,7 @@ describe('FsmCaller', () => {
     expect(bench.calls).toEqual(['error', 'shutdown']);
   });
 
-  it('fsmCallerSnapshot: saving holds the queue only until the state is fixed', async () => {
+  it('fsmCallerSnapshot: blocks applying only until the snapshot state is captured', async () => {
     const bench = new Bench(rising(2));
     bench.fsm.commit(LogIndex(1));
     const written = Promise.withResolvers<undefined>();
@@ -220,8 +220,8 @@ describe('FsmCaller', () => {
   it.each([
     ['the current entry', 1, 3, 2],
     ['the current one and the one before', 2, 2, 1],
-    ['more than the run holds', 9, 1, 0],
-  ])('a rollback of %s leaves the others applied', async (_, entries, firstFailed, kept) => {
+    ['more entries than the batch has', 9, 1, 0],
+  ])('keeps earlier entries applied after a rollback of %s', async (_, entries, firstFailed, kept) => {
     const bench = new Bench(rising(4), {
       onApply: (iterator) => {
         while (iterator.valid() && iterator.index() !== LogIndex(3)) iterator.next();
@@ -252,7 +252,7 @@ describe('FsmCaller', () => {
     expect(bench.errors.map(({ type }) => type)).toEqual(['stateMachine']);
   });
 
-  it('a state machine that throws stops the node', () => {
+  it('stops the node when the state machine throws', () => {
     const bench = new Bench(rising(1), {
       onApply: () => {
         throw new Error('bug');

@@ -20,7 +20,7 @@ const SNAPSHOT = {
   configurationIndex: LogIndex(3),
 };
 
-/** Entries 41 to 60 behind a snapshot at 50. */
+/** Returns a disk with entries 41 to 60 and a snapshot at index 50. */
 function content(more: Partial<DiskContent> = {}): DiskContent {
   return {
     identity: {
@@ -49,10 +49,10 @@ function content(more: Partial<DiskContent> = {}): DiskContent {
   };
 }
 
-describe('a disk without a node', () => {
-  it('tells what a node would that starts on it', async () => {
-    const { status, corruption: damage } = await inspectedDisk(content());
-    expect(damage).toBe('');
+describe('inspectedDisk', () => {
+  it('reports the status that a node would start with', async () => {
+    const { status, corruption } = await inspectedDisk(content());
+    expect(corruption).toBe('');
     expect(status).toMatchObject({
       peer: A,
       term: 4,
@@ -60,7 +60,7 @@ describe('a disk without a node', () => {
       lastIndex: 60,
       lastTerm: 2,
       leader: undefined,
-      // All that a disk alone knows to be committed.
+      // Without a leader, only the snapshot is known to be committed.
       snapshotIndex: 50,
       committedIndex: 50,
       knownAppliedIndex: 50,
@@ -69,7 +69,7 @@ describe('a disk without a node', () => {
     });
   });
 
-  it('obeys a reset as long as its log knows nothing newer', async () => {
+  it('applies a reset while the log has no newer configuration', async () => {
     const lastLog = { term: Term(2), index: LogIndex(60) };
     const planned = {
       planHash: 'plan',
@@ -84,22 +84,22 @@ describe('a disk without a node', () => {
     expect(status.identity.reset).toEqual({ planHash: 'plan', phase: 'committed' });
   });
 
-  it('is damaged when entries are missing between snapshot and log, and keeps the snapshot', async () => {
+  it('reports a gap between snapshot and log as corruption, and keeps the snapshot', async () => {
     const log = { ...content().log, firstIndex: LogIndex(55) };
-    const { status, corruption: damage } = await inspectedDisk(content({ log }));
-    expect(damage).toBe('Missing logs in (50, 55) between the snapshot and the log');
+    const { status, corruption } = await inspectedDisk(content({ log }));
+    expect(corruption).toBe('Missing logs in (50, 55) between the snapshot and the log');
     expect(status).toMatchObject({ lastIndex: 50, lastTerm: 2 });
   });
 
-  it('is damaged for the first reason that reading it gave', async () => {
+  it('reports the first corruption that was found', async () => {
     const log = { ...content().log, firstIndex: LogIndex(55) };
-    const { corruption: damage } = await inspectedDisk(
+    const { corruption } = await inspectedDisk(
       content({ log, corruption: 'a bit flipped' }),
     );
-    expect(damage).toBe('a bit flipped');
+    expect(corruption).toBe('a bit flipped');
   });
 
-  it('is not judged when a newer program has written it', async () => {
+  it('rejects a disk written in a newer format', async () => {
     const snapshot = { ...SNAPSHOT, configuration: record(99) };
     await expect(inspectedDisk(content({ snapshot }))).rejects.toMatchObject({
       code: 'EINVAL',

@@ -30,7 +30,7 @@ type Disk = {
   readonly initialState?: 'new' | 'existing';
 };
 
-/** Starts from a disk as described, and tells what was done to it. */
+/** Recovers from the described disk and returns the result and the writes that it caused. */
 async function start(
   disk: Disk,
   self = peer('a'),
@@ -137,17 +137,17 @@ function snapshotsOf(snapshot: Disk['snapshot']): SnapshotStorage {
   };
 }
 
-describe('a reset of the peers', () => {
+describe('a peer reset', () => {
   const reset = { voters: [peer('a')], term: Term(9) };
 
-  it('is in force at the next start, in its term, though the crash came before the term was saved', async () => {
+  it('takes effect at the next start even if a crash came before its term was saved', async () => {
     const { recovered, saved } = await start({ log: [1, 5], identity: { joined: true, reset } });
     expect(recovered.reset).toEqual({ voters: new Set([peer('a')]), term: 9 });
     expect(recovered.hardState).toEqual({ term: 9 });
     expect(saved).toEqual([{ term: 9 }]);
   });
 
-  it('leaves a later term and its vote alone', async () => {
+  it('does not overwrite a later term and its vote', async () => {
     const early = { ...reset, term: Term(2) };
     const { recovered, saved } = await start({ log: [1, 5], identity: { reset: early } });
     expect(recovered.hardState.term).toBe(3);
@@ -155,8 +155,8 @@ describe('a reset of the peers', () => {
   });
 });
 
-describe('log and snapshot at the start', () => {
-  it('are refused when the group writes a newer format than this program reads', async () => {
+describe('log and snapshot at startup', () => {
+  it('are rejected if the group uses a newer format version', async () => {
     const newer = { index: 5, term: 3, formatVersion: 2 };
     await expect(start({ log: [6, 9], snapshot: newer })).rejects.toMatchObject({
       code: 'EINVAL',
@@ -165,18 +165,18 @@ describe('log and snapshot at the start', () => {
   });
 
   it.each<[string, Disk, readonly [number, number], readonly number[]]>([
-    ['a log alone', { log: [1, 9] }, [1, 9], []],
-    ['a snapshot within the log', { log: [3, 9], snapshot: { index: 5, term: 3 } }, [3, 9], []],
-    ['a log that follows it', { log: [6, 9], snapshot: { index: 5, term: 3 } }, [6, 9], []],
-    ['an empty log after it', { log: [6, 5], snapshot: { index: 5, term: 3 } }, [6, 5], []],
+    ['keeps a log without a snapshot', { log: [1, 9] }, [1, 9], []],
+    ['keeps a log that contains the snapshot index', { log: [3, 9], snapshot: { index: 5, term: 3 } }, [3, 9], []],
+    ['keeps a log that starts right after the snapshot', { log: [6, 9], snapshot: { index: 5, term: 3 } }, [6, 9], []],
+    ['keeps an empty log after the snapshot', { log: [6, 5], snapshot: { index: 5, term: 3 } }, [6, 5], []],
     [
-      'a snapshot beyond the log: the crash came before the log was cut',
+      'resets a log that ends before the snapshot',
       { log: [1, 3], snapshot: { index: 5, term: 3 } },
       [6, 5],
       [6],
     ],
     [
-      'a snapshot of another history than the log',
+      'resets a log that conflicts with the snapshot',
       { log: [1, 9], snapshot: { index: 5, term: 4 } },
       [6, 5],
       [6],
@@ -188,33 +188,33 @@ describe('log and snapshot at the start', () => {
   });
 
   it.each<[string, Disk, string]>([
-    ['no snapshot covers the missing beginning', { log: [4, 9] }, '(0, 4)'],
+    ['a missing prefix without a snapshot', { log: [4, 9] }, '(0, 4)'],
     ['a gap after the snapshot', { log: [8, 9], snapshot: { index: 5, term: 3 } }, '(5, 8)'],
-  ])('checkConsistency: refuses %s, naming what is missing', async (_, disk, gap) => {
+  ])('checkConsistency: rejects %s and names the missing range', async (_, disk, gap) => {
     await expect(start(disk)).rejects.toMatchObject({ code: 'EIO' });
     await expect(start(disk)).rejects.toThrow(gap);
   });
 
-  it('refuses a witness', async () => {
+  it('rejects a witness', async () => {
     const parsed = parsePeerId('a:1:0:1');
     const self = parsed.ok ? parsed.peer : undefined;
     await expect(start({}, self)).rejects.toMatchObject({ code: 'EINVAL' });
   });
 });
 
-describe('who may vote from the start', () => {
+describe('whether a member may vote at startup', () => {
   it.each<[string, Disk, boolean]>([
     ['an empty disk of an existing group', { initialState: 'existing' }, false],
-    ['an empty disk, when nothing is said', {}, false],
+    ['an empty disk without an initial state', {}, false],
     ['an empty disk of a new group', { initialState: 'new' }, true],
     [
-      'an empty disk of a new group that is not its member',
+      'an empty disk of a non-member of a new group',
       { initialState: 'new', initialVoters: new Set([peer('z')]) },
       false,
     ],
     ['a disk that had joined', { identity: { joined: true } }, true],
     ['a disk that received entries but was never addressed', { log: [1, 4] }, false],
-    ['the same, started as if the group were new', { log: [1, 4], initialState: 'new' }, false],
+    ['such a disk, started as a new group', { log: [1, 4], initialState: 'new' }, false],
   ])('%s: %p', async (_, disk, joined) => {
     const { recovered, identity } = await start(disk);
     expect(recovered.joined).toBe(joined);
@@ -223,25 +223,25 @@ describe('who may vote from the start', () => {
 });
 
 describe('the lineage', () => {
-  it('of a new group is the same on all its members, whatever the order', async () => {
+  it('is the same on all members of a new group, regardless of voter order', async () => {
     const { identity } = await start({ initialState: 'new' });
     expect(identity.lineage).toBe(firstLineage('Test', new Set(['c', 'a', 'b'].map(peer))));
     expect(identity.lineage).not.toBe(firstLineage('Other', voters));
     expect(firstLineage('Test', new Set([peer('a')]))).not.toBe(identity.lineage);
   });
 
-  it('a joining disk has none until a leader gives it one', async () => {
+  it('is unset on a joining disk until a leader provides it', async () => {
     const { identity } = await start({ initialState: 'existing' });
     expect(identity.lineage).toBeUndefined();
   });
 
-  it('one that is there stays', async () => {
+  it('is kept if the disk already has one', async () => {
     const kept = Lineage('kept');
     const { identity } = await start({ identity: { joined: true, lineage: kept } });
     expect(identity.lineage).toBe(kept);
   });
 
-  it('after a reset depends on the history before and the new members alone', () => {
+  it('depends only on the previous lineage and the new voters after a reset', () => {
     const before = Lineage('before');
     const after = lineageAfterReset(before, new Set(['b', 'a'].map(peer)));
     expect(after).toBe(lineageAfterReset(before, new Set(['a', 'b'].map(peer))));

@@ -29,7 +29,7 @@ const fresh: Identity = {
 };
 const ends = (to: Incarnation | undefined) => ({
   term: Term(3),
-  from: peer('stranger'),
+  from: peer('outsider'),
   fromIncarnation: Incarnation('disk-s'),
   to: peer('a'),
   toIncarnation: to,
@@ -63,48 +63,48 @@ const other = Lineage('second');
 describe('checkMessage', () => {
   it.each<[string, Identity, AddressedMessage, string]>([
     ['another cluster', identity, addressed(append(), { clusterId: 'two' }), 'clusterMismatch'],
-    ['another history', identity, addressed(append(), { lineage: other }), 'lineageMismatch'],
+    ['another lineage', identity, addressed(append(), { lineage: other }), 'lineageMismatch'],
     [
-      'a vote of another history',
+      'another lineage (vote request)',
       identity,
       addressed(vote(), { lineage: other }),
       'lineageMismatch',
     ],
-    ['another disk', identity, addressed(append(Incarnation('x'))), 'incarnationMismatch'],
+    ['another incarnation', identity, addressed(append(Incarnation('x'))), 'incarnationMismatch'],
     [
-      'no disk, once bound',
+      'no incarnation, once the disk is bound',
       identity,
       addressed({ ...vote(), toIncarnation: undefined }),
       'incarnationMismatch',
     ],
     [
-      'another disk, never bound',
+      'another incarnation, even if the disk is unbound',
       fresh,
       addressed(append(Incarnation('x'))),
       'incarnationMismatch',
     ],
-  ])('refuses what means %s', (_, disk, message, reason) => {
+  ])('rejects a message for %s', (_, disk, message, reason) => {
     expect(checkMessage(disk, message)).toEqual({ type: 'reject', reason });
   });
 
   it.each<[string, Identity, AddressedMessage]>([
-    ['a stranger: membership of the sender is not checked', identity, addressed(append())],
-    ['a vote request of a stranger', identity, addressed(vote())],
-    ['a sender that has no history yet', identity, addressed(vote(), { lineage: undefined })],
+    ['a heartbeat from a non-member', identity, addressed(append())],
+    ['a vote request from a non-member', identity, addressed(vote())],
+    ['a sender that has no lineage yet', identity, addressed(vote(), { lineage: undefined })],
     ['a sender that has no cluster yet', identity, addressed(vote(), { clusterId: '' })],
-    ['a vote for a disk that was never bound', fresh, addressed(vote())],
-  ])('passes %s', (_, disk, message) => {
+    ['a vote request for an unbound disk', fresh, addressed(vote())],
+  ])('accepts %s', (_, disk, message) => {
     expect(checkMessage(disk, message)).toEqual({ type: 'pass' });
   });
 
-  it('a leader that addresses a fresh disk gives it cluster and history and makes it a member', () => {
+  it('adopts cluster and lineage and joins when a leader addresses a fresh disk', () => {
     expect(checkMessage(fresh, addressed(append()))).toEqual({
       type: 'passAfter',
       change: { clusterId: 'one', lineage: 'first', bound: true, joined: true },
     });
   });
 
-  it('a leader that does not know the disk gives it the history, but no voice', () => {
+  it('adopts the lineage without joining when the leader names no incarnation', () => {
     const message = { ...append(), toIncarnation: undefined };
     expect(checkMessage(fresh, addressed(message))).toEqual({
       type: 'passAfter',

@@ -6,7 +6,7 @@ import { PendingRequests, PendingTasks } from '../../../../server/raft/node/pend
 const id = (index: number, term = 2) => ({ term: Term(term), index: LogIndex(index) });
 const error = (outcome: 'notProposed' | 'unknown') => new RaftError('EPERM', 'no', { outcome });
 
-/** Adds tasks and writes down how each one ended, and how often. */
+/** Adds tasks and records every completion. */
 class Bench {
   readonly ends: string[] = [];
   readonly tasks: PendingTasks<string>;
@@ -26,7 +26,7 @@ class Bench {
 }
 
 describe('PendingTasks', () => {
-  it('the bounds count tasks and bytes until they are answered', () => {
+  it('counts tasks and bytes against the limits until they complete', () => {
     const bench = new Bench({ tasksMax: 2, bytesMax: 100 });
     bench.add(1, 60);
     expect(bench.tasks.isFull(40)).toBe(false);
@@ -39,7 +39,7 @@ describe('PendingTasks', () => {
     expect(bench.tasks.isFull(90)).toBe(false);
   });
 
-  it('leadership lost: what is above the commit index is unknown, the rest is still applied', () => {
+  it('fails tasks above the commit index as unknown and still completes the rest', () => {
     const bench = new Bench();
     for (const index of [1, 2, 3]) {
       bench.add(index);
@@ -52,7 +52,7 @@ describe('PendingTasks', () => {
     expect(bench.tasks.size()).toBe(0);
   });
 
-  it('a context belongs to one term: an entry of another leader has none', () => {
+  it('returns no context for an entry of another term', () => {
     const bench = new Bench();
     bench.add(1);
     bench.tasks.proposed(1, id(7, 2));
@@ -60,7 +60,7 @@ describe('PendingTasks', () => {
     expect(bench.tasks.contextAt(id(7, 3))).toBeUndefined();
   });
 
-  it('an entry of another leader at its index does not acknowledge a task', () => {
+  it('does not acknowledge a task when another leader\'s entry takes its index', () => {
     const bench = new Bench();
     bench.add(1);
     bench.tasks.proposed(1, id(7, 2));
@@ -69,7 +69,7 @@ describe('PendingTasks', () => {
     expect(bench.tasks.size()).toBe(0);
   });
 
-  it('at the end everything is answered exactly once, with what is known of it', () => {
+  it('completes each task exactly once at shutdown, with its known outcome', () => {
     const bench = new Bench();
     bench.add(1);
     bench.add(2);
@@ -84,7 +84,7 @@ describe('PendingTasks', () => {
 });
 
 describe('PendingRequests', () => {
-  it('a request opened after the end is refused at once', async () => {
+  it('rejects a request that is opened after failAll', async () => {
     const requests = new PendingRequests(() => 1);
     const waiting = requests.open();
     requests.failAll(error('unknown'));

@@ -22,7 +22,7 @@ const meta: SnapshotMeta = {
   configurationIndex: LogIndex(1),
 };
 
-/** Disk operations that end only when the test says so. */
+/** A fake disk whose operations complete only when the test calls `end`. */
 class Disk {
   readonly begun: string[] = [];
   readonly durable: number[] = [];
@@ -82,7 +82,7 @@ class Disk {
     this.queue = new PersistQueue(ports);
   }
 
-  /** The log write number n, counted from 1; with a term also a hard state. */
+  /** Queues the next log write, numbered from 1. With `term`, it also saves a hard state. */
   write(term?: number, thenSend: readonly Message[] = []): void {
     const index = LogIndex(++this.#writes);
     this.queue.push(
@@ -110,7 +110,7 @@ class Disk {
     const [operation] = this.#open.splice(at, 1);
     if (at < 0 || operation === undefined) throw new Error(`${name} was not begun`);
     if (error === undefined) operation.end.resolve(undefined);
-    // A log that failed fails every later write too.
+    // After a failure, the log also fails every later write.
     else for (const { end } of [operation, ...this.#open.splice(0)]) end.reject(error);
     await settled();
   }
@@ -130,7 +130,7 @@ const vote: Message = {
 };
 
 describe('PersistQueue', () => {
-  it('lets a vote out once it is durable, unless the disk has gone over to another history', async () => {
+  it('sends a vote once it is durable, unless the lineage has changed', async () => {
     const disk = new Disk();
     disk.write(5, [vote]);
     await disk.end('save 5');
@@ -144,7 +144,7 @@ describe('PersistQueue', () => {
     expect(disk.sent).toEqual([vote]);
   });
 
-  it('pipelinedAppend: hands plain writes to the log at once and reports them in order', async () => {
+  it('pipelinedAppend: starts plain writes at once and reports them in order', async () => {
     const disk = new Disk();
     disk.write();
     disk.write();
@@ -155,7 +155,7 @@ describe('PersistQueue', () => {
     expect(disk.durable).toEqual([1, 2]);
   });
 
-  it('saves the hard state before the log write, and holds back what follows', async () => {
+  it('saves the hard state before the log write, and delays later writes', async () => {
     const disk = new Disk();
     disk.write(5);
     disk.write();
@@ -170,8 +170,8 @@ describe('PersistQueue', () => {
 
   it.each([
     ['replaces the log', true, 'reset 11'],
-    ['keeps what follows it in the log', false, 'truncatePrefix 11'],
-  ])('a snapshot that %s is committed first', async (_, resetLog, cut) => {
+    ['keeps later log entries', false, 'truncatePrefix 11'],
+  ])('commits a snapshot that %s before it changes the log', async (_, resetLog, cut) => {
     const disk = new Disk();
     disk.write();
     disk.install(resetLog);
@@ -189,7 +189,7 @@ describe('PersistQueue', () => {
   it.each([
     ['a log write', undefined, 'write 1', 'log EIO'],
     ['the hard state', 7, 'save 7', 'stable EIO'],
-  ])('%s that fails ends everything: nothing after it completes', async (_, term, name, told) => {
+  ])('completes nothing further after %s fails', async (_, term, name, told) => {
     const disk = new Disk();
     disk.write(term);
     disk.write();
@@ -200,7 +200,7 @@ describe('PersistQueue', () => {
     expect(disk.durable).toEqual([]);
   });
 
-  it('deletes a prefix only behind what was queued before', async () => {
+  it('truncates a prefix only after earlier writes have completed', async () => {
     const disk = new Disk();
     disk.write();
     disk.queue.compact(LogIndex(4));

@@ -27,7 +27,7 @@ class Bench {
 }
 
 describe('ReadRequests', () => {
-  it('all reads of one turn and one kind share one question', async () => {
+  it('batches the reads of one turn and consistency level into one request', async () => {
     const bench = new Bench();
     const reads = [bench.reads.read('linearizable'), bench.reads.read('linearizable')];
     await settled();
@@ -45,7 +45,7 @@ describe('ReadRequests', () => {
     expect((await ended).map(({ status }) => status)).toEqual(['rejected', 'rejected']);
   });
 
-  it('a read is answered only when what it must see is applied', async () => {
+  it('resolves a read only when its read index is applied', async () => {
     const bench = new Bench();
     let answer: number | undefined;
     const read = bench.reads.read('linearizable').then((index) => {
@@ -63,7 +63,7 @@ describe('ReadRequests', () => {
     expect(answer).toBe(5);
   });
 
-  it('a lease that ran out while entries were applied is no answer: a majority is asked', async () => {
+  it('falls back to a quorum read if the lease expires while entries are applied', async () => {
     const bench = new Bench();
     const read = bench.reads.read('lease');
     await settled();
@@ -76,7 +76,7 @@ describe('ReadRequests', () => {
     await expect(read).resolves.toBe(5);
   });
 
-  it('a refusal reaches every reader of the question', async () => {
+  it('rejects all reads of a rejected request', async () => {
     const bench = new Bench();
     const reads = Promise.allSettled([bench.reads.read('lease'), bench.reads.read('lease')]);
     await settled();
@@ -86,7 +86,7 @@ describe('ReadRequests', () => {
     for (const outcome of await reads) expect(outcome).toMatchObject({ reason: error });
   });
 
-  it('whoever waits for an entry that a lost leadership left uncommitted is refused', async () => {
+  it('rejects reads that wait for an uncommitted entry when leadership is lost', async () => {
     const bench = new Bench();
     const covered = bench.reads.read('linearizable');
     await settled();
@@ -101,7 +101,7 @@ describe('ReadRequests', () => {
     await expect(covered).resolves.toBe(5);
   });
 
-  it('reads that never got to ask are answered when the node stops, and ask nothing', async () => {
+  it('rejects unsubmitted reads when the node stops, and does not submit them', async () => {
     const bench = new Bench();
     const read = bench.reads.read('linearizable');
     bench.reads.failAll(new RaftError('EPERM', 'down'));

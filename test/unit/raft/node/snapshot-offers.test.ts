@@ -35,7 +35,7 @@ function offersOf(clock = new ManualClock()) {
 }
 
 describe('SnapshotOffers', () => {
-  it('serve only the machine that asked first', async () => {
+  it('serves an offer only to the first address that requests it', async () => {
     const { offers, reader } = offersOf();
     const id = await offers.add(FOLLOWER, reader('a'));
     expect(offers.source(id, '10.0.0.2')?.files).toHaveLength(1);
@@ -44,7 +44,7 @@ describe('SnapshotOffers', () => {
     expect(offers.source('another id', '10.0.0.2')).toBeUndefined();
   });
 
-  it('end some time after their last use', async () => {
+  it('closes an offer that has been unused for its lifetime', async () => {
     const { offers, reader, clock, closed } = offersOf();
     const id = await offers.add(FOLLOWER, reader('a'));
     await clock.advance(LIFETIME_MS - 1, LIFETIME_MS - 1);
@@ -56,7 +56,7 @@ describe('SnapshotOffers', () => {
     expect(offers.source(id, 'x')).toBeUndefined();
   });
 
-  it('are two for one follower, the newest', async () => {
+  it('keeps only the two newest offers per follower', async () => {
     const { offers, reader, closed } = offersOf();
     for (const path of ['a', 'b', 'c']) await offers.add(FOLLOWER, reader(path));
     await offers.add(peerId('10.0.0.3:8100'), reader('d'));

@@ -29,7 +29,7 @@ it.each([
   expect(savedAt).toEqual([0]);
 });
 
-it('counts both time and bytes from the last save, whichever of them caused it', async () => {
+it('restarts both the timer and the byte count after any save', async () => {
   const { clock, schedule, savedAt } = started();
   schedule.logged(100);
   schedule.logged(99);
@@ -41,7 +41,7 @@ it('counts both time and bytes from the last save, whichever of them caused it',
   expect(savedAt).toEqual([0, 1_000, 1_500, 2_500]);
 });
 
-it('forgets no bytes while another snapshot is in the way', async () => {
+it('keeps the byte count while another snapshot is in progress', async () => {
   const { node, clock, schedule, savedAt } = started();
   node.isBusy = true;
   schedule.logged(100);
@@ -52,13 +52,13 @@ it('forgets no bytes while another snapshot is in the way', async () => {
   expect(savedAt).toEqual([1_000]);
 });
 
-it('never saves by size when told so', () => {
+it('never saves by size if the limit is 0', () => {
   const { schedule, savedAt } = started({ snapshotLogBytes: 0 });
   schedule.logged(1_000_000);
   expect(savedAt).toEqual([]);
 });
 
-it('sets no timer after a save by size where there is no interval, or once it was stopped', () => {
+it('sets no timer after a save by size if the interval is 0 or the schedule is stopped', () => {
   const stopped = started();
   stopped.schedule.stop();
   for (const { schedule } of [stopped, started({ snapshotIntervalMs: 0 })]) {

@@ -11,7 +11,7 @@ import {
 } from '../../../../server/raft/transport/grpc-status.ts';
 
 const CODES = Object.keys(RAFT_ERROR_NUMBERS) as RaftErrorCode[];
-/** What a client takes for an unknown outcome. */
+/** Status codes that a client treats as an unknown outcome. */
 const AMBIGUOUS = [status.UNKNOWN, status.DEADLINE_EXCEEDED, status.CANCELLED, status.ABORTED];
 
 describe('the gRPC status of a RaftError', () => {
@@ -59,7 +59,7 @@ describe('the gRPC status of a RaftError', () => {
     });
   });
 
-  it('tells strangers nothing about a fault of ours', () => {
+  it('hides the details of an internal error from the caller', () => {
     const { code, details, metadata } = grpcErrorOf(new TypeError('secret at /some/path'));
     expect([code, details, metadata.getMap()]).toEqual([status.INTERNAL, 'internal error', {}]);
   });

@@ -5,7 +5,7 @@ import { roleOf } from '../../../../server/grpc/caller-role.ts';
 const peers = new NameRule('peer-*');
 const admins = new NameRule('ada, peer-1');
 
-describe('planeOf', () => {
+describe('roleOf', () => {
   it.each([
     [['peer-1'], '', 'peer'],
     [['app', 'peer-2'], 'app', 'peer'],
@@ -15,7 +15,7 @@ describe('planeOf', () => {
     [[], '', 'client'],
     [['other'], 'app', 'unknown'],
     [[], 'app', 'unknown'],
-  ])('of names %j, with clients "%s", is that of a %s', (names, clients, plane) => {
+  ])('gives names %j with client rule "%s" the role %s', (names, clients, plane) => {
     expect(roleOf(names, { peers, admins, clients: new NameRule(clients) })).toBe(plane);
   });
 });

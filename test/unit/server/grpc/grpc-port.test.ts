@@ -14,7 +14,7 @@ import type { GrpcPortLimits } from '../../../../server/grpc/role-server.ts';
 import { addEcho, EchoClient } from '../../../support/echo-service.ts';
 import { RecordingLogger, until } from '../../../support/transport-host.ts';
 
-/** What a client of HTTP/2 says first: the preface, and settings that change nothing. */
+/** The HTTP/2 client preface followed by an empty SETTINGS frame. */
 const GREETING = Buffer.concat([
   Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
   Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
@@ -31,7 +31,7 @@ async function listening(limits: Partial<GrpcPortLimits> = {}): Promise<number> 
   return port.listen('127.0.0.1', 0);
 }
 
-/** A caller that greets and then only does what the test says. */
+/** Opens a raw connection and sends only the HTTP/2 preface. */
 async function stranger(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1' });
   socket.on('error', () => undefined);
@@ -40,7 +40,7 @@ async function stranger(port: number): Promise<Socket> {
   return socket;
 }
 
-/** Begins gRPC messages of 10,000 bytes without ending them. */
+/** A client that starts gRPC messages of 10,000 bytes without finishing them. */
 class Beginner implements AsyncDisposable {
   readonly #session: ClientHttp2Session;
   readonly closed: Promise<unknown>;
@@ -67,13 +67,13 @@ class Beginner implements AsyncDisposable {
     await closed;
   }
 
-  /** A whole message in pieces; resolves with the length of the answer. */
+  /** Sends a complete message in two chunks and returns the length of the response. */
   async ask(bytes: number): Promise<number> {
     const call = this.#call(bytes, Math.floor(bytes / 2));
     call.end(Buffer.alloc(bytes - Math.floor(bytes / 2)));
-    let answered = -5;
-    for await (const piece of call) answered += Buffer.from(piece as Uint8Array).length;
-    return answered;
+    let responseBytes = -5;
+    for await (const piece of call) responseBytes += Buffer.from(piece as Uint8Array).length;
+    return responseBytes;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -97,7 +97,7 @@ afterEach(async () => {
 });
 
 describe('GrpcPort', () => {
-  it('says so when it is in use, and is free again once closed', async () => {
+  it('reports a port that is in use, and frees it on close', async () => {
     const first = new GrpcPort({ clock: systemClock });
     const port = await first.listen('127.0.0.1', 0);
     const second = new GrpcPort({ clock: systemClock });
@@ -114,26 +114,26 @@ describe('GrpcPort', () => {
     await third.close(1_000);
   });
 
-  it('names an address that cannot be used', async () => {
+  it('rejects an address that it cannot bind', async () => {
     const port = new GrpcPort({ clock: systemClock });
     await expect(port.listen('203.0.113.1', 21_121)).rejects.toMatchObject({ code: 'EINVAL' });
   });
 
-  it('ends no connection before its last answer has left it', async () => {
+  it('sends the last response before it closes a connection', async () => {
     const port = new GrpcPort({ clock: systemClock });
     const closed = Promise.withResolvers<undefined>();
-    const answered = (): void => {
+    const onResponse = (): void => {
       port.close(20_000).then(() => {
         closed.resolve(undefined);
       }, closed.reject);
     };
-    addEcho(port, 'x', { answered });
+    addEcho(port, 'x', { onResponse });
     using client = new EchoClient(await port.listen('127.0.0.1', 0), credentials.createInsecure());
     expect(await client.ask('x', 4_000_000)).toHaveLength(4_000_000);
     await closed.promise;
   });
 
-  it('refuses calls with more headers than allowed', async () => {
+  it('rejects calls whose headers exceed the size limit', async () => {
     using client = new EchoClient(await listening(), credentials.createInsecure());
     const large = new Metadata();
     large.set('large', 'x'.repeat(8_192));
@@ -143,7 +143,7 @@ describe('GrpcPort', () => {
     expect(await client.ask('x', 1, large)).toHaveLength(1);
   });
 
-  it('refuses messages that are larger than allowed', async () => {
+  it('rejects messages above the size limit', async () => {
     const port = await listening({ receiveBytesMax: 1_000 });
     using client = new EchoClient(port, credentials.createInsecure());
     const refused = { code: status.RESOURCE_EXHAUSTED };
@@ -151,7 +151,7 @@ describe('GrpcPort', () => {
     expect(await client.ask('x', 1_000)).toHaveLength(1_000);
   });
 
-  it('closes connections beyond the allowed number, and serves those it has', async () => {
+  it('closes connections above the limit and keeps serving existing ones', async () => {
     const port = await listening({ connectionsMax: 1 });
     using client = new EchoClient(port, credentials.createInsecure());
     await client.ask('x');
@@ -162,7 +162,7 @@ describe('GrpcPort', () => {
     expect(await client.ask('x')).toHaveLength(1);
   });
 
-  it('closes a connection that begins many messages and ends none', async () => {
+  it('closes a connection that holds too many bytes of unfinished messages', async () => {
     const port = await listening({ unfinishedBytesMax: 30_000 });
     await using greedy = await Beginner.connect(port);
     await using modest = await Beginner.connect(port);
@@ -173,7 +173,7 @@ describe('GrpcPort', () => {
     expect(await modest.ask(9_000)).toBe(9_000);
   });
 
-  it('closes the connection that holds the most when all begin too much together', async () => {
+  it('closes the connection with the most unfinished bytes when the total exceeds the limit', async () => {
     const port = await listening({ unfinishedBytesMax: 20_000 });
     await using most = await Beginner.connect(port);
     most.begin(9_900);
@@ -188,7 +188,7 @@ describe('GrpcPort', () => {
     expect(await third.ask(10)).toBe(10);
   });
 
-  it('forgets messages that were finished, and those whose call was given up', async () => {
+  it('stops counting messages that were finished or cancelled', async () => {
     const port = await listening({ unfinishedBytesMax: 20_000 });
     await using client = await Beginner.connect(port);
     for (let call = 0; call < 10; call++) {
@@ -197,7 +197,7 @@ describe('GrpcPort', () => {
     }
   });
 
-  it('allows each connection a number of calls at once', async () => {
+  it('limits the number of concurrent calls per connection', async () => {
     const session = connectHttp2(
       `http://127.0.0.1:${await listening({ concurrentStreamsMax: 7 })}`,
     );
@@ -206,20 +206,20 @@ describe('GrpcPort', () => {
     session.destroy();
   });
 
-  it('closes a connection that has had no call for long', async () => {
+  it('closes an idle connection', async () => {
     const socket = await stranger(await listening({ idleMaxMs: 20 }));
     socket.resume();
     await once(socket, 'close');
   });
 
-  it('closes a connection whose other end answers nothing any more', async () => {
+  it('closes a connection that does not respond to keepalive pings', async () => {
     const limits = { keepaliveTimeMs: 20, keepaliveTimeoutMs: 20 };
     const socket = await stranger(await listening(limits));
     socket.resume();
     await once(socket, 'close');
   });
 
-  it('closes a connection that floods it and reads no answer', async () => {
+  it('closes a connection that floods it with pings and reads no responses', async () => {
     const socket = await stranger(await listening());
     const many = Buffer.concat(Array.from({ length: 10_000 }, () => PING));
     const flood = (): void => {

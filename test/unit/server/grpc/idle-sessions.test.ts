@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { IdleSessions } from '../../../../server/grpc/idle-sessions.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-it('a connection is closed when its last call ended long ago, and never while one is under way', async () => {
+it('closes an idle connection, but never while a call is in progress', async () => {
   const clock = new ManualClock();
   const idle = new IdleSessions(clock, 1_000);
   const server = createServer();

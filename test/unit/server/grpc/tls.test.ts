@@ -29,8 +29,8 @@ const RULES = {
   clients: new NameRule('app-*'),
 };
 
-const authority = await TestAuthority.create('of the cluster');
-const otherAuthority = await TestAuthority.create('of others');
+const authority = await TestAuthority.create('cluster CA');
+const otherAuthority = await TestAuthority.create('other CA');
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-tls-'));
 const open: GrpcPort[] = [];
 let logger = new RecordingLogger();
@@ -48,7 +48,7 @@ afterAll(() => {
 
 type Wishes = { readonly lifeMs?: number; readonly signer?: TestAuthority };
 
-/** A folder whose certificate has these names. */
+/** Creates a TLS folder with a certificate for `names`. */
 async function folderOf(
   names: readonly string[],
   { lifeMs, signer = authority }: Wishes = {},
@@ -84,7 +84,7 @@ const dialing = (
 
 const shown = (...how: Parameters<typeof dialing>) => new TlsCredentials(dialing(...how));
 
-/** What becomes of a call to each plane. */
+/** Calls the peer, admin and client services and returns the outcome of each call. */
 async function answers(port: number, shows: ChannelCredentials): Promise<readonly string[]> {
   using client = new EchoClient(port, shows);
   const asked = ['peer', 'admin', 'client'].map((plane) => client.ask(plane));
@@ -102,12 +102,12 @@ const EVERYTHING = ['served', 'served', 'served'];
 describe('a port with TLS', () => {
   it.each([
     ['a server of the cluster', ['*.c-peer.demo.svc'], EVERYTHING],
-    ['one of its servers', ['c-0.c-peer.demo.svc'], EVERYTHING],
+    ['a single server of the cluster', ['c-0.c-peer.demo.svc'], EVERYTHING],
     ['an administrator', ['spiffe://ops/ada'], [DENIED, 'served', 'served']],
     ['a client', ['app-1'], [DENIED, DENIED, 'served']],
     ['a server of another cluster', ['*.d-peer.demo.svc'], [DENIED, DENIED, DENIED]],
-    ['somebody without names', [], [DENIED, DENIED, DENIED]],
-  ])('serves %s what is for them', async (_who, names, expected) => {
+    ['a caller without names', [], [DENIED, DENIED, DENIED]],
+  ])('serves %s according to its role', async (_who, names, expected) => {
     const port = await serve(await folderOf([PEERS]));
     expect(await answers(port, shown(await folderOf(names)))).toEqual(expected);
   });
@@ -125,7 +125,7 @@ describe('a port with TLS', () => {
     await once(server, 'close');
   });
 
-  it('keeps room for servers when clients leave none', async () => {
+  it('reserves connections for peers when clients reach the limit', async () => {
     const port = await serve(await folderOf([PEERS]), 'require', { connectionsMax: 12 });
     const app = shown(await folderOf(['app-1']));
     using clients = new DisposableStack();
@@ -136,7 +136,7 @@ describe('a port with TLS', () => {
     expect(await answers(port, shown(await folderOf([PEERS])))).toEqual(EVERYTHING);
   });
 
-  it('takes up no session again: who comes anew is judged anew', async () => {
+  it('disables session resumption, so that every connection is authenticated', async () => {
     const port = await serve(await folderOf([PEERS]));
     const { cert, key } = await authority.issue({ names: [PEERS] });
     const hello = async (session?: Buffer) => {
@@ -161,28 +161,28 @@ describe('a port with TLS', () => {
   });
 
   it.each([
-    ['another authority', { signer: otherAuthority }],
-    ['a time that is over', { lifeMs: -1_000 }],
-  ])('hangs up on a certificate of %s, and says so in the log', async (_what, wishes) => {
+    ['from another CA', { signer: otherAuthority }],
+    ['that has expired', { lifeMs: -1_000 }],
+  ])('disconnects a caller with a certificate %s, and logs it', async (_what, wishes) => {
     const port = await serve(await folderOf([PEERS]));
     expect(await answers(port, shown(await folderOf([PEERS], wishes)))).toEqual(NOBODY);
     expect(logger.lines).toContainEqual(expect.stringContaining('not trusted'));
   });
 
-  it('hangs up on those without TLS, and says so in the log', async () => {
+  it('disconnects a caller without TLS, and logs it', async () => {
     const port = await serve(await folderOf([PEERS]));
     expect(await answers(port, credentials.createInsecure())).toEqual(NOBODY);
     expect(logger.lines).toContainEqual(expect.stringContaining('does not use TLS'));
   });
 
-  it.each(['prefer', 'require'] as const)('hangs up on silence (%s)', async (mode) => {
+  it.each(['prefer', 'require'] as const)('disconnects a caller that sends nothing (%s)', async (mode) => {
     const port = await serve(await folderOf([PEERS]), mode, { handshakeTimeoutMs: 50 });
     const socket: Socket = connect({ port, host: '127.0.0.1' });
     socket.on('error', () => undefined).resume();
     await once(socket, 'close');
   });
 
-  it('takes both while a cluster changes over, and still asks for names', async () => {
+  it('accepts plaintext in prefer mode, and still checks the names of TLS callers', async () => {
     const port = await serve(await folderOf([PEERS]), 'prefer');
     expect(await answers(port, shown(await folderOf(['app-1'])))).toEqual([
       DENIED,
@@ -195,8 +195,8 @@ describe('a port with TLS', () => {
   });
 });
 
-describe('credentials for channels', () => {
-  it('believe a server by the names of its cluster, or by the host that is called', async () => {
+describe('channel credentials', () => {
+  it('trust a server by the cluster\'s name rule or by the dialed host', async () => {
     const port = await serve(await folderOf([PEERS, '127.0.0.1']));
     const own = await folderOf([PEERS]);
     expect(await answers(port, shown(own))).toEqual(EVERYTHING);
@@ -206,7 +206,7 @@ describe('credentials for channels', () => {
     expect(await answers(elsewhere, shown(own, ''))).toEqual(NOBODY);
   });
 
-  it('tell nothing to a server that is none of the cluster', async () => {
+  it('send no data to a server of another cluster', async () => {
     const { cert, key } = await authority.issue({ names: ['*.d-peer.demo.svc'] });
     const told: Buffer[] = [];
     const other = createServer({ cert, key, ALPNProtocols: ['h2'] }, (socket) => {
@@ -221,7 +221,7 @@ describe('credentials for channels', () => {
     other.close();
   });
 
-  it('do without TLS where there is none only if they may', async () => {
+  it('fall back to plaintext only in prefer mode', async () => {
     const port = new GrpcPort({ clock: systemClock });
     open.push(port);
     for (const plane of ['peer', 'admin', 'client']) addEcho(port, plane);
@@ -232,15 +232,15 @@ describe('credentials for channels', () => {
   });
 });
 
-describe('certificates that are exchanged', () => {
-  it('are shown and believed from the next connection on; the others go on', async () => {
+describe('rotated certificates', () => {
+  it('apply to new connections and leave existing ones open', async () => {
     const server = await folderOf([PEERS]);
     const port = await serve(server);
     const client = await folderOf([PEERS]);
     const credentialsOfClient = shown(client);
     using before = new EchoClient(port, credentialsOfClient);
     await before.ask('peer');
-    const next = await TestAuthority.create('the next one');
+    const next = await TestAuthority.create('next CA');
     const exchange = async (folder: string): Promise<void> => {
       writeTlsFolder(folder, { ...(await next.issue({ names: [PEERS] })), ca: next.cert });
     };
@@ -254,7 +254,7 @@ describe('certificates that are exchanged', () => {
     expect(await before.ask('peer')).toHaveLength(1);
   });
 
-  it('stay in force while the new ones cannot be used', async () => {
+  it('are ignored while the new files are invalid', async () => {
     const folder = await folderOf([PEERS]);
     const port = await serve(folder);
     const client = shown(await folderOf([PEERS]));
@@ -277,7 +277,7 @@ describe('a folder of certificates', () => {
       '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----',
       'it contains a corrupt certificate',
     ],
-  ])('is refused when %s is wrong (%#)', async (name, text, reason) => {
+  ])('is rejected when %s is invalid (%#)', async (name, text, reason) => {
     const folder = await folderOf([PEERS]);
     const path = join(folder, name);
     if (text === undefined) rmSync(path);

@@ -42,7 +42,7 @@ const METHOD: MethodDefinition<string, string> = {
 const port = new GrpcPort({ clock: systemClock });
 let address = '';
 let session: ClientHttp2Session;
-/** What the handler was asked, in order. */
+/** The calls that reached the handler, in order. */
 const asked: HandledCall<string>[] = [];
 let pending: (() => void)[] = [];
 
@@ -112,7 +112,7 @@ function http2Frame(type: number, stream: number, payload: readonly number[]): B
   return Buffer.from([0, 0, payload.length, type, flags, 0, 0, 0, stream, ...payload]);
 }
 
-/** Only grpc-js tells which compressions it knows. */
+/** Whether grpc-js handled the call; only it sends `grpc-accept-encoding`. */
 const byGrpcJs = ({ headers }: Answer): boolean => 'grpc-accept-encoding' in headers;
 
 beforeAll(async () => {
@@ -135,29 +135,29 @@ afterAll(async () => {
 });
 
 describe('a plain unary call', () => {
-  it('is answered with metadata, message and status, without grpc-js', async () => {
-    const answer = await ask('hello', { shown: 'this' });
-    expect(answer).toMatchObject({
+  it('receives metadata, message and status without going through grpc-js', async () => {
+    const result = await ask('hello', { shown: 'this' });
+    expect(result).toMatchObject({
       headers: { ':status': 200, 'content-type': 'application/grpc+proto', seen: 'this' },
       body: 'HELLO',
       trailers: { 'grpc-status': '0' },
     });
-    expect(byGrpcJs(answer)).toBe(false);
+    expect(byGrpcJs(result)).toBe(false);
   });
 
-  it('is whole only when all its pieces are there', async () => {
+  it('reaches the handler only when all its chunks have arrived', async () => {
     const call = begin();
-    const frame = framed('in pieces');
+    const frame = framed('in chunks');
     for (const byte of frame.subarray(0, -1)) {
       call.write(Uint8Array.of(byte));
       await new Promise(setImmediate);
     }
     expect(asked).toHaveLength(0);
     call.end(frame.subarray(-1));
-    expect(await answerTo(call)).toMatchObject({ body: 'IN PIECES' });
+    expect(await answerTo(call)).toMatchObject({ body: 'IN CHUNKS' });
   });
 
-  it('tells its handler how long the caller waits', async () => {
+  it('passes the caller\'s timeout to the handler', async () => {
     const timeouts = [undefined, '0n', '2H', '3M', '4S', '5m', '600u', '7000000n'];
     for (const timeout of timeouts) {
       await ask('x', timeout === undefined ? {} : { 'grpc-timeout': timeout });
@@ -179,19 +179,19 @@ describe('a plain unary call', () => {
     ['no message', Buffer.alloc(0), status.INTERNAL],
     ['half a message', framed('half').subarray(0, 7), status.INTERNAL],
     ['two messages', Buffer.concat([framed('one'), framed('two')]), status.INTERNAL],
-    ['a message that is said to be compressed', framed('x', true), status.INTERNAL],
-    ['a message that cannot be read', framed('unreadable'), status.INTERNAL],
+    ['a message marked as compressed', framed('x', true), status.INTERNAL],
+    ['a message that cannot be decoded', framed('unreadable'), status.INTERNAL],
     ['a message that is too large', framed('x'.repeat(2_000)), status.RESOURCE_EXHAUSTED],
-  ])('is refused with %s', async (_name, body, code) => {
+  ])('is rejected with %s', async (_name, body, code) => {
     expect(await ask(body)).toMatchObject({ body: '', trailers: { 'grpc-status': String(code) } });
     expect(asked).toHaveLength(0);
   });
 
-  it('has an unknown outcome when its handler breaks', async () => {
+  it('fails with UNKNOWN when its handler throws', async () => {
     expect(await ask('throw')).toMatchObject({ trailers: { 'grpc-status': '2' } });
   });
 
-  it('may be given up thousands of times without harm to others on the connection', async () => {
+  it('can be cancelled thousands of times without affecting the connection', async () => {
     for (let burst = 0; burst < 5; burst++) {
       const calls = Array.from({ length: 500 }, () => {
         const call = begin();
@@ -206,14 +206,14 @@ describe('a plain unary call', () => {
     }
   });
 
-  it('may be given up by its caller before it is answered', async () => {
+  it('can be cancelled before the handler responds', async () => {
     const call = begin();
     call.on('error', () => undefined);
     call.end(framed('wait'));
     while (pending.length === 0) await new Promise(setImmediate);
     call.close(constants.NGHTTP2_CANCEL);
     await once(call, 'close');
-    // The server has read the end of that call before it reads another.
+    // The server reads the cancellation before it reads this call.
     await ask('x');
     for (const answer of pending) answer();
     pending = [];
@@ -222,7 +222,7 @@ describe('a plain unary call', () => {
 });
 
 describe('grpc-js', () => {
-  it('gets a call whose deadline cannot be read', async () => {
+  it('handles a call with an invalid timeout header', async () => {
     const call = begin({ 'grpc-timeout': 'soon' });
     call.end(framed('x'));
     const [response] = (await once(call, 'response')) as [IncomingHttpHeaders];
@@ -230,7 +230,7 @@ describe('grpc-js', () => {
     call.resume();
   });
 
-  it('answers callers that compress', async () => {
+  it('handles callers that use compression', async () => {
     const client = new Client(address, credentials.createInsecure(), {
       'grpc.default_compression_algorithm': compressionAlgorithms.gzip,
     });
@@ -248,7 +248,7 @@ describe('grpc-js', () => {
   });
 });
 
-describe('a call that is over before it is looked at', () => {
+describe('a call that ends before it is dispatched', () => {
   const cancel = (code: number): Buffer => http2Frame(RST_STREAM, 1, [0, 0, 0, code]);
   const ends = [
     ...[0, 1, 2, 7, 8].map((code) => [`RST_STREAM(${code})`, cancel(code)] as const),
@@ -259,12 +259,12 @@ describe('a call that is over before it is looked at', () => {
     ends.map(([name, end]) => ({ path, name, end })),
   );
 
-  it.each(calls)('leaves the server in peace: $path with $name', async ({ path, end }) => {
+  it.each(calls)('does not disturb the server: $path with $name', async ({ path, end }) => {
     const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1');
     socket.on('error', () => undefined);
     const headers = [':method', 'POST', ':scheme', 'http', ':authority', 'x', ':path', path];
     headers.push('content-type', 'application/grpc');
-    // Each field is a zero, then name and value behind their lengths.
+    // HPACK literals: a zero byte, then the length-prefixed name and value.
     const fields = headers.flatMap((text, at) => [
       ...(at % 2 === 0 ? [0] : []),
       text.length,

@@ -19,7 +19,7 @@ function received(bytes: Uint8Array) {
   return { ...frame, messages: frame.batches.flatMap(({ messages }) => messages) };
 }
 
-/** The message without the cached records, which are no part of its meaning. */
+/** Returns the message without its cached records, for comparison. */
 function plain({ message, ...address }: AddressedMessage): unknown {
   if (message.type !== 'appendRequest') return { ...address, message };
   const entries = message.entries.map((entry) =>
@@ -31,7 +31,7 @@ function plain({ message, ...address }: AddressedMessage): unknown {
 }
 
 describe('a message on the wire', () => {
-  it.each(Object.entries(messagesByType))('comes back as it was: %s', (_, arbitrary) => {
+  it.each(Object.entries(messagesByType))('survives a round trip: %s', (_, arbitrary) => {
     const encoder = new FrameEncoder();
     fc.assert(
       fc.property(arbitrary as fc.Arbitrary<Message>, (message) => {
@@ -44,7 +44,7 @@ describe('a message on the wire', () => {
     );
   });
 
-  it('shares a frame with others of any group, kind and direction', () => {
+  it('shares a frame with messages of any group, type and direction', () => {
     const encoder = new FrameEncoder();
     const byPair = (list: readonly AddressedMessage[]): Map<string, unknown[]> => {
       const pairs = new Map<string, unknown[]>();
@@ -65,7 +65,7 @@ describe('a message on the wire', () => {
     );
   });
 
-  it('has the bytes that the generated code would make', () => {
+  it('is encoded to the same bytes as by the generated code', () => {
     fc.assert(
       fc.property(anyAddressed, (sent) => {
         const bytes = new FrameEncoder().encode({ messages: [sent] });
@@ -87,7 +87,7 @@ describe('a message on the wire', () => {
     expect(copy?.record?.buffer).toBe(bytes.buffer);
   });
 
-  it('writes the envelope of many messages once', () => {
+  it('shares one envelope with the other messages of its batch', () => {
     const encode = (count: number): number =>
       new FrameEncoder().encode({
         messages: Array.from({ length: count }, (_, round) =>
@@ -148,10 +148,10 @@ const heartbeatBody: wire.PeerMessage['body'] = {
 };
 const idAt = (index: number): wire.LogId => ({ term: 1, index });
 
-describe('a message that is not valid', () => {
+describe('an invalid message', () => {
   it.each<[string, wire.PeerMessage['body'], Parameters<typeof frameWith>[1]?]>([
     ['a negative term', heartbeatBody, { term: -1 }],
-    ['no known kind', undefined],
+    ['an unknown type', undefined],
     [
       'a missing log id',
       {
@@ -175,18 +175,18 @@ describe('a message that is not valid', () => {
       { $case: 'appendResponse', appendResponse: { readonly: false } },
     ],
     [
-      'an append refusal without hint',
+      'an append rejection without hint',
       { $case: 'appendResponse', appendResponse: { readonly: false, previousIndex: 4 } },
     ],
     ['a flipped bit in a record header', appendBody(recordsWith((bytes) => flipped(bytes, 3)))],
     ['a flipped bit in a payload', appendBody(recordsWith((bytes) => flipped(bytes, 60)))],
-    ['a record cut short', appendBody(recordsWith((bytes) => bytes.subarray(0, 50)))],
+    ['a truncated record', appendBody(recordsWith((bytes) => bytes.subarray(0, 50)))],
     [
       'zeros after the last record',
       appendBody(recordsWith((bytes) => Buffer.concat([bytes, Buffer.alloc(24)]))),
     ],
     [
-      'an entry of an older term than the one before',
+      'an entry with a lower term than its predecessor',
       appendBody(
         recordsWith((bytes) => bytes),
         4,
@@ -194,7 +194,7 @@ describe('a message that is not valid', () => {
       { term: 9 },
     ],
     [
-      'an entry of a newer term than the leader',
+      'an entry with a higher term than the leader',
       appendBody(
         recordsWith((bytes) => bytes),
         1,
@@ -218,7 +218,7 @@ describe('a message that is not valid', () => {
       },
     ],
     [
-      'a hostile member in a snapshot meta',
+      'an invalid peer id in the snapshot meta',
       {
         $case: 'installSnapshotRequest',
         installSnapshotRequest: {
@@ -230,7 +230,7 @@ describe('a message that is not valid', () => {
       },
     ],
     [
-      'a disrupted leader that is no peer',
+      'an invalid peer id as the disrupted leader',
       {
         $case: 'voteRequest',
         voteRequest: {
@@ -241,7 +241,7 @@ describe('a message that is not valid', () => {
         },
       },
     ],
-  ])('is dropped and named, the others stay: %s', (_, body, envelope = {}) => {
+  ])('is dropped and reported while the others are kept: %s', (_, body, envelope = {}) => {
     const { messages, malformed } = received(frameWith(body, envelope));
     expect(malformed).toHaveLength(1);
     expect(malformed[0]).not.toBe('');
@@ -250,20 +250,20 @@ describe('a message that is not valid', () => {
 
   it.each<[string, Partial<wire.PeerBatch>]>([
     ['no group', { group: '' }],
-    ['a group of 257 letters', { group: 'g'.repeat(257) }],
-    ['a sender that is no peer id', { from: 'localhost' }],
+    ['a group name of 257 characters', { group: 'g'.repeat(257) }],
+    ['an invalid sender id', { from: 'localhost' }],
     ['a sender not in canonical form', { from: '127.0.0.1:21000' }],
     ['a receiver with a witness role above 1', { to: '127.0.0.1:21001:0:7' }],
     ['no sender incarnation', { fromIncarnation: '' }],
     ['an empty lineage', { lineage: '' }],
     ['a huge receiver incarnation', { toIncarnation: 'x'.repeat(1_000) }],
-  ])('is dropped with its whole batch, the other batch stays: %s', (_, envelope) => {
+  ])('is dropped with its batch while the other batch is kept: %s', (_, envelope) => {
     const { messages, malformed } = received(frameWith(heartbeatBody, envelope));
     expect(malformed).toHaveLength(1);
     expect(messages).toHaveLength(1);
   });
 
-  it('never becomes a throw, whatever the bytes', () => {
+  it('never makes the decoder throw', () => {
     const good = new FrameEncoder().encode({ messages: [addressed(append(A, B, 7, 40))] });
     const decoder = new FrameDecoder();
     fc.assert(
@@ -285,8 +285,8 @@ describe('a message that is not valid', () => {
   it.each([
     ['batches', '', '1200'],
     ['messages of one batch', '12', '4200'],
-    ['nodes in a greeting', '0a', '1a00'],
-  ])('is refused whole when it is made of very many empty %s', (_, within, part) => {
+    ['nodes in a Hello', '0a', '1a00'],
+  ])('invalidates the whole frame if it has too many empty %s', (_, within, part) => {
     const parts = Buffer.from(part.repeat(200_000), 'hex');
     const length = new BinaryWriter().uint32(parts.length).finish();
     const head = within === '' ? [] : [Buffer.from(within, 'hex'), length];
@@ -296,12 +296,12 @@ describe('a message that is not valid', () => {
     expect({ batches, hello }).toEqual({ batches: [], hello: undefined });
   });
 
-  it('is not read on after many faults', () => {
+  it('stops the decoder after 64 errors in one frame', () => {
     const { malformed } = received(Buffer.from('1200'.repeat(1_000), 'hex'));
     expect(malformed).toHaveLength(64);
   });
 
-  it('is named when an integer does not fit a safe one', () => {
+  it('is reported if an integer exceeds the safe range', () => {
     // field 2 (batches) > field 8 (messages) > field 1 (term) = 2^63 - 1
     const bytes = Buffer.from('120c420a08ffffffffffffffff7f', 'hex');
     const { messages, malformed } = received(bytes);

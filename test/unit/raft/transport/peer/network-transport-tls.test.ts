@@ -9,7 +9,7 @@ import { TestAuthority, writeTlsFolder } from '../../../../support/certificates.
 import { heartbeat, TransportHost, until } from '../../../../support/transport-host.ts';
 
 const PEERS = '*.c-peer.demo.svc';
-const authority = await TestAuthority.create('of the cluster');
+const authority = await TestAuthority.create('cluster CA');
 const otherAuthority = await TestAuthority.create('other CA');
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-peers-'));
 let folders = 0;
@@ -18,7 +18,7 @@ afterAll(() => {
   rmSync(root, { recursive: true });
 });
 
-/** TLS of a server whose certificate has `name`. */
+/** Returns the TLS settings of a server whose certificate has `name`. */
 async function tlsOf(
   name: string,
   {
@@ -38,11 +38,11 @@ async function talk(a: TransportHost, b: TransportHost, isDone: () => boolean): 
   await until(() => {
     a.send(heartbeat(a.peer, b.peer, ++round));
     return isDone();
-  }, 'what the heartbeats lead to');
+  }, 'the expected effect of the heartbeats');
 }
 
 describe('NetworkTransport with TLS', () => {
-  it('talks to servers of the cluster, over encrypted connections', async () => {
+  it('exchanges messages with servers of the cluster over TLS', async () => {
     await using a = await TransportHost.start({ port: 21110, tls: await tlsOf(PEERS) });
     await using b = await TransportHost.start({ port: 21111, tls: await tlsOf(PEERS) });
     await talk(a, b, () => b.receiver.messages.length > 0);
@@ -51,24 +51,24 @@ describe('NetworkTransport with TLS', () => {
 
   it.each([
     ['with the certificate of a client', { name: 'app-1' }, /does not match --tls_peer_names/],
-    ['of another authority', { name: PEERS, signer: otherAuthority }, /not trusted/],
-  ])('takes nothing from a server %s, and says why', async (_who, { name, ...wishes }, why) => {
+    ['signed by another CA', { name: PEERS, signer: otherAuthority }, /not trusted/],
+  ])('rejects a server %s and logs the reason', async (_who, { name, ...wishes }, why) => {
     await using a = await TransportHost.start({ port: 21112, tls: await tlsOf(name, wishes) });
     await using b = await TransportHost.start({ port: 21113, tls: await tlsOf(PEERS) });
     await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
-    await until(() => b.logger.lines.some((line) => why.test(line)), 'the refusal is logged');
+    await until(() => b.logger.lines.some((line) => why.test(line)), 'the rejection is logged');
     expect(b.receiver.messages).toEqual([]);
     expect(b.receiver.announcements).toEqual([]);
   });
 
-  it('takes nothing from a server without TLS', async () => {
+  it('rejects a server without TLS', async () => {
     await using a = await TransportHost.start({ port: 21114 });
     await using b = await TransportHost.start({ port: 21115, tls: await tlsOf(PEERS) });
     await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
     expect(b.receiver.messages).toEqual([]);
   });
 
-  it('talks both ways with servers that have no TLS yet, while a cluster changes over', async () => {
+  it('exchanges messages with servers without TLS in prefer mode', async () => {
     await using plain = await TransportHost.start({ port: 21116 });
     await using both = await TransportHost.start({
       port: 21117,

@@ -28,7 +28,7 @@ const REFUSALS = [
 ] as const;
 
 describe('NetworkTransport between two servers', () => {
-  it('tells each side who the other is when they greet', async () => {
+  it('announces each side to the other in the handshake', async () => {
     await using a = await TransportHost.start({ port: 21010, formatVersions: [1, 3] });
     await using b = await TransportHost.start({ port: 21011, formatVersions: [2, 4] });
     a.send(heartbeat(a.peer, b.peer));
@@ -53,7 +53,7 @@ describe('NetworkTransport between two servers', () => {
     await using a = await TransportHost.start({ port: 21012 });
     await using b = await TransportHost.start({ port: 21013 });
     a.send(heartbeat(a.peer, b.peer));
-    await until(() => a.receiver.announcements.length > 0, 'the first greeting');
+    await until(() => a.receiver.announcements.length > 0, 'the handshake completed');
     const late = new RecordingReceiver();
     const announcement = { incarnation: 'x' as never, formatVersionMin: 1, formatVersionMax: 1 };
     const peer = peerId('127.0.0.1:21013:1');
@@ -65,18 +65,18 @@ describe('NetworkTransport between two servers', () => {
     leave();
   });
 
-  it('refuses a server without a common format version, and both say why', async () => {
+  it('rejects a server without a common format version, and both sides log why', async () => {
     await using a = await TransportHost.start({ port: 21014, formatVersions: [1, 1] });
     await using b = await TransportHost.start({ port: 21015, formatVersions: [2, 3] });
     a.send(heartbeat(a.peer, b.peer));
-    await until(() => a.receiver.unreachablePeers.length > 0, 'the connection was refused');
+    await until(() => a.receiver.unreachablePeers.length > 0, 'the connection was rejected');
     expect(b.receiver.messages).toEqual([]);
     const why = /format versions .* cannot be combined with ours, .*: upgrade the older server/;
     expect(a.logger.lines.some((line) => why.test(line))).toBe(true);
     await until(() => b.logger.lines.some((line) => why.test(line)), 'the other side logged it');
   });
 
-  it('delivers in order, bulk and heartbeats alike', async () => {
+  it('delivers appends and heartbeats in order', async () => {
     await using a = await TransportHost.start({ port: 21016 });
     await using b = await TransportHost.start({ port: 21017 });
     for (let index = 1; index <= 50; index++) {
@@ -89,7 +89,7 @@ describe('NetworkTransport between two servers', () => {
     expect(kinds).toEqual(Array.from({ length: 100 }, (_, at) => (at % 2 === 0 ? at / 2 + 1 : -1)));
   });
 
-  it('sends what is said in one turn as one frame', async () => {
+  it('sends the messages of one turn in one frame', async () => {
     await using a = await TransportHost.start({ port: 21018 });
     await using b = await TransportHost.start({ port: 21019 });
     await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
@@ -98,7 +98,7 @@ describe('NetworkTransport between two servers', () => {
     const messagesBefore = a.transport.counts().messagesSent ?? 0;
     a.send(append(a.peer, b.peer, 1, 10));
     a.send(heartbeat(a.peer, b.peer, 7));
-    // Promises that the same turn resolves belong to it.
+    // Microtasks belong to the same turn.
     await Promise.resolve().then(() => {
       a.send(append(a.peer, b.peer, 2, 10));
     });
@@ -106,7 +106,7 @@ describe('NetworkTransport between two servers', () => {
     expect(a.transport.counts().framesSent).toBe(framesBefore + 1);
   });
 
-  it('sends at once what is in a hurry, but not when other groups may have something to add', async () => {
+  it('sends urgent messages at once, unless other groups could share the frame', async () => {
     await using a = await TransportHost.start({ port: 21072 });
     await using b = await TransportHost.start({ port: 21073 });
     await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
@@ -135,7 +135,7 @@ describe('NetworkTransport between two servers', () => {
     expect(await sentAtOnce()).toBe(1);
   });
 
-  it('sends answers back on the stream of their request', async () => {
+  it('sends responses on the stream of their request', async () => {
     await using a = await TransportHost.start({ port: 21020 });
     await using b = await TransportHost.start({ port: 21021 });
     b.receiver.onMessage = ({ message }) => {
@@ -143,9 +143,9 @@ describe('NetworkTransport between two servers', () => {
       b.send(heartbeatAnswer(b.peer, a.peer, message.round));
     };
     a.send(heartbeat(a.peer, b.peer, 1), heartbeat(a.peer, b.peer, 2));
-    await until(() => a.receiver.messages.length === 2, 'both were answered');
+    await until(() => a.receiver.messages.length === 2, 'both responses arrived');
     expect(rounds(a.receiver)).toEqual([1, 2]);
-    // The answering side never opened a connection.
+    // The responding side never opened a connection.
     expect(b.transport.counts().connected).toBeUndefined();
   });
 
@@ -195,7 +195,7 @@ describe('NetworkTransport between two servers', () => {
     expect(toA.connections).toBe(0);
   });
 
-  it('drops an answer when no request came', async () => {
+  it('drops a response if there was no request', async () => {
     await using a = await TransportHost.start({ port: 21022 });
     await using b = await TransportHost.start({ port: 21023 });
     b.send(heartbeatAnswer(b.peer, a.peer));
@@ -221,27 +221,27 @@ describe('NetworkTransport between two servers', () => {
     expect([proxy.openConnections, proxy.connections]).toEqual([1, 1]);
   });
 
-  it.each(REFUSALS)('tells the sender that the receiver refused: %s', async (reason) => {
+  it.each(REFUSALS)('reports a rejection to the sender: %s', async (reason) => {
     const port = 21030 + 2 * REFUSALS.indexOf(reason);
     await using a = await TransportHost.start({ port });
     await using b = await TransportHost.start({ port: port + 1 });
     b.receiver.refusal = reason;
     a.send(heartbeat(a.peer, b.peer));
-    await until(() => (a.transport.counts().rejectedByPeer ?? 0) > 0, 'the refusal came back');
+    await until(() => (a.transport.counts().rejectedByPeer ?? 0) > 0, 'the rejection arrived');
     expect(a.logger.lines).toContain(`warn a peer rejected our messages: ${reason}`);
     expect(b.logger.lines).toContain(`warn rejected messages from a peer: ${reason}`);
   });
 
-  it('tells the sender that no such group or peer is here', async () => {
+  it('reports an unknown group or peer to the sender', async () => {
     await using a = await TransportHost.start({ port: 21038 });
     await using b = await TransportHost.start({ port: 21039 });
     a.transport.send([addressed(heartbeat(a.peer, b.peer), 'elsewhere')]);
     a.send(heartbeat(a.peer, peerId('127.0.0.1:21039:5')));
-    await until(() => (a.transport.counts().rejectedByPeer ?? 0) === 2, 'both refusals came back');
+    await until(() => (a.transport.counts().rejectedByPeer ?? 0) === 2, 'both rejections arrived');
     expect(a.logger.lines).toContain('warn a peer rejected our messages: unknownGroup');
   });
 
-  it('logs a refusal that repeats only once, and counts each', async () => {
+  it('logs a repeated rejection once and counts every occurrence', async () => {
     await using a = await TransportHost.start({ port: 21040 });
     await using b = await TransportHost.start({ port: 21041 });
     b.receiver.refusal = 'lineageMismatch';
@@ -252,7 +252,7 @@ describe('NetworkTransport between two servers', () => {
 });
 
 describe('NetworkTransport when the network fails', () => {
-  it('reports a peer that is not there, and reaches it once it starts', async () => {
+  it('reports an unreachable peer and connects once it starts', async () => {
     await using a = await TransportHost.start({ port: 21050 });
     const peer = peerId('127.0.0.1:21051');
     a.send(heartbeat(a.peer, peer));
@@ -262,7 +262,7 @@ describe('NetworkTransport when the network fails', () => {
     await beatUntil(a, peer, () => b.receiver.messages.length > 0);
   });
 
-  it('takes no other server for a peer that answers where the peer was', async () => {
+  it('rejects a different server that listens at the peer\'s address', async () => {
     const port = 21_096;
     await using a = await TransportHost.start({ port: 21_095 });
     await using other = await TransportHost.start({ port, peer: peerId('127.0.0.1:21097') });
@@ -275,15 +275,15 @@ describe('NetworkTransport when the network fails', () => {
     expect(other.receiver.messages).toEqual([]);
   });
 
-  it('delivers a vote that had to wait for the connection', async () => {
+  it('delivers a message that was queued while disconnected', async () => {
     await using a = await TransportHost.start({ port: 21052 });
     const peer = peerId('127.0.0.1:21053');
     a.send(heartbeat(a.peer, peer, 1));
     await until(() => a.receiver.unreachablePeers.length > 0, 'unreachable was reported');
-    // Within the pause before the next attempt.
+    // Sent during the backoff before the next connection attempt.
     a.send(heartbeat(a.peer, peer, 42));
     await using b = await TransportHost.start({ port: 21053 });
-    await until(() => rounds(b.receiver).includes(42), 'it arrived without being repeated');
+    await until(() => rounds(b.receiver).includes(42), 'the queued heartbeat arrived');
   });
 
   it('reconnects after the peer was killed and restarted', async () => {
@@ -333,7 +333,7 @@ describe('NetworkTransport when the network fails', () => {
     await until(() => proxy.openConnections === 1, 'only one connection is left');
   });
 
-  it('gives up an attempt that is accepted and then met with silence', async () => {
+  it('times out on a server that accepts the connection but never responds', async () => {
     await using a = await TransportHost.start({ port: 21060, limits: { connectTimeoutMs: 100 } });
     const peer = peerId('127.0.0.1:21062');
     await using b = await TransportHost.start({ port: 21061, peer });
@@ -361,17 +361,17 @@ describe('NetworkTransport when the network fails', () => {
     }, 'the socket was closed');
   });
 
-  it('keeps a connection on which only the transport answers', async () => {
+  it('keeps a connection on which only the transport responds', async () => {
     const limits = { silenceMaxMs: 300, echoAfterMs: 50 };
     await using a = await TransportHost.start({ port: 21063, limits });
     await using b = await TransportHost.start({ port: 21064, limits });
-    // The node takes everything and says nothing.
+    // The receiving node accepts every message and never responds.
     const enough = (): boolean => b.receiver.messages.length >= 200;
     await beatUntil(a, b.peer, enough);
     expect(a.receiver.unreachablePeers).toEqual([]);
   });
 
-  it('drops appends above the bound, reports the peer and still delivers a heartbeat', async () => {
+  it('drops appends above the buffer limit, reports the peer and still delivers a heartbeat', async () => {
     const limits = { bufferedBytesMax: 300_000, frameBytesMax: 50_000 };
     await using a = await TransportHost.start({ port: 21065, limits });
     const peer = peerId('127.0.0.1:21067');
@@ -402,7 +402,7 @@ describe('NetworkTransport when the network fails', () => {
     await beatUntil(a, nowhere, () => a.receiver.unreachablePeers.includes(nowhere));
   });
 
-  it('closes with sockets, timers and attempts under way', async () => {
+  it('closes cleanly while connection attempts are in progress', async () => {
     const logger = new RecordingLogger();
     const transport = new NetworkTransport({ clock: systemClock, logger });
     const receiver = new RecordingReceiver();
@@ -417,7 +417,7 @@ describe('NetworkTransport when the network fails', () => {
     const reported = receiver.unreachablePeers.length;
     transport.send([addressed(heartbeat(peer, peerId('127.0.0.1:21071')))]);
     const before = systemClock.now();
-    await until(() => systemClock.now() > MonotonicMs(before + 300), 'any timer left had its time');
+    await until(() => systemClock.now() > MonotonicMs(before + 300), 'any leftover timer has fired');
     expect(receiver.unreachablePeers).toHaveLength(reported);
   });
 });
@@ -429,9 +429,9 @@ describe('NetworkTransport with a secret', () => {
   });
 
   it.each([
-    ['of usual length', 'new', 'old'],
-    ['as long as a secret may be', 'n'.repeat(1_024), 'o'.repeat(1_024)],
-  ])('talks to servers that show it, also while it is exchanged: %s', async (_, next, old) => {
+    ['typical length', 'new', 'old'],
+    ['maximum length', 'n'.repeat(1_024), 'o'.repeat(1_024)],
+  ])('accepts servers that present it, also during rotation: %s', async (_, next, old) => {
     await using a = await TransportHost.start({ port: 21090, secret: secret(next, old) });
     await using b = await TransportHost.start({ port: 21091, secret: secret(old, next) });
     await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
@@ -439,10 +439,10 @@ describe('NetworkTransport with a secret', () => {
   });
 
   it.each([
-    ['none', undefined],
-    ['another one', secret('other')],
-  ])('takes nothing from a server with %s, which logs it once', async (_name, theirs) => {
-    // Each line may be repeated after some seconds: here they pass within milliseconds.
+    ['no secret', undefined],
+    ['a wrong secret', secret('other')],
+  ])('rejects a server with %s, and both sides log it once', async (_name, theirs) => {
+    // Speeds up the clock, so that rate limiting alone would not suppress repeated log lines.
     const clock = { ...systemClock, now: () => MonotonicMs(1_000 * performance.now()) };
     await using a = await TransportHost.start({
       port: 21092,
@@ -461,7 +461,7 @@ describe('NetworkTransport with a secret', () => {
     ]);
   });
 
-  it('offers no files to who does not show it', async () => {
+  it('serves no snapshot files to a caller without it', async () => {
     await using b = await TransportHost.start({ port: 21094, secret: secret('right') });
     await using a = await TransportHost.start({ port: 21095 });
     const from = { group: 'g', local: a.peer, peer: b.peer, copyId: 'c' };
@@ -477,7 +477,7 @@ describe('NetworkTransport with a secret', () => {
     shown.close();
   });
 
-  it('finds a server where it speaks from while its name does not lead there', async () => {
+  it('falls back to a peer\'s source address while its name does not resolve', async () => {
     const peer = peerId('moved.invalid:21098');
     await using a = await TransportHost.start({ port: 21097, secret: secret('right') });
     await using b = await TransportHost.start({ port: 21098, peer, secret: secret('right') });
@@ -487,7 +487,7 @@ describe('NetworkTransport with a secret', () => {
     await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
   });
 
-  it('believes no server about its place that it shares no secret with', async () => {
+  it('does not trust the source address of a peer without a shared secret', async () => {
     const peer = peerId('moved.invalid:21100');
     await using a = await TransportHost.start({ port: 21099 });
     await using b = await TransportHost.start({ port: 21100, peer });

@@ -34,7 +34,7 @@ describe('incompatibility', () => {
 });
 
 describe('Registry', () => {
-  it('greets with the versions that all its nodes share', () => {
+  it('builds a Hello with the format versions that all its nodes support', () => {
     const registry = new Registry(() => undefined);
     expect(registry.hello()).toEqual({ formatVersionMin: 0, formatVersionMax: 0, nodes: [] });
     register(registry, 'g', [1, 3]);
@@ -43,7 +43,7 @@ describe('Registry', () => {
     expect(registry.hello().nodes.map(({ group }) => group)).toEqual(['g', 'h']);
   });
 
-  it('forgets a node that left, but not one that took its place', () => {
+  it('unregisters a node without removing its replacement', () => {
     let changes = 0;
     const registry = new Registry(() => changes++);
     const first = register(registry, 'g', [1, 1]);
@@ -55,7 +55,7 @@ describe('Registry', () => {
     expect(changes).toBe(3);
   });
 
-  it('announces a greeting to the nodes of the same group, not to the node itself', () => {
+  it('announces the peers in a Hello to local nodes of the same group', () => {
     const registry = new Registry(() => undefined);
     const { receiver } = register(registry, 'g', [1, 1]);
     const other = register(registry, 'h', [1, 1]).receiver;

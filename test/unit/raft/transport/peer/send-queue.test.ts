@@ -26,7 +26,7 @@ function frames(queue: SendQueue): string[][] {
 }
 
 describe('SendQueue', () => {
-  it('gives all in order while it fits one frame', () => {
+  it('keeps the order of messages that fit in one frame', () => {
     const queue = queueOf([append(A, B, 1, 100), heartbeat(A, B, 1), append(A, B, 2, 100)]);
     expect(frames(queue)).toEqual([['append 1', 'heartbeat 1', 'append 2']]);
   });
@@ -51,7 +51,7 @@ describe('SendQueue', () => {
     expect(frames(queue)).toEqual([['append 1'], ['append 2', 'append 3']]);
   });
 
-  it('refuses appends above its bytes and still takes a heartbeat', () => {
+  it('rejects appends above the byte limit and still accepts a heartbeat', () => {
     const queue = new SendQueue(LIMITS);
     const taken = [1, 2, 3].map((index) =>
       queue.push(addressed(append(A, B, index, 2_000)), MonotonicMs(0)),
@@ -61,18 +61,18 @@ describe('SendQueue', () => {
     expect(frames(queue).flat()).toEqual(['heartbeat 1', 'append 1', 'append 2']);
   });
 
-  it('has room again after frames were taken', () => {
+  it('accepts appends again after a frame was taken', () => {
     const queue = queueOf([append(A, B, 1, 2_000), append(A, B, 2, 2_000)]);
     queue.takeFrame();
     expect(queue.push(addressed(append(A, B, 3, 2_000)), MonotonicMs(0))).toBe(true);
   });
 
-  it('drops the oldest heartbeat above its number', () => {
+  it('drops the oldest heartbeat above the count limit', () => {
     const queue = queueOf([1, 2, 3, 4].map((round) => heartbeat(A, B, round)));
     expect(frames(queue)).toEqual([['heartbeat 2', 'heartbeat 3', 'heartbeat 4']]);
   });
 
-  it('drops appends and what is too old when a connection broke', () => {
+  it('drops appends and stale messages after a disconnect', () => {
     const queue = queueOf([heartbeat(A, B, 1), append(A, B, 1, 10), heartbeat(A, B, 2)]);
     queue.dropStale(MonotonicMs(1));
     expect(frames(queue)).toEqual([['heartbeat 2']]);

@@ -17,7 +17,7 @@ function trafficLog() {
 }
 
 describe('TrafficLog', () => {
-  it('logs a matter again after ten seconds, with how often it came', () => {
+  it('repeats a warning after ten seconds, with the number of suppressed lines', () => {
     const { log, lines, pass } = trafficLog();
     for (let second = 0; second < 11; second++) {
       log.warn('malformed', 'dropped', 'peer', 'why');
@@ -30,7 +30,7 @@ describe('TrafficLog', () => {
     expect(log.counts()).toEqual({ malformed: 11 });
   });
 
-  it('bounds how many lines strangers can cause', () => {
+  it('limits the number of lines that remote callers can cause', () => {
     const { log, lines, pass } = trafficLog();
     for (let at = 0; at < 5_000; at++) log.warn('malformed', 'dropped', `peer ${at}`, 'why');
     expect(lines).toHaveLength(512);
@@ -39,7 +39,7 @@ describe('TrafficLog', () => {
     expect(lines).toHaveLength(513);
   });
 
-  it('lets no text from the network forge a line', () => {
+  it('sanitizes remote text so that it cannot forge a log line', () => {
     const { log, lines } = trafficLog();
     log.warn('malformed', 'dropped', 'peer\nerror all is lost', `\u001b[2J${'x'.repeat(5_000)}`);
     const fields = lines[0]?.fields as { readonly peer: string; readonly reason: string };

@@ -21,7 +21,7 @@ import { peerId, TransportHost, until } from '../../../../support/transport-host
 const clock = systemClock;
 const FAST: Partial<CopyLimits> = { retryDelayMinMs: 1, retryDelayMaxMs: 20 };
 
-/** Keeps what it is given in memory and notes how the copy ended. */
+/** Stores the files in memory and records how the copy ended. */
 class MemoryReceiver implements SnapshotReceiver {
   readonly contents = new Map<string, Buffer>();
   readonly writes: string[] = [];
@@ -68,7 +68,7 @@ function sourceOf(files: Readonly<Record<string, Buffer>>): SnapshotCopySource {
   };
 }
 
-/** A client that reads straight from a source; `before` may fail an attempt. */
+/** Returns a client that reads directly from `source`. `before` may throw to fail an attempt. */
 function clientOf(source: SnapshotCopySource, before: () => void = () => undefined) {
   let running = 0;
   const seen = { runningMax: 0, reads: [] as string[] };
@@ -95,7 +95,7 @@ function clientOf(source: SnapshotCopySource, before: () => void = () => undefin
 const signal = new AbortController().signal;
 
 describe('copySnapshot', () => {
-  it('fileService: copies files of all sizes with several chunks on the way at once', async () => {
+  it('fileService: copies files of all sizes with several chunks in flight', async () => {
     const files = { empty: Buffer.alloc(0), small: patterned(12), large: patterned(10_000) };
     const source = sourceOf(files);
     const { client, seen } = clientOf(source);
@@ -107,7 +107,7 @@ describe('copySnapshot', () => {
     expect(seen.runningMax).toBe(3);
   });
 
-  it('goes on where an earlier copy broke off', async () => {
+  it('resumes an interrupted copy', async () => {
     const content = patterned(5_000);
     const source = sourceOf({ data: content });
     const { client, seen } = clientOf(source);
@@ -119,11 +119,11 @@ describe('copySnapshot', () => {
     expect(receiver.contents.get('data')).toEqual(content);
   });
 
-  it('repeats chunks that fail in passing', async () => {
+  it('retries chunks after transient errors', async () => {
     let attempts = 0;
     const source = sourceOf({ data: patterned(8_000) });
     const { client } = clientOf(source, () => {
-      if (++attempts % 3 === 0) throw new RaftError('EHOSTUNREACH', 'the line is bad');
+      if (++attempts % 3 === 0) throw new RaftError('EHOSTUNREACH', 'connection lost');
     });
     const receiver = new MemoryReceiver();
     const limits = { ...FAST, chunkBytes: 1_000 };
@@ -132,10 +132,10 @@ describe('copySnapshot', () => {
   });
 
   it.each([
-    ['the peer stays out of reach', 'EHOSTUNREACH', 11],
+    ['the peer stays unreachable', 'EHOSTUNREACH', 11],
     ['the offer is gone', 'ENOENT', 1],
     ['the source fails', 'EIO', 1],
-  ] as const)('gives up, and the receiver keeps what came, when %s', async (_, code, attempts) => {
+  ] as const)('fails and abandons the download when %s', async (_, code, attempts) => {
     let failures = 0;
     const source = sourceOf({ data: patterned(800) });
     const { client } = clientOf(source, () => {
@@ -158,7 +158,7 @@ describe('copySnapshot', () => {
     await expect(copy).rejects.toMatchObject({ code: 'EIO' });
   });
 
-  it('interruptInstalling: ends when aborted, also in a pause', async () => {
+  it('interruptInstalling: stops when aborted, also during a retry delay', async () => {
     const aborting = new AbortController();
     const { client } = clientOf(sourceOf({ data: patterned(400) }), () => {
       setImmediate(() => {
@@ -188,13 +188,13 @@ describe('listSnapshotFiles', () => {
     ['a backslash', [file('..\\x')]],
     ['an empty name', [file('')]],
     ['a folder', [file('a/b')]],
-    ['a file of the library', [file('__raft_snapshot_meta')]],
-    ['a name of 2000 letters', [file('x'.repeat(2_000))]],
-    ['a name twice', [file('a'), file('a')]],
+    ['a reserved name', [file('__raft_snapshot_meta')]],
+    ['a name of 2000 characters', [file('x'.repeat(2_000))]],
+    ['a duplicate name', [file('a'), file('a')]],
     ['a negative size', [file('a', -1)]],
     ['too many files', Array.from({ length: 11 }, (_, at) => file(`f${at}`))],
     ['too many bytes', [file('a', 600), file('b', 600)]],
-  ])('fileEscapesDirectory: refuses %s', async (_, files) => {
+  ])('fileEscapesDirectory: rejects %s', async (_, files) => {
     const { client } = clientOf({ files, read: () => Promise.resolve(new Uint8Array()) });
     const limits = { filesMax: 10, totalBytesMax: 1_000 };
     const list = listSnapshotFiles({ client, clock, signal, limits });
@@ -203,7 +203,7 @@ describe('listSnapshotFiles', () => {
 });
 
 describe('a snapshot copied over gRPC', () => {
-  it('arrives whole in spite of broken connections, beside the heartbeats', async () => {
+  it('arrives intact despite connection resets', async () => {
     const content = patterned(24 * 1_048_576);
     const peer = peerId('127.0.0.1:21151');
     await using leader = await TransportHost.start({ port: 21150, peer });
@@ -221,20 +221,20 @@ describe('a snapshot copied over gRPC', () => {
     }
     await copy;
     expect(receiver.contents.get('data')?.equals(content)).toBe(true);
-    // Resumed, not begun again: each chunk was written once, in order.
+    // The copy resumed instead of restarting: each chunk was written once.
     expect(new Set(receiver.writes).size).toBe(receiver.writes.length);
     client.close();
   });
 
   it.each([
-    ['a copy id that was never given', { copyId: newCopyId() }, 'ENOENT'],
+    ['an unknown copy id', { copyId: newCopyId() }, 'ENOENT'],
     ['a file that is not listed', { name: '../../etc/passwd' }, 'EACCES'],
     ['a chunk of no bytes', { bytesMax: 0 }, 'EINVAL'],
     ['a chunk above 1 MiB', { bytesMax: 1_048_577 }, 'EINVAL'],
     ['a negative offset', { offset: -1 }, 'EINVAL'],
-    ['an offset behind the end', { offset: 101 }, 'EINVAL'],
-    ['a node that is not here', { peer: '127.0.0.1:21103:9' }, 'ENOENT'],
-  ])('is refused: %s', async (_, wrong, code) => {
+    ['an offset past the end', { offset: 101 }, 'EINVAL'],
+    ['an unknown node', { peer: '127.0.0.1:21103:9' }, 'ENOENT'],
+  ])('is rejected for %s', async (_, wrong, code) => {
     await using host = await TransportHost.start({ port: 21103 });
     const offered = newCopyId();
     host.receiver.copies.set(offered, sourceOf({ data: patterned(100) }));
@@ -246,7 +246,7 @@ describe('a snapshot copied over gRPC', () => {
     client.close();
   });
 
-  it('waits no longer than its timeout for a server that is silent', async () => {
+  it('times out if the server does not respond', async () => {
     await using follower = await TransportHost.start({
       port: 21104,
       limits: { copyTimeoutMs: 50 },
@@ -260,7 +260,7 @@ describe('a snapshot copied over gRPC', () => {
     client.close();
   });
 
-  it('refuses more chunks at once than allowed', async () => {
+  it('rejects concurrent reads above the limit', async () => {
     await using host = await TransportHost.start({ port: 21106, limits: { copyReadsMax: 1 } });
     const release = Promise.withResolvers<Uint8Array>();
     const files = [{ name: 'data', size: 10, checksum: '0' }];
@@ -273,7 +273,7 @@ describe('a snapshot copied over gRPC', () => {
     const target = { group: 'g', local: host.peer, peer: host.peer, copyId: 'id' };
     const client = host.transport.openCopy(target);
     const first = client.read('data', 0, { bytesMax: 4, signal });
-    await until(() => reads === 1, 'the first is being read');
+    await until(() => reads === 1, 'the first read started');
     const second = client.read('data', 4, { bytesMax: 4, signal });
     await expect(second).rejects.toMatchObject({ code: 'EBUSY' });
     release.resolve(new Uint8Array(4));

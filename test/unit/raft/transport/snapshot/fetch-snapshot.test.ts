@@ -34,7 +34,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-/** A snapshot of an empty and a large file, as its owner offers it. */
+/** Saves a snapshot with an empty and a large file, and returns a reader for it. */
 async function offeredSnapshot() {
   const storage = await SnapshotDirectory.open(nodeFileSystem, join(directory, 'leader'));
   await storage.save(META, async (writer) => {
@@ -44,12 +44,12 @@ async function offeredSnapshot() {
     writer.addFile('empty');
   });
   const reader = await storage.open();
-  if (reader === undefined) throw new Error('the snapshot just saved is not there');
+  if (reader === undefined) throw new Error('the saved snapshot is missing');
   return reader;
 }
 
 describe('fetchSnapshot', () => {
-  it('copy: brings a snapshot from one disk to another, going on after it was aborted', async () => {
+  it('copy: copies a snapshot between disks and resumes after an abort', async () => {
     await using leader = await TransportHost.start({ port: 21140 });
     await using follower = await TransportHost.start({ port: 21141 });
     const reader = await offeredSnapshot();

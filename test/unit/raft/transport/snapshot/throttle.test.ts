@@ -6,7 +6,7 @@ import {
 import type { SnapshotCopyClient } from '../../../../../server/raft/transport/transport.ts';
 import { ManualClock, settled } from '../../../../support/manual-clock.ts';
 
-/** A member whose copies ask for three chunks of 100 bytes at once. */
+/** Returns a throttled member whose copies request three chunks of 100 bytes at once. */
 function memberWith(bytesPerSecond: number) {
   const clock = new ManualClock();
   const stop = new AbortController();
@@ -15,7 +15,7 @@ function memberWith(bytesPerSecond: number) {
     await Promise.all([0, 100, 200].map((offset) => client.read('file', offset, options)));
   }, bytesPerSecond);
 
-  /** When the leader was asked, in milliseconds from the start of the copy. */
+  /** Returns the time of each read, in milliseconds since the start of the copy. */
   async function copy(meanwhile = () => clock.advance(200)): Promise<readonly number[]> {
     const start = clock.now();
     const askedAt: number[] = [];
@@ -34,15 +34,15 @@ function memberWith(bytesPerSecond: number) {
   return { clock, stop, copy };
 }
 
-it('spreads what is asked for at once over the time that its bytes may take', async () => {
+it('spaces concurrent reads according to the byte rate', async () => {
   expect(await memberWith(1_000).copy()).toEqual([0, 100, 200]);
 });
 
-it('holds nothing back without a limit', async () => {
+it('does not delay reads if there is no limit', async () => {
   expect(await memberWith(0).copy()).toEqual([0, 0, 0]);
 });
 
-it('lets a member that is behind again at once fetch at full speed, but not one that is much later', async () => {
+it('skips throttling for a copy soon after the previous one, but not for a later copy', async () => {
   const { clock, copy } = memberWith(1_000);
   await copy();
   expect(await copy()).toEqual([0, 0, 0]);
@@ -50,11 +50,11 @@ it('lets a member that is behind again at once fetch at full speed, but not one 
   expect(await copy()).toEqual([0, 100, 200]);
 });
 
-it('ends a copy that is given up without any time passing', async () => {
+it('stops an aborted copy without waiting', async () => {
   const { stop, copy } = memberWith(1);
   const giveUp = async (): Promise<void> => {
     await settled();
-    stop.abort(new Error('given up'));
+    stop.abort(new Error('aborted by the test'));
   };
-  await expect(copy(giveUp)).rejects.toThrow('given up');
+  await expect(copy(giveUp)).rejects.toThrow('aborted by the test');
 });
