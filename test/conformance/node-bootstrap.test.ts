@@ -126,7 +126,7 @@ describe('bootstrap', () => {
     const nodes = prepared('a');
     const { node } = await nodes.start('a');
     await nodes.leader();
-    const text = 'belongs to a group of a cluster without an id already';
+    const text = 'already belongs to a group of a cluster without an id';
     await expect(node.bootstrap('c1')).rejects.toThrow(text);
   });
 
