@@ -14,7 +14,7 @@ import { budget } from '../../../support/budget.ts';
 const SITUATIONS = budget<{ survivors: number; faults: Fault[] }[]>({
   short: [
     { survivors: 1, faults: ['wiped', 'stale', 'late', 'facts', 'leftBehind'] },
-    { survivors: 2, faults: ['lost', 'leftBehind'] },
+    { survivors: 2, faults: ['lost', 'facts', 'leftBehind'] },
   ],
   long: [
     { survivors: 1, faults: ['wiped', 'stale', 'late', 'facts', 'leftBehind'] },
