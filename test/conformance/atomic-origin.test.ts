@@ -20,7 +20,7 @@ let rig: AtomicGrpc;
 
 beforeEach(async () => {
   rig = await AtomicGrpc.start(22_050);
-  rig.node.history = { lineage: OLD, clusterId: CLUSTER, incarnation: DISK };
+  rig.node.currentOrigin = { lineage: OLD, clusterId: CLUSTER, incarnation: DISK };
 });
 
 afterEach(() => rig[Symbol.asyncDispose]());
@@ -64,7 +64,7 @@ describe('the origin metadata of counter responses', () => {
   it('is also sent with a rejection, and follows changes', async () => {
     rig.node.stepDown(undefined);
     expect(await receivedOrigin(rig.atomic.exchange(write, ignored))).toEqual(ALL);
-    rig.node.history = { lineage: NEW, clusterId: '', incarnation: '', superseded: DISK };
+    rig.node.currentOrigin = { lineage: NEW, clusterId: '', incarnation: '', superseded: DISK };
     expect(await receivedOrigin(rig.atomic.exchange(write, ignored))).toEqual([NEW, DISK]);
   });
 
@@ -106,13 +106,13 @@ describe('a client that has seen', () => {
     ['the current lineage', { 'atomic-lineage': NEW, 'atomic-cluster-id': 'Z%C3%BCrich%201' }],
     ['the previous lineage', { 'atomic-lineage': OLD }],
   ])('%s is served', async (_, seen) => {
-    rig.node.history = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
+    rig.node.currentOrigin = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
     const exchanged = called((done) => rig.atomic.exchange(write, metadataWith(seen), done));
     expect(await exchanged).toEqual({ oldValue: 0n });
   });
 
   it('the previous lineage cannot use sessions, whose ids may now belong to other clients', async () => {
-    rig.node.history = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
+    rig.node.currentOrigin = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
     const seen = metadataWith({ 'atomic-lineage': OLD });
     const writeId = { sessionId: 1, sequence: 1, lowestPending: 1 };
     const stream = rig.atomic.session(seen);
@@ -141,7 +141,7 @@ describe('a stream that is open when the lineage changes', () => {
     const ended = failureOf(new Promise((_, reject) => stream.on('error', reject)));
     stream.write({ batches: [exchangeOf(1)] });
     while (rig.node.proposed.length === 0) await new Promise(setImmediate);
-    rig.node.history = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
+    rig.node.currentOrigin = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
     stream.write({ batches: [exchangeOf(2)] });
     while (!results.has(2)) await new Promise(setImmediate);
     rig.node.release();

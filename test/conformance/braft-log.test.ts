@@ -38,7 +38,10 @@ const segmentsOn = async (disk: SimulatedDisk): Promise<readonly string[]> =>
   (await disk.list('/log')).filter((name) => /^log_(inprogress_)?\d/.test(name));
 
 describe('the log on disk', () => {
-  const expectCutsToHold = async (segmentBytesMax: number, firstFile: RegExp): Promise<void> => {
+  const expectTruncationToPersist = async (
+    segmentBytesMax: number,
+    firstFile: RegExp,
+  ): Promise<void> => {
     const disk = new SimulatedDisk();
     const log = await open(disk, segmentBytesMax);
     await write(log, 1, 1, 5);
@@ -55,10 +58,10 @@ describe('the log on disk', () => {
   };
 
   it('openSegment: reads, truncates and rewrites the open segment, also across a restart', () =>
-    expectCutsToHold(8_192, /^log_inprogress/));
+    expectTruncationToPersist(8_192, /^log_inprogress/));
 
   it('closedSegment: truncates a closed segment and reopens it for appends', () =>
-    expectCutsToHold(200, /^log_0/));
+    expectTruncationToPersist(200, /^log_0/));
 
   it('multiSegmentAndSegmentLogstorage: deletes a segment with its last entry, at either end', async () => {
     const disk = new SimulatedDisk();
@@ -132,7 +135,7 @@ describe('the log on disk', () => {
     expect(await read(await open(disk, 4_096), 1, 5)).toEqual(range(1, 5).map((i) => textOf(i, 1)));
   });
 
-  const expectConfigurationsToLast = async (outgoing: Partial<Configuration>): Promise<void> => {
+  const expectConfigurationsToPersist = async (outgoing: Partial<Configuration>): Promise<void> => {
     const disk = new SimulatedDisk();
     const log = await open(disk, 300);
     const recordOf = (letters: string): ConfigurationRecord => {
@@ -151,22 +154,22 @@ describe('the log on disk', () => {
     for (const index of range(2, 20)) await write(log, 1, index, index);
     await log.write({ entries: [entryOf(21, two)] });
     await log.close();
-    const again = await open(disk, 300);
+    const reopened = await open(disk, 300);
     const found = [
       { ...three, index: 1 },
       { ...two, index: 21 },
     ];
-    expect(again.recovered.configurations).toEqual(found);
-    await again.write({ truncateFrom: LogIndex(15), entries: [] });
-    await again.close();
+    expect(reopened.recovered.configurations).toEqual(found);
+    await reopened.write({ truncateFrom: LogIndex(15), entries: [] });
+    await reopened.close();
     expect((await open(disk, 300)).recovered.configurations).toEqual(found.slice(0, 1));
   };
 
   it('logConfiguration: recovers configurations after a restart and after a truncation', () =>
-    expectConfigurationsToLast({}));
+    expectConfigurationsToPersist({}));
 
   it('jointConfiguration: recovers both halves of a joint configuration', () =>
-    expectConfigurationsToLast({ outgoing: new Set([peer('a'), peer('z')]) }));
+    expectConfigurationsToPersist({ outgoing: new Set([peer('a'), peer('z')]) }));
 
   it('multiReadSingleModifyThreadSafe: reads the right entry or none during concurrent changes', async () => {
     const log = await open(new SimulatedDisk(), 400);
@@ -211,8 +214,8 @@ describe('the log on disk', () => {
     await write(log, 2, 1_001, 1_001);
     await log.write({ truncateFrom: LogIndex(1_001), entries: [data(1_001, 3)] });
     await log.close();
-    const again = await open(disk, 4_096);
-    expect(again.recovered).toMatchObject({
+    const reopened = await open(disk, 4_096);
+    expect(reopened.recovered).toMatchObject({
       firstIndex: 1_001,
       lastIndex: 1_001,
       termRuns: [{ first: 1_001, term: 3 }],

@@ -11,7 +11,7 @@ function checklist(name: string): readonly string[] {
 }
 
 /** Maps each test name in a document's bullet list to the explanation that follows it. */
-function points(path: string): ReadonlyMap<string, string> {
+function bulletPoints(path: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   for (const point of textOf(path).split(/\n(?=- )|\n\n/)) {
     const [, names = '', rest = ''] = /^- ((?:`\w+`,?\s+)*`\w+`):\s(.+)/s.exec(point) ?? [];
@@ -39,7 +39,7 @@ describe('the tests of other implementations', () => {
   it('cover each braft test with a test of the same name or a documented reason', () => {
     const names = checklist('braft');
     const tested = namesInTitles();
-    const excused = points('docs/braft-parity.md');
+    const excused = bulletPoints('docs/braft-parity.md');
     expect(names.length).toBeGreaterThan(100);
     expect(names.filter((name) => !tested.has(name) && !excused.has(name))).toEqual([]);
     expect(names.filter((name) => tested.has(name) && excused.has(name))).toEqual([]);
@@ -48,7 +48,7 @@ describe('the tests of other implementations', () => {
 
   it('list each raft-rs test with our counterpart or the reason for having none', () => {
     const names = checklist('raft-rs');
-    const known = points('docs/raft-checklist.md');
+    const known = bulletPoints('docs/raft-checklist.md');
     expect(names.length).toBeGreaterThan(200);
     expect(names.filter((name) => !known.has(name))).toEqual([]);
     expect([...known.keys()].filter((name) => !names.includes(name))).toEqual([]);

@@ -10,7 +10,7 @@ import { SimulatedDisk } from '../support/simulated-disk.ts';
 const { prepared } = nodeGroups();
 
 /** Returns a group whose servers start with an empty disk and no voters. */
-const waiting = (): NodeGroup => prepared('', { initialState: 'existing' });
+const unconfiguredGroup = (): NodeGroup => prepared('', { initialState: 'existing' });
 
 /** Returns a disk on which only the identity has been written. */
 async function diskWith(identity: { clusterId: string; joined: boolean }): Promise<SimulatedDisk> {
@@ -30,7 +30,7 @@ async function diskWith(identity: { clusterId: string; joined: boolean }): Promi
 
 describe('bootstrap', () => {
   it('boostrapWithoutSnapshot: makes an empty disk the only voter of a new group', async () => {
-    const nodes = waiting();
+    const nodes = unconfiguredGroup();
     const member = await nodes.start('a');
     const { node } = member;
     await nodes.clock.advance(20_000);
@@ -44,23 +44,23 @@ describe('bootstrap', () => {
   });
 
   it('is idempotent, also concurrently, after a restart and after the group has grown', async () => {
-    const nodes = waiting();
+    const nodes = unconfiguredGroup();
     const { node } = await nodes.start('a');
     const attempts = await Promise.allSettled([node.bootstrap('c1'), node.bootstrap('c1')]);
     expect(attempts.map(({ status }) => status)).toContain('fulfilled');
     await node.bootstrap('c1');
     const { term, lastIndex } = node.status();
     expect({ term, lastIndex }).toEqual({ term: 3, lastIndex: 1 });
-    const again = await nodes.restart('a');
-    await nodes.during(again.node.bootstrap('c1'));
+    const restarted = await nodes.restart('a');
+    await nodes.during(restarted.node.bootstrap('c1'));
     await nodes.start('b');
-    await nodes.during(again.node.addPeer(peer('b')));
-    await again.node.bootstrap('c1');
-    expect(again.node.listPeers()).toEqual([peer('a'), peer('b')]);
+    await nodes.during(restarted.node.addPeer(peer('b')));
+    await restarted.node.bootstrap('c1');
+    expect(restarted.node.listPeers()).toEqual([peer('a'), peer('b')]);
   });
 
   it('passes its cluster id to members that join', async () => {
-    const nodes = waiting();
+    const nodes = unconfiguredGroup();
     const { node } = await nodes.start('a');
     await node.bootstrap('c1');
     const joining = await nodes.start('b');
@@ -72,7 +72,7 @@ describe('bootstrap', () => {
   });
 
   it('resumes after a crash that left an identity but no log', async () => {
-    const nodes = waiting();
+    const nodes = unconfiguredGroup();
     const disk = await diskWith({ clusterId: 'c1', joined: true });
     const { node } = await nodes.start('a', { disk });
     await nodes.clock.advance(20_000);
@@ -87,7 +87,7 @@ describe('bootstrap', () => {
 
   it('survives a crash at any disk operation', async () => {
     for (let point = 0, done = false; !done; point++) {
-      const nodes = waiting();
+      const nodes = unconfiguredGroup();
       const first = await nodes.start('a');
       const { disk } = first;
       const last = disk.operations + point;
@@ -110,14 +110,14 @@ describe('bootstrap', () => {
   });
 
   it.each(['', 'x'.repeat(201)])('rejects a cluster id of invalid length', async (clusterId) => {
-    const { node } = await waiting().start('a');
+    const { node } = await unconfiguredGroup().start('a');
     await expect(node.bootstrap(clusterId)).rejects.toMatchObject({ code: 'EINVAL' });
     expect(node.status().identity).toMatchObject({ clusterId: '', joined: false });
   });
 
   it('rejects a disk that belongs to another cluster', async () => {
     const disk = await diskWith({ clusterId: 'c1', joined: false });
-    const { node } = await waiting().start('a', { disk });
+    const { node } = await unconfiguredGroup().start('a', { disk });
     await expect(node.bootstrap('c2')).rejects.toMatchObject({ code: 'EEXIST' });
     await node.bootstrap('c1');
   });

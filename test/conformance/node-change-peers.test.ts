@@ -10,7 +10,7 @@ const peersOf = (letters: string): ReadonlySet<ReturnType<typeof peer>> =>
   new Set(letters.split('').map(peer));
 
 /** Whether an error is expected while leadership changes. */
-const isPassing = (reason: unknown): boolean =>
+const isTransient = (reason: unknown): boolean =>
   reason instanceof RaftError && ['EPERM', 'EBUSY', 'ECATCHUP'].includes(reason.code);
 
 /** Changes membership at random under writes and checks that no acknowledged write is lost. */
@@ -36,7 +36,7 @@ async function chaos(options: {
     });
     const outcomes = await nodes.during(Promise.allSettled([change, ...writes]));
     for (const outcome of outcomes) {
-      if (outcome.status === 'rejected' && !isPassing(outcome.reason)) throw outcome.reason;
+      if (outcome.status === 'rejected' && !isTransient(outcome.reason)) throw outcome.reason;
     }
     if (outcomes[0].status === 'fulfilled') done++;
   }

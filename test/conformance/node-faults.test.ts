@@ -24,7 +24,7 @@ class FaultRun {
       await this.#fault();
       this.#write();
       await this.#group.clock.advance(50 + Math.floor(this.#random() * 400));
-      this.#noteLeaders();
+      this.#recordLeaders();
     }
     this.#group.heal();
     for (const letter of this.#down) await this.#start(letter);
@@ -37,11 +37,11 @@ class FaultRun {
     const kind = this.#random();
     if (kind < 0.12) this.#group.isolate(letter);
     else if (kind < 0.3) this.#group.heal();
-    else if (kind < 0.4) this.#loseSome();
+    else if (kind < 0.4) this.#dropMessages();
     else if (kind < 0.55) await this.#crash(letter);
     else if (kind < 0.7 && this.#down.has(letter)) await this.#start(letter);
-    else if (kind < 0.75) this.#ask((member) => member.node.snapshot());
-    else if (kind < 0.8) this.#ask((member) => member.node.transferLeadershipTo('any'));
+    else if (kind < 0.75) this.#requestOnLeader((member) => member.node.snapshot());
+    else if (kind < 0.8) this.#requestOnLeader((member) => member.node.transferLeadershipTo('any'));
   }
 
   async #crash(letter: string): Promise<void> {
@@ -60,11 +60,11 @@ class FaultRun {
     this.#down.delete(letter);
   }
 
-  #loseSome(): void {
+  #dropMessages(): void {
     this.#group.network.deliver = () => this.#random() > 0.2;
   }
 
-  #ask(request: (member: Member) => Promise<unknown>): void {
+  #requestOnLeader(request: (member: Member) => Promise<unknown>): void {
     for (const member of this.#up()) {
       if (!member.node.isLeader()) continue;
       request(member).catch(() => undefined);
@@ -84,7 +84,7 @@ class FaultRun {
     }
   }
 
-  #noteLeaders(): void {
+  #recordLeaders(): void {
     for (const { node, letter } of this.#up()) {
       if (!node.isLeader()) continue;
       const { term } = node.status();

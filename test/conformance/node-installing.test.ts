@@ -28,24 +28,24 @@ function holdDownload({ disk }: Member): { readonly open: () => void } {
 }
 
 /** Starts a group of three with a compacted log and a new member that is downloading a snapshot. */
-async function withNewcomer(): Promise<{
+async function withNewMember(): Promise<{
   readonly nodes: NodeGroup;
   readonly leader: Member;
-  readonly newcomer: Member;
+  readonly newMember: Member;
   readonly gate: { readonly open: () => void };
   readonly added: Promise<unknown>;
 }> {
   const nodes = await started('abc', { catchUpTimeoutMs: 60_000 });
   const leader = await nodes.leader();
   await compact(nodes, leader);
-  const newcomer = await nodes.start('d', { voters: '' });
-  const gate = holdDownload(newcomer);
+  const newMember = await nodes.start('d', { voters: '' });
+  const gate = holdDownload(newMember);
   const added = leader.node.addPeer(peer('d'));
   // Prevents an unhandled rejection; tests that await `added` still see the failure.
   added.catch(() => undefined);
   await nodes.clock.advance(300);
-  expect(newcomer.node.status().snapshotActivity).toBe('downloading');
-  return { nodes, leader, newcomer, gate, added };
+  expect(newMember.node.status().snapshotActivity).toBe('downloading');
+  return { nodes, leader, newMember, gate, added };
 }
 
 describe('snapshot installation', () => {
@@ -65,7 +65,7 @@ describe('snapshot installation', () => {
   });
 
   it('leaderStepDownDuringInstallSnapshot: fails the change with EPERM, and the next leader can retry it', async () => {
-    const { nodes, leader, newcomer, gate, added } = await withNewcomer();
+    const { nodes, leader, newMember, gate, added } = await withNewMember();
     const successor = nodes.follower(leader);
     await nodes.during(successor.node.vote(1_000));
     await expect(nodes.during(added)).rejects.toMatchObject({
@@ -77,16 +77,16 @@ describe('snapshot installation', () => {
     expect(successor.node.isLeader()).toBe(true);
     await nodes.during(successor.node.addPeer(peer('d')));
     await nodes.clock.advance(500);
-    expect(newcomer.machine.texts).toEqual(successor.machine.texts);
+    expect(newMember.machine.texts).toEqual(successor.machine.texts);
   });
 
   it('reportErrorDuringInstallSnapshot: stops only the node that cannot load the snapshot', async () => {
-    const { nodes, leader, newcomer, gate, added } = await withNewcomer();
-    Object.assign(newcomer.machine, { onSnapshotLoad: () => Promise.reject(new Error('no')) });
+    const { nodes, leader, newMember, gate, added } = await withNewMember();
+    Object.assign(newMember.machine, { onSnapshotLoad: () => Promise.reject(new Error('no')) });
     gate.open();
     await nodes.clock.advance(500);
-    expect(newcomer.machine.errors.map(({ type }) => type)).toEqual(['snapshot']);
-    expect(newcomer.node.status().state).toBe('error');
+    expect(newMember.machine.errors.map(({ type }) => type)).toEqual(['snapshot']);
+    expect(newMember.node.status().state).toBe('error');
     await nodes.apply(leader, 'after the failure');
     const healed = await nodes.restart('d');
     await nodes.during(added);
@@ -155,8 +155,8 @@ describe('snapshot installation', () => {
     expect(synced).toHaveLength(1);
     follower.disk.crashLosingAll();
     nodes.members.delete(follower.letter);
-    const again = await nodes.start(follower.letter, { disk: follower.disk });
+    const restarted = await nodes.start(follower.letter, { disk: follower.disk });
     await nodes.clock.advance(4_000);
-    expect(again.machine.texts).toEqual(leader.machine.texts);
+    expect(restarted.machine.texts).toEqual(leader.machine.texts);
   });
 });

@@ -113,19 +113,21 @@ describe('a stable group', () => {
     const old = await nodes.leader();
     for (let i = 0; i < 10; i++) await nodes.apply(old, `kept ${String(i)}`);
     nodes.isolate(old.letter);
-    const vain = Array.from({ length: 8 }, (_, i) => nodes.apply(old, `uncommitted ${String(i)}`));
-    expect((await Promise.allSettled(vain)).every(({ status }) => status === 'rejected')).toBe(
-      true,
+    const uncommitted = Array.from({ length: 8 }, (_, i) =>
+      nodes.apply(old, `uncommitted ${String(i)}`),
     );
+    expect(
+      (await Promise.allSettled(uncommitted)).every(({ status }) => status === 'rejected'),
+    ).toBe(true);
     await old.node.shutdown();
     nodes.members.delete(old.letter);
     const next = await nodes.leader();
     for (let i = 0; i < 10; i++) await nodes.apply(next, `new ${String(i)}`);
     nodes.heal();
     // Its log still ends with the uncommitted entries when it first learns the commit index.
-    const again = await nodes.start(old.letter, { disk: old.disk });
+    const restarted = await nodes.start(old.letter, { disk: old.disk });
     await nodes.clock.advance(3_000);
-    expect(again.machine.texts).toEqual(next.machine.texts);
+    expect(restarted.machine.texts).toEqual(next.machine.texts);
   });
 
   it('addresses vote requests to the announced incarnation of a voter that is not yet bound', async () => {
@@ -335,15 +337,15 @@ describe('vote', () => {
 
 describe('a leader whose disk is full', () => {
   /** Enough for small files, but not for another segment. */
-  const ROOM = 2_000;
+  const FREE_BYTES = 2_000;
 
   it('transfers leadership to a member with free space', async () => {
     const nodes = await started('abc');
     const first = await nodes.leader();
     await nodes.apply(first, 'x');
     const full = [first, nodes.follower(first)];
-    for (const { disk } of full) disk.capacityBytes = disk.usedBytes + ROOM;
-    const isTaken = async (): Promise<boolean> => {
+    for (const { disk } of full) disk.capacityBytes = disk.usedBytes + FREE_BYTES;
+    const isWriteAccepted = async (): Promise<boolean> => {
       const leader = [...nodes.members.values()].find((one) => one.node.isLeader());
       const written = leader?.node.apply({ data: new Uint8Array(500) });
       return nodes.during(Promise.resolve(written)).then(
@@ -351,29 +353,34 @@ describe('a leader whose disk is full', () => {
         () => false,
       );
     };
-    for (let waited = 0; waited < 20_000 && !(await isTaken()); waited += 50) {
+    for (let waited = 0; waited < 20_000 && !(await isWriteAccepted()); waited += 50) {
       await nodes.clock.advance(50);
     }
-    expect(await isTaken()).toBe(true);
+    expect(await isWriteAccepted()).toBe(true);
   });
 
-  it.each([0, ROOM])('keeps leading and serves reads if all disks are full (%i bytes left)', async (room) => {
-    const nodes = await started('abc');
-    const leader = await nodes.leader();
-    for (const { disk } of nodes.members.values()) disk.capacityBytes = disk.usedBytes + ROOM;
-    let code = '';
-    for (let i = 0; i < 300 && code === ''; i++) {
-      await nodes.apply(leader, 'x'.repeat(100)).catch((error: unknown) => {
-        code = (error as { readonly code: string }).code;
-      });
-    }
-    expect(code).toBe('ENOSPC');
-    await nodes.clock.advance(100);
-    for (const { disk } of nodes.members.values()) disk.capacityBytes = disk.usedBytes + room;
-    const { term } = leader.node.status();
-    await nodes.clock.advance(60_000);
-    expect(leader.node.status()).toMatchObject({ term, state: 'leader' });
-    await nodes.during(leader.node.readIndex());
-    for (const { disk } of nodes.members.values()) disk.capacityBytes = Number.MAX_SAFE_INTEGER;
-  });
+  it.each([0, FREE_BYTES])(
+    'keeps leading and serves reads if all disks are full (%i bytes left)',
+    async (freeBytes) => {
+      const nodes = await started('abc');
+      const leader = await nodes.leader();
+      for (const { disk } of nodes.members.values())
+        disk.capacityBytes = disk.usedBytes + FREE_BYTES;
+      let code = '';
+      for (let i = 0; i < 300 && code === ''; i++) {
+        await nodes.apply(leader, 'x'.repeat(100)).catch((error: unknown) => {
+          code = (error as { readonly code: string }).code;
+        });
+      }
+      expect(code).toBe('ENOSPC');
+      await nodes.clock.advance(100);
+      for (const { disk } of nodes.members.values())
+        disk.capacityBytes = disk.usedBytes + freeBytes;
+      const { term } = leader.node.status();
+      await nodes.clock.advance(60_000);
+      expect(leader.node.status()).toMatchObject({ term, state: 'leader' });
+      await nodes.during(leader.node.readIndex());
+      for (const { disk } of nodes.members.values()) disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    },
+  );
 });

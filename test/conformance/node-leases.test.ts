@@ -79,15 +79,15 @@ describe('the leader lease', () => {
   /** Writes through a new leader, then returns the result of a lease read on `old`. */
   async function readAfterOthers(old: Member, nodes: NodeGroup): Promise<unknown> {
     await nodes.apply(await nodes.leader(old.letter), 'new');
-    let answer: unknown = 'nothing';
+    let result: unknown = 'nothing';
     old.node.readIndex({ consistency: 'lease' }).then(
       () => {
-        answer = [...old.machine.texts];
+        result = [...old.machine.texts];
       },
       () => undefined,
     );
     await nodes.clock.advance(10);
-    return answer;
+    return result;
   }
 
   /** Starts a group led by a, whose election timeout is `last` ms instead of the group's. */

@@ -13,7 +13,7 @@ describe('init', () => {
   it('rejects a second call with EINVAL and keeps running', async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
-    const again = leader.node.init({
+    const second = leader.node.init({
       stateMachine: leader.machine,
       storage: await openOther(),
       transport: nodes.network.transport(),
@@ -22,7 +22,7 @@ describe('init', () => {
       seed: 1,
       initialVoters: new Set(),
     });
-    await expect(again).rejects.toMatchObject({ code: 'EINVAL' });
+    await expect(second).rejects.toMatchObject({ code: 'EINVAL' });
     await nodes.apply(leader, 'x');
   });
 
@@ -163,9 +163,9 @@ describe('read-only mode', () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     await leader.node.enterReadonlyMode();
-    const again = await nodes.restart('a');
+    const second = await nodes.restart('a');
     await nodes.leader();
-    expect(again.node.readonly()).toBe(false);
+    expect(second.node.readonly()).toBe(false);
   });
 });
 
@@ -188,8 +188,8 @@ describe('a full disk', () => {
     });
     await nodes.clock.advance(500);
     expect(node.isLeader()).toBe(true);
-    const refused = node.apply({ data: new Uint8Array(1) });
-    await expect(refused).rejects.toMatchObject({ code: 'ENOSPC', outcome: 'notProposed' });
+    const rejected = node.apply({ data: new Uint8Array(1) });
+    await expect(rejected).rejects.toMatchObject({ code: 'ENOSPC', outcome: 'notProposed' });
     await node.shutdown();
   });
 });

@@ -114,17 +114,17 @@ describe('configuration changes', () => {
     for (const letter of ['d', 'e']) await nodes.start(letter, { voters: '' });
     const target = new Set([leader.node.peer, peer('d'), peer('e')]);
     const change = leader.node.changePeers(target);
-    const refused = expect(change).rejects.toMatchObject({ code: 'EPERM', outcome: 'unknown' });
+    const rejected = expect(change).rejects.toMatchObject({ code: 'EPERM', outcome: 'unknown' });
     // The joint entry reaches all members, but no response reaches the leader.
-    let deaf = false;
+    let isLeaderCutOff = false;
     nodes.network.deliver = ({ message }) => {
-      deaf ||= leader.node.status().changeStage === 'joint';
-      return !(deaf && message.to === leader.node.peer);
+      isLeaderCutOff ||= leader.node.status().changeStage === 'joint';
+      return !(isLeaderCutOff && message.to === leader.node.peer);
     };
     await nodes.clock.advance(3_000);
     nodes.heal();
     await nodes.clock.advance(8_000);
-    await refused;
+    await rejected;
     const next = await nodes.leader();
     await nodes.clock.advance(2_000);
     const { configuration } = next.node.status().configuration;
@@ -182,8 +182,8 @@ describe('preconditions of a change', () => {
     await nodes.clock.advance(500);
     const first = await nodes.during(node.addPeer(peer('d'), { operationId: 'grow-1' }));
     const written = node.status().lastIndex;
-    const again = await nodes.during(node.addPeer(peer('d'), { operationId: 'grow-1' }));
-    expect(again).toEqual(first);
+    const retried = await nodes.during(node.addPeer(peer('d'), { operationId: 'grow-1' }));
+    expect(retried).toEqual(first);
     expect(node.status().lastIndex).toBe(written);
   });
 });

@@ -79,9 +79,9 @@ describe('a planned reset', () => {
     const member = nodes.member('a');
     const { node, disk } = member;
     const plan = planFor(member);
-    const asked = [node.prepareReset(plan), node.prepareReset(plan)];
+    const requests = [node.prepareReset(plan), node.prepareReset(plan)];
     const committed = node.commitReset(HASH);
-    await nodes.during(Promise.all(asked));
+    await nodes.during(Promise.all(requests));
     await nodes.during(committed);
     const copied = await disk.readFile(`/data/safety/${HASH}/identity.json`);
     expect(JSON.parse(new TextDecoder().decode(copied))).toMatchObject({
@@ -135,10 +135,10 @@ describe('a planned reset', () => {
     await leaderOf(nodes);
     await nodes.clock.advance(5_000);
     for (const { node } of ['c', 'd', 'e'].map((letter) => nodes.member(letter))) {
-      const refused = { code: 'EPERM', outcome: 'notProposed' };
-      await expect(node.apply({ data: new Uint8Array(1) })).rejects.toMatchObject(refused);
+      const rejected = { code: 'EPERM', outcome: 'notProposed' };
+      await expect(node.apply({ data: new Uint8Array(1) })).rejects.toMatchObject(rejected);
       for (const consistency of ['linearizable', 'lease'] as const) {
-        await expect(node.readIndex({ consistency })).rejects.toMatchObject(refused);
+        await expect(node.readIndex({ consistency })).rejects.toMatchObject(rejected);
       }
       expect([node.isLeader(), node.isLeaderLeaseValid(), node.leaderId()]).toEqual([
         false,
@@ -162,9 +162,9 @@ describe('a planned reset', () => {
         await commit(nodes, 'ab');
       },
     ],
-  ])('survives a restart after it is %s', async (_, bring) => {
+  ])('survives a restart after it is %s', async (_, reachPhase) => {
     const nodes = await survivorsOfFive();
-    await bring(nodes);
+    await reachPhase(nodes);
     for (const letter of 'ab') await nodes.restart(letter);
     await nodes.clock.advance(5_000);
     await commit(nodes);
@@ -299,8 +299,8 @@ describe('a planned reset', () => {
       [{ planHash: 'beef0001' }, 'EINVAL'],
     ];
     for (const [changes, code] of wrong) {
-      const refused = nodes.during(node.prepareReset({ ...plan, ...changes }));
-      await expect(refused).rejects.toMatchObject({ code });
+      const rejected = nodes.during(node.prepareReset({ ...plan, ...changes }));
+      await expect(rejected).rejects.toMatchObject({ code });
     }
     await expect(node.commitReset(HASH)).rejects.toMatchObject({ code: 'ENOENT' });
     await expect(node.undoReset(HASH)).rejects.toMatchObject({ code: 'ENOENT' });
@@ -316,8 +316,8 @@ describe('a planned reset', () => {
     if (segment === undefined) throw new Error('the log has no open segment');
     const last = new TextDecoder().decode(disk.contents(segment)).lastIndexOf('kept');
     disk.flipBit(segment, last * 8);
-    const refused = nodes.during(node.prepareReset(planFor(member)));
-    await expect(refused).rejects.toMatchObject({ code: 'EIO' });
+    const rejected = nodes.during(node.prepareReset(planFor(member)));
+    await expect(rejected).rejects.toMatchObject({ code: 'EIO' });
     disk.flipBit(segment, last * 8);
     expect(node.status().identity.reset).toBeUndefined();
     await nodes.during(node.prepareReset(planFor(member)));

@@ -88,9 +88,9 @@ describe('a group whose planned reset is committed', () => {
     expect(leader.node.state()).toBe('closed');
     await expect(leader.node.readIndex()).rejects.toMatchObject({ code: 'EBUSY' });
     await expect(leader.node.reopenReset(HASH)).rejects.toMatchObject({ code: 'EPERM' });
-    const again = await nodes.restart(leader.letter);
+    const restarted = await nodes.restart(leader.letter);
     await nodes.clock.advance(10_000);
-    expect(again.node.state()).toBe('closed');
+    expect(restarted.node.state()).toBe('closed');
     expect(nodes.member(leader.letter === 'a' ? 'b' : 'a').node.isLeader()).toBe(false);
   });
 
@@ -129,34 +129,37 @@ describe('a group whose planned reset is committed', () => {
 
   it('supersedes no further members after a rollback', async () => {
     const { nodes } = await committed();
-    const away = await nodes.start('c', { disk: nodes.member('c').disk });
+    const superseded = await nodes.start('c', { disk: nodes.member('c').disk });
     await nodes.clock.advance(5_000);
-    expect(away.node.state()).toBe('superseded');
+    expect(superseded.node.state()).toBe('superseded');
     await rollBack(nodes);
     for (const letter of 'de') await nodes.start(letter, { disk: nodes.member(letter).disk });
     await nodes.clock.advance(5_000);
     await nodes.apply(await nodes.leader(), 'more');
     await nodes.clock.advance(5_000);
     for (const letter of 'abde') expect(nodes.member(letter).machine.texts).toContain('more');
-    expect(away.node.state()).toBe('superseded');
+    expect(superseded.node.state()).toBe('superseded');
   });
 
-  it.each(['a', 'b'])('completes a rollback despite restarts between the steps (member %s)', async (letter) => {
-    const { nodes } = await committed();
-    const crash = async (): Promise<void> => {
-      await nodes.restart(letter);
-    };
-    for (const one of 'ab') {
-      await nodes.during(nodes.member(one).node.closeReset(HASH));
-      await crash();
-    }
-    for (const one of 'ab') {
-      await nodes.during(nodes.member(one).node.undoReset(HASH));
-      await nodes.restart(one);
-      await crash();
-    }
-    expect(nodes.member(letter).node.status().identity.reset).toBeUndefined();
-    await nodes.start('c', { disk: nodes.member('c').disk });
-    await nodes.apply(await nodes.leader('de'), 'more');
-  });
+  it.each(['a', 'b'])(
+    'completes a rollback despite restarts between the steps (member %s)',
+    async (letter) => {
+      const { nodes } = await committed();
+      const crash = async (): Promise<void> => {
+        await nodes.restart(letter);
+      };
+      for (const one of 'ab') {
+        await nodes.during(nodes.member(one).node.closeReset(HASH));
+        await crash();
+      }
+      for (const one of 'ab') {
+        await nodes.during(nodes.member(one).node.undoReset(HASH));
+        await nodes.restart(one);
+        await crash();
+      }
+      expect(nodes.member(letter).node.status().identity.reset).toBeUndefined();
+      await nodes.start('c', { disk: nodes.member('c').disk });
+      await nodes.apply(await nodes.leader('de'), 'more');
+    },
+  );
 });

@@ -58,8 +58,8 @@ describe('apply and the state machine', () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.clock.advance(300);
-    const refused = nodes.apply(nodes.follower(leader), 'x');
-    await expect(refused).rejects.toMatchObject({
+    const rejected = nodes.apply(nodes.follower(leader), 'x');
+    await expect(rejected).rejects.toMatchObject({
       code: 'EPERM',
       outcome: 'notProposed',
       leader: leader.node.peer,
@@ -70,8 +70,8 @@ describe('apply and the state machine', () => {
     const nodes = await started('a');
     const { node } = await nodes.leader();
     const expectedTerm = node.status().term + 1;
-    const refused = node.apply({ data: new Uint8Array(1), expectedTerm });
-    await expect(refused).rejects.toMatchObject({ code: 'EPERM', outcome: 'notProposed' });
+    const rejected = node.apply({ data: new Uint8Array(1), expectedTerm });
+    await expect(rejected).rejects.toMatchObject({ code: 'EPERM', outcome: 'notProposed' });
   });
 
   it('fail a task with an unknown outcome when the leader steps down', async () => {
@@ -152,12 +152,12 @@ describe('membership', () => {
     const nodes = await started('abc');
     const leader = await nodes.leader();
     await nodes.apply(leader, 'before');
-    const newcomer = await nodes.start('d', { voters: '' });
+    const newMember = await nodes.start('d', { voters: '' });
     const added = await nodes.during(leader.node.addPeer(peer('d')));
     expect(added.newVoters).toHaveLength(4);
     expect(leader.node.listPeers()).toContain(peer('d'));
     await nodes.clock.advance(300);
-    expect(newcomer.machine.texts).toEqual(['before']);
+    expect(newMember.machine.texts).toEqual(['before']);
     await nodes.during(leader.node.removePeer(peer('d')));
     expect(leader.node.listPeers()).toHaveLength(3);
     expect(() => nodes.follower(leader).node.listPeers()).toThrow('Not leader');
@@ -282,8 +282,8 @@ describe('reads', () => {
     const leader = await nodes.leader();
     const { index } = await nodes.apply(leader, 'x');
     expect(await nodes.during(leader.node.readIndex())).toBeGreaterThanOrEqual(index);
-    const refused = nodes.during(nodes.follower(leader).node.readIndex());
-    await expect(refused).rejects.toMatchObject({ code: 'EPERM' });
+    const rejected = nodes.during(nodes.follower(leader).node.readIndex());
+    await expect(rejected).rejects.toMatchObject({ code: 'EPERM' });
   });
 
   it('readIndex with member consistency waits until a follower has applied committed writes', async () => {
@@ -301,7 +301,7 @@ describe('reads', () => {
     expect(machine.texts).toEqual(['x']);
   });
 
-  it('readCommittedUserLog: returns the next user entry, or braft\'s errors', async () => {
+  it("readCommittedUserLog: returns the next user entry, or braft's errors", async () => {
     const nodes = await started('a');
     const leader = await nodes.leader();
     const { index } = await nodes.apply(leader, 'x');
@@ -321,12 +321,12 @@ describe('snapshots', () => {
     for (let i = 0; i < 20; i++) await nodes.apply(leader, String(i));
     await nodes.during(leader.node.snapshot());
     await nodes.apply(leader, 'after');
-    const again = await nodes.restart('a');
+    const restarted = await nodes.restart('a');
     await nodes.leader();
     await nodes.clock.advance(100);
-    expect(again.machine.calls[0]).toBe('snapshotLoad');
-    expect(again.machine.texts).toHaveLength(21);
-    expect(again.machine.contexts).toHaveLength(1);
+    expect(restarted.machine.calls[0]).toBe('snapshotLoad');
+    expect(restarted.machine.texts).toHaveLength(21);
+    expect(restarted.machine.contexts).toHaveLength(1);
   });
 
   it('succeed without saving if nothing has changed', async () => {

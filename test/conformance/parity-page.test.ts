@@ -42,10 +42,10 @@ describe('docs/raft-checklist.md', () => {
   });
 
   it('gives each raft-rs test either our counterpart or the reason for having none', () => {
-    const [there = '', missing = ''] = page.split('## Not here');
-    const points = there.split(/\n- /).slice(1);
-    const transcripts = [...there.matchAll(/`([\w-]+\.txt)`/g)].map(([, name = '']) => name);
-    expect(points).toHaveLength(citations(there, 'test/paper').length + transcripts.length);
+    const [covered = '', missing = ''] = page.split('## Not here');
+    const points = covered.split(/\n- /).slice(1);
+    const transcripts = [...covered.matchAll(/`([\w-]+\.txt)`/g)].map(([, name = '']) => name);
+    expect(points).toHaveLength(citations(covered, 'test/paper').length + transcripts.length);
     for (const name of transcripts) {
       expect(existsSync(new URL(`test/interaction/golden/${name}`, root))).toBe(true);
     }

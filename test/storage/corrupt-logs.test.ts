@@ -44,7 +44,7 @@ async function withZeros(): Promise<SimulatedDisk> {
 }
 
 /** Returns a log whose last entry has a valid checksum but an unknown kind. */
-async function withForeignEntry(): Promise<SimulatedDisk> {
+async function withUnknownEntryKind(): Promise<SimulatedDisk> {
   const disk = await diskWith(ENTRIES);
   const bytes = disk.contents(OPEN);
   const record = bytes.subarray(9 * RECORD_BYTES);
@@ -54,7 +54,7 @@ async function withForeignEntry(): Promise<SimulatedDisk> {
   return disk;
 }
 
-async function withTwice(): Promise<SimulatedDisk> {
+async function withDuplicateSegment(): Promise<SimulatedDisk> {
   const disk = await without();
   disk.plant(OPEN, disk.contents('/log/log_00000000000000000001_00000000000000000003'));
   return disk;
@@ -70,9 +70,9 @@ async function withoutFirstIndex(): Promise<SimulatedDisk> {
 it.each<[string, () => Promise<SimulatedDisk>, RegExp]>([
   ['its first segment is missing', () => without(0), /starts at 4, expected 1: a segment is miss/],
   ['its last segments are missing', () => without(1, 2), /ends at entry 3, but 9 was durable/],
-  ['it holds entries twice', withTwice, /starts at 1, expected 4: .* there are two/],
+  ['it holds entries twice', withDuplicateSegment, /starts at 1, expected 4: .* there are two/],
   ['durable entries have become zeros', withZeros, /entry 5 was durable but is missing/],
-  ['it has an entry of an unknown kind', withForeignEntry, /the entry kind 9 is unknown/],
+  ['it has an entry of an unknown kind', withUnknownEntryKind, /the entry kind 9 is unknown/],
   [
     'its terms decrease',
     () => diskWith([entryAt(1, 3), entryAt(2, 2)]),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '../../server/raft/core/prng.ts';
 import { crashes } from '../support/crash-points.ts';
-import { DiskUser, type History } from '../support/disk-user.ts';
+import { DiskUser, type DurableState } from '../support/disk-user.ts';
 import { SimulatedDisk } from '../support/simulated-disk.ts';
 
 const repeated = (term: number, count: number): readonly number[] =>
@@ -75,8 +75,12 @@ const ROWS: readonly Row[] = [
  * Expects the last acknowledged state, or an intermediate state of the step in progress. Entries
  * are truncated from the end and appended in order.
  */
-function expectOnTheWay(found: History, promised: History, next: History): void {
-  const [before, after] = [promised.terms, next.terms];
+function expectBetween(
+  found: DurableState,
+  lastAcknowledged: DurableState,
+  next: DurableState,
+): void {
+  const [before, after] = [lastAcknowledged.terms, next.terms];
   const common = before.findIndex((term, at) => term !== after[at]);
   const kept = common === -1 ? Math.min(before.length, after.length) : common;
   expect(found.terms.length).toBeGreaterThanOrEqual(kept);
@@ -84,37 +88,37 @@ function expectOnTheWay(found: History, promised: History, next: History): void 
     (terms) => found.terms.length <= terms.length && found.terms.every((t, at) => t === terms[at]),
   );
   expect(longest).toBeDefined();
-  expect([promised.term, next.term]).toContain(found.term);
-  expect([promised.bound, next.bound]).toContain(found.bound);
-  expect([promised.snapshot, next.snapshot]).toContain(found.snapshot);
+  expect([lastAcknowledged.term, next.term]).toContain(found.term);
+  expect([lastAcknowledged.bound, next.bound]).toContain(found.bound);
+  expect([lastAcknowledged.snapshot, next.snapshot]).toContain(found.snapshot);
 }
 
 /** Expects a write after the crash to survive the next crash, and no old data to reappear. */
-async function expectToGoOn(user: DiskUser, disk: SimulatedDisk): Promise<void> {
+async function expectWritable(user: DiskUser, disk: SimulatedDisk): Promise<void> {
   await user.vote(9);
   await user.append(9, 1);
-  const written = user.history();
+  const written = user.state();
   disk.crashLosingAll();
-  expect((await DiskUser.start(disk)).history()).toEqual(written);
+  expect((await DiskUser.start(disk)).state()).toEqual(written);
 }
 
 describe('a crash before or after each disk modification', () => {
   it('during the first start leaves a usable disk, and keeps an acknowledged incarnation', async () => {
-    for await (const { disk, acknowledged } of crashes(new SimulatedDisk(), async (it, tell) => {
-      tell.ready();
+    for await (const { disk, acknowledged } of crashes(new SimulatedDisk(), async (it, report) => {
+      report.ready();
       await DiskUser.start(it, { incarnation: 'first' });
-      tell.promised();
+      report.acknowledge();
     })) {
       const user = await DiskUser.start(disk, { incarnation: 'second' });
-      expect(user.history()).toMatchObject({ terms: [], term: 1, snapshot: 0 });
+      expect(user.state()).toMatchObject({ terms: [], term: 1, snapshot: 0 });
       if (acknowledged === 1) expect(user.incarnation()).toBe('first');
-      await expectToGoOn(user, disk);
+      await expectWritable(user, disk);
     }
   });
 
   it('during crash recovery loses nothing that was acknowledged', async () => {
     const used = await usedDisk();
-    const before = (await DiskUser.start(used)).history();
+    const before = (await DiskUser.start(used)).state();
     for (let seed = 1; seed <= 3; seed++) {
       const disk = used.durableCopy();
       const user = await DiskUser.start(disk);
@@ -123,40 +127,41 @@ describe('a crash before or after each disk modification', () => {
       disk.fault = undefined;
       const prng = createPrng(seed);
       disk.crash(() => prng.next());
-      for await (const crashed of crashes(disk, async (it, tell) => {
-        tell.ready();
+      for await (const crashed of crashes(disk, async (it, report) => {
+        report.ready();
         await DiskUser.start(it);
       })) {
         const found = await DiskUser.start(crashed.disk);
-        expectOnTheWay(found.history(), before, { ...before, terms: repeated(2, 33) });
-        await expectToGoOn(found, crashed.disk);
+        expectBetween(found.state(), before, { ...before, terms: repeated(2, 33) });
+        await expectWritable(found, crashed.disk);
       }
     }
   });
 
   it.each(ROWS)('during %s loses nothing that was acknowledged', async (_, steps, operations) => {
     const start = await usedDisk();
-    const whole = await DiskUser.start(start.durableCopy());
-    const histories = [whole.history()];
+    const uninterrupted = await DiskUser.start(start.durableCopy());
+    const states = [uninterrupted.state()];
     for (const step of steps) {
-      await step(whole);
-      histories.push(whole.history());
+      await step(uninterrupted);
+      states.push(uninterrupted.state());
     }
     const interrupted = new Set<string>();
-    for await (const { disk, acknowledged, before } of crashes(start, async (it, tell) => {
+    for await (const { disk, acknowledged, before } of crashes(start, async (it, report) => {
       const user = await DiskUser.start(it);
-      tell.ready();
+      report.ready();
       for (const step of steps) {
         await step(user);
-        tell.promised();
+        report.acknowledge();
       }
     })) {
       interrupted.add(before?.split(' ')[0] ?? 'nothing');
-      const promised = histories[acknowledged];
-      if (promised === undefined) throw new Error('more steps were acknowledged than exist');
+      const lastAcknowledged = states[acknowledged];
+      if (lastAcknowledged === undefined)
+        throw new Error('more steps were acknowledged than exist');
       const user = await DiskUser.start(disk);
-      expectOnTheWay(user.history(), promised, histories[acknowledged + 1] ?? promised);
-      await expectToGoOn(user, disk);
+      expectBetween(user.state(), lastAcknowledged, states[acknowledged + 1] ?? lastAcknowledged);
+      await expectWritable(user, disk);
     }
     expect([...interrupted]).toEqual(expect.arrayContaining(operations.split(' ')));
   });

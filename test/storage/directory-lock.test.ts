@@ -8,37 +8,37 @@ import type { Readable, Writable } from 'node:stream';
 import { lockDirectory, lockHolder } from '../../server/raft/storage/fs/directory-lock.ts';
 import { requires } from '../support/requires.ts';
 
-type Starter = {
+type Contender = {
   readonly child: ChildProcessByStdio<Writable, Readable, null>;
   /** The first output of the process: `holds`, or why it could not take the lock. */
-  readonly says: string;
+  readonly output: string;
 };
 
 let directory: string;
-const starters: Starter[] = [];
+const contenders: Contender[] = [];
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'atomicraft-lock-'));
 });
 
 afterEach(() => {
-  for (const { child } of starters.splice(0)) child.kill('SIGKILL');
+  for (const { child } of contenders.splice(0)) child.kill('SIGKILL');
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function start(): Promise<Starter> {
+async function start(): Promise<Contender> {
   const args = ['test/support/lock-holder.ts', directory];
   const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] });
-  const [said] = (await once(child.stdout, 'data')) as [Buffer];
-  const starter = { child, says: said.toString().trim() };
-  starters.push(starter);
-  return starter;
+  const [chunk] = (await once(child.stdout, 'data')) as [Buffer];
+  const contender = { child, says: chunk.toString().trim() };
+  contenders.push(contender);
+  return contender;
 }
 
-const holders = (all: readonly Starter[]): readonly Starter[] =>
-  all.filter(({ says }) => says === 'holds');
+const holders = (all: readonly Contender[]): readonly Contender[] =>
+  all.filter(({ output }) => output === 'holds');
 
-async function startAtOnce(count: number): Promise<readonly Starter[]> {
+async function startAtOnce(count: number): Promise<readonly Contender[]> {
   return Promise.all(Array.from({ length: count }, () => start()));
 }
 
@@ -46,11 +46,11 @@ it('gives the lock to exactly one of several processes that start at once', asyn
   const all = await startAtOnce(6);
   const [holder, second] = holders(all);
   expect(second).toBeUndefined();
-  const refused = all.filter((one) => one !== holder);
-  expect(refused).toHaveLength(5);
-  for (const { says } of refused) {
-    expect(says).toContain(`the data directory ${directory} is in use by`);
-    expect(says).toContain('stop that server or use another directory');
+  const rejected = all.filter((one) => one !== holder);
+  expect(rejected).toHaveLength(5);
+  for (const { output } of rejected) {
+    expect(output).toContain(`the data directory ${directory} is in use by`);
+    expect(output).toContain('stop that server or use another directory');
   }
 });
 
@@ -67,7 +67,7 @@ it('frees the lock when its holder releases it', async () => {
   const ended = once(first.child, 'exit');
   first.child.stdin.end();
   await ended;
-  expect((await start()).says).toBe('holds');
+  expect((await start()).output).toBe('holds');
 });
 
 it('reports the holder without taking or changing the lock', async () => {
@@ -79,7 +79,7 @@ it('reports the holder without taking or changing the lock', async () => {
   child.kill('SIGKILL');
   await ended;
   expect(await lockHolder(directory)).toBeUndefined();
-  expect((await start()).says).toBe('holds');
+  expect((await start()).output).toBe('holds');
 });
 
 it('rejects a second lock in the same process, also if the pid file is missing', async () => {

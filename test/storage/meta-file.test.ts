@@ -19,7 +19,7 @@ describe('a metadata file of the log, the vote or a snapshot', () => {
     expect(await loadMetaFile(disk, '/d/meta', StablePBMeta)).toEqual(MESSAGE);
   });
 
-  it('is read in braft\'s format if it has no checksum', async () => {
+  it("is read in braft's format if it has no checksum", async () => {
     const disk = new SimulatedDisk();
     disk.plant('/d/meta', Uint8Array.of(0, 0, 0, ENCODED.length, ...ENCODED));
     expect(await loadMetaFile(disk, '/d/meta', StablePBMeta)).toEqual(MESSAGE);
@@ -37,7 +37,7 @@ describe('a metadata file of the log, the vote or a snapshot', () => {
     );
   });
 
-  it('is rejected if it is in braft\'s format and has an unknown field', async () => {
+  it("is rejected if it is in braft's format and has an unknown field", async () => {
     const disk = new SimulatedDisk();
     const unknown = [0x78, 1];
     const length = ENCODED.length + unknown.length;
@@ -78,7 +78,7 @@ describe('a metadata file of the log, the vote or a snapshot', () => {
     const saved = { term: Term(7), votedFor: peer('a'), votedIncarnation: undefined };
     await meta.save(saved);
     const bits = disk.contents('/d/raft_meta').length * 8;
-    let refused = 0;
+    let rejected = 0;
     for (let bit = 0; bit < bits; bit++) {
       const copy = disk.durableCopy();
       copy.flipBit('/d/raft_meta', bit);
@@ -86,9 +86,9 @@ describe('a metadata file of the log, the vote or a snapshot', () => {
         expect((await openRaftMeta(copy, '/d', NEW_DISK)).recovered).toEqual(saved);
       } catch (error) {
         if (!(error instanceof RaftError)) throw error;
-        refused++;
+        rejected++;
       }
     }
-    expect(refused).toBe(bits);
+    expect(rejected).toBe(bits);
   });
 });

@@ -68,7 +68,7 @@ async function usedDisk(): Promise<SimulatedDisk> {
 }
 
 /** Returns the error with which a server fails to start from this disk, or '' if it starts. */
-async function refusalOf(disk: SimulatedDisk): Promise<string> {
+async function startupErrorOf(disk: SimulatedDisk): Promise<string> {
   try {
     await (await open(disk)).close();
     return '';
@@ -80,61 +80,61 @@ async function refusalOf(disk: SimulatedDisk): Promise<string> {
 
 describe('readDisk', () => {
   let disk: SimulatedDisk;
-  let whole: DiskContent;
+  let intact: DiskContent;
 
   beforeAll(async () => {
     disk = await usedDisk();
-    whole = await readDisk(disk, '/data');
+    intact = await readDisk(disk, '/data');
   });
 
   it('returns the state that a server would recover', async () => {
     const storage = await open(disk.durableCopy());
-    expect(whole).toEqual({
+    expect(intact).toEqual({
       identity: storage.identity.current(),
       hardState: storage.meta.recovered,
       log: storage.log.recovered,
       snapshot: storage.snapshots.recovered,
       corruption: '',
     });
-    expect(whole.log.lastIndex).toBe(LAST);
-    expect(whole.snapshot?.lastIncluded.index).toBe(SNAPSHOT);
+    expect(intact.log.lastIndex).toBe(LAST);
+    expect(intact.snapshot?.lastIncluded.index).toBe(SNAPSHOT);
   });
 
   it('never writes to the disk', async () => {
     const readOnly = disk.durableCopy();
     readOnly.fault = ({ type }) => (READING.includes(type) ? undefined : 'EROFS');
-    expect(await readDisk(readOnly, '/data')).toEqual(whole);
+    expect(await readDisk(readOnly, '/data')).toEqual(intact);
   });
 
   it('reports the same error as a server for a bit flip in any file', async () => {
     const prng = createPrng(1);
-    let refused = 0;
+    let rejected = 0;
     for (const path of disk.paths()) {
       const bits = disk.contents(path).length * 8;
       for (let flip = 0; flip < FLIPS; flip++) {
         const copy = disk.durableCopy();
         copy.flipBit(path, Math.floor(prng.next() * bits));
         const { corruption } = await readDisk(copy, '/data');
-        const refusal = await refusalOf(copy);
-        expect(corruption).toBe(refusal);
-        if (refusal !== '') refused++;
+        const startupError = await startupErrorOf(copy);
+        expect(corruption).toBe(startupError);
+        if (startupError !== '') rejected++;
       }
     }
-    expect(refused).toBeGreaterThan(5 * FLIPS);
+    expect(rejected).toBeGreaterThan(5 * FLIPS);
   });
 
   it('reports the file and offset of a corrupt entry, and the entries before it', async () => {
     const closed = disk.paths().filter((path) => /log_\d{20}_\d{20}$/.test(path));
-    const damaged = closed[2] ?? '';
-    const first = Number(/log_(\d{20})/.exec(damaged)?.[1]);
+    const corruptPath = closed[2] ?? '';
+    const first = Number(/log_(\d{20})/.exec(corruptPath)?.[1]);
     const copy = disk.durableCopy();
-    copy.flipBit(damaged, 8 * 30);
+    copy.flipBit(corruptPath, 8 * 30);
     const { corruption, log, identity, hardState } = await readDisk(copy, '/data');
-    expect(corruption).toContain(`${damaged} is corrupt at offset 0: the payload checksum`);
+    expect(corruption).toContain(`${corruptPath} is corrupt at offset 0: the payload checksum`);
     expect(log.lastIndex).toBe(first - 1);
     expect({ identity, hardState }).toEqual({
-      identity: whole.identity,
-      hardState: whole.hardState,
+      identity: intact.identity,
+      hardState: intact.hardState,
     });
   });
 
@@ -153,7 +153,7 @@ describe('readDisk', () => {
       await copy.remove(path);
       const { corruption } = await readDisk(copy, '/data');
       expect(corruption).toContain(path);
-      expect(corruption).toBe(await refusalOf(copy));
+      expect(corruption).toBe(await startupErrorOf(copy));
     },
   );
 
@@ -163,7 +163,7 @@ describe('readDisk', () => {
     copy.flipBit(path, 8 * 100);
     const { corruption, snapshot } = await readDisk(copy, '/data');
     expect(corruption).toContain(`${path} is corrupt: its checksum does not match`);
-    expect(snapshot).toEqual(whole.snapshot);
+    expect(snapshot).toEqual(intact.snapshot);
   });
 
   it('still reads the log when the identity is corrupt', async () => {
@@ -172,7 +172,7 @@ describe('readDisk', () => {
     const { corruption, identity, log } = await readDisk(copy, '/data');
     expect(corruption).toContain('/data/identity.json is corrupt');
     expect(identity).toMatchObject({ group: '', peer: '', incarnation: '', joined: true });
-    expect(log).toEqual(whole.log);
+    expect(log).toEqual(intact.log);
   });
 
   it('reports no corruption on an empty disk', async () => {

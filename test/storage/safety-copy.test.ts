@@ -29,7 +29,7 @@ const entry = (index: number, text: string): LogEntry => ({
 /**
  * Commits a planned reset, writes to the new lineage, and requests a rollback at the next start.
  */
-async function thereAndBack(storage: OpenStorage): Promise<void> {
+async function resetAndRequestRollback(storage: OpenStorage): Promise<void> {
   const { identity, safetyCopy, log } = storage;
   const goal = { voters: [peer('a')], term: Term(2) };
   const lineage = afterPlan(OLD, PLAN_HASH);
@@ -44,7 +44,7 @@ async function thereAndBack(storage: OpenStorage): Promise<void> {
 }
 
 /** Opens the storage, first rolling back any reset that a crash interrupted. */
-async function found(disk: SimulatedDisk): Promise<OpenStorage> {
+async function openRolledBack(disk: SimulatedDisk): Promise<OpenStorage> {
   const storage = await open(disk);
   const { prepared, reset } = storage.identity.current();
   if (prepared !== undefined) await storage.identity.update({ prepared: undefined });
@@ -57,16 +57,16 @@ async function found(disk: SimulatedDisk): Promise<OpenStorage> {
 
 it('restores the old lineage after a crash at any operation, also when the plan is retried', async () => {
   const start = new SimulatedDisk();
-  for await (const { disk } of crashes(start, async (disk, tell) => {
+  for await (const { disk } of crashes(start, async (disk, report) => {
     const storage = await open(disk);
     await storage.identity.update({ lineage: OLD });
     await storage.log.write({ entries: [entry(1, 'kept')] });
-    tell.ready();
-    await thereAndBack(storage);
+    report.ready();
+    await resetAndRequestRollback(storage);
     const back = await open(disk);
     await back.close();
   })) {
-    await thereAndBack(await found(disk));
+    await resetAndRequestRollback(await openRolledBack(disk));
     const { identity, log } = await open(disk);
     expect(identity.current()).toMatchObject({ lineage: OLD, reset: undefined });
     expect(log.recovered).toMatchObject({ firstIndex: 1, lastIndex: 1 });
@@ -89,7 +89,7 @@ it.each([
   const disk = new SimulatedDisk();
   const storage = await open(disk);
   await storage.log.write({ entries: [entry(1, 'kept')] });
-  await thereAndBack(storage);
+  await resetAndRequestRollback(storage);
   const path = `/data/safety/${PLAN_HASH}/complete.json`;
   await disk.remove(path);
   if (list !== undefined) disk.plant(path, new TextEncoder().encode(list));
@@ -108,7 +108,7 @@ it('does not restore the copy of an earlier preparation, which lacks a later vot
   const voted = { term: Term(1), votedFor: peer('b'), votedIncarnation: undefined };
   await storage.meta.save(voted);
   await storage.dropSafetyCopy(PLAN_HASH);
-  await thereAndBack(storage);
+  await resetAndRequestRollback(storage);
   const back = await open(disk);
   expect(back.meta.recovered).toMatchObject(voted);
   await back.close();
@@ -119,7 +119,7 @@ it('rejects a corrupt file list, which would delete files that are already resto
   const storage = await open(disk);
   await storage.identity.update({ lineage: OLD });
   await storage.log.write({ entries: [entry(1, 'kept')] });
-  await thereAndBack(storage);
+  await resetAndRequestRollback(storage);
   const copy = `/data/safety/${PLAN_HASH}`;
   await disk.remove(`${copy}/log`);
   const list = new TextDecoder().decode(disk.contents(`${copy}/complete.json`));

@@ -27,19 +27,19 @@ async function textsOf(log: SegmentedLog): Promise<string[]> {
 }
 
 /** Appends, truncates and appends again, reporting the log after each acknowledged write. */
-async function script(log: SegmentedLog, promise: (texts: string[]) => void): Promise<void> {
+async function script(log: SegmentedLog, onAcknowledged: (texts: string[]) => void): Promise<void> {
   const texts: string[] = [];
   const append = async (count: number, term: number): Promise<void> => {
     const first = texts.length + 1;
     const entries = Array.from({ length: count }, (_, at) => entry(first + at, term));
     await log.write({ entries });
     texts.push(...entries.map(({ data }) => new TextDecoder().decode(data)));
-    promise([...texts]);
+    onAcknowledged([...texts]);
   };
   for (let i = 0; i < 6; i++) await append(3, 2);
   await log.write({ truncateFrom: LogIndex(8), entries: [] });
   texts.length = 7;
-  promise([...texts]);
+  onAcknowledged([...texts]);
   for (let i = 0; i < 4; i++) await append(2, 3);
 }
 

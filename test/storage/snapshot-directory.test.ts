@@ -159,9 +159,9 @@ describe('SnapshotDirectory', () => {
 
   it('resumes an interrupted download', async () => {
     const snapshots = await SnapshotDirectory.open(new SimulatedDisk(), '/s');
-    const brokenOff = await snapshots.receive(metaAt(10), [FILE]);
-    await brokenOff.write(FILE, 0, CONTENT.subarray(0, 100));
-    await brokenOff.abandon();
+    const interrupted = await snapshots.receive(metaAt(10), [FILE]);
+    await interrupted.write(FILE, 0, CONTENT.subarray(0, 100));
+    await interrupted.abandon();
     const resumed = await snapshots.receive(metaAt(10), [FILE]);
     expect(await resumed.receivedBytes(FILE)).toBe(100);
   });

@@ -63,7 +63,7 @@ describe('the files of a snapshot', () => {
     expect(await disk.list(FOLDER)).toContain('data');
   });
 
-  it('are accepted in braft\'s format, without sizes and checksums', async () => {
+  it("are accepted in braft's format, without sizes and checksums", async () => {
     await save('data');
     await rewrite(({ files }) => ({ files: files.map(({ name }) => ({ name, meta: undefined })) }));
     const reader = await (await SnapshotDirectory.open(disk, '/s')).open();
@@ -91,8 +91,8 @@ it.each<[string, () => Promise<void> | void, RegExp]>([
     () => rewrite(() => ({ files: [{ name: undefined, meta: undefined }] })),
     /"" is not a valid snapshot file name/,
   ],
-])('rejects a snapshot when %s', async (_, harm, problem) => {
+])('rejects a snapshot when %s', async (_, corrupt, problem) => {
   await save('data');
-  await harm();
+  await corrupt();
   await expect(SnapshotDirectory.open(disk, '/s')).rejects.toThrow(problem);
 });

@@ -15,13 +15,13 @@ import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { addServedGroups } from '../../server/counter-services.ts';
 import { systemClock } from '../../server/raft/node/clock.ts';
 import { GrpcPort } from '../../server/grpc/grpc-port.ts';
-import { FakeAtomicNode, SteerableClock } from './atomic-node.ts';
+import { FakeAtomicNode, OffsetClock } from './atomic-node.ts';
 
 /** Serves the counter services on a loopback port, backed by a `FakeAtomicNode`. */
 export class AtomicGrpc implements AsyncDisposable {
   readonly machine = new AtomicStateMachine();
   readonly node = new FakeAtomicNode(this.machine);
-  readonly clock = new SteerableClock();
+  readonly clock = new OffsetClock();
   readonly core: AtomicServiceCore;
   readonly address: string;
   readonly atomic: AtomicServiceClient;

@@ -91,7 +91,7 @@ export class FakeAtomicNode implements Pick<
   readRounds = 0;
   leader: PeerId | undefined = SELF;
   voters: readonly PeerId[] = [SELF];
-  history: ReturnType<NodeApi<Proposal>['origin']> = {
+  currentOrigin: ReturnType<NodeApi<Proposal>['origin']> = {
     clusterId: '',
     lineage: 'a1',
     incarnation: 'disk-1',
@@ -122,7 +122,7 @@ export class FakeAtomicNode implements Pick<
   }
 
   origin(): ReturnType<NodeApi<Proposal>['origin']> {
-    return this.history;
+    return this.currentOrigin;
   }
 
   async apply(task: Task<Proposal>): Promise<{ index: LogIndex; term: Term }> {
@@ -167,7 +167,7 @@ export class FakeAtomicNode implements Pick<
 }
 
 /** The system clock plus an offset, with which a test can make deadlines expire. */
-export class SteerableClock {
+export class OffsetClock {
   offsetMs = 0;
   now = () => (systemClock.now() + this.offsetMs) as ReturnType<typeof systemClock.now>;
   after = systemClock.after.bind(systemClock);

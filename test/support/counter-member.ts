@@ -17,7 +17,7 @@ const GROUP = 'Test';
 const SELF = peer('a');
 const ELECTION_MAX_MS = 2_000;
 /** Longer than the interval of a node's periodic disk maintenance. */
-const DISK_CARE_MS = 3_000;
+const DISK_MAINTENANCE_MS = 3_000;
 
 /** The state that a server recovers from a data directory, as visible to clients and peers. */
 export type ServedState = {
@@ -127,7 +127,7 @@ export class CounterMember {
 
   /** Advances the clock until the periodic disk maintenance has run. */
   async rest(): Promise<void> {
-    await this.#clock.advance(DISK_CARE_MS);
+    await this.#clock.advance(DISK_MAINTENANCE_MS);
   }
 
   async snapshot(): Promise<void> {

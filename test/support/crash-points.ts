@@ -4,11 +4,11 @@ import type { DiskOperation, SimulatedDisk } from './simulated-disk.ts';
 /** A sequence of disk operations to be interrupted by crashes. */
 export type Script = (
   disk: SimulatedDisk,
-  tell: {
+  report: {
     /** Marks the point from which crashes are injected. */
     readonly ready: () => void;
     /** Reports that one more step has been acknowledged. */
-    readonly promised: () => void;
+    readonly acknowledge: () => void;
   },
 ) => Promise<void>;
 
@@ -27,7 +27,7 @@ export type Crashed = {
  */
 const CRASHES: readonly ((disk: SimulatedDisk, seed: number) => void)[] = [
   (disk) => {
-    disk.endProgram();
+    disk.killProcess();
   },
   (disk) => {
     disk.crash(() => 0.3);
@@ -49,13 +49,13 @@ export async function* crashes(start: SimulatedDisk, script: Script): AsyncGener
   for (let point = 1, ended = false; !ended; point++) {
     for (const [way, crash] of CRASHES.entries()) {
       const disk = start.durableCopy();
-      const stop = new Stop(disk, point);
+      const stop = new Breakpoint(disk, point);
       let acknowledged = 0;
       const end = script(disk, {
         ready: () => {
           stop.start();
         },
-        promised: () => acknowledged++,
+        acknowledge: () => acknowledged++,
       }).then(() => undefined);
       const before = await Promise.race([stop.reached, end]);
       ended = before === undefined;
@@ -68,7 +68,7 @@ export async function* crashes(start: SimulatedDisk, script: Script): AsyncGener
 }
 
 /** Blocks the disk before its `point`th modifying operation. */
-class Stop {
+class Breakpoint {
   /** Resolves with the name of that operation. */
   readonly reached: Promise<string>;
   #isReady = false;

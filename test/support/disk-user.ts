@@ -12,7 +12,7 @@ import { ManualClock } from './manual-clock.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 
 /** The state that a disk must keep across restarts. */
-export type History = {
+export type DurableState = {
   /** The term of every entry from index 1, including those that the snapshot covers. */
   readonly terms: readonly number[];
   /** The term of the hard state. */
@@ -22,7 +22,7 @@ export type History = {
 };
 
 /** Options for opening a disk. */
-export type DiskUse = {
+export type DiskUserOptions = {
   readonly incarnation?: string;
 };
 
@@ -56,7 +56,7 @@ export class DiskUser {
   #snapshot: number;
   #waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
 
-  private constructor(disk: SimulatedDisk, storage: OpenStorage, found: History) {
+  private constructor(disk: SimulatedDisk, storage: OpenStorage, found: DurableState) {
     this.#disk = disk;
     this.#storage = storage;
     this.#terms = [...found.terms];
@@ -75,7 +75,7 @@ export class DiskUser {
   /**
    * Recovers as a node does and reads all data; throws if anything differs from what was written.
    */
-  static async start(disk: SimulatedDisk, use: DiskUse = {}): Promise<DiskUser> {
+  static async start(disk: SimulatedDisk, use: DiskUserOptions = {}): Promise<DiskUser> {
     const { incarnation = 'disk' } = use;
     const storage = await openStorage(disk, {
       dataPath: '/data',
@@ -104,7 +104,7 @@ export class DiskUser {
     return new DiskUser(disk, storage, { terms, term: hardState.term, bound, snapshot });
   }
 
-  history(): History {
+  state(): DurableState {
     const { bound } = this.#storage.identity.current();
     return { terms: [...this.#terms], term: this.#term, bound, snapshot: this.#snapshot };
   }

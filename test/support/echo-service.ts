@@ -18,7 +18,10 @@ const same = (bytes: Buffer): Buffer => bytes;
 export function addEcho(
   port: GrpcPort,
   name: string,
-  { lastPlane, onResponse }: { readonly lastPlane?: CallerRole; readonly onResponse?: () => void } = {},
+  {
+    lastRole,
+    onResponse,
+  }: { readonly lastRole?: CallerRole; readonly onResponse?: () => void } = {},
 ): void {
   const method: MethodDefinition<Buffer, Buffer> = {
     path: `/${name}/echo`,
@@ -33,7 +36,7 @@ export function addEcho(
     done(null, request);
     onResponse?.();
   };
-  port.addService({ echo: method }, { echo }, lastPlane);
+  port.addService({ echo: method }, { echo }, lastRole);
 }
 
 /** A client for the services of `addEcho`. */
@@ -49,10 +52,10 @@ export class EchoClient implements Disposable {
   }
 
   /** Rejects with a ServiceError. */
-  ask(name: string, bytes = 1, metadata = new Metadata()): Promise<Buffer> {
+  echo(name: string, bytes = 1, metadata = new Metadata()): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      const done = (error: ServiceError | null, answer: Buffer = Buffer.alloc(0)): void => {
-        if (error === null) resolve(answer);
+      const done = (error: ServiceError | null, response: Buffer = Buffer.alloc(0)): void => {
+        if (error === null) resolve(response);
         else reject(error);
       };
       const options = { deadline: Date.now() + DEADLINE_MS };

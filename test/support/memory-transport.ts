@@ -8,7 +8,7 @@ import type {
   Transport,
 } from '../../server/raft/transport/transport.ts';
 
-const until = (signal: AbortSignal): Promise<never> =>
+const rejectOnAbort = (signal: AbortSignal): Promise<never> =>
   new Promise((_, reject) => {
     signal.addEventListener('abort', () => {
       reject(new RaftError('ECANCELED', 'the copy was aborted'));
@@ -16,8 +16,8 @@ const until = (signal: AbortSignal): Promise<never> =>
   });
 
 const SILENT: SnapshotCopyClient = {
-  list: until,
-  read: (_name, _offset, { signal }) => until(signal),
+  list: rejectOnAbort,
+  read: (_name, _offset, { signal }) => rejectOnAbort(signal),
   close: () => undefined,
 };
 
@@ -42,7 +42,7 @@ export class MemoryNetwork {
         this.#receivers.set(key, receiver);
         this.#members.set(key, member);
         queueMicrotask(() => {
-          this.#greet(key, member);
+          this.#announce(key, member);
         });
         return () => {
           this.#receivers.delete(key);
@@ -51,7 +51,7 @@ export class MemoryNetwork {
       },
       send: (messages) => {
         queueMicrotask(() => {
-          for (const message of messages) this.#carry(message);
+          for (const message of messages) this.#route(message);
         });
       },
       openCopy: ({ group, peer, copyId }) =>
@@ -60,7 +60,7 @@ export class MemoryNetwork {
   }
 
   /** Simulates the handshake: announces a new node and the rest of its group to each other. */
-  #greet(key: string, member: LocalMember): void {
+  #announce(key: string, member: LocalMember): void {
     for (const [otherKey, other] of this.#members) {
       if (otherKey === key || other.group !== member.group) continue;
       this.#receivers.get(otherKey)?.announced(member.peer, member.announcement);
@@ -68,18 +68,21 @@ export class MemoryNetwork {
     }
   }
 
-  #carry(addressed: AddressedMessage): void {
+  #route(addressed: AddressedMessage): void {
     const { from, to } = addressed.message;
     if (!this.deliver(addressed)) return;
     const receiver = this.#receivers.get(`${addressed.group} ${to}`);
     if (receiver === undefined) this.#reportUnreachable(addressed.group, from, to);
-    else this.#refuse(addressed, receiver.receive(addressed));
+    else this.#reportRejection(addressed, receiver.receive(addressed));
   }
 
   /** Reports a rejection to the sender, unless the return path is cut. */
-  #refuse({ group, message }: AddressedMessage, refusal: MessageRejection | undefined): void {
-    if (refusal === undefined || this.isCut(message.to, message.from)) return;
-    this.#receivers.get(`${group} ${message.from}`)?.rejected(refusal);
+  #reportRejection(
+    { group, message }: AddressedMessage,
+    rejection: MessageRejection | undefined,
+  ): void {
+    if (rejection === undefined || this.isCut(message.to, message.from)) return;
+    this.#receivers.get(`${group} ${message.from}`)?.rejected(rejection);
   }
 
   #reportUnreachable(group: string, from: PeerId, to: PeerId): void {

@@ -60,7 +60,7 @@ export class SimulatedDisk implements FileSystem {
   #root: Folder = newFolder();
   #pending: (readonly Change[])[] = [];
   /** Incremented by each crash. Operations of an earlier generation have no effect. */
-  #life = 0;
+  #generation = 0;
   #ordinal = 0;
   #usedBytes = 0;
   /** One entry per open handle. */
@@ -93,8 +93,8 @@ export class SimulatedDisk implements FileSystem {
   }
 
   /** Simulates a process kill. All written data remains, whether synced or not. */
-  endProgram(): void {
-    this.#life++;
+  killProcess(): void {
+    this.#generation++;
     this.closeAll();
   }
 
@@ -103,9 +103,9 @@ export class SimulatedDisk implements FileSystem {
    * delays.
    */
   crash(random: Random): void {
-    this.#life++;
-    const mood = random();
-    const share = mood < 0.2 ? 0 : mood < 0.4 ? 1 : random();
+    this.#generation++;
+    const roll = random();
+    const share = roll < 0.2 ? 0 : roll < 0.4 ? 1 : random();
     for (const changes of this.#pending) if (random() < share) applyDurably(changes);
     this.#restart((file) => {
       file.crash(random);
@@ -114,9 +114,9 @@ export class SimulatedDisk implements FileSystem {
 
   /** Simulates a power loss that discards all unsynced data. */
   crashLosingAll(): void {
-    this.#life++;
+    this.#generation++;
     this.#restart((file) => {
-      file.becomeDurable();
+      file.revertToDurable();
     });
   }
 
@@ -248,15 +248,15 @@ export class SimulatedDisk implements FileSystem {
   }
 
   #handle(file: SimulatedFile, path: string, writable: boolean): FileHandle {
-    const life = this.#life;
+    const generation = this.#generation;
     const opened = { path };
     this.#open.add(opened);
     const write = (bytes: Uint8Array, position: number): void => {
       if (!writable) throw failure('EBADF', 'write', path);
-      if (life === this.#life) this.#write({ file, path, bytes, position });
+      if (generation === this.#generation) this.#write({ file, path, bytes, position });
     };
     const guarded = async <T>(type: DiskOperation['type'], act: () => T): Promise<T> => {
-      if (life !== this.#life) return never();
+      if (generation !== this.#generation) return never();
       await this.#begin(type, path);
       return act();
     };
@@ -269,7 +269,7 @@ export class SimulatedDisk implements FileSystem {
       },
       writeNow: write,
       sync: async () => {
-        if (life !== this.#life) return never();
+        if (generation !== this.#generation) return never();
         await this.#sync(file, path);
       },
       truncate: (size) =>
@@ -278,7 +278,7 @@ export class SimulatedDisk implements FileSystem {
           file.truncate(size);
         }),
       close: () => {
-        if (life !== this.#life) return never();
+        if (generation !== this.#generation) return never();
         this.#open.delete(opened);
         return Promise.resolve();
       },
@@ -304,12 +304,12 @@ export class SimulatedDisk implements FileSystem {
   }
 
   async #sync(file: SimulatedFile, path: string): Promise<void> {
-    const life = this.#life;
+    const generation = this.#generation;
     const sync = file.beginSync();
     try {
       await this.#begin('sync', path);
     } catch (error) {
-      if (life === this.#life) file.endSync(sync, false);
+      if (generation === this.#generation) file.endSync(sync, false);
       throw error;
     }
     file.endSync(sync, true);
@@ -317,11 +317,11 @@ export class SimulatedDisk implements FileSystem {
 
   /** Counts, fails or delays an asynchronous operation; never returns across a crash. */
   async #begin(type: DiskOperation['type'], path: string): Promise<void> {
-    const life = this.#life;
+    const generation = this.#generation;
     const operation: DiskOperation = { type, path, ordinal: ++this.#ordinal };
     const code = this.fault?.(operation);
     if (this.delay !== undefined) await this.delay(operation);
-    if (life !== this.#life) return never();
+    if (generation !== this.#generation) return never();
     if (code !== undefined) throw failure(code, type, path);
   }
 
@@ -360,7 +360,7 @@ export class SimulatedDisk implements FileSystem {
   #restart(settle: (file: SimulatedFile) => void): void {
     this.#pending = [];
     this.closeAll();
-    forget(this.#root);
+    revertToDurable(this.#root);
     for (const [, file] of filesUnder(this.#root, '')) settle(file);
     this.#recount();
   }
@@ -420,11 +420,11 @@ function set(entries: Map<string, Inode>, name: string, inode: Inode | undefined
 }
 
 /** Reverts every folder to its durable entries. */
-function forget(folder: Folder): void {
+function revertToDurable(folder: Folder): void {
   folder.entries.clear();
   for (const [name, inode] of folder.durable) {
     folder.entries.set(name, inode);
-    if (inode.directory) forget(inode);
+    if (inode.directory) revertToDurable(inode);
   }
 }
 

@@ -11,7 +11,7 @@ const ZEROS = Buffer.alloc(64 * 1024);
 type Sector = Uint8Array | undefined;
 
 /** A sync in progress, with the data that it will make durable if it succeeds. */
-export type SyncUnderWay = { readonly sectors: Map<number, Sector>; readonly size: number };
+export type PendingSync = { readonly sectors: Map<number, Sector>; readonly size: number };
 
 /** A file of the simulated disk, with its visible content and its durable content. */
 export class SimulatedFile {
@@ -22,7 +22,7 @@ export class SimulatedFile {
   #durableSize = 0;
   /** Sectors written since the last sync began; only their arrays may be changed in place. */
   #dirty = new Set<number>();
-  readonly #syncs = new Set<SyncUnderWay>();
+  readonly #syncs = new Set<PendingSync>();
 
   read(target: Uint8Array, position: number): number {
     const end = Math.min(this.size, position + target.length);
@@ -68,7 +68,7 @@ export class SimulatedFile {
   }
 
   /** Begins a sync of what has been written so far; later writes are not covered. */
-  beginSync(): SyncUnderWay {
+  beginSync(): PendingSync {
     const sectors = new Map<number, Sector>();
     for (const sector of this.#dirty) sectors.set(sector, this.#visible.get(sector));
     const sync = { sectors, size: this.size };
@@ -82,7 +82,7 @@ export class SimulatedFile {
    * content, but never reach the disk. A successful sync also completes the syncs begun before it,
    * so that older data cannot overwrite it.
    */
-  endSync(sync: SyncUnderWay, succeeded: boolean): void {
+  endSync(sync: PendingSync, succeeded: boolean): void {
     if (!this.#syncs.has(sync)) return;
     if (!succeeded) {
       this.#syncs.delete(sync);
@@ -113,11 +113,11 @@ export class SimulatedFile {
     const latest = new Map<number, Sector>();
     for (const sector of this.#dirty) latest.set(sector, this.#visible.get(sector));
     this.#settle(latest, this.size, random);
-    this.becomeDurable();
+    this.revertToDurable();
   }
 
   /** Simulates a power loss that discards all unsynced data. */
-  becomeDurable(): void {
+  revertToDurable(): void {
     this.#syncs.clear();
     this.#dirty = new Set();
     this.size = this.#durableSize;
@@ -130,14 +130,14 @@ export class SimulatedFile {
     const copy = new SimulatedFile();
     for (const [sector, content] of this.#durable) copy.#durable.set(sector, content);
     copy.#durableSize = this.#durableSize;
-    copy.becomeDurable();
+    copy.revertToDurable();
     return copy;
   }
 
   #settle(sectors: ReadonlyMap<number, Sector>, size: number, random: Random): void {
     // Favor all-or-nothing outcomes, which are common in practice but rare under uniform sampling.
-    const mood = random();
-    const share = mood < 0.2 ? 0 : mood < 0.4 ? 1 : random();
+    const roll = random();
+    const share = roll < 0.2 ? 0 : roll < 0.4 ? 1 : random();
     let mayTear = random() < 0.5;
     for (const [sector, content] of sectors) {
       if (random() < share) put(this.#durable, sector, content);

@@ -14,7 +14,7 @@ export class TcpProxy implements AsyncDisposable {
   readonly #pairs = new Set<Pair>();
   readonly #blocked = new Set<Direction>();
   #delayMs = 0;
-  #refusing = false;
+  #rejecting = false;
   /** Number of connections accepted so far. */
   connections = 0;
   /** Bytes forwarded to the target so far. */
@@ -50,7 +50,7 @@ export class TcpProxy implements AsyncDisposable {
 
   /** Closes all connections and rejects new ones until `restore`. */
   cut(): void {
-    this.#refusing = true;
+    this.#rejecting = true;
     for (const { client, target } of [...this.#pairs]) {
       client.destroy();
       target.destroy();
@@ -78,7 +78,7 @@ export class TcpProxy implements AsyncDisposable {
   /** Clears all faults. Resets the connections if bytes may have been dropped. */
   restore(): void {
     const lossy = this.#blocked.size > 0;
-    this.#refusing = false;
+    this.#rejecting = false;
     this.#blocked.clear();
     this.#delayMs = 0;
     if (lossy) this.reset();
@@ -99,7 +99,7 @@ export class TcpProxy implements AsyncDisposable {
 
   #accept(client: Socket): void {
     this.connections++;
-    if (this.#refusing) {
+    if (this.#rejecting) {
       client.on('error', () => undefined);
       client.resetAndDestroy();
       return;
@@ -107,11 +107,11 @@ export class TcpProxy implements AsyncDisposable {
     const target = connect({ port: this.#targetPort(), host: '127.0.0.1' });
     const pair = { client, target };
     this.#pairs.add(pair);
-    this.#carry(pair, 'toTarget');
-    this.#carry(pair, 'toClient');
+    this.#forward(pair, 'toTarget');
+    this.#forward(pair, 'toClient');
   }
 
-  #carry(pair: Pair, direction: Direction): void {
+  #forward(pair: Pair, direction: Direction): void {
     const [from, to] =
       direction === 'toTarget' ? [pair.client, pair.target] : [pair.target, pair.client];
     from.setNoDelay(true);

@@ -33,9 +33,9 @@ export function peerId(text: string): PeerId {
 
 /** Polls until `condition` holds; throws an error that names `what` after a generous timeout. */
 export async function until(condition: () => boolean, what: string): Promise<void> {
-  const giveUpAt = performance.now() + HANG_GUARD_MS;
+  const deadline = performance.now() + HANG_GUARD_MS;
   while (!condition()) {
-    if (performance.now() > giveUpAt) throw new Error(`never happened: ${what}`);
+    if (performance.now() > deadline) throw new Error(`never happened: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
 }
@@ -44,28 +44,28 @@ export async function until(condition: () => boolean, what: string): Promise<voi
 export class RecordingReceiver implements Receiver {
   readonly messages: AddressedMessage[] = [];
   readonly unreachablePeers: PeerId[] = [];
-  readonly hungUpPeers: PeerId[] = [];
+  readonly disconnectedPeers: PeerId[] = [];
   readonly announcements: { readonly peer: PeerId; readonly announcement: PeerAnnouncement }[] = [];
   readonly copies = new Map<string, SnapshotCopySource>();
   /** While set, all messages are rejected with this reason. */
-  refusal: RejectionReason | undefined;
+  rejection: RejectionReason | undefined;
   /** The lineage that is reported with a rejection. */
   lineage: Lineage | undefined;
   /** Called with each accepted message. */
   onMessage: (message: AddressedMessage) => void = () => undefined;
 
   isFollower = true;
-  readonly refusals: MessageRejection[] = [];
+  readonly rejections: MessageRejection[] = [];
 
   receive(message: AddressedMessage): MessageRejection | undefined {
-    if (this.refusal !== undefined) return { reason: this.refusal, lineage: this.lineage };
+    if (this.rejection !== undefined) return { reason: this.rejection, lineage: this.lineage };
     this.messages.push(message);
     this.onMessage(message);
     return undefined;
   }
 
-  rejected(refusal: MessageRejection): void {
-    this.refusals.push(refusal);
+  rejected(rejection: MessageRejection): void {
+    this.rejections.push(rejection);
   }
 
   unreachable(peer: PeerId): void {
@@ -77,7 +77,7 @@ export class RecordingReceiver implements Receiver {
   }
 
   disconnected(peer: PeerId): void {
-    this.hungUpPeers.push(peer);
+    this.disconnectedPeers.push(peer);
   }
 
   announced(peer: PeerId, announcement: PeerAnnouncement): void {
@@ -188,7 +188,7 @@ export function heartbeat(from: PeerId, to: PeerId, round = 1): Message {
   return { type: 'heartbeatRequest', ...endsOf(from, to), ...fields };
 }
 
-export function heartbeatAnswer(from: PeerId, to: PeerId, round = 1): Message {
+export function heartbeatResponse(from: PeerId, to: PeerId, round = 1): Message {
   const fields = { ...IDLE_HEARTBEAT_FIELDS, round };
   return { type: 'heartbeatResponse', ...endsOf(from, to), ...fields };
 }
@@ -215,7 +215,7 @@ export function rounds({ messages }: RecordingReceiver): number[] {
 }
 
 /** Sends heartbeats, as a leader does, until `condition` holds. */
-export async function beatUntil(
+export async function heartbeatUntil(
   sender: TransportHost,
   target: TransportHost['peer'],
   condition: () => boolean,

@@ -7,7 +7,7 @@ import type { Failure } from '../../../../server/atomic/grpc/failure.ts';
 import type { ServiceLimits } from '../../../../server/atomic/service/admission.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
 import { RaftError } from '../../../../server/raft/index.ts';
-import { FakeAtomicNode, OTHER, SteerableClock } from '../../../support/atomic-node.ts';
+import { FakeAtomicNode, OTHER, OffsetClock } from '../../../support/atomic-node.ts';
 import { int64Column, int64Values, writes, type Write } from '../../../support/atomic-writes.ts';
 
 type Outcome = { readonly old: bigint[] } | Failure;
@@ -15,7 +15,7 @@ type Outcome = { readonly old: bigint[] } | Failure;
 class Rig {
   readonly machine = new AtomicStateMachine();
   readonly node = new FakeAtomicNode(this.machine);
-  readonly clock = new SteerableClock();
+  readonly clock = new OffsetClock();
   readonly core: AtomicServiceCore;
 
   constructor(limits: Partial<ServiceLimits> = {}) {

@@ -11,13 +11,14 @@ describe('a leader that has had no response from a member in its term', () => {
     const old = await group.leader();
     const bound = () => old.node.status().configuration.configuration.incarnations;
     for (let i = 0; i < 100 && bound().size < 3; i++) await group.clock.advance(50);
-    const heir = group.follower(old);
-    const silent = ['A', 'B', 'C'].find((one) => one !== old.letter && one !== heir.letter) ?? '';
+    const transferee = group.follower(old);
+    const silent =
+      ['A', 'B', 'C'].find((one) => one !== old.letter && one !== transferee.letter) ?? '';
     const disk = bound().get(peer(silent));
     group.isolate(silent.toLowerCase());
-    await group.during(old.node.transferLeadershipTo(heir.node.peer));
+    await group.during(old.node.transferLeadershipTo(transferee.node.peer));
     await group.leader(old.letter);
     expect(disk).toBeDefined();
-    expect(heir.node.status().stableFollowers.get(peer(silent))?.incarnation).toBe(disk);
+    expect(transferee.node.status().stableFollowers.get(peer(silent))?.incarnation).toBe(disk);
   });
 });

@@ -50,17 +50,17 @@ function newState(): RaftState {
 }
 
 /** A driver with a scripted core. */
-class Bench {
+class Fixture {
   readonly events: Event[] = [];
   readonly sends: number[][] = [];
   /** Rounds of the messages that were sent with `atOnce`. */
-  readonly hurried: number[] = [];
+  readonly sentAtOnce: number[] = [];
   readonly faults: unknown[] = [];
   readonly clock = new ManualClock();
   readonly driver: Driver;
   /** Returns the core's effects for an event. */
   script: (event: Event) => readonly Effect[] = () => [];
-  carryOut: (effect: Effect) => void = () => undefined;
+  execute: (effect: Effect) => void = () => undefined;
 
   constructor(clock: Clock = this.clock) {
     this.driver = new Driver({
@@ -71,11 +71,11 @@ class Bench {
       },
       clock,
       execute: (effect) => {
-        this.carryOut(effect);
+        this.execute(effect);
       },
       send: (messages, atOnce) => {
         this.sends.push(messages.map(roundOf));
-        if (atOnce) this.hurried.push(...messages.map(roundOf));
+        if (atOnce) this.sentAtOnce.push(...messages.map(roundOf));
       },
       onFault: (error) => this.faults.push(error),
     });
@@ -87,51 +87,51 @@ const send = (round: number): Effect => ({ type: 'send', message: message(round)
 
 describe('Driver', () => {
   it('queues events caused by effects, and sends all messages of a turn together', () => {
-    const bench = new Bench();
+    const fixture = new Fixture();
     const order: string[] = [];
-    bench.script = (event) => {
+    fixture.script = (event) => {
       if (event.type !== 'applied') return [];
       order.push(`step ${String(event.index)}`);
       return [commit(event.index), send(event.index)];
     };
-    bench.carryOut = (effect) => {
+    fixture.execute = (effect) => {
       if (effect.type !== 'commit') return;
-      if (effect.index < 3) bench.driver.submit(applied(effect.index + 1));
+      if (effect.index < 3) fixture.driver.submit(applied(effect.index + 1));
       order.push(`effect ${String(effect.index)}`);
-      expect(bench.sends).toEqual([]);
+      expect(fixture.sends).toEqual([]);
     };
-    bench.driver.submit(applied(1));
+    fixture.driver.submit(applied(1));
     expect(order).toEqual(['step 1', 'effect 1', 'step 2', 'effect 2', 'step 3', 'effect 3']);
-    expect(bench.sends).toEqual([[1, 2, 3]]);
+    expect(fixture.sends).toEqual([[1, 2, 3]]);
   });
 
   it('sends entries to followers before the leader starts its own write', () => {
-    const bench = new Bench();
+    const fixture = new Fixture();
     const persist: Effect = { type: 'persist', write: { entries: [] }, thenSend: [] };
-    bench.script = (event) => {
+    fixture.script = (event) => {
       const isFirst = event.type === 'applied' && event.index === 1;
       return isFirst ? [persist, send(1), send(2)] : [send(3)];
     };
-    bench.carryOut = () => {
-      expect(bench.hurried).toEqual([1, 2]);
-      bench.driver.submit(applied(2));
+    fixture.execute = () => {
+      expect(fixture.sentAtOnce).toEqual([1, 2]);
+      fixture.driver.submit(applied(2));
     };
-    bench.driver.submit(applied(1));
-    expect(bench.sends).toEqual([[1, 2], [3]]);
-    expect(bench.hurried).toEqual([1, 2]);
+    fixture.driver.submit(applied(1));
+    expect(fixture.sends).toEqual([[1, 2], [3]]);
+    expect(fixture.sentAtOnce).toEqual([1, 2]);
   });
 
   it('sends messages immediately between turns', () => {
-    const bench = new Bench();
-    bench.driver.sendNow([message(7)]);
-    expect(bench.sends).toEqual([[7]]);
+    const fixture = new Fixture();
+    fixture.driver.sendNow([message(7)]);
+    expect(fixture.sends).toEqual([[7]]);
   });
 
   it('ticks four times per heartbeat interval and reports no false lateness', async () => {
-    const bench = new Bench();
-    bench.driver.start();
-    await bench.clock.advance(1_000, 5);
-    const ticks = bench.events.filter((event) => event.type === 'tick');
+    const fixture = new Fixture();
+    fixture.driver.start();
+    await fixture.clock.advance(1_000, 5);
+    const ticks = fixture.events.filter((event) => event.type === 'tick');
     expect(ticks).toHaveLength(40);
     expect(ticks.every(({ lateByMs }) => lateByMs === 0)).toBe(true);
   });
@@ -139,13 +139,13 @@ describe('Driver', () => {
   it('aligns the ticks of groups that started at different times', async () => {
     let log = '';
     const drivers = ['a', 'b'].map((name) => {
-      const bench = new Bench(systemClock);
-      bench.script = () => {
+      const fixture = new Fixture(systemClock);
+      fixture.script = () => {
         log += name;
         process.nextTick(() => (log += '|'));
         return [];
       };
-      return bench.driver;
+      return fixture.driver;
     });
     for (const driver of drivers) {
       driver.start();
@@ -157,66 +157,66 @@ describe('Driver', () => {
   });
 
   it('handles pending messages before a late tick, and reports the delay', async () => {
-    const bench = new Bench();
-    bench.driver.start();
-    const advancing = bench.clock.advance(3_000, 3_000);
-    bench.driver.submit({ type: 'message', now, message: message(1) });
+    const fixture = new Fixture();
+    fixture.driver.start();
+    const advancing = fixture.clock.advance(3_000, 3_000);
+    fixture.driver.submit({ type: 'message', now, message: message(1) });
     await advancing;
-    expect(bench.events.map(({ type }) => type)).toEqual(['message', 'tick']);
-    expect(bench.events[1]).toMatchObject({ lateByMs: 2_975 });
+    expect(fixture.events.map(({ type }) => type)).toEqual(['message', 'tick']);
+    expect(fixture.events[1]).toMatchObject({ lateByMs: 2_975 });
   });
 
   it('handles one last event when stopped, and ignores later ones', async () => {
-    const bench = new Bench();
-    bench.driver.start();
-    bench.script = (event) => (event.type === 'resign' ? [send(1)] : []);
-    bench.driver.stop({ type: 'resign', now, wakeSuccessor: true });
-    bench.driver.submit(applied(1));
-    bench.driver.sendNow([message(2)]);
-    await bench.clock.advance(1_000);
-    expect(bench.events.map(({ type }) => type)).toEqual(['resign']);
-    expect(bench.sends).toEqual([[1]]);
+    const fixture = new Fixture();
+    fixture.driver.start();
+    fixture.script = (event) => (event.type === 'resign' ? [send(1)] : []);
+    fixture.driver.stop({ type: 'resign', now, wakeSuccessor: true });
+    fixture.driver.submit(applied(1));
+    fixture.driver.sendNow([message(2)]);
+    await fixture.clock.advance(1_000);
+    expect(fixture.events.map(({ type }) => type)).toEqual(['resign']);
+    expect(fixture.sends).toEqual([[1]]);
   });
 
   it('handles the last event when stopped in the middle of a turn', () => {
-    const bench = new Bench();
-    bench.script = ({ type }) => (type === 'applied' ? [commit(1)] : [send(9)]);
-    bench.carryOut = () => {
-      bench.driver.submit(applied(2));
-      bench.driver.stop({ type: 'resign', now, wakeSuccessor: true });
+    const fixture = new Fixture();
+    fixture.script = ({ type }) => (type === 'applied' ? [commit(1)] : [send(9)]);
+    fixture.execute = () => {
+      fixture.driver.submit(applied(2));
+      fixture.driver.stop({ type: 'resign', now, wakeSuccessor: true });
     };
-    bench.driver.submit(applied(1));
-    expect(bench.events.map(({ type }) => type)).toEqual(['applied', 'resign']);
-    expect(bench.sends).toEqual([[9]]);
+    fixture.driver.submit(applied(1));
+    expect(fixture.events.map(({ type }) => type)).toEqual(['applied', 'resign']);
+    expect(fixture.sends).toEqual([[9]]);
   });
 
-  it.each<[string, (bench: Bench, fault: Error) => void]>([
+  it.each<[string, (fixture: Fixture, fault: Error) => void]>([
     [
       'the core',
-      (bench, fault) => {
-        bench.script = () => {
+      (fixture, fault) => {
+        fixture.script = () => {
           throw fault;
         };
       },
     ],
     [
       'an effect',
-      (bench, fault) => {
-        bench.script = () => [send(1), commit(1)];
-        bench.carryOut = () => {
+      (fixture, fault) => {
+        fixture.script = () => [send(1), commit(1)];
+        fixture.execute = () => {
           throw fault;
         };
       },
     ],
-  ])('stops and sends nothing after an exception in %s', async (_, plant) => {
-    const bench = new Bench();
+  ])('stops and sends nothing after an exception in %s', async (_, inject) => {
+    const fixture = new Fixture();
     const fault = new Error('a bug');
-    plant(bench, fault);
-    bench.driver.submit(applied(1));
-    bench.driver.submit(applied(2));
+    inject(fixture, fault);
+    fixture.driver.submit(applied(1));
+    fixture.driver.submit(applied(2));
     await settled();
-    expect(bench.faults).toEqual([fault]);
-    expect(bench.events).toHaveLength(1);
-    expect(bench.sends).toEqual([]);
+    expect(fixture.faults).toEqual([fault]);
+    expect(fixture.events).toHaveLength(1);
+    expect(fixture.sends).toEqual([]);
   });
 });

@@ -44,7 +44,7 @@ const readerOf = (meta: SnapshotMeta): SnapshotReader => ({
 });
 
 /** An FsmCaller over a log that the test controls; records the calls to the state machine. */
-class Bench {
+class Fixture {
   readonly calls: string[] = [];
   readonly errors: NodeError[] = [];
   readonly applied: number[] = [];
@@ -53,7 +53,7 @@ class Bench {
   /** Entries below this index are read asynchronously, as if from disk. */
   inMemoryFrom = 0;
   /** Entries below this index have been compacted. */
-  goneBelow = 0;
+  compactedBelow = 0;
   readonly fsm: FsmCaller<string>;
 
   constructor(log: LogEntry[], machine: Partial<StateMachine<string>> = {}) {
@@ -78,7 +78,7 @@ class Bench {
       onShutdown: () => this.calls.push('shutdown'),
       ...machine,
     };
-    const ports: FsmDependencies<string> = {
+    const deps: FsmDependencies<string> = {
       stateMachine,
       pending: this.pending,
       clock: new ManualClock(),
@@ -89,35 +89,35 @@ class Bench {
         this.fsm.fail(error);
       },
     };
-    this.fsm = new FsmCaller(ports, LogIndex(0));
+    this.fsm = new FsmCaller(deps, LogIndex(0));
   }
 
   #entries(from: number, to: number): ReturnType<FsmDependencies<string>['entries']> {
     const found = this.log.filter((entry) => entry.id.index >= from && entry.id.index <= to);
     if (from >= this.inMemoryFrom) return found;
-    return Promise.resolve(from < this.goneBelow ? undefined : found);
+    return Promise.resolve(from < this.compactedBelow ? undefined : found);
   }
 }
 
 const reason = new RaftError('EPERM', 'stepped down');
-const rising = (count: number): LogEntry[] =>
+const dataEntries = (count: number): LogEntry[] =>
   Array.from({ length: count }, (_, position) => data(position + 1));
 
 describe('FsmCaller', () => {
   it('fsmCallerSanity: calls onApply once per run of DATA entries and hides joint configurations', () => {
-    const bench = new Bench([data(1), data(2), joint(3), data(4), configuration(5), data(6)]);
-    bench.fsm.commit(LogIndex(6));
-    expect(bench.calls).toEqual(['apply 1 2', 'apply 4', 'configuration 5', 'apply 6']);
-    expect(bench.applied.at(-1)).toBe(6);
+    const fixture = new Fixture([data(1), data(2), joint(3), data(4), configuration(5), data(6)]);
+    fixture.fsm.commit(LogIndex(6));
+    expect(fixture.calls).toEqual(['apply 1 2', 'apply 4', 'configuration 5', 'apply 6']);
+    expect(fixture.applied.at(-1)).toBe(6);
   });
 
-  it('onLeaderStartAndStop: calls onLeaderStart only once the leader\'s first entry is applied', () => {
-    const bench = new Bench([data(1), configuration(2), data(3)]);
-    bench.fsm.leaderStart(LogIndex(2), Term(2));
-    bench.fsm.commit(LogIndex(3));
-    bench.fsm.leaderStart(LogIndex(9), Term(4));
-    bench.fsm.leaderStop(reason);
-    expect(bench.calls).toEqual([
+  it("onLeaderStartAndStop: calls onLeaderStart only once the leader's first entry is applied", () => {
+    const fixture = new Fixture([data(1), configuration(2), data(3)]);
+    fixture.fsm.leaderStart(LogIndex(2), Term(2));
+    fixture.fsm.commit(LogIndex(3));
+    fixture.fsm.leaderStart(LogIndex(9), Term(4));
+    fixture.fsm.leaderStop(reason);
+    expect(fixture.calls).toEqual([
       'apply 1',
       'configuration 2',
       'leaderStart 2',
@@ -127,92 +127,92 @@ describe('FsmCaller', () => {
   });
 
   it('keeps commits and callbacks in queue order', async () => {
-    const bench = new Bench(rising(6));
-    bench.inMemoryFrom = 5;
-    bench.fsm.commit(LogIndex(2));
-    bench.fsm.commit(LogIndex(3));
-    bench.fsm.leaderStop(reason);
-    bench.fsm.commit(LogIndex(6));
+    const fixture = new Fixture(dataEntries(6));
+    fixture.inMemoryFrom = 5;
+    fixture.fsm.commit(LogIndex(2));
+    fixture.fsm.commit(LogIndex(3));
+    fixture.fsm.leaderStop(reason);
+    fixture.fsm.commit(LogIndex(6));
     await settled();
-    expect(bench.calls).toEqual(['apply 1 2', 'apply 3', 'leaderStop', 'apply 4 5 6']);
+    expect(fixture.calls).toEqual(['apply 1 2', 'apply 3', 'leaderStop', 'apply 4 5 6']);
   });
 
   it('skips a backlog that a pending snapshot covers, and applies later entries', async () => {
-    const bench = new Bench(rising(12));
-    bench.inMemoryFrom = 11;
-    bench.goneBelow = 11;
+    const fixture = new Fixture(dataEntries(12));
+    fixture.inMemoryFrom = 11;
+    fixture.compactedBelow = 11;
     const task = new Promise((resolve, reject) => {
-      bench.pending.add(1, { context: undefined, bytes: 1, resolve, reject });
-      bench.pending.proposed(1, id(3));
+      fixture.pending.add(1, { context: undefined, bytes: 1, resolve, reject });
+      fixture.pending.proposed(1, id(3));
     });
-    const answered = expect(task).rejects.toMatchObject({ outcome: 'unknown' });
-    bench.fsm.commit(LogIndex(5));
-    const loaded = bench.fsm.load(metaAt(10), () => Promise.resolve(readerOf(metaAt(10))));
-    bench.fsm.commit(LogIndex(12));
+    const rejected = expect(task).rejects.toMatchObject({ outcome: 'unknown' });
+    fixture.fsm.commit(LogIndex(5));
+    const loaded = fixture.fsm.load(metaAt(10), () => Promise.resolve(readerOf(metaAt(10))));
+    fixture.fsm.commit(LogIndex(12));
     await loaded;
     await settled();
-    expect(bench.calls).toEqual(['load 10', 'configuration 1', 'apply 11 12']);
-    expect(bench.errors).toEqual([]);
-    await answered;
+    expect(fixture.calls).toEqual(['load 10', 'configuration 1', 'apply 11 12']);
+    expect(fixture.errors).toEqual([]);
+    await rejected;
   });
 
   it('stops the node if a committed entry is missing and no snapshot covers it', async () => {
-    const bench = new Bench(rising(5));
-    bench.inMemoryFrom = 3;
-    bench.goneBelow = 3;
-    bench.fsm.commit(LogIndex(5));
+    const fixture = new Fixture(dataEntries(5));
+    fixture.inMemoryFrom = 3;
+    fixture.compactedBelow = 3;
+    fixture.fsm.commit(LogIndex(5));
     await settled();
-    expect(bench.errors.map(({ type }) => type)).toEqual(['log']);
-    expect(bench.calls).toEqual(['error']);
+    expect(fixture.errors.map(({ type }) => type)).toEqual(['log']);
+    expect(fixture.calls).toEqual(['error']);
   });
 
   it('loads only the newer of two snapshots installed in a row', async () => {
-    const bench = new Bench(rising(30));
+    const fixture = new Fixture(dataEntries(30));
     const newest = readerOf(metaAt(20));
-    const first = bench.fsm.load(metaAt(10), () => Promise.resolve(newest));
-    const second = bench.fsm.load(metaAt(20), () => Promise.resolve(newest));
-    bench.fsm.commit(LogIndex(21));
+    const first = fixture.fsm.load(metaAt(10), () => Promise.resolve(newest));
+    const second = fixture.fsm.load(metaAt(20), () => Promise.resolve(newest));
+    fixture.fsm.commit(LogIndex(21));
     await Promise.all([first, second]);
     await settled();
-    expect(bench.calls).toEqual(['load 20', 'configuration 1', 'apply 21']);
+    expect(fixture.calls).toEqual(['load 20', 'configuration 1', 'apply 21']);
   });
 
   it('does not load a snapshot that could not be made durable', async () => {
-    const bench = new Bench([]);
-    const loading = bench.fsm.load(metaAt(10), () => {
-      bench.fsm.fail({ type: 'log', error: new RaftError('EIO', 'sync failed') });
+    const fixture = new Fixture([]);
+    const loading = fixture.fsm.load(metaAt(10), () => {
+      fixture.fsm.fail({ type: 'log', error: new RaftError('EIO', 'sync failed') });
       return Promise.resolve(readerOf(metaAt(10)));
     });
     await expect(loading).rejects.toMatchObject({ code: 'EIO' });
-    expect(bench.calls).toEqual(['error']);
+    expect(fixture.calls).toEqual(['error']);
   });
 
   it('calls only onShutdown after a failure, and rejects a pending save', async () => {
-    const bench = new Bench(rising(3));
+    const fixture = new Fixture(dataEntries(3));
     const error = new RaftError('EIO', 'broken');
-    bench.fsm.fail({ type: 'log', error });
-    bench.fsm.fail({ type: 'log', error });
-    bench.fsm.commit(LogIndex(3));
-    bench.fsm.leaderStop(reason);
-    const save = bench.fsm.save(() => Promise.resolve());
+    fixture.fsm.fail({ type: 'log', error });
+    fixture.fsm.fail({ type: 'log', error });
+    fixture.fsm.commit(LogIndex(3));
+    fixture.fsm.leaderStop(reason);
+    const save = fixture.fsm.save(() => Promise.resolve());
     await expect(save).rejects.toBe(error);
-    await bench.fsm.shutdown();
-    expect(bench.calls).toEqual(['error', 'shutdown']);
+    await fixture.fsm.shutdown();
+    expect(fixture.calls).toEqual(['error', 'shutdown']);
   });
 
   it('fsmCallerSnapshot: blocks applying only until the snapshot state is captured', async () => {
-    const bench = new Bench(rising(2));
-    bench.fsm.commit(LogIndex(1));
+    const fixture = new Fixture(dataEntries(2));
+    fixture.fsm.commit(LogIndex(1));
     const written = Promise.withResolvers<undefined>();
-    const saved = bench.fsm.save(async (applied, fixed) => {
-      bench.calls.push(`save ${String(applied)}`);
+    const saved = fixture.fsm.save(async (applied, fixed) => {
+      fixture.calls.push(`save ${String(applied)}`);
       await Promise.resolve();
       fixed();
       await written.promise;
     });
-    bench.fsm.commit(LogIndex(2));
+    fixture.fsm.commit(LogIndex(2));
     await settled();
-    expect(bench.calls).toEqual(['apply 1', 'save 1', 'apply 2']);
+    expect(fixture.calls).toEqual(['apply 1', 'save 1', 'apply 2']);
     written.resolve(undefined);
     await saved;
   });
@@ -221,46 +221,49 @@ describe('FsmCaller', () => {
     ['the current entry', 1, 3, 2],
     ['the current one and the one before', 2, 2, 1],
     ['more entries than the batch has', 9, 1, 0],
-  ])('keeps earlier entries applied after a rollback of %s', async (_, entries, firstFailed, kept) => {
-    const bench = new Bench(rising(4), {
-      onApply: (iterator) => {
-        while (iterator.valid() && iterator.index() !== LogIndex(3)) iterator.next();
-        iterator.setErrorAndRollback(entries, 'full');
-      },
-    });
-    const outcomes = rising(4).map(
-      ({ id: logId }) =>
-        new Promise<string>((resolve) => {
-          const requestId = logId.index;
-          bench.pending.add(requestId, {
-            context: undefined,
-            bytes: 1,
-            resolve: () => {
-              resolve('applied');
-            },
-            reject: ({ code }) => {
-              resolve(code);
-            },
-          });
-          bench.pending.proposed(requestId, logId);
-        }),
-    );
-    bench.fsm.commit(LogIndex(4));
-    const expected = [1, 2, 3, 4].map((n) => (n < firstFailed ? 'applied' : 'ESTATEMACHINE'));
-    await expect(Promise.all(outcomes)).resolves.toEqual(expected);
-    expect(bench.fsm.appliedIndex()).toBe(kept);
-    expect(bench.errors.map(({ type }) => type)).toEqual(['stateMachine']);
-  });
+  ])(
+    'keeps earlier entries applied after a rollback of %s',
+    async (_, entries, firstFailed, kept) => {
+      const fixture = new Fixture(dataEntries(4), {
+        onApply: (iterator) => {
+          while (iterator.valid() && iterator.index() !== LogIndex(3)) iterator.next();
+          iterator.setErrorAndRollback(entries, 'full');
+        },
+      });
+      const outcomes = dataEntries(4).map(
+        ({ id: logId }) =>
+          new Promise<string>((resolve) => {
+            const requestId = logId.index;
+            fixture.pending.add(requestId, {
+              context: undefined,
+              bytes: 1,
+              resolve: () => {
+                resolve('applied');
+              },
+              reject: ({ code }) => {
+                resolve(code);
+              },
+            });
+            fixture.pending.proposed(requestId, logId);
+          }),
+      );
+      fixture.fsm.commit(LogIndex(4));
+      const expected = [1, 2, 3, 4].map((n) => (n < firstFailed ? 'applied' : 'ESTATEMACHINE'));
+      await expect(Promise.all(outcomes)).resolves.toEqual(expected);
+      expect(fixture.fsm.appliedIndex()).toBe(kept);
+      expect(fixture.errors.map(({ type }) => type)).toEqual(['stateMachine']);
+    },
+  );
 
   it('stops the node when the state machine throws', () => {
-    const bench = new Bench(rising(1), {
+    const fixture = new Fixture(dataEntries(1), {
       onApply: () => {
         throw new Error('bug');
       },
     });
-    bench.fsm.commit(LogIndex(1));
-    expect(bench.errors[0]?.error.code).toBe('ESTATEMACHINE');
-    expect(bench.fsm.appliedIndex()).toBe(0);
+    fixture.fsm.commit(LogIndex(1));
+    expect(fixture.errors[0]?.error.code).toBe('ESTATEMACHINE');
+    expect(fixture.fsm.appliedIndex()).toBe(0);
   });
 });
 
@@ -268,85 +271,92 @@ describe('asynchronous callbacks', () => {
   /** A state machine whose onApply consumes its batch and then waits until it is released. */
   function blockedApply(log: LogEntry[]) {
     const releases: PromiseWithResolvers<void>[] = [];
-    const bench: Bench = new Bench(log, {
+    const fixture: Fixture = new Fixture(log, {
       onApply: async (iterator) => {
-        for (; iterator.valid(); iterator.next()) bench.calls.push(`apply ${iterator.index()}`);
+        for (; iterator.valid(); iterator.next()) fixture.calls.push(`apply ${iterator.index()}`);
         const release: PromiseWithResolvers<void> = Promise.withResolvers();
         releases.push(release);
         await release.promise;
       },
     });
-    return { bench, releases };
+    return { bench: fixture, releases };
   }
 
   it('counts a batch as applied, and starts the next, only after onApply resolves', async () => {
-    const { bench, releases } = blockedApply([data(1), configuration(2), data(3), data(4)]);
-    bench.fsm.commit(LogIndex(3));
-    bench.fsm.commit(LogIndex(4));
+    const { bench: fixture, releases } = blockedApply([
+      data(1),
+      configuration(2),
+      data(3),
+      data(4),
+    ]);
+    fixture.fsm.commit(LogIndex(3));
+    fixture.fsm.commit(LogIndex(4));
     await settled();
-    expect([bench.calls, bench.applied]).toEqual([['apply 1'], []]);
+    expect([fixture.calls, fixture.applied]).toEqual([['apply 1'], []]);
     releases[0]?.resolve();
     await settled();
-    expect(bench.calls).toEqual(['apply 1', 'configuration 2', 'apply 3']);
-    expect(bench.fsm.appliedIndex()).toBe(2);
+    expect(fixture.calls).toEqual(['apply 1', 'configuration 2', 'apply 3']);
+    expect(fixture.fsm.appliedIndex()).toBe(2);
   });
 
   it('lets onApply await between entries', async () => {
-    const bench: Bench = new Bench([data(1), data(2)], {
+    const fixture: Fixture = new Fixture([data(1), data(2)], {
       onApply: async (iterator) => {
         for (; iterator.valid(); iterator.next()) await Promise.resolve();
       },
     });
-    bench.fsm.commit(LogIndex(2));
+    fixture.fsm.commit(LogIndex(2));
     await settled();
-    expect([bench.applied, bench.errors]).toEqual([[2], []]);
+    expect([fixture.applied, fixture.errors]).toEqual([[2], []]);
   });
 
   it('fails the node when onApply rejects', async () => {
-    const { bench, releases } = blockedApply([data(1), data(2)]);
-    bench.fsm.commit(LogIndex(1));
-    bench.fsm.commit(LogIndex(2));
+    const { bench: fixture, releases } = blockedApply([data(1), data(2)]);
+    fixture.fsm.commit(LogIndex(1));
+    fixture.fsm.commit(LogIndex(2));
     releases[0]?.reject(new Error('database is down'));
     await settled();
-    expect([bench.calls, bench.applied]).toEqual([['apply 1', 'error'], []]);
-    expect(bench.errors[0]?.error.message).toContain('database is down');
+    expect([fixture.calls, fixture.applied]).toEqual([['apply 1', 'error'], []]);
+    expect(fixture.errors[0]?.error.message).toContain('database is down');
   });
 
   it('delays onError and onShutdown until a running onApply has finished', async () => {
-    const { bench, releases } = blockedApply([data(1), configuration(2), data(3)]);
-    bench.fsm.commit(LogIndex(3));
-    bench.fsm.fail({ type: 'log', error: new RaftError('EIO', 'disk failed') });
-    const stopped = bench.fsm.shutdown();
+    const { bench: fixture, releases } = blockedApply([data(1), configuration(2), data(3)]);
+    fixture.fsm.commit(LogIndex(3));
+    fixture.fsm.fail({ type: 'log', error: new RaftError('EIO', 'disk failed') });
+    const stopped = fixture.fsm.shutdown();
     await settled();
-    expect(bench.calls).toEqual(['apply 1']);
+    expect(fixture.calls).toEqual(['apply 1']);
     releases[0]?.resolve();
     await stopped;
-    expect(bench.calls).toEqual(['apply 1', 'error', 'shutdown']);
+    expect(fixture.calls).toEqual(['apply 1', 'error', 'shutdown']);
   });
 
   it.each(['onConfigurationCommitted', 'onLeaderStart', 'onLeaderStop'] as const)(
     'awaits %s before it applies the next entry',
     async (callback) => {
       const release = Promise.withResolvers<undefined>();
-      const bench = new Bench([configuration(1), data(2)], { [callback]: () => release.promise });
-      bench.fsm.leaderStart(LogIndex(1), Term(2));
-      bench.fsm.commit(LogIndex(1));
-      bench.fsm.leaderStop(new RaftError('EPERM', 'stepped down'));
-      bench.fsm.commit(LogIndex(2));
+      const fixture = new Fixture([configuration(1), data(2)], {
+        [callback]: () => release.promise,
+      });
+      fixture.fsm.leaderStart(LogIndex(1), Term(2));
+      fixture.fsm.commit(LogIndex(1));
+      fixture.fsm.leaderStop(new RaftError('EPERM', 'stepped down'));
+      fixture.fsm.commit(LogIndex(2));
       await settled();
-      expect(bench.calls).not.toContain('apply 2');
+      expect(fixture.calls).not.toContain('apply 2');
       release.resolve(undefined);
       await settled();
-      expect(bench.calls).toContain('apply 2');
+      expect(fixture.calls).toContain('apply 2');
     },
   );
 
   it('completes a shutdown only after onShutdown resolves', async () => {
     const release = Promise.withResolvers<undefined>();
-    const bench = new Bench([], { onShutdown: () => release.promise });
-    const stopped = bench.fsm.shutdown().then(() => bench.calls.push('stopped'));
+    const fixture = new Fixture([], { onShutdown: () => release.promise });
+    const stopped = fixture.fsm.shutdown().then(() => fixture.calls.push('stopped'));
     await settled();
-    expect(bench.calls).toEqual([]);
+    expect(fixture.calls).toEqual([]);
     release.resolve(undefined);
     await stopped;
   });

@@ -7,7 +7,7 @@ const id = (index: number, term = 2) => ({ term: Term(term), index: LogIndex(ind
 const error = (outcome: 'notProposed' | 'unknown') => new RaftError('EPERM', 'no', { outcome });
 
 /** Adds tasks and records every completion. */
-class Bench {
+class Fixture {
   readonly ends: string[] = [];
   readonly tasks: PendingTasks<string>;
 
@@ -27,59 +27,59 @@ class Bench {
 
 describe('PendingTasks', () => {
   it('counts tasks and bytes against the limits until they complete', () => {
-    const bench = new Bench({ tasksMax: 2, bytesMax: 100 });
-    bench.add(1, 60);
-    expect(bench.tasks.isFull(40)).toBe(false);
-    expect(bench.tasks.isFull(41)).toBe(true);
-    bench.add(2, 10);
-    expect(bench.tasks.isFull(1)).toBe(true);
-    bench.tasks.proposed(1, id(5));
-    expect(bench.tasks.isFull(1)).toBe(true);
-    bench.tasks.applied(id(5));
-    expect(bench.tasks.isFull(90)).toBe(false);
+    const fixture = new Fixture({ tasksMax: 2, bytesMax: 100 });
+    fixture.add(1, 60);
+    expect(fixture.tasks.isFull(40)).toBe(false);
+    expect(fixture.tasks.isFull(41)).toBe(true);
+    fixture.add(2, 10);
+    expect(fixture.tasks.isFull(1)).toBe(true);
+    fixture.tasks.proposed(1, id(5));
+    expect(fixture.tasks.isFull(1)).toBe(true);
+    fixture.tasks.applied(id(5));
+    expect(fixture.tasks.isFull(90)).toBe(false);
   });
 
   it('fails tasks above the commit index as unknown and still completes the rest', () => {
-    const bench = new Bench();
+    const fixture = new Fixture();
     for (const index of [1, 2, 3]) {
-      bench.add(index);
-      bench.tasks.proposed(index, id(index));
+      fixture.add(index);
+      fixture.tasks.proposed(index, id(index));
     }
-    bench.tasks.failAbove(LogIndex(1), error('unknown'));
-    bench.tasks.applied(id(1));
-    bench.tasks.applied(id(2));
-    expect(bench.ends).toEqual(['2 unknown', '3 unknown', '1 at 1']);
-    expect(bench.tasks.size()).toBe(0);
+    fixture.tasks.failAbove(LogIndex(1), error('unknown'));
+    fixture.tasks.applied(id(1));
+    fixture.tasks.applied(id(2));
+    expect(fixture.ends).toEqual(['2 unknown', '3 unknown', '1 at 1']);
+    expect(fixture.tasks.size()).toBe(0);
   });
 
   it('returns no context for an entry of another term', () => {
-    const bench = new Bench();
-    bench.add(1);
-    bench.tasks.proposed(1, id(7, 2));
-    expect(bench.tasks.contextAt(id(7, 2))).toBe('context 1');
-    expect(bench.tasks.contextAt(id(7, 3))).toBeUndefined();
+    const fixture = new Fixture();
+    fixture.add(1);
+    fixture.tasks.proposed(1, id(7, 2));
+    expect(fixture.tasks.contextAt(id(7, 2))).toBe('context 1');
+    expect(fixture.tasks.contextAt(id(7, 3))).toBeUndefined();
   });
 
-  it('does not acknowledge a task when another leader\'s entry takes its index', () => {
-    const bench = new Bench();
-    bench.add(1);
-    bench.tasks.proposed(1, id(7, 2));
-    bench.tasks.applied(id(7, 3));
-    expect(bench.ends).toEqual(['1 unknown']);
-    expect(bench.tasks.size()).toBe(0);
+  it("does not acknowledge a task when another leader's entry takes its index", () => {
+    const fixture = new Fixture();
+    fixture.add(1);
+    fixture.tasks.proposed(1, id(7, 2));
+    fixture.tasks.applied(id(7, 3));
+    expect(fixture.ends).toEqual(['1 unknown']);
+    expect(fixture.tasks.size()).toBe(0);
   });
 
   it('completes each task exactly once at shutdown, with its known outcome', () => {
-    const bench = new Bench();
-    bench.add(1);
-    bench.add(2);
-    bench.add(3);
-    bench.tasks.proposed(1, id(4));
-    bench.tasks.reject(3, error('notProposed'));
-    bench.tasks.failAll(error);
-    bench.tasks.failAll(error);
-    bench.tasks.applied(id(4));
-    expect(bench.ends.sort()).toEqual(['1 unknown', '2 notProposed', '3 notProposed']);
+    const fixture = new Fixture();
+    fixture.add(1);
+    fixture.add(2);
+    fixture.add(3);
+    fixture.tasks.proposed(1, id(4));
+    fixture.tasks.reject(3, error('notProposed'));
+    fixture.tasks.failAll(error);
+    fixture.tasks.failAll(error);
+    fixture.tasks.applied(id(4));
+    expect(fixture.ends.sort()).toEqual(['1 unknown', '2 notProposed', '3 notProposed']);
   });
 });
 

@@ -43,7 +43,7 @@ class Disk {
     const never = (): never => {
       throw new Error('not used here');
     };
-    const ports: PersistDependencies = {
+    const deps: PersistDependencies = {
       log: {
         recovered: {
           firstIndex: LogIndex(1),
@@ -79,7 +79,7 @@ class Disk {
       },
       onFailure: ({ type, error }) => this.failures.push(`${type} ${error.code}`),
     };
-    this.queue = new PersistQueue(ports);
+    this.queue = new PersistQueue(deps);
   }
 
   /** Queues the next log write, numbered from 1. With `term`, it also saves a hard state. */
@@ -189,14 +189,14 @@ describe('PersistQueue', () => {
   it.each([
     ['a log write', undefined, 'write 1', 'log EIO'],
     ['the hard state', 7, 'save 7', 'stable EIO'],
-  ])('completes nothing further after %s fails', async (_, term, name, told) => {
+  ])('completes nothing further after %s fails', async (_, term, name, failure) => {
     const disk = new Disk();
     disk.write(term);
     disk.write();
     await disk.end(name, new RaftError('EIO', 'the disk is broken'));
     disk.write();
     await disk.queue.drain();
-    expect(disk.failures).toEqual([told]);
+    expect(disk.failures).toEqual([failure]);
     expect(disk.durable).toEqual([]);
   });
 

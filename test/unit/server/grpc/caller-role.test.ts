@@ -15,7 +15,7 @@ describe('roleOf', () => {
     [[], '', 'client'],
     [['other'], 'app', 'unknown'],
     [[], 'app', 'unknown'],
-  ])('gives names %j with client rule "%s" the role %s', (names, clients, plane) => {
-    expect(roleOf(names, { peers, admins, clients: new NameRule(clients) })).toBe(plane);
+  ])('gives names %j with client rule "%s" the role %s', (names, clients, role) => {
+    expect(roleOf(names, { peers, admins, clients: new NameRule(clients) })).toBe(role);
   });
 });

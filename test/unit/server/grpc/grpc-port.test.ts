@@ -15,7 +15,7 @@ import { addEcho, EchoClient } from '../../../support/echo-service.ts';
 import { RecordingLogger, until } from '../../../support/transport-host.ts';
 
 /** The HTTP/2 client preface followed by an empty SETTINGS frame. */
-const GREETING = Buffer.concat([
+const PREFACE = Buffer.concat([
   Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
   Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
 ]);
@@ -32,16 +32,16 @@ async function listening(limits: Partial<GrpcPortLimits> = {}): Promise<number> 
 }
 
 /** Opens a raw connection and sends only the HTTP/2 preface. */
-async function stranger(port: number): Promise<Socket> {
+async function rawConnection(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1' });
   socket.on('error', () => undefined);
   await once(socket, 'connect');
-  socket.write(GREETING);
+  socket.write(PREFACE);
   return socket;
 }
 
 /** A client that starts gRPC messages of 10,000 bytes without finishing them. */
-class Beginner implements AsyncDisposable {
+class PartialSender implements AsyncDisposable {
   readonly #session: ClientHttp2Session;
   readonly closed: Promise<unknown>;
 
@@ -51,28 +51,28 @@ class Beginner implements AsyncDisposable {
     session.on('error', () => undefined);
   }
 
-  static async connect(port: number): Promise<Beginner> {
+  static async connect(port: number): Promise<PartialSender> {
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     await once(session, 'connect');
-    return new Beginner(session);
+    return new PartialSender(session);
   }
 
   begin(bytes: number): ClientHttp2Stream {
     return this.#call(10_000, bytes);
   }
 
-  async giveUp(call: ClientHttp2Stream): Promise<void> {
+  async cancel(call: ClientHttp2Stream): Promise<void> {
     const closed = once(call, 'close');
     call.close(constants.NGHTTP2_CANCEL);
     await closed;
   }
 
   /** Sends a complete message in two chunks and returns the length of the response. */
-  async ask(bytes: number): Promise<number> {
+  async echo(bytes: number): Promise<number> {
     const call = this.#call(bytes, Math.floor(bytes / 2));
     call.end(Buffer.alloc(bytes - Math.floor(bytes / 2)));
     let responseBytes = -5;
-    for await (const piece of call) responseBytes += Buffer.from(piece as Uint8Array).length;
+    for await (const chunk of call) responseBytes += Buffer.from(chunk as Uint8Array).length;
     return responseBytes;
   }
 
@@ -129,7 +129,7 @@ describe('GrpcPort', () => {
     };
     addEcho(port, 'x', { onResponse });
     using client = new EchoClient(await port.listen('127.0.0.1', 0), credentials.createInsecure());
-    expect(await client.ask('x', 4_000_000)).toHaveLength(4_000_000);
+    expect(await client.echo('x', 4_000_000)).toHaveLength(4_000_000);
     await closed.promise;
   });
 
@@ -137,63 +137,63 @@ describe('GrpcPort', () => {
     using client = new EchoClient(await listening(), credentials.createInsecure());
     const large = new Metadata();
     large.set('large', 'x'.repeat(8_192));
-    const refused = { code: status.RESOURCE_EXHAUSTED };
-    await expect(client.ask('x', 1, large)).rejects.toMatchObject(refused);
+    const rejected = { code: status.RESOURCE_EXHAUSTED };
+    await expect(client.echo('x', 1, large)).rejects.toMatchObject(rejected);
     large.set('large', 'x'.repeat(7_000));
-    expect(await client.ask('x', 1, large)).toHaveLength(1);
+    expect(await client.echo('x', 1, large)).toHaveLength(1);
   });
 
   it('rejects messages above the size limit', async () => {
     const port = await listening({ receiveBytesMax: 1_000 });
     using client = new EchoClient(port, credentials.createInsecure());
-    const refused = { code: status.RESOURCE_EXHAUSTED };
-    await expect(client.ask('x', 1_001)).rejects.toMatchObject(refused);
-    expect(await client.ask('x', 1_000)).toHaveLength(1_000);
+    const rejected = { code: status.RESOURCE_EXHAUSTED };
+    await expect(client.echo('x', 1_001)).rejects.toMatchObject(rejected);
+    expect(await client.echo('x', 1_000)).toHaveLength(1_000);
   });
 
   it('closes connections above the limit and keeps serving existing ones', async () => {
     const port = await listening({ connectionsMax: 1 });
     using client = new EchoClient(port, credentials.createInsecure());
-    await client.ask('x');
-    const second = await stranger(port);
+    await client.echo('x');
+    const second = await rawConnection(port);
     second.resume();
     await once(second, 'close');
     expect(logger.lines).toContainEqual(expect.stringContaining('limit of 1 connections'));
-    expect(await client.ask('x')).toHaveLength(1);
+    expect(await client.echo('x')).toHaveLength(1);
   });
 
   it('closes a connection that holds too many bytes of unfinished messages', async () => {
     const port = await listening({ unfinishedBytesMax: 30_000 });
-    await using greedy = await Beginner.connect(port);
-    await using modest = await Beginner.connect(port);
+    await using greedy = await PartialSender.connect(port);
+    await using modest = await PartialSender.connect(port);
     modest.begin(9_000);
     for (let call = 0; call < 3; call++) greedy.begin(9_000);
     await greedy.closed;
     expect(logger.lines).toContainEqual(expect.stringContaining('unfinished messages'));
-    expect(await modest.ask(9_000)).toBe(9_000);
+    expect(await modest.echo(9_000)).toBe(9_000);
   });
 
   it('closes the connection with the most unfinished bytes when the total exceeds the limit', async () => {
     const port = await listening({ unfinishedBytesMax: 20_000 });
-    await using most = await Beginner.connect(port);
+    await using most = await PartialSender.connect(port);
     most.begin(9_900);
-    expect(await most.ask(10)).toBe(10);
-    await using second = await Beginner.connect(port);
-    await using third = await Beginner.connect(port);
+    expect(await most.echo(10)).toBe(10);
+    await using second = await PartialSender.connect(port);
+    await using third = await PartialSender.connect(port);
     second.begin(8_000);
-    expect(await second.ask(10)).toBe(10);
+    expect(await second.echo(10)).toBe(10);
     third.begin(8_000);
     await most.closed;
-    expect(await second.ask(10)).toBe(10);
-    expect(await third.ask(10)).toBe(10);
+    expect(await second.echo(10)).toBe(10);
+    expect(await third.echo(10)).toBe(10);
   });
 
   it('stops counting messages that were finished or cancelled', async () => {
     const port = await listening({ unfinishedBytesMax: 20_000 });
-    await using client = await Beginner.connect(port);
+    await using client = await PartialSender.connect(port);
     for (let call = 0; call < 10; call++) {
-      await client.giveUp(client.begin(9_000));
-      expect(await client.ask(9_000)).toBe(9_000);
+      await client.cancel(client.begin(9_000));
+      expect(await client.echo(9_000)).toBe(9_000);
     }
   });
 
@@ -207,20 +207,20 @@ describe('GrpcPort', () => {
   });
 
   it('closes an idle connection', async () => {
-    const socket = await stranger(await listening({ idleMaxMs: 20 }));
+    const socket = await rawConnection(await listening({ idleMaxMs: 20 }));
     socket.resume();
     await once(socket, 'close');
   });
 
   it('closes a connection that does not respond to keepalive pings', async () => {
     const limits = { keepaliveTimeMs: 20, keepaliveTimeoutMs: 20 };
-    const socket = await stranger(await listening(limits));
+    const socket = await rawConnection(await listening(limits));
     socket.resume();
     await once(socket, 'close');
   });
 
   it('closes a connection that floods it with pings and reads no responses', async () => {
-    const socket = await stranger(await listening());
+    const socket = await rawConnection(await listening());
     const many = Buffer.concat(Array.from({ length: 10_000 }, () => PING));
     const flood = (): void => {
       while (!socket.destroyed && socket.write(many));

@@ -29,8 +29,8 @@ const RULES = {
   clients: new NameRule('app-*'),
 };
 
-const authority = await TestAuthority.create('cluster CA');
-const otherAuthority = await TestAuthority.create('other CA');
+const clusterCa = await TestAuthority.create('cluster CA');
+const otherCa = await TestAuthority.create('other CA');
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-tls-'));
 const open: GrpcPort[] = [];
 let logger = new RecordingLogger();
@@ -46,16 +46,16 @@ afterAll(() => {
   rmSync(root, { recursive: true });
 });
 
-type Wishes = { readonly lifeMs?: number; readonly signer?: TestAuthority };
+type CertificateOptions = { readonly lifeMs?: number; readonly signer?: TestAuthority };
 
 /** Creates a TLS folder with a certificate for `names`. */
 async function folderOf(
   names: readonly string[],
-  { lifeMs, signer = authority }: Wishes = {},
+  { lifeMs, signer = clusterCa }: CertificateOptions = {},
 ): Promise<string> {
   const folder = join(root, String(folders++));
   const issued = await signer.issue({ names, ...(lifeMs !== undefined && { lifeMs }) });
-  writeTlsFolder(folder, { ...issued, ca: authority.cert });
+  writeTlsFolder(folder, { ...issued, ca: clusterCa.cert });
   return folder;
 }
 
@@ -71,8 +71,7 @@ async function serve(
   const tls = { identity: read(folder), rules: RULES, mode };
   const port = new GrpcPort({ clock: systemClock, logger, tls, limits });
   open.push(port);
-  for (const plane of ['peer', 'admin', 'client'] as const)
-    addEcho(port, plane, { lastPlane: plane });
+  for (const role of ['peer', 'admin', 'client'] as const) addEcho(port, role, { lastRole: role });
   return port.listen('127.0.0.1', 0);
 }
 
@@ -82,34 +81,37 @@ const dialing = (
   mode: 'prefer' | 'require' = 'require',
 ): DialingTls => ({ identity: read(folder), serverNames: new NameRule(serverNames), mode });
 
-const shown = (...how: Parameters<typeof dialing>) => new TlsCredentials(dialing(...how));
+const credentialsOf = (...how: Parameters<typeof dialing>) => new TlsCredentials(dialing(...how));
 
 /** Calls the peer, admin and client services and returns the outcome of each call. */
-async function answers(port: number, shows: ChannelCredentials): Promise<readonly string[]> {
-  using client = new EchoClient(port, shows);
-  const asked = ['peer', 'admin', 'client'].map((plane) => client.ask(plane));
-  return (await Promise.allSettled(asked)).map((answer) => {
-    if (answer.status === 'fulfilled') return 'served';
-    const { code } = answer.reason as { readonly code: status };
+async function callOutcomes(
+  port: number,
+  channelCredentials: ChannelCredentials,
+): Promise<readonly string[]> {
+  using client = new EchoClient(port, channelCredentials);
+  const calls = ['peer', 'admin', 'client'].map((role) => client.echo(role));
+  return (await Promise.allSettled(calls)).map((result) => {
+    if (result.status === 'fulfilled') return 'served';
+    const { code } = result.reason as { readonly code: status };
     return status[code];
   });
 }
 
 const DENIED = 'PERMISSION_DENIED';
-const NOBODY = ['UNAVAILABLE', 'UNAVAILABLE', 'UNAVAILABLE'];
-const EVERYTHING = ['served', 'served', 'served'];
+const ALL_UNAVAILABLE = ['UNAVAILABLE', 'UNAVAILABLE', 'UNAVAILABLE'];
+const ALL_SERVED = ['served', 'served', 'served'];
 
 describe('a port with TLS', () => {
   it.each([
-    ['a server of the cluster', ['*.c-peer.demo.svc'], EVERYTHING],
-    ['a single server of the cluster', ['c-0.c-peer.demo.svc'], EVERYTHING],
+    ['a server of the cluster', ['*.c-peer.demo.svc'], ALL_SERVED],
+    ['a single server of the cluster', ['c-0.c-peer.demo.svc'], ALL_SERVED],
     ['an administrator', ['spiffe://ops/ada'], [DENIED, 'served', 'served']],
     ['a client', ['app-1'], [DENIED, DENIED, 'served']],
     ['a server of another cluster', ['*.d-peer.demo.svc'], [DENIED, DENIED, DENIED]],
     ['a caller without names', [], [DENIED, DENIED, DENIED]],
   ])('serves %s according to its role', async (_who, names, expected) => {
     const port = await serve(await folderOf([PEERS]));
-    expect(await answers(port, shown(await folderOf(names)))).toEqual(expected);
+    expect(await callOutcomes(port, credentialsOf(await folderOf(names)))).toEqual(expected);
   });
 
   it('fails calls in prefer mode, without a crash, when a server resets every connection', async () => {
@@ -120,32 +122,34 @@ describe('a port with TLS', () => {
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    expect(await answers(port, shown(await folderOf(['app-1']), PEERS, 'prefer'))).toEqual(NOBODY);
+    expect(
+      await callOutcomes(port, credentialsOf(await folderOf(['app-1']), PEERS, 'prefer')),
+    ).toEqual(ALL_UNAVAILABLE);
     server.close();
     await once(server, 'close');
   });
 
   it('reserves connections for peers when clients reach the limit', async () => {
     const port = await serve(await folderOf([PEERS]), 'require', { connectionsMax: 12 });
-    const app = shown(await folderOf(['app-1']));
+    const app = credentialsOf(await folderOf(['app-1']));
     using clients = new DisposableStack();
     for (let count = 0; count < 10; count++) {
-      await clients.use(new EchoClient(port, app)).ask('client');
+      await clients.use(new EchoClient(port, app)).echo('client');
     }
-    expect(await answers(port, app)).toEqual(NOBODY);
-    expect(await answers(port, shown(await folderOf([PEERS])))).toEqual(EVERYTHING);
+    expect(await callOutcomes(port, app)).toEqual(ALL_UNAVAILABLE);
+    expect(await callOutcomes(port, credentialsOf(await folderOf([PEERS])))).toEqual(ALL_SERVED);
   });
 
   it('disables session resumption, so that every connection is authenticated', async () => {
     const port = await serve(await folderOf([PEERS]));
-    const { cert, key } = await authority.issue({ names: [PEERS] });
+    const { cert, key } = await clusterCa.issue({ names: [PEERS] });
     const hello = async (session?: Buffer) => {
       const socket = connectTls({
         port,
         host: '127.0.0.1',
         cert,
         key,
-        ca: authority.cert,
+        ca: clusterCa.cert,
         checkServerIdentity: () => undefined,
         maxVersion: 'TLSv1.2',
         ...(session !== undefined && { session }),
@@ -161,74 +165,83 @@ describe('a port with TLS', () => {
   });
 
   it.each([
-    ['from another CA', { signer: otherAuthority }],
+    ['from another CA', { signer: otherCa }],
     ['that has expired', { lifeMs: -1_000 }],
-  ])('disconnects a caller with a certificate %s, and logs it', async (_what, wishes) => {
+  ])('disconnects a caller with a certificate %s, and logs it', async (_what, options) => {
     const port = await serve(await folderOf([PEERS]));
-    expect(await answers(port, shown(await folderOf([PEERS], wishes)))).toEqual(NOBODY);
+    expect(await callOutcomes(port, credentialsOf(await folderOf([PEERS], options)))).toEqual(
+      ALL_UNAVAILABLE,
+    );
     expect(logger.lines).toContainEqual(expect.stringContaining('not trusted'));
   });
 
   it('disconnects a caller without TLS, and logs it', async () => {
     const port = await serve(await folderOf([PEERS]));
-    expect(await answers(port, credentials.createInsecure())).toEqual(NOBODY);
+    expect(await callOutcomes(port, credentials.createInsecure())).toEqual(ALL_UNAVAILABLE);
     expect(logger.lines).toContainEqual(expect.stringContaining('does not use TLS'));
   });
 
-  it.each(['prefer', 'require'] as const)('disconnects a caller that sends nothing (%s)', async (mode) => {
-    const port = await serve(await folderOf([PEERS]), mode, { handshakeTimeoutMs: 50 });
-    const socket: Socket = connect({ port, host: '127.0.0.1' });
-    socket.on('error', () => undefined).resume();
-    await once(socket, 'close');
-  });
+  it.each(['prefer', 'require'] as const)(
+    'disconnects a caller that sends nothing (%s)',
+    async (mode) => {
+      const port = await serve(await folderOf([PEERS]), mode, { handshakeTimeoutMs: 50 });
+      const socket: Socket = connect({ port, host: '127.0.0.1' });
+      socket.on('error', () => undefined).resume();
+      await once(socket, 'close');
+    },
+  );
 
   it('accepts plaintext in prefer mode, and still checks the names of TLS callers', async () => {
     const port = await serve(await folderOf([PEERS]), 'prefer');
-    expect(await answers(port, shown(await folderOf(['app-1'])))).toEqual([
+    expect(await callOutcomes(port, credentialsOf(await folderOf(['app-1'])))).toEqual([
       DENIED,
       DENIED,
       'served',
     ]);
     expect(logger.lines).toEqual([]);
-    expect(await answers(port, credentials.createInsecure())).toEqual(EVERYTHING);
+    expect(await callOutcomes(port, credentials.createInsecure())).toEqual(ALL_SERVED);
     expect(logger.lines).toContainEqual(expect.stringContaining('a connection without TLS'));
   });
 });
 
 describe('channel credentials', () => {
-  it('trust a server by the cluster\'s name rule or by the dialed host', async () => {
+  it("trust a server by the cluster's name rule or by the dialed host", async () => {
     const port = await serve(await folderOf([PEERS, '127.0.0.1']));
     const own = await folderOf([PEERS]);
-    expect(await answers(port, shown(own))).toEqual(EVERYTHING);
-    expect(await answers(port, shown(own, ''))).toEqual(EVERYTHING);
-    expect(await answers(port, shown(own, '*.d-peer.demo.svc'))).toEqual(NOBODY);
+    expect(await callOutcomes(port, credentialsOf(own))).toEqual(ALL_SERVED);
+    expect(await callOutcomes(port, credentialsOf(own, ''))).toEqual(ALL_SERVED);
+    expect(await callOutcomes(port, credentialsOf(own, '*.d-peer.demo.svc'))).toEqual(
+      ALL_UNAVAILABLE,
+    );
     const elsewhere = await serve(await folderOf([PEERS]));
-    expect(await answers(elsewhere, shown(own, ''))).toEqual(NOBODY);
+    expect(await callOutcomes(elsewhere, credentialsOf(own, ''))).toEqual(ALL_UNAVAILABLE);
   });
 
   it('send no data to a server of another cluster', async () => {
-    const { cert, key } = await authority.issue({ names: ['*.d-peer.demo.svc'] });
-    const told: Buffer[] = [];
+    const { cert, key } = await clusterCa.issue({ names: ['*.d-peer.demo.svc'] });
+    const received: Buffer[] = [];
     const other = createServer({ cert, key, ALPNProtocols: ['h2'] }, (socket) => {
-      socket.on('data', (bytes: Buffer) => told.push(bytes)).on('error', () => undefined);
+      socket.on('data', (bytes: Buffer) => received.push(bytes)).on('error', () => undefined);
     });
     other.listen(0, '127.0.0.1');
     await once(other, 'listening');
     const address = other.address();
     const port = typeof address === 'object' ? (address?.port ?? 0) : 0;
-    expect(await answers(port, shown(await folderOf([PEERS])))).toEqual(NOBODY);
-    expect(told).toEqual([]);
+    expect(await callOutcomes(port, credentialsOf(await folderOf([PEERS])))).toEqual(
+      ALL_UNAVAILABLE,
+    );
+    expect(received).toEqual([]);
     other.close();
   });
 
   it('fall back to plaintext only in prefer mode', async () => {
     const port = new GrpcPort({ clock: systemClock });
     open.push(port);
-    for (const plane of ['peer', 'admin', 'client']) addEcho(port, plane);
+    for (const role of ['peer', 'admin', 'client']) addEcho(port, role);
     const number = await port.listen('127.0.0.1', 0);
     const own = await folderOf([PEERS]);
-    expect(await answers(number, shown(own))).toEqual(NOBODY);
-    expect(await answers(number, shown(own, PEERS, 'prefer'))).toEqual(EVERYTHING);
+    expect(await callOutcomes(number, credentialsOf(own))).toEqual(ALL_UNAVAILABLE);
+    expect(await callOutcomes(number, credentialsOf(own, PEERS, 'prefer'))).toEqual(ALL_SERVED);
   });
 });
 
@@ -237,30 +250,30 @@ describe('rotated certificates', () => {
     const server = await folderOf([PEERS]);
     const port = await serve(server);
     const client = await folderOf([PEERS]);
-    const credentialsOfClient = shown(client);
+    const credentialsOfClient = credentialsOf(client);
     using before = new EchoClient(port, credentialsOfClient);
-    await before.ask('peer');
+    await before.echo('peer');
     const next = await TestAuthority.create('next CA');
-    const exchange = async (folder: string): Promise<void> => {
+    const rotate = async (folder: string): Promise<void> => {
       writeTlsFolder(folder, { ...(await next.issue({ names: [PEERS] })), ca: next.cert });
     };
-    await exchange(server);
+    await rotate(server);
     now += 1_000;
-    expect(await answers(port, credentialsOfClient)).toEqual(NOBODY);
-    expect(await before.ask('peer')).toHaveLength(1);
-    await exchange(client);
+    expect(await callOutcomes(port, credentialsOfClient)).toEqual(ALL_UNAVAILABLE);
+    expect(await before.echo('peer')).toHaveLength(1);
+    await rotate(client);
     now += 1_000;
-    expect(await answers(port, credentialsOfClient)).toEqual(EVERYTHING);
-    expect(await before.ask('peer')).toHaveLength(1);
+    expect(await callOutcomes(port, credentialsOfClient)).toEqual(ALL_SERVED);
+    expect(await before.echo('peer')).toHaveLength(1);
   });
 
   it('are ignored while the new files are invalid', async () => {
     const folder = await folderOf([PEERS]);
     const port = await serve(folder);
-    const client = shown(await folderOf([PEERS]));
+    const client = credentialsOf(await folderOf([PEERS]));
     writeFileSync(join(folder, 'tls.key'), otherKey());
     now += 1_000;
-    expect(await answers(port, client)).toEqual(EVERYTHING);
+    expect(await callOutcomes(port, client)).toEqual(ALL_SERVED);
     expect(problems.at(-1)).toContain('tls.key: it does not match the certificate');
   });
 });

@@ -43,24 +43,24 @@ const port = new GrpcPort({ clock: systemClock });
 let address = '';
 let session: ClientHttp2Session;
 /** The calls that reached the handler, in order. */
-const asked: HandledCall<string>[] = [];
+const handled: HandledCall<string>[] = [];
 let pending: (() => void)[] = [];
 
 const handlers: UnaryHandlers = {
-  upper: (call: HandledCall<string>, answer) => {
-    asked.push(call);
+  upper: (call: HandledCall<string>, respond) => {
+    handled.push(call);
     const metadata = new Metadata();
     metadata.set('seen', String(call.metadata.get('shown')));
     call.sendMetadata(metadata);
     const details = `no ${call.request} für`;
     if (call.request === 'throw') throw new Error('a handler that is broken');
-    if (call.request === 'wait') pending.push(() => answer(null, 'too late'));
-    else if (call.request === 'fail') answer({ code: status.ABORTED, details, metadata });
-    else answer(null, call.request.toUpperCase());
+    if (call.request === 'wait') pending.push(() => respond(null, 'too late'));
+    else if (call.request === 'fail') respond({ code: status.ABORTED, details, metadata });
+    else respond(null, call.request.toUpperCase());
   },
 };
 
-type Answer = {
+type UnaryResponse = {
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
   readonly trailers: IncomingHttpHeaders;
@@ -71,14 +71,14 @@ function begin(headers: Readonly<Record<string, string>> = {}): ClientHttp2Strea
   return session.request({ ...usual, ':path': METHOD.path, ...headers });
 }
 
-async function answerTo(call: ClientHttp2Stream): Promise<Answer> {
+async function responseTo(call: ClientHttp2Stream): Promise<UnaryResponse> {
   const trailers = once(call, 'trailers') as Promise<[IncomingHttpHeaders]>;
   const [headers] = (await once(call, 'response')) as [IncomingHttpHeaders];
-  const pieces: Uint8Array[] = [];
-  for await (const piece of call) pieces.push(piece as Uint8Array);
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of call) chunks.push(chunk as Uint8Array);
   return {
     headers,
-    body: Buffer.concat(pieces).subarray(5).toString(),
+    body: Buffer.concat(chunks).subarray(5).toString(),
     trailers: (await trailers)[0],
   };
 }
@@ -91,13 +91,13 @@ function framed(message: string, isCompressed = false): Buffer {
   return frame;
 }
 
-async function ask(
+async function callWith(
   body: Buffer | string,
   headers?: Readonly<Record<string, string>>,
-): Promise<Answer> {
+): Promise<UnaryResponse> {
   const call = begin(headers);
   call.end(typeof body === 'string' ? framed(body) : body);
-  return await answerTo(call);
+  return await responseTo(call);
 }
 
 const DATA = 0;
@@ -113,7 +113,7 @@ function http2Frame(type: number, stream: number, payload: readonly number[]): B
 }
 
 /** Whether grpc-js handled the call; only it sends `grpc-accept-encoding`. */
-const byGrpcJs = ({ headers }: Answer): boolean => 'grpc-accept-encoding' in headers;
+const byGrpcJs = ({ headers }: UnaryResponse): boolean => 'grpc-accept-encoding' in headers;
 
 beforeAll(async () => {
   const upper = (call: ServerUnaryCall<string, string>, done: sendUnaryData<string>): void => {
@@ -126,7 +126,7 @@ beforeAll(async () => {
 });
 
 afterEach(() => {
-  asked.length = 0;
+  handled.length = 0;
 });
 
 afterAll(async () => {
@@ -136,7 +136,7 @@ afterAll(async () => {
 
 describe('a plain unary call', () => {
   it('receives metadata, message and status without going through grpc-js', async () => {
-    const result = await ask('hello', { shown: 'this' });
+    const result = await callWith('hello', { shown: 'this' });
     expect(result).toMatchObject({
       headers: { ':status': 200, 'content-type': 'application/grpc+proto', seen: 'this' },
       body: 'HELLO',
@@ -152,23 +152,23 @@ describe('a plain unary call', () => {
       call.write(Uint8Array.of(byte));
       await new Promise(setImmediate);
     }
-    expect(asked).toHaveLength(0);
+    expect(handled).toHaveLength(0);
     call.end(frame.subarray(-1));
-    expect(await answerTo(call)).toMatchObject({ body: 'IN CHUNKS' });
+    expect(await responseTo(call)).toMatchObject({ body: 'IN CHUNKS' });
   });
 
-  it('passes the caller\'s timeout to the handler', async () => {
+  it("passes the caller's timeout to the handler", async () => {
     const timeouts = [undefined, '0n', '2H', '3M', '4S', '5m', '600u', '7000000n'];
     for (const timeout of timeouts) {
-      await ask('x', timeout === undefined ? {} : { 'grpc-timeout': timeout });
+      await callWith('x', timeout === undefined ? {} : { 'grpc-timeout': timeout });
     }
-    const told = asked.map(({ timeoutMs }) => timeoutMs?.toFixed(1));
+    const timeoutsSeen = handled.map(({ timeoutMs }) => timeoutMs?.toFixed(1));
     const expected = ['0.0', '7200000.0', '180000.0', '4000.0', '5.0', '0.6', '7.0'];
-    expect(told).toEqual([undefined, ...expected]);
+    expect(timeoutsSeen).toEqual([undefined, ...expected]);
   });
 
   it('fails with the status, text and metadata of its handler', async () => {
-    expect(await ask('fail', { shown: 'that' })).toMatchObject({
+    expect(await callWith('fail', { shown: 'that' })).toMatchObject({
       headers: { seen: 'that' },
       body: '',
       trailers: { 'grpc-status': '10', 'grpc-message': 'no%20fail%20f%C3%BCr', seen: 'that' },
@@ -183,12 +183,15 @@ describe('a plain unary call', () => {
     ['a message that cannot be decoded', framed('unreadable'), status.INTERNAL],
     ['a message that is too large', framed('x'.repeat(2_000)), status.RESOURCE_EXHAUSTED],
   ])('is rejected with %s', async (_name, body, code) => {
-    expect(await ask(body)).toMatchObject({ body: '', trailers: { 'grpc-status': String(code) } });
-    expect(asked).toHaveLength(0);
+    expect(await callWith(body)).toMatchObject({
+      body: '',
+      trailers: { 'grpc-status': String(code) },
+    });
+    expect(handled).toHaveLength(0);
   });
 
   it('fails with UNKNOWN when its handler throws', async () => {
-    expect(await ask('throw')).toMatchObject({ trailers: { 'grpc-status': '2' } });
+    expect(await callWith('throw')).toMatchObject({ trailers: { 'grpc-status': '2' } });
   });
 
   it('can be cancelled thousands of times without affecting the connection', async () => {
@@ -202,7 +205,7 @@ describe('a plain unary call', () => {
       });
       await Promise.all(calls);
       expect(session.closed).toBe(false);
-      expect(await ask('next')).toMatchObject({ body: 'NEXT' });
+      expect(await callWith('next')).toMatchObject({ body: 'NEXT' });
     }
   });
 
@@ -214,10 +217,10 @@ describe('a plain unary call', () => {
     call.close(constants.NGHTTP2_CANCEL);
     await once(call, 'close');
     // The server reads the cancellation before it reads this call.
-    await ask('x');
-    for (const answer of pending) answer();
+    await callWith('x');
+    for (const respond of pending) respond();
     pending = [];
-    expect(await ask('next')).toMatchObject({ body: 'NEXT' });
+    expect(await callWith('next')).toMatchObject({ body: 'NEXT' });
   });
 });
 
@@ -234,17 +237,17 @@ describe('grpc-js', () => {
     const client = new Client(address, credentials.createInsecure(), {
       'grpc.default_compression_algorithm': compressionAlgorithms.gzip,
     });
-    const answers = [];
+    const responses = [];
     for (let call = 0; call < 3; call++) {
-      const answered = Promise.withResolvers<string | undefined>();
+      const response = Promise.withResolvers<string | undefined>();
       client.makeUnaryRequest(METHOD.path, bytes, text, 'small', (error, value) => {
-        if (error === null) answered.resolve(value);
-        else answered.reject(error);
+        if (error === null) response.resolve(value);
+        else response.reject(error);
       });
-      answers.push(await answered.promise);
+      responses.push(await response.promise);
     }
     client.close();
-    expect(answers).toEqual(['SMALL', 'SMALL', 'SMALL']);
+    expect(responses).toEqual(['SMALL', 'SMALL', 'SMALL']);
   });
 });
 
@@ -270,11 +273,11 @@ describe('a call that ends before it is dispatched', () => {
       text.length,
       ...Buffer.from(text),
     ]);
-    const greeting = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+    const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
     const frames = [http2Frame(SETTINGS, 0, []), http2Frame(HEADERS, 1, fields), end];
-    socket.end(Buffer.concat([greeting, ...frames]));
+    socket.end(Buffer.concat([preface, ...frames]));
     socket.resume();
     await once(socket, 'close');
-    expect(await ask('next')).toMatchObject({ body: 'NEXT' });
+    expect(await callWith('next')).toMatchObject({ body: 'NEXT' });
   });
 });

@@ -13,9 +13,9 @@ import {
 import { RAFT_SERVICE } from '../../../../../server/raft/transport/raft-service.ts';
 import {
   addressed,
-  beatUntil,
+  heartbeatUntil,
   heartbeat,
-  heartbeatAnswer,
+  heartbeatResponse,
   peerId,
   rounds,
   TransportHost,
@@ -111,7 +111,7 @@ describe('a StreamFrames call', () => {
     const from = peerId('127.0.0.1:1');
     caller.send({ hello: HELLO });
     caller.sendBytes(Buffer.from('\x0a\xff\xff\xff\xff\x0f hostile', 'latin1'));
-    caller.send({ messages: [addressed(heartbeatAnswer(from, host.peer))] });
+    caller.send({ messages: [addressed(heartbeatResponse(from, host.peer))] });
     caller.send({ messages: [addressed(heartbeat(from, host.peer, 5))] });
     await until(() => rounds(host.receiver).includes(5), 'the valid message arrived');
     expect(rounds(host.receiver)).toEqual([5]);
@@ -171,7 +171,7 @@ describe('a StreamFrames call', () => {
     for (let count = 0; count < 5; count++) silent.use(new RawCaller(21085)).send({});
     await until(() => host.transport.counts().framesReceived === 5, 'all streams are open');
     await using server = await TransportHost.start({ port: 21086 });
-    await beatUntil(server, host.peer, () => host.receiver.messages.length > 0);
+    await heartbeatUntil(server, host.peer, () => host.receiver.messages.length > 0);
   });
 
   it('is rejected above the stream limit', async () => {
@@ -194,9 +194,9 @@ describe('a StreamFrames call', () => {
     second.send({ hello: HELLO, messages: [addressed(heartbeat(two, host.peer, 2))] });
     await until(() => host.receiver.messages.length === 2, 'both heartbeats arrived');
     first.stream.close();
-    await until(() => host.receiver.hungUpPeers.length > 0, 'the first caller was reported');
+    await until(() => host.receiver.disconnectedPeers.length > 0, 'the first caller was reported');
     second.send({ messages: [addressed(heartbeat(two, host.peer, 3))] });
     await until(() => rounds(host.receiver).includes(3), 'the second stream still works');
-    expect(host.receiver.hungUpPeers).toEqual([one]);
+    expect(host.receiver.disconnectedPeers).toEqual([one]);
   });
 });

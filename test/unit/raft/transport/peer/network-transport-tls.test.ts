@@ -9,8 +9,8 @@ import { TestAuthority, writeTlsFolder } from '../../../../support/certificates.
 import { heartbeat, TransportHost, until } from '../../../../support/transport-host.ts';
 
 const PEERS = '*.c-peer.demo.svc';
-const authority = await TestAuthority.create('cluster CA');
-const otherAuthority = await TestAuthority.create('other CA');
+const clusterCa = await TestAuthority.create('cluster CA');
+const otherCa = await TestAuthority.create('other CA');
 const root = mkdtempSync(join(tmpdir(), 'atomicraft-peers-'));
 let folders = 0;
 
@@ -23,17 +23,21 @@ async function tlsOf(
   name: string,
   {
     mode = 'require',
-    signer = authority,
+    signer = clusterCa,
   }: { mode?: ServerTls['mode']; signer?: TestAuthority } = {},
 ): Promise<ServerTls> {
   const folder = join(root, String(folders++));
-  writeTlsFolder(folder, { ...(await signer.issue({ names: [name] })), ca: authority.cert });
+  writeTlsFolder(folder, { ...(await signer.issue({ names: [name] })), ca: clusterCa.cert });
   const none = new NameRule('');
   const rules = { peers: new NameRule(PEERS), admins: none, clients: none };
   return { mode, rules, identity: tlsFromFolder(folder, { now: () => 0 }) };
 }
 
-async function talk(a: TransportHost, b: TransportHost, isDone: () => boolean): Promise<void> {
+async function sendHeartbeatsUntil(
+  a: TransportHost,
+  b: TransportHost,
+  isDone: () => boolean,
+): Promise<void> {
   let round = 0;
   await until(() => {
     a.send(heartbeat(a.peer, b.peer, ++round));
@@ -45,17 +49,17 @@ describe('NetworkTransport with TLS', () => {
   it('exchanges messages with servers of the cluster over TLS', async () => {
     await using a = await TransportHost.start({ port: 21110, tls: await tlsOf(PEERS) });
     await using b = await TransportHost.start({ port: 21111, tls: await tlsOf(PEERS) });
-    await talk(a, b, () => b.receiver.messages.length > 0);
-    await talk(b, a, () => a.receiver.messages.length > 0);
+    await sendHeartbeatsUntil(a, b, () => b.receiver.messages.length > 0);
+    await sendHeartbeatsUntil(b, a, () => a.receiver.messages.length > 0);
   });
 
   it.each([
     ['with the certificate of a client', { name: 'app-1' }, /does not match --tls_peer_names/],
-    ['signed by another CA', { name: PEERS, signer: otherAuthority }, /not trusted/],
-  ])('rejects a server %s and logs the reason', async (_who, { name, ...wishes }, why) => {
-    await using a = await TransportHost.start({ port: 21112, tls: await tlsOf(name, wishes) });
+    ['signed by another CA', { name: PEERS, signer: otherCa }, /not trusted/],
+  ])('rejects a server %s and logs the reason', async (_who, { name, ...options }, why) => {
+    await using a = await TransportHost.start({ port: 21112, tls: await tlsOf(name, options) });
     await using b = await TransportHost.start({ port: 21113, tls: await tlsOf(PEERS) });
-    await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
+    await sendHeartbeatsUntil(a, b, () => a.receiver.unreachablePeers.length > 0);
     await until(() => b.logger.lines.some((line) => why.test(line)), 'the rejection is logged');
     expect(b.receiver.messages).toEqual([]);
     expect(b.receiver.announcements).toEqual([]);
@@ -64,7 +68,7 @@ describe('NetworkTransport with TLS', () => {
   it('rejects a server without TLS', async () => {
     await using a = await TransportHost.start({ port: 21114 });
     await using b = await TransportHost.start({ port: 21115, tls: await tlsOf(PEERS) });
-    await talk(a, b, () => a.receiver.unreachablePeers.length > 0);
+    await sendHeartbeatsUntil(a, b, () => a.receiver.unreachablePeers.length > 0);
     expect(b.receiver.messages).toEqual([]);
   });
 
@@ -74,7 +78,7 @@ describe('NetworkTransport with TLS', () => {
       port: 21117,
       tls: await tlsOf(PEERS, { mode: 'prefer' }),
     });
-    await talk(plain, both, () => both.receiver.messages.length > 0);
-    await talk(both, plain, () => plain.receiver.messages.length > 0);
+    await sendHeartbeatsUntil(plain, both, () => both.receiver.messages.length > 0);
+    await sendHeartbeatsUntil(both, plain, () => plain.receiver.messages.length > 0);
   });
 });

@@ -9,9 +9,9 @@ import { TcpProxy } from '../../../../support/tcp-proxy.ts';
 import {
   addressed,
   append,
-  beatUntil,
+  heartbeatUntil,
   heartbeat,
-  heartbeatAnswer,
+  heartbeatResponse,
   peerId,
   RecordingLogger,
   RecordingReceiver,
@@ -20,7 +20,7 @@ import {
   until,
 } from '../../../../support/transport-host.ts';
 
-const REFUSALS = [
+const REJECTIONS = [
   'clusterMismatch',
   'lineageMismatch',
   'incarnationMismatch',
@@ -57,12 +57,12 @@ describe('NetworkTransport between two servers', () => {
     const late = new RecordingReceiver();
     const announcement = { incarnation: 'x' as never, formatVersionMin: 1, formatVersionMax: 1 };
     const peer = peerId('127.0.0.1:21013:1');
-    const leave = b.transport.register({ group: 'g', peer, announcement }, late);
+    const unregister = b.transport.register({ group: 'g', peer, announcement }, late);
     await until(
       () => a.receiver.announcements.some((each) => each.peer === peer),
       'the late node was announced',
     );
-    leave();
+    unregister();
   });
 
   it('rejects a server without a common format version, and both sides log why', async () => {
@@ -92,7 +92,7 @@ describe('NetworkTransport between two servers', () => {
   it('sends the messages of one turn in one frame', async () => {
     await using a = await TransportHost.start({ port: 21018 });
     await using b = await TransportHost.start({ port: 21019 });
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await until(() => a.receiver.announcements.length > 0, 'the connection is open');
     const framesBefore = a.transport.counts().framesSent ?? 0;
     const messagesBefore = a.transport.counts().messagesSent ?? 0;
@@ -109,7 +109,7 @@ describe('NetworkTransport between two servers', () => {
   it('sends urgent messages at once, unless other groups could share the frame', async () => {
     await using a = await TransportHost.start({ port: 21072 });
     await using b = await TransportHost.start({ port: 21073 });
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await until(() => a.receiver.announcements.length > 0, 'the connection is open');
     const sentAtOnce = async (): Promise<number> => {
       // A frame also waits while an earlier write is pending.
@@ -126,12 +126,12 @@ describe('NetworkTransport between two servers', () => {
       formatVersionMin: 1,
       formatVersionMax: 1,
     };
-    const leave = a.transport.register(
+    const unregister = a.transport.register(
       { group: 'other', peer: a.peer, announcement },
       new RecordingReceiver(),
     );
     expect(await sentAtOnce()).toBe(0);
-    leave();
+    unregister();
     expect(await sentAtOnce()).toBe(1);
   });
 
@@ -140,7 +140,7 @@ describe('NetworkTransport between two servers', () => {
     await using b = await TransportHost.start({ port: 21021 });
     b.receiver.onMessage = ({ message }) => {
       if (message.type !== 'heartbeatRequest') return;
-      b.send(heartbeatAnswer(b.peer, a.peer, message.round));
+      b.send(heartbeatResponse(b.peer, a.peer, message.round));
     };
     a.send(heartbeat(a.peer, b.peer, 1), heartbeat(a.peer, b.peer, 2));
     await until(() => a.receiver.messages.length === 2, 'both responses arrived');
@@ -152,20 +152,20 @@ describe('NetworkTransport between two servers', () => {
   it('reports a dead leader to its follower', async () => {
     const a = await TransportHost.start({ port: 21027 });
     await using b = await TransportHost.start({ port: 21028 });
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
-    expect(b.receiver.hungUpPeers).toEqual([]);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    expect(b.receiver.disconnectedPeers).toEqual([]);
     await a.kill();
-    await until(() => b.receiver.hungUpPeers.length > 0, 'the leader was reported');
-    expect(b.receiver.hungUpPeers).toEqual([a.peer]);
+    await until(() => b.receiver.disconnectedPeers.length > 0, 'the leader was reported');
+    expect(b.receiver.disconnectedPeers).toEqual([a.peer]);
   });
 
   it('reports a dead leader behind a proxy that still accepts connections', async () => {
     const a = await TransportHost.start({ port: 21042, peer: peerId('127.0.0.1:21043') });
     await using proxy = await TcpProxy.listen(21043, () => 21042);
     await using b = await TransportHost.start({ port: 21044 });
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     await a.kill();
-    await until(() => b.receiver.hungUpPeers.length > 0, 'the leader was reported');
+    await until(() => b.receiver.disconnectedPeers.length > 0, 'the leader was reported');
     expect(proxy.connections).toBe(1);
   });
 
@@ -176,10 +176,10 @@ describe('NetworkTransport between two servers', () => {
     const peer = peerId('127.0.0.1:21048');
     await using b = await TransportHost.start({ port: 21047, peer, limits });
     await using toB = await TcpProxy.listen(21048, () => 21047);
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     toB.cut();
     await until(() => toA.connections === 1 && toA.openConnections === 0, 'the probe has ended');
-    expect(b.receiver.hungUpPeers).toEqual([]);
+    expect(b.receiver.disconnectedPeers).toEqual([]);
   });
 
   it('does not probe a peer that is not the leader of a local node', async () => {
@@ -189,16 +189,16 @@ describe('NetworkTransport between two servers', () => {
     await using b = await TransportHost.start({ port: 21076, peer });
     await using toB = await TcpProxy.listen(21077, () => 21076);
     b.receiver.isFollower = false;
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
     toB.reset();
-    await beatUntil(a, b.peer, () => a.transport.counts().connected === 2);
+    await heartbeatUntil(a, b.peer, () => a.transport.counts().connected === 2);
     expect(toA.connections).toBe(0);
   });
 
   it('drops a response if there was no request', async () => {
     await using a = await TransportHost.start({ port: 21022 });
     await using b = await TransportHost.start({ port: 21023 });
-    b.send(heartbeatAnswer(b.peer, a.peer));
+    b.send(heartbeatResponse(b.peer, a.peer));
     expect(b.transport.counts().responsesDropped).toBe(1);
     expect(a.receiver.messages).toEqual([]);
   });
@@ -221,11 +221,11 @@ describe('NetworkTransport between two servers', () => {
     expect([proxy.openConnections, proxy.connections]).toEqual([1, 1]);
   });
 
-  it.each(REFUSALS)('reports a rejection to the sender: %s', async (reason) => {
-    const port = 21030 + 2 * REFUSALS.indexOf(reason);
+  it.each(REJECTIONS)('reports a rejection to the sender: %s', async (reason) => {
+    const port = 21030 + 2 * REJECTIONS.indexOf(reason);
     await using a = await TransportHost.start({ port });
     await using b = await TransportHost.start({ port: port + 1 });
-    b.receiver.refusal = reason;
+    b.receiver.rejection = reason;
     a.send(heartbeat(a.peer, b.peer));
     await until(() => (a.transport.counts().rejectedByPeer ?? 0) > 0, 'the rejection arrived');
     expect(a.logger.lines).toContain(`warn a peer rejected our messages: ${reason}`);
@@ -244,8 +244,8 @@ describe('NetworkTransport between two servers', () => {
   it('logs a repeated rejection once and counts every occurrence', async () => {
     await using a = await TransportHost.start({ port: 21040 });
     await using b = await TransportHost.start({ port: 21041 });
-    b.receiver.refusal = 'lineageMismatch';
-    await beatUntil(a, b.peer, () => (a.transport.counts().rejectedByPeer ?? 0) >= 20);
+    b.receiver.rejection = 'lineageMismatch';
+    await heartbeatUntil(a, b.peer, () => (a.transport.counts().rejectedByPeer ?? 0) >= 20);
     const lines = a.logger.lines.filter((line) => line.includes('rejected our messages'));
     expect(lines).toHaveLength(1);
   });
@@ -259,10 +259,10 @@ describe('NetworkTransport when the network fails', () => {
     await until(() => a.receiver.unreachablePeers.length > 0, 'unreachable was reported');
     expect(a.receiver.unreachablePeers[0]).toBe(peer);
     await using b = await TransportHost.start({ port: 21051 });
-    await beatUntil(a, peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
   });
 
-  it('rejects a different server that listens at the peer\'s address', async () => {
+  it("rejects a different server that listens at the peer's address", async () => {
     const port = 21_096;
     await using a = await TransportHost.start({ port: 21_095 });
     await using other = await TransportHost.start({ port, peer: peerId('127.0.0.1:21097') });
@@ -289,11 +289,11 @@ describe('NetworkTransport when the network fails', () => {
   it('reconnects after the peer was killed and restarted', async () => {
     await using a = await TransportHost.start({ port: 21054 });
     const first = await TransportHost.start({ port: 21055 });
-    await beatUntil(a, first.peer, () => first.receiver.messages.length > 0);
+    await heartbeatUntil(a, first.peer, () => first.receiver.messages.length > 0);
     await first.kill();
     await until(() => a.receiver.unreachablePeers.includes(first.peer), 'the break was reported');
     await using second = await TransportHost.start({ port: 21055 });
-    await beatUntil(a, second.peer, () => second.receiver.messages.length > 0);
+    await heartbeatUntil(a, second.peer, () => second.receiver.messages.length > 0);
   });
 
   it('reconnects after resets, cuts and half-open connections, without leaking any', async () => {
@@ -320,13 +320,13 @@ describe('NetworkTransport when the network fails', () => {
     ];
     const arrives = async (): Promise<void> => {
       const before = b.receiver.messages.length;
-      await beatUntil(a, peer, () => b.receiver.messages.length > before);
+      await heartbeatUntil(a, peer, () => b.receiver.messages.length > before);
     };
     await arrives();
     for (const fault of faults) {
       a.receiver.unreachablePeers.length = 0;
       fault();
-      await beatUntil(a, peer, () => a.receiver.unreachablePeers.length > 0);
+      await heartbeatUntil(a, peer, () => a.receiver.unreachablePeers.length > 0);
       proxy.restore();
       await arrives();
     }
@@ -339,10 +339,10 @@ describe('NetworkTransport when the network fails', () => {
     await using b = await TransportHost.start({ port: 21061, peer });
     await using proxy = await TcpProxy.listen(21062, () => 21061);
     proxy.block('toTarget', 'toClient');
-    await beatUntil(a, peer, () => a.receiver.unreachablePeers.length >= 2);
+    await heartbeatUntil(a, peer, () => a.receiver.unreachablePeers.length >= 2);
     expect(a.logger.lines.join()).toContain('no connection within 100 ms');
     proxy.restore();
-    await beatUntil(a, peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
   });
 
   it('closes the socket of an attempt that has timed out', async () => {
@@ -367,7 +367,7 @@ describe('NetworkTransport when the network fails', () => {
     await using b = await TransportHost.start({ port: 21064, limits });
     // The receiving node accepts every message and never responds.
     const enough = (): boolean => b.receiver.messages.length >= 200;
-    await beatUntil(a, b.peer, enough);
+    await heartbeatUntil(a, b.peer, enough);
     expect(a.receiver.unreachablePeers).toEqual([]);
   });
 
@@ -377,7 +377,7 @@ describe('NetworkTransport when the network fails', () => {
     const peer = peerId('127.0.0.1:21067');
     await using b = await TransportHost.start({ port: 21066, peer });
     await using proxy = await TcpProxy.listen(21067, () => 21066);
-    await beatUntil(a, peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
     proxy.delay(100);
     const appends = Array.from({ length: 40 }, (_, at) => append(a.peer, peer, at + 1, 20_000));
     a.send(...appends, heartbeat(a.peer, peer, 77_777));
@@ -397,9 +397,9 @@ describe('NetworkTransport when the network fails', () => {
     await using a = await TransportHost.start({ port: 21068 });
     const peer = peerId('localhost:21069');
     await using b = await TransportHost.start({ port: 21069, peer });
-    await beatUntil(a, peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(a, peer, () => b.receiver.messages.length > 0);
     const nowhere = peerId('no-such-host.invalid:21069');
-    await beatUntil(a, nowhere, () => a.receiver.unreachablePeers.includes(nowhere));
+    await heartbeatUntil(a, nowhere, () => a.receiver.unreachablePeers.includes(nowhere));
   });
 
   it('closes cleanly while connection attempts are in progress', async () => {
@@ -417,7 +417,10 @@ describe('NetworkTransport when the network fails', () => {
     const reported = receiver.unreachablePeers.length;
     transport.send([addressed(heartbeat(peer, peerId('127.0.0.1:21071')))]);
     const before = systemClock.now();
-    await until(() => systemClock.now() > MonotonicMs(before + 300), 'any leftover timer has fired');
+    await until(
+      () => systemClock.now() > MonotonicMs(before + 300),
+      'any leftover timer has fired',
+    );
     expect(receiver.unreachablePeers).toHaveLength(reported);
   });
 });
@@ -434,8 +437,8 @@ describe('NetworkTransport with a secret', () => {
   ])('accepts servers that present it, also during rotation: %s', async (_, next, old) => {
     await using a = await TransportHost.start({ port: 21090, secret: secret(next, old) });
     await using b = await TransportHost.start({ port: 21091, secret: secret(old, next) });
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
-    await beatUntil(b, a.peer, () => a.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(b, a.peer, () => a.receiver.messages.length > 0);
   });
 
   it.each([
@@ -450,7 +453,7 @@ describe('NetworkTransport with a secret', () => {
       ...(theirs !== undefined && { secret: theirs }),
     });
     await using b = await TransportHost.start({ port: 21093, secret: secret('right') });
-    await beatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 4);
+    await heartbeatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 4);
     expect(b.receiver.messages).toEqual([]);
     expect(b.receiver.announcements).toEqual([]);
     expect(a.logger.lines).toEqual([
@@ -472,27 +475,27 @@ describe('NetworkTransport with a secret', () => {
     await expect(read).rejects.toMatchObject({ code: 'EACCES' });
     copy.close();
     await using c = await TransportHost.start({ port: 21096, secret: secret('right') });
-    const shown = c.transport.openCopy({ ...from, local: c.peer });
-    await expect(shown.list(signal)).rejects.toMatchObject({ code: 'ENOENT' });
-    shown.close();
+    const authenticated = c.transport.openCopy({ ...from, local: c.peer });
+    await expect(authenticated.list(signal)).rejects.toMatchObject({ code: 'ENOENT' });
+    authenticated.close();
   });
 
-  it('falls back to a peer\'s source address while its name does not resolve', async () => {
+  it("falls back to a peer's source address while its name does not resolve", async () => {
     const peer = peerId('moved.invalid:21098');
     await using a = await TransportHost.start({ port: 21097, secret: secret('right') });
     await using b = await TransportHost.start({ port: 21098, peer, secret: secret('right') });
-    await beatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 0);
+    await heartbeatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 0);
     expect(b.receiver.messages).toEqual([]);
-    await beatUntil(b, a.peer, () => a.receiver.messages.length > 0);
-    await beatUntil(a, b.peer, () => b.receiver.messages.length > 0);
+    await heartbeatUntil(b, a.peer, () => a.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => b.receiver.messages.length > 0);
   });
 
   it('does not trust the source address of a peer without a shared secret', async () => {
     const peer = peerId('moved.invalid:21100');
     await using a = await TransportHost.start({ port: 21099 });
     await using b = await TransportHost.start({ port: 21100, peer });
-    await beatUntil(b, a.peer, () => a.receiver.messages.length > 0);
-    await beatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 2);
+    await heartbeatUntil(b, a.peer, () => a.receiver.messages.length > 0);
+    await heartbeatUntil(a, b.peer, () => (a.transport.counts().disconnected ?? 0) > 2);
     expect(b.receiver.messages).toEqual([]);
   });
 });

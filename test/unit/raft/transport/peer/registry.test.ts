@@ -15,8 +15,8 @@ function register(registry: Registry, group: string, versions: readonly [number,
   const receiver = new RecordingReceiver();
   const [formatVersionMin, formatVersionMax] = versions;
   const announcement = { incarnation: Incarnation('disk'), formatVersionMin, formatVersionMax };
-  const leave = registry.add({ group, peer: A, announcement, receiver });
-  return { receiver, leave };
+  const unregister = registry.add({ group, peer: A, announcement, receiver });
+  return { receiver, leave: unregister };
 }
 
 describe('incompatibility', () => {

@@ -53,10 +53,10 @@ describe('SendQueue', () => {
 
   it('rejects appends above the byte limit and still accepts a heartbeat', () => {
     const queue = new SendQueue(LIMITS);
-    const taken = [1, 2, 3].map((index) =>
+    const accepted = [1, 2, 3].map((index) =>
       queue.push(addressed(append(A, B, index, 2_000)), MonotonicMs(0)),
     );
-    expect(taken).toEqual([true, true, false]);
+    expect(accepted).toEqual([true, true, false]);
     expect(queue.push(addressed(heartbeat(A, B, 1)), MonotonicMs(0))).toBe(true);
     expect(frames(queue).flat()).toEqual(['heartbeat 1', 'append 1', 'append 2']);
   });

@@ -10,18 +10,18 @@ function trafficLog() {
     lines.push({ message, fields });
   };
   const log = new TrafficLog({ now: () => MonotonicMs(now) }, { ...silentLogger, warn });
-  const pass = (ms: number): void => {
+  const advance = (ms: number): void => {
     now += ms;
   };
-  return { log, lines, pass };
+  return { log, lines, pass: advance };
 }
 
 describe('TrafficLog', () => {
   it('repeats a warning after ten seconds, with the number of suppressed lines', () => {
-    const { log, lines, pass } = trafficLog();
+    const { log, lines, pass: advance } = trafficLog();
     for (let second = 0; second < 11; second++) {
       log.warn('malformed', 'dropped', 'peer', 'why');
-      pass(1_000);
+      advance(1_000);
     }
     expect(lines.map(({ fields }) => fields)).toEqual([
       { peer: 'peer', reason: 'why' },
@@ -31,10 +31,10 @@ describe('TrafficLog', () => {
   });
 
   it('limits the number of lines that remote callers can cause', () => {
-    const { log, lines, pass } = trafficLog();
+    const { log, lines, pass: advance } = trafficLog();
     for (let at = 0; at < 5_000; at++) log.warn('malformed', 'dropped', `peer ${at}`, 'why');
     expect(lines).toHaveLength(512);
-    pass(10_000);
+    advance(10_000);
     log.warn('malformed', 'dropped', 'a new one', 'why');
     expect(lines).toHaveLength(513);
   });

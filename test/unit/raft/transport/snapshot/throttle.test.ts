@@ -18,18 +18,18 @@ function memberWith(bytesPerSecond: number) {
   /** Returns the time of each read, in milliseconds since the start of the copy. */
   async function copy(meanwhile = () => clock.advance(200)): Promise<readonly number[]> {
     const start = clock.now();
-    const askedAt: number[] = [];
+    const readTimes: number[] = [];
     const client: SnapshotCopyClient = {
       list: () => Promise.resolve([]),
       read: (_name, _offset, { bytesMax, signal }) => {
         signal.throwIfAborted();
-        askedAt.push(clock.now() - start);
+        readTimes.push(clock.now() - start);
         return Promise.resolve(new Uint8Array(bytesMax));
       },
       close: () => undefined,
     };
     await Promise.all([fetch({ client, clock }), meanwhile()]);
-    return askedAt;
+    return readTimes;
   }
   return { clock, stop, copy };
 }
@@ -52,9 +52,9 @@ it('skips throttling for a copy soon after the previous one, but not for a later
 
 it('stops an aborted copy without waiting', async () => {
   const { stop, copy } = memberWith(1);
-  const giveUp = async (): Promise<void> => {
+  const abort = async (): Promise<void> => {
     await settled();
     stop.abort(new Error('aborted by the test'));
   };
-  await expect(copy(giveUp)).rejects.toThrow('aborted by the test');
+  await expect(copy(abort)).rejects.toThrow('aborted by the test');
 });
