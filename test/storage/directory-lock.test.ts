@@ -30,7 +30,7 @@ async function start(): Promise<Contender> {
   const args = ['test/support/lock-holder.ts', directory];
   const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const [chunk] = (await once(child.stdout, 'data')) as [Buffer];
-  const contender = { child, says: chunk.toString().trim() };
+  const contender = { child, output: chunk.toString().trim() };
   contenders.push(contender);
   return contender;
 }

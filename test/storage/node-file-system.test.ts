@@ -14,14 +14,17 @@ afterAll(() => {
 });
 
 describe('nodeFileSystem', () => {
-  it.each(['read', 'write', 'create'] as const)('does not follow symbolic links (%s)', async (mode) => {
-    const target = join(folder, 'secret');
-    const link = join(folder, `link to ${mode}`);
-    writeFileSync(target, 'foreign content');
-    symlinkSync(target, link);
-    await expect(nodeFileSystem.open(link, mode)).rejects.toThrow(/ELOOP/);
-    expect(readFileSync(target, 'utf8')).toBe('foreign content');
-  });
+  it.each(['read', 'write', 'create'] as const)(
+    'does not follow symbolic links (%s)',
+    async (mode) => {
+      const target = join(folder, 'secret');
+      const link = join(folder, `link to ${mode}`);
+      writeFileSync(target, 'foreign content');
+      symlinkSync(target, link);
+      await expect(nodeFileSystem.open(link, mode)).rejects.toThrow(/ELOOP/);
+      expect(readFileSync(target, 'utf8')).toBe('foreign content');
+    },
+  );
 
   it('does not report an inaccessible path as a missing file', async () => {
     const file = join(folder, 'a file');

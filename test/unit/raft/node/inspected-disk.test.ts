@@ -93,9 +93,7 @@ describe('inspectedDisk', () => {
 
   it('reports the first corruption that was found', async () => {
     const log = { ...content().log, firstIndex: LogIndex(55) };
-    const { corruption } = await inspectedDisk(
-      content({ log, corruption: 'a bit flipped' }),
-    );
+    const { corruption } = await inspectedDisk(content({ log, corruption: 'a bit flipped' }));
     expect(corruption).toBe('a bit flipped');
   });
 

@@ -166,9 +166,24 @@ describe('log and snapshot at startup', () => {
 
   it.each<[string, Disk, readonly [number, number], readonly number[]]>([
     ['keeps a log without a snapshot', { log: [1, 9] }, [1, 9], []],
-    ['keeps a log that contains the snapshot index', { log: [3, 9], snapshot: { index: 5, term: 3 } }, [3, 9], []],
-    ['keeps a log that starts right after the snapshot', { log: [6, 9], snapshot: { index: 5, term: 3 } }, [6, 9], []],
-    ['keeps an empty log after the snapshot', { log: [6, 5], snapshot: { index: 5, term: 3 } }, [6, 5], []],
+    [
+      'keeps a log that contains the snapshot index',
+      { log: [3, 9], snapshot: { index: 5, term: 3 } },
+      [3, 9],
+      [],
+    ],
+    [
+      'keeps a log that starts right after the snapshot',
+      { log: [6, 9], snapshot: { index: 5, term: 3 } },
+      [6, 9],
+      [],
+    ],
+    [
+      'keeps an empty log after the snapshot',
+      { log: [6, 5], snapshot: { index: 5, term: 3 } },
+      [6, 5],
+      [],
+    ],
     [
       'resets a log that ends before the snapshot',
       { log: [1, 3], snapshot: { index: 5, term: 3 } },

@@ -7,7 +7,7 @@ afterEach(async () => {
   await group?.shutdown();
 });
 
-it('prints the lines of braft\'s page in the same order, for a leader and a follower', async () => {
+it("prints the lines of braft's page in the same order, for a leader and a follower", async () => {
   group = new NodeGroup('abc');
   await group.startAll();
   const leader = await group.leader();
