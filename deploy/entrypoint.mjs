@@ -1,4 +1,4 @@
-// The one program of the image: its first argument says which part of the product runs.
+// Entry point of the image. The first argument selects the program to run.
 const PROGRAMS = {
   server: '../dist/atomic-server/main.cjs',
   client: '../dist/atomic/main.js',

@@ -1,4 +1,4 @@
-# Made from helm/atomic-operator: helm template atomic-operator helm/atomic-operator -n atomicraft-system --skip-tests
+# Generated from helm/atomic-operator: helm template atomic-operator helm/atomic-operator -n atomicraft-system --skip-tests
 # Apply it with: kubectl apply --server-side -f deploy/operator.yaml
 apiVersion: v1
 kind: Namespace

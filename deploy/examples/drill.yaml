@@ -1,5 +1,5 @@
-# Three servers for the disaster drill of docs/operations.md: a lost majority is noticed after seconds,
-# not minutes. Not for data that anybody needs.
+# Three servers for the disaster recovery drill in docs/operations.md. The operator reports quorum
+# loss after seconds instead of minutes. Do not use these settings in production.
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicCluster
 metadata:

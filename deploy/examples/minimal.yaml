@@ -1,4 +1,4 @@
-# Three servers with the cluster's default storage.
+# Three servers with the default storage class.
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicCluster
 metadata:

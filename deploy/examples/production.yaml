@@ -1,4 +1,4 @@
-# Five servers that stand the loss of two, each on a node of its own.
+# Five servers on separate nodes. The cluster tolerates the loss of two.
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicCluster
 metadata:

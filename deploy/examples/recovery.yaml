@@ -1,19 +1,20 @@
-# The plan of a recovery of a cluster whose majority is lost. The operator makes one by itself; this
-# asks for another one. Nothing is done before somebody who has the verb `approve` on
-# atomicclusterrecoveries approves the plan: kubectl atomic recover approve counters --plan HASH
+# Requests a recovery plan for a cluster that has lost its quorum. The operator also creates one
+# automatically. The plan runs only after a user with the verb `approve` on atomicclusterrecoveries
+# approves it with `kubectl atomic recover approve counters --plan HASH`.
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicClusterRecovery
 metadata:
   name: counters-1
 spec:
   clusterName: counters
-  # Members to go on with. Default: all whose disk can be read and holds the latest history.
+  # Members to continue with. Default: all members whose disk is readable and has the latest
+  # lineage.
   survivors: []
-  # Members whose disk nobody has read and that are not known to be lost: what only they hold is
-  # given up. The plan says which must be named. Needs the verb `approve`.
+  # Members whose disk could not be inspected and is not known to be lost. Writes that only they
+  # hold are discarded. The plan lists the members to name here. Requires the verb `approve`.
   acceptMissing: []
-  # Members that may still run somewhere and could form the old majority. The plan says which must be
-  # named. Needs the verb `approve`.
+  # Members that may still be running and could form the old quorum. The plan lists the members to
+  # name here. Requires the verb `approve`.
   acceptUnfenced: []
-  # Reads are served after the reset, writes once `resolution` says Reopen.
+  # After the reset the cluster serves reads. It accepts writes once `resolution` is set to Reopen.
   reopen: Manual

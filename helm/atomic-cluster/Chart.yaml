@@ -1,6 +1,6 @@
 apiVersion: v2
 name: atomic-cluster
-description: One AtomicCluster, a replicated group of atomic counters. Needs the chart atomic-operator.
+description: One AtomicCluster, a replicated group of atomic counters. Requires the atomic-operator chart.
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -1,6 +1,6 @@
-# Every field of an AtomicCluster's spec may stand here; see docs/reference/atomic-cluster.md.
-# What is left out has the default of the definition. `replicas` too: then kubectl scale, or whoever
-# else scales, has the say.
+# Any field of an AtomicCluster's spec can be set here; see docs/reference/atomic-cluster.md.
+# Omitted fields get the CRD's defaults. Omit `replicas` to manage it with kubectl scale or an
+# autoscaler.
 #
 # replicas: 3
 # storage:
@@ -13,8 +13,9 @@ nameOverride: ''
 annotations: {}
 
 test:
-  # The image that `helm test` counts with, on counter 9007199254740991. Default: the servers' own,
-  # by image.repository and version; else the release that this chart came with.
+  # Image for `helm test`, which writes to counter 9007199254740991. Default: the server image given
+  # by image.repository and version, otherwise the chart's appVersion.
   image: ''
-  # Secret with the certificate that it shows where `tls` is set. Default: that of the members.
+  # Secret with the client certificate for `helm test` when `tls` is set. Default: the members'
+  # Secret.
   tlsSecretName: ''

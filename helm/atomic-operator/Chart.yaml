@@ -1,6 +1,6 @@
 apiVersion: v2
 name: atomic-operator
-description: Runs AtomicClusters, replicated groups of atomic counters - creates, scales, rolls and heals them.
+description: Operator that creates, scales, upgrades and repairs AtomicClusters (replicated atomic counters).
 type: application
 version: 0.1.0
 appVersion: 0.1.0

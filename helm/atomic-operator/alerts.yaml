@@ -1,10 +1,10 @@
-# Alerts about clusters and their operator; docs/operations.md says what each one means. The chart makes
-# a PrometheusRule of this file (monitoring.prometheusRule). Without the Prometheus operator, name it in
-# rule_files, and give the samples of each member the labels namespace, atomicraft_dev_cluster and pod.
+# Alerts for clusters and the operator; docs/operations.md explains each one. The chart wraps this
+# file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
+# rule_files and label the samples of each member with namespace, atomicraft_dev_cluster and pod.
 groups:
   - name: atomicraft-clusters
     rules:
-      # The members' own word; where nobody scrapes them or none is left, the operator's.
+      # Uses the members' metrics, or the operator's condition if no member is scraped.
       - alert: AtomicClusterWithoutLeader
         expr: |
           (
@@ -16,7 +16,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} leads, so it answers neither reads nor writes.
+          summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no leader and cannot serve reads or writes.
           runbook_url: docs/operations.md#atomicclusterwithoutleader
       - alert: AtomicClusterQuorumLost
         expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="QuorumLost", status="True"}) == 1
@@ -24,27 +24,27 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost the majority of its members, and nothing brings them back by itself.'
+          summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost its quorum and cannot recover automatically.'
           runbook_url: docs/operations.md#atomicclusterquorumlost
-      - alert: AtomicRecoveryWaits
+      - alert: AtomicRecoveryNeedsAction
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="RecoveryRequired", status="True", reason=~"Incomplete|PlanReady|ReadOnly"}) == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} waits for a person ({{ $labels.reason }}).
-          runbook_url: docs/operations.md#atomicrecoverywaits
+          summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} needs action from an administrator ({{ $labels.reason }}).
+          runbook_url: docs/operations.md#atomicrecoveryneedsaction
       - alert: AtomicClusterToleranceZero
         expr: |
           max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) == 0
           and
           max by (namespace, atomicraft_dev_cluster, group) (raft_voters) >= 3
-        # Longer than a restart, and than the operator waits before it replaces a member.
+        # Longer than a restart, and than the default grace period before a member is replaced.
         for: 10m
         labels:
           severity: critical
         annotations:
-          summary: The next member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} that fails stops it.
+          summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} becomes unavailable if one more member fails.
           runbook_url: docs/operations.md#atomicclustertolerancezero
       - alert: AtomicStateDiffers
         expr: sum by (namespace, atomicraft_dev_cluster, group) (increase(atomic_state_checks_total{result="differs"}[1h])) > 0
@@ -52,26 +52,26 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} held different counters at the same place of the log.
+          summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had different counter values at the same log index.
           runbook_url: docs/operations.md#atomicstatediffers
-      - alert: AtomicDiskFills
+      - alert: AtomicDiskFillingUp
         expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.05
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-          runbook_url: docs/operations.md#atomicdiskfills
-      - alert: AtomicDiskFills
+          runbook_url: docs/operations.md#atomicdiskfillingup
+      - alert: AtomicDiskFillingUp
         expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.15
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-          runbook_url: docs/operations.md#atomicdiskfills
-      # Where no other member may fail, AtomicClusterToleranceZero tells.
-      - alert: AtomicMemberSilent
+          runbook_url: docs/operations.md#atomicdiskfillingup
+      # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
+      - alert: AtomicMemberUnresponsive
         expr: |
           min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 0
           and on (namespace, atomicraft_dev_cluster, group)
@@ -80,8 +80,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} does not answer its leader.'
-          runbook_url: docs/operations.md#atomicmembersilent
+          summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not responding to the leader.'
+          runbook_url: docs/operations.md#atomicmemberunresponsive
       - alert: AtomicMemberLags
         expr: |
           max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
@@ -93,24 +93,24 @@ groups:
         annotations:
           summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is {{ $value | humanize }} entries behind its leader.'
           runbook_url: docs/operations.md#atomicmemberlags
-      - alert: AtomicClusterElectsOften
+      - alert: AtomicClusterFrequentElections
         expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term[15m])) > 4
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has elected a leader {{ $value }} times in 15 minutes.'
-          runbook_url: docs/operations.md#atomicclusterelectsoften
-      # A change of leader is over much sooner.
-      - alert: AtomicOtherHistory
+          runbook_url: docs/operations.md#atomicclusterfrequentelections
+      # During a normal leader change, two leaders overlap for much less than two minutes.
+      - alert: AtomicLineageMismatch
         expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader) > 1
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lead, each in a history of its own.'
-          runbook_url: docs/operations.md#atomicotherhistory
-      - alert: AtomicOtherHistory
+          summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are leaders, each in a different lineage.'
+          runbook_url: docs/operations.md#atomiclineagemismatch
+      - alert: AtomicLineageMismatch
         expr: |
           max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
           or
@@ -119,15 +119,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.pod }} meets a member of another history of its group.'
-          runbook_url: docs/operations.md#atomicotherhistory
+          summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
+          runbook_url: docs/operations.md#atomiclineagemismatch
       - alert: AtomicDiskSyncsSlowly
         expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket[5m]))) > 0.2
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to make writes durable.
+          summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to sync writes (p99).
           runbook_url: docs/operations.md#atomicdisksyncsslowly
       - alert: AtomicEventLoopLags
         expr: |
@@ -138,36 +138,36 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.pod }} is held up for {{ $value | humanizeDuration }} at a time, near its election timeout.'
+          summary: The event loop of {{ $labels.namespace }}/{{ $labels.pod }} lags by {{ $value | humanizeDuration }} (p99), which risks an election timeout.
           runbook_url: docs/operations.md#atomiceventlooplags
   - name: atomicraft-operator
     rules:
-      - alert: AtomicOperatorGone
+      - alert: AtomicOperatorDown
         expr: absent(leader_election_master_status{name="atomic-operator"} == 1)
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: No operator of AtomicClusters works, so nobody scales, rolls or heals them.
-          runbook_url: docs/operations.md#atomicoperatorgone
-      - alert: AtomicOperatorFails
+          summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
+          runbook_url: docs/operations.md#atomicoperatordown
+      - alert: AtomicOperatorReconcileErrors
         expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller="atomiccluster"}[10m])) > 10
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: The operator of AtomicClusters has failed {{ $value | humanize }} times in 10 minutes.
-          runbook_url: docs/operations.md#atomicoperatorfails
-      # A lost quorum stalls it too, and has an alert of its own.
+          summary: The Atomicraft operator had {{ $value | humanize }} reconciliation errors in 10 minutes.
+          runbook_url: docs/operations.md#atomicoperatorreconcileerrors
+      # Quorum loss also stalls the operator, but has its own alert.
       - alert: AtomicClusterStalled
         expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Stalled", status="True", reason!="QuorumLost"}) == 1
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: The operator cannot go on with {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} by itself ({{ $labels.reason }}).
+          summary: The operator cannot make progress on {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without intervention ({{ $labels.reason }}).
           runbook_url: docs/operations.md#atomicclusterstalled
-      # Of a group that writes nothing the watermark stays as it is.
+      # The watermark of an idle group does not change, so the alert requires new commits.
       - alert: AtomicWatermarkStale
         expr: |
           time() - max by (namespace, atomicraft_dev_cluster) (atomic_cluster_watermark_timestamp_seconds) > 600
@@ -178,7 +178,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The operator has not noted for {{ $value | humanizeDuration }} how far {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has written.
+          summary: The operator has not recorded the commit index of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} for {{ $value | humanizeDuration }}.
           runbook_url: docs/operations.md#atomicwatermarkstale
       - alert: AtomicApprovalsUnguarded
         expr: max by (namespace) (atomic_recovery_approvals_guarded) == 0
@@ -186,5 +186,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Nothing makes sure that only those approve recoveries who may, so the operator would carry none out.
+          summary: Approval permissions are not enforced, so the operator will not run recoveries.
           runbook_url: docs/operations.md#atomicapprovalsunguarded

@@ -1,48 +1,49 @@
-# The image of the operator, and of the servers for which an AtomicCluster names none.
+# Image of the operator, and the default image of the servers.
 image:
-  # Without a tag.
+  # Image name without a tag.
   repository: ghcr.io/atomicraft/atomicraft
-  # Also the version of clusters that name none. Default: the chart's appVersion.
+  # Image tag, and the default version of clusters. Default: the chart's appVersion.
   tag: ''
   # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-  # Secrets of the registry, such as [{name: registry}].
+  # Image pull secrets, such as [{name: registry}].
   pullSecrets: []
 
-# The one namespace to look after. Empty: all namespaces; only then may the operator see nodes and
-# volumes, and replace members whose node is gone.
+# Namespace to watch. Empty means all namespaces. Only then can the operator read nodes and
+# persistent volumes, and replace members whose node no longer exists.
 watchNamespace: ''
 
-# One works at a time; another one takes over within seconds. More than one get a disruption budget.
+# Number of operator pods. One is the leader; a standby takes over within seconds. With more than
+# one, the chart adds a PodDisruptionBudget.
 replicas: 1
 
-# Clusters looked at at once.
+# Number of clusters that are reconciled concurrently.
 workers: 16
 
-# Clusters rolled at once when they need other pods only because the operator is another version.
-# What you change yourself never waits.
+# Maximum number of concurrent rolling updates caused only by an operator upgrade. Rolling updates
+# caused by a spec change are not limited.
 maxConcurrentRolls: 1
 
-# Least severe level that is logged: error, warn, info or debug.
+# Minimum log level: error, warn, info or debug.
 logLevel: info
 
 crds:
-  # Install and upgrade the definition of AtomicCluster with this release. It is kept when the
-  # release is uninstalled, since all clusters would go with it.
+  # Install and upgrade the CRDs with this release. Uninstalling the release keeps them, because
+  # deleting a CRD deletes all clusters.
   enabled: true
 
-# Let everybody who may view or edit in a namespace do so with AtomicClusters and with plans of
-# recoveries. Without this, crds.enabled and guardPolicies.enabled, a release with watchNamespace
-# makes nothing outside of namespaces.
+# Add AtomicClusters and AtomicClusterRecoveries to the built-in view, edit and admin roles. If
+# this, crds.enabled and guardPolicies.enabled are all off, a release with watchNamespace creates no
+# cluster-scoped objects.
 aggregateRoles: true
 
 guardPolicies:
-  # Policies of the API server: only who has the verb approve on atomicclusterrecoveries approves one,
-  # and nobody but the operator scales the StatefulSets of clusters. With a role for those who approve,
-  # atomicraft-recovery-approver. true, false, or Auto: where the operator looks after all namespaces.
+  # Install admission policies that require the verb approve on atomicclusterrecoveries to approve a
+  # recovery, and allow only the operator to scale a cluster's StatefulSet. Also installs the
+  # ClusterRole atomicraft-recovery-approver. true, false, or Auto (on if watchNamespace is empty).
   enabled: Auto
-  # An operator whose release does not bring the policies may not look for them, and carries no
-  # recovery out. true: an administrator has seen to it that only those approve who may.
+  # If the release does not install the policies, the operator may lack permission to read them, and
+  # then runs no recovery. Set to true if approval permissions are enforced by other means.
   elsewhere: false
 
 # Resources of the operator's container.
@@ -59,23 +60,24 @@ nodeSelector: {}
 # Taints that the operator tolerates.
 tolerations: []
 
-# Affinity of the operator's pods. They prefer different nodes in any case.
+# Affinity of the operator's pods. They always prefer to run on different nodes.
 affinity: {}
 
 # Priority class of the operator's pods.
 priorityClassName: ''
 
-# More annotations of the operator's pods.
+# Additional annotations of the operator's pods.
 podAnnotations: {}
 
 monitoring:
-  # A ServiceMonitor for the operator's metrics; needs the Prometheus operator.
+  # Create a ServiceMonitor for the operator's metrics. Requires the Prometheus operator.
   serviceMonitor: false
-  # Alerts about clusters and the operator; needs the Prometheus operator. Most of those about clusters
-  # need spec.monitoring.serviceMonitor: Enabled there, the others serviceMonitor here.
+  # Create alerts for the clusters and the operator. Requires the Prometheus operator. Most cluster
+  # alerts need spec.monitoring.serviceMonitor: Enabled in the AtomicCluster; the other alerts need
+  # serviceMonitor above.
   prometheusRule: false
-  # Where people find docs/operations.md: each alert has a link to its section.
+  # URL of docs/operations.md. Each alert links to its section there.
   runbook: docs/operations.md
-  # Dashboards of a cluster and of the operator, as ConfigMaps that Grafana's side car finds by the
-  # label grafana_dashboard.
+  # Create the cluster and operator dashboards as ConfigMaps with the label grafana_dashboard, which
+  # the Grafana sidecar discovers.
   dashboards: false

@@ -31,13 +31,13 @@ seccompProfile:
   type: RuntimeDefault
 {{- end }}
 
-{{/* Whether the release brings the guard policies, "true" or "false". */}}
+{{/* Whether the release installs the guard policies, "true" or "false". */}}
 {{- define "operator.guarded" -}}
 {{- $enabled := toString .Values.guardPolicies.enabled -}}
 {{- if eq $enabled "Auto" }}{{ empty .Values.watchNamespace }}{{ else }}{{ $enabled }}{{ end -}}
 {{- end }}
 
-{{/* To see whether only those approve recoveries who may. */}}
+{{/* Lets the operator check that approval permissions are enforced. */}}
 {{- define "operator.guardRules" -}}
 - apiGroups: [admissionregistration.k8s.io]
   resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
@@ -45,7 +45,7 @@ seccompProfile:
   verbs: [get]
 {{- end }}
 
-{{/* What the operator may do in the namespaces that it looks after. No list or watch of secrets. */}}
+{{/* Permissions of the operator in watched namespaces. It cannot list or watch Secrets. */}}
 {{- define "operator.rules" -}}
 - apiGroups: [atomicraft.dev]
   resources: [atomicclusters]
@@ -53,22 +53,23 @@ seccompProfile:
 - apiGroups: [atomicraft.dev]
   resources: [atomicclusters/status]
   verbs: [patch]
-# No approve: that is for people.
+# The verb approve is reserved for administrators.
 - apiGroups: [atomicraft.dev]
   resources: [atomicclusterrecoveries]
   verbs: [get, list, watch, create]
 - apiGroups: [atomicraft.dev]
   resources: [atomicclusterrecoveries/status]
   verbs: [patch]
-# Reads a volume whose own pod cannot run.
+# Jobs inspect the volume of a member whose pod cannot run.
 - apiGroups: [batch]
   resources: [jobs]
   verbs: [create, delete]
-# Owner references that block deletion, where the cluster checks them.
+# Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
 - apiGroups: [atomicraft.dev]
   resources: [atomicclusters/finalizers]
   verbs: [update]
-# Delete: without its pods, to create it again with another size of volumes.
+# To change the volume size, the operator deletes the StatefulSet (keeping its pods) and recreates
+# it.
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]
@@ -96,7 +97,7 @@ seccompProfile:
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]
-# Where the Prometheus operator is installed.
+# Used only if the Prometheus operator is installed.
 - apiGroups: [monitoring.coreos.com]
   resources: [servicemonitors]
   verbs: [get, create, patch, delete]

@@ -23,7 +23,7 @@ spec:
     matchLabels: {{- include "operator.selector" . | nindent 6 }}
   endpoints:
     - port: http
-      # What is told of a cluster has the cluster's namespace.
+      # Keep the namespace label of per-cluster metrics, which is the cluster's namespace.
       honorLabels: true
 {{- end }}
 {{- if .Values.monitoring.prometheusRule }}

@@ -59,7 +59,7 @@ metadata:
   labels: {{- include "operator.labels" . | nindent 4 }}
 rules:
   {{- include "operator.rules" . | nindent 2 }}
-  # Whether the node of a volume is gone for good.
+  # Used to detect that a volume's node no longer exists.
   - apiGroups: ['']
     resources: [nodes, persistentvolumes]
     verbs: [get, list, watch]
@@ -105,7 +105,7 @@ subjects:
 {{- end }}
 {{- if .Values.aggregateRoles }}
 ---
-# For people: who may view or edit in a namespace may do so with AtomicClusters and plans of recoveries.
+# Adds AtomicClusters and AtomicClusterRecoveries to the built-in view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

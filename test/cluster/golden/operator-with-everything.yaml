@@ -2610,14 +2610,14 @@ spec:
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost the majority of its members, and nothing brings them back by itself.'
             runbook_url: docs/operations.md#atomicclusterquorumlost
-        - alert: AtomicRecoveryWaits
+        - alert: AtomicRecoveryNeedsAction
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="RecoveryRequired", status="True", reason=~"Incomplete|PlanReady|ReadOnly"}) == 1
           for: 1m
           labels:
             severity: critical
           annotations:
             summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} waits for a person ({{ $labels.reason }}).
-            runbook_url: docs/operations.md#atomicrecoverywaits
+            runbook_url: docs/operations.md#atomicrecoveryneedsaction
         - alert: AtomicClusterToleranceZero
           expr: |
             max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) == 0
@@ -2638,24 +2638,24 @@ spec:
           annotations:
             summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} held different counters at the same place of the log.
             runbook_url: docs/operations.md#atomicstatediffers
-        - alert: AtomicDiskFills
+        - alert: AtomicDiskFillingUp
           expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.05
           for: 1m
           labels:
             severity: critical
           annotations:
             summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-            runbook_url: docs/operations.md#atomicdiskfills
-        - alert: AtomicDiskFills
+            runbook_url: docs/operations.md#atomicdiskfillingup
+        - alert: AtomicDiskFillingUp
           expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.15
           for: 10m
           labels:
             severity: warning
           annotations:
             summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
-            runbook_url: docs/operations.md#atomicdiskfills
+            runbook_url: docs/operations.md#atomicdiskfillingup
         # Where no other member may fail, AtomicClusterToleranceZero tells.
-        - alert: AtomicMemberSilent
+        - alert: AtomicMemberUnresponsive
           expr: |
             min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 0
             and on (namespace, atomicraft_dev_cluster, group)
@@ -2665,7 +2665,7 @@ spec:
             severity: warning
           annotations:
             summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} does not answer its leader.'
-            runbook_url: docs/operations.md#atomicmembersilent
+            runbook_url: docs/operations.md#atomicmemberunresponsive
         - alert: AtomicMemberLags
           expr: |
             max by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_lag_entries) > 100000
@@ -2677,24 +2677,24 @@ spec:
           annotations:
             summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is {{ $value | humanize }} entries behind its leader.'
             runbook_url: docs/operations.md#atomicmemberlags
-        - alert: AtomicClusterElectsOften
+        - alert: AtomicClusterFrequentElections
           expr: max by (namespace, atomicraft_dev_cluster, group) (changes(raft_term[15m])) > 4
           for: 5m
           labels:
             severity: warning
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has elected a leader {{ $value }} times in 15 minutes.'
-            runbook_url: docs/operations.md#atomicclusterelectsoften
+            runbook_url: docs/operations.md#atomicclusterfrequentelections
         # A change of leader is over much sooner.
-        - alert: AtomicOtherHistory
+        - alert: AtomicLineageMismatch
           expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader) > 1
           for: 2m
           labels:
             severity: critical
           annotations:
             summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lead, each in a history of its own.'
-            runbook_url: docs/operations.md#atomicotherhistory
-        - alert: AtomicOtherHistory
+            runbook_url: docs/operations.md#atomiclineagemismatch
+        - alert: AtomicLineageMismatch
           expr: |
             max by (namespace, atomicraft_dev_cluster, pod) (raft_superseded) == 1
             or
@@ -2704,7 +2704,7 @@ spec:
             severity: warning
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.pod }} meets a member of another history of its group.'
-            runbook_url: docs/operations.md#atomicotherhistory
+            runbook_url: docs/operations.md#atomiclineagemismatch
         - alert: AtomicDiskSyncsSlowly
           expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket[5m]))) > 0.2
           for: 10m
@@ -2726,22 +2726,22 @@ spec:
             runbook_url: docs/operations.md#atomiceventlooplags
     - name: atomicraft-operator
       rules:
-        - alert: AtomicOperatorGone
+        - alert: AtomicOperatorDown
           expr: absent(leader_election_master_status{name="release"} == 1)
           for: 10m
           labels:
             severity: warning
           annotations:
             summary: No operator of AtomicClusters works, so nobody scales, rolls or heals them.
-            runbook_url: docs/operations.md#atomicoperatorgone
-        - alert: AtomicOperatorFails
+            runbook_url: docs/operations.md#atomicoperatordown
+        - alert: AtomicOperatorReconcileErrors
           expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller="atomiccluster"}[10m])) > 10
           for: 10m
           labels:
             severity: warning
           annotations:
             summary: The operator of AtomicClusters has failed {{ $value | humanize }} times in 10 minutes.
-            runbook_url: docs/operations.md#atomicoperatorfails
+            runbook_url: docs/operations.md#atomicoperatorreconcileerrors
         # A lost quorum stalls it too, and has an alert of its own.
         - alert: AtomicClusterStalled
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Stalled", status="True", reason!="QuorumLost"}) == 1

@@ -1,9 +1,9 @@
-# When each alert fires and what it says then: promtool test rules test/unit/helm/alerts.yaml
+# Tests when each alert fires and its summary: promtool test rules test/unit/helm/alerts.yaml
 rule_files: [../../../helm/atomic-operator/alerts.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: a healthy cluster, a hibernated one and one of two members are left alone
+  - name: no alert fires for a healthy, a hibernated or a two-member cluster
     interval: 1m
     input_series:
       - series: 'raft_is_leader{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-0"}'
@@ -63,7 +63,7 @@ tests:
         values: 1x60
       - series: 'controller_runtime_reconcile_errors_total{namespace="system",controller="atomiccluster"}'
         values: 5x60
-      # Two operators, of which one works.
+      # Two operator pods, one of which is the leader.
       - series: 'leader_election_master_status{namespace="system",name="atomic-operator",pod="a"}'
         values: 0x60
       - series: 'leader_election_master_status{namespace="system",name="atomic-operator",pod="b"}'
@@ -71,7 +71,7 @@ tests:
     promql_expr_test:
       - { expr: ALERTS, eval_time: 60m, exp_samples: [] }
 
-  - name: no leader, by the word of the members, or of the operator where no member tells
+  - name: no leader, reported by the members or else by the operator
     interval: 1m
     input_series:
       - series: 'raft_is_leader{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-0"}'
@@ -80,7 +80,7 @@ tests:
         values: 0x12
       - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="silent",type="Available",status="False",reason="NoLeader"}'
         values: 1x12
-      # The operator alone does not reach its members.
+      # Only the operator cannot reach the members.
       - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="cut",type="Available",status="False",reason="NoLeader"}'
         values: 1x12
       - series: 'raft_is_leader{namespace="demo",atomicraft_dev_cluster="cut",group="Atomic",pod="cut-0"}'
@@ -95,14 +95,14 @@ tests:
               atomicraft_dev_cluster: counters
               group: Atomic
             exp_annotations:
-              summary: No member of demo/counters leads, so it answers neither reads nor writes.
+              summary: Cluster demo/counters has no leader and cannot serve reads or writes.
               runbook_url: docs/operations.md#atomicclusterwithoutleader
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: silent }
             exp_annotations:
-              summary: No member of demo/silent leads, so it answers neither reads nor writes.
+              summary: Cluster demo/silent has no leader and cannot serve reads or writes.
               runbook_url: docs/operations.md#atomicclusterwithoutleader
 
-  - name: a lost quorum, and the recovery that waits for a person
+  - name: quorum loss, and a recovery that needs an administrator
     interval: 1m
     input_series:
       - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="QuorumLost",status="True",reason="MajorityMissing"}'
@@ -117,10 +117,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
-              summary: demo/counters has lost the majority of its members, and nothing brings them back by itself.
+              summary: demo/counters has lost its quorum and cannot recover automatically.
               runbook_url: docs/operations.md#atomicclusterquorumlost
-      - { alertname: AtomicRecoveryWaits, eval_time: 3m, exp_alerts: [] }
-      - alertname: AtomicRecoveryWaits
+      - { alertname: AtomicRecoveryNeedsAction, eval_time: 3m, exp_alerts: [] }
+      - alertname: AtomicRecoveryNeedsAction
         eval_time: 6m
         exp_alerts:
           - exp_labels:
@@ -129,12 +129,12 @@ tests:
               atomicraft_dev_cluster: counters
               reason: PlanReady
             exp_annotations:
-              summary: The recovery of demo/counters waits for a person (PlanReady).
-              runbook_url: docs/operations.md#atomicrecoverywaits
-      # Told already, by an alert that says more.
+              summary: The recovery of demo/counters needs action from an administrator (PlanReady).
+              runbook_url: docs/operations.md#atomicrecoveryneedsaction
+      # A more specific alert already covers this.
       - { alertname: AtomicClusterStalled, eval_time: 10m, exp_alerts: [] }
 
-  - name: a silent member of three is one that must not be followed, of five one among others
+  - name: an unresponsive member is critical in a group of three and a warning in a group of five
     interval: 1m
     input_series:
       - series: 'raft_voters{namespace="demo",atomicraft_dev_cluster="three",group="Atomic",pod="three-0"}'
@@ -166,9 +166,9 @@ tests:
               atomicraft_dev_cluster: three
               group: Atomic
             exp_annotations:
-              summary: The next member of demo/three that fails stops it.
+              summary: Cluster demo/three becomes unavailable if one more member fails.
               runbook_url: docs/operations.md#atomicclustertolerancezero
-      - alertname: AtomicMemberSilent
+      - alertname: AtomicMemberUnresponsive
         eval_time: 30m
         exp_alerts:
           - exp_labels:
@@ -178,8 +178,8 @@ tests:
               group: Atomic
               peer: five-2
             exp_annotations:
-              summary: five-2 of demo/five does not answer its leader.
-              runbook_url: docs/operations.md#atomicmembersilent
+              summary: five-2 of demo/five is not responding to the leader.
+              runbook_url: docs/operations.md#atomicmemberunresponsive
       - alertname: AtomicMemberLags
         eval_time: 30m
         exp_alerts:
@@ -193,7 +193,7 @@ tests:
               summary: five-3 of demo/five is 250k entries behind its leader.
               runbook_url: docs/operations.md#atomicmemberlags
 
-  - name: counters that differ are told at once, and for an hour
+  - name: a state mismatch fires immediately and for an hour
     interval: 1m
     input_series:
       - series: 'atomic_state_checks_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",result="differs",pod="counters-0"}'
@@ -209,12 +209,12 @@ tests:
               atomicraft_dev_cluster: counters
               group: Atomic
             exp_annotations:
-              summary: Members of demo/counters held different counters at the same place of the log.
+              summary: Members of demo/counters had different counter values at the same log index.
               runbook_url: docs/operations.md#atomicstatediffers
       - { alertname: AtomicStateDiffers, eval_time: 60m, exp_alerts: *differs }
       - { alertname: AtomicStateDiffers, eval_time: 90m, exp_alerts: [] }
 
-  - name: a disk that fills is a warning first
+  - name: low disk space is a warning before it is critical
     interval: 1m
     input_series:
       - series: 'atomic_disk_size_bytes{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-1"}'
@@ -222,7 +222,7 @@ tests:
       - series: 'atomic_disk_free_bytes{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-1"}'
         values: 120x20 40x40
     alert_rule_test:
-      - alertname: AtomicDiskFills
+      - alertname: AtomicDiskFillingUp
         eval_time: 15m
         exp_alerts:
           - exp_labels:
@@ -232,8 +232,8 @@ tests:
               pod: counters-1
             exp_annotations:
               summary: Only 12% of the disk of demo/counters-1 is free.
-              runbook_url: docs/operations.md#atomicdiskfills
-      - alertname: AtomicDiskFills
+              runbook_url: docs/operations.md#atomicdiskfillingup
+      - alertname: AtomicDiskFillingUp
         eval_time: 30m
         exp_alerts:
           - exp_labels:
@@ -243,7 +243,7 @@ tests:
               pod: counters-1
             exp_annotations: &full
               summary: Only 4% of the disk of demo/counters-1 is free.
-              runbook_url: docs/operations.md#atomicdiskfills
+              runbook_url: docs/operations.md#atomicdiskfillingup
           - exp_labels:
               severity: critical
               namespace: demo
@@ -251,13 +251,13 @@ tests:
               pod: counters-1
             exp_annotations: *full
 
-  - name: leaders that change again and again
+  - name: frequent leader changes
     interval: 1m
     input_series:
       - series: 'raft_term{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-0"}'
         values: 3+1x40
     alert_rule_test:
-      - alertname: AtomicClusterElectsOften
+      - alertname: AtomicClusterFrequentElections
         eval_time: 30m
         exp_alerts:
           - exp_labels:
@@ -267,9 +267,9 @@ tests:
               group: Atomic
             exp_annotations:
               summary: demo/counters has elected a leader 15 times in 15 minutes.
-              runbook_url: docs/operations.md#atomicclusterelectsoften
+              runbook_url: docs/operations.md#atomicclusterfrequentelections
 
-  - name: a member that was left behind, and one that hears from it
+  - name: a superseded member, and a member that rejects its messages
     interval: 1m
     input_series:
       - series: 'raft_superseded{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-2"}'
@@ -279,7 +279,7 @@ tests:
       - series: 'raft_rejected_messages_total{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",reason="incarnationMismatch",pod="counters-1"}'
         values: 0+30x40
     alert_rule_test:
-      - alertname: AtomicOtherHistory
+      - alertname: AtomicLineageMismatch
         eval_time: 30m
         exp_alerts:
           - exp_labels:
@@ -288,18 +288,18 @@ tests:
               atomicraft_dev_cluster: counters
               pod: counters-2
             exp_annotations:
-              summary: demo/counters-2 meets a member of another history of its group.
-              runbook_url: docs/operations.md#atomicotherhistory
+              summary: demo/counters-2 has contacted a member of a different lineage of its group.
+              runbook_url: docs/operations.md#atomiclineagemismatch
           - exp_labels:
               severity: warning
               namespace: demo
               atomicraft_dev_cluster: counters
               pod: counters-0
             exp_annotations:
-              summary: demo/counters-0 meets a member of another history of its group.
-              runbook_url: docs/operations.md#atomicotherhistory
+              summary: demo/counters-0 has contacted a member of a different lineage of its group.
+              runbook_url: docs/operations.md#atomiclineagemismatch
 
-  - name: members of two histories that lead at once
+  - name: two leaders in different lineages
     interval: 1m
     input_series:
       - series: 'raft_is_leader{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-0"}'
@@ -307,7 +307,7 @@ tests:
       - series: 'raft_is_leader{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-1"}'
         values: 1x10
     alert_rule_test:
-      - alertname: AtomicOtherHistory
+      - alertname: AtomicLineageMismatch
         eval_time: 5m
         exp_alerts:
           - exp_labels:
@@ -316,10 +316,10 @@ tests:
               atomicraft_dev_cluster: counters
               group: Atomic
             exp_annotations:
-              summary: 2 members of demo/counters lead, each in a history of its own.
-              runbook_url: docs/operations.md#atomicotherhistory
+              summary: 2 members of demo/counters are leaders, each in a different lineage.
+              runbook_url: docs/operations.md#atomiclineagemismatch
 
-  - name: a slow disk and a process that is held up
+  - name: a slow disk and a lagging event loop
     interval: 1m
     input_series:
       - series: 'raft_log_sync_seconds_bucket{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-0",le="0.2"}'
@@ -332,7 +332,7 @@ tests:
         values: 0.4x40
       - series: 'raft_election_timeout_seconds{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-0"}'
         values: 1x40
-      # As long, where it does not matter.
+      # The same delay, but far below the election timeout.
       - series: 'nodejs_eventloop_lag_p99_seconds{namespace="demo",atomicraft_dev_cluster="slow",pod="slow-0"}'
         values: 0.4x40
       - series: 'raft_election_timeout_seconds{namespace="demo",atomicraft_dev_cluster="slow",group="Atomic",pod="slow-0"}'
@@ -347,7 +347,7 @@ tests:
               atomicraft_dev_cluster: counters
               pod: counters-0
             exp_annotations:
-              summary: The disk of demo/counters-0 takes 497ms to make writes durable.
+              summary: The disk of demo/counters-0 takes 497ms to sync writes (p99).
               runbook_url: docs/operations.md#atomicdisksyncsslowly
       - alertname: AtomicEventLoopLags
         eval_time: 30m
@@ -358,28 +358,28 @@ tests:
               atomicraft_dev_cluster: counters
               pod: counters-0
             exp_annotations:
-              summary: demo/counters-0 is held up for 400ms at a time, near its election timeout.
+              summary: The event loop of demo/counters-0 lags by 400ms (p99), which risks an election timeout.
               runbook_url: docs/operations.md#atomiceventlooplags
 
-  - name: an operator that is gone
+  - name: no active operator
     interval: 1m
     input_series:
-      # It waits for another one that never gives up its place.
+      # A standby operator that never acquires the Lease.
       - series: 'leader_election_master_status{namespace="system",name="atomic-operator",pod="a"}'
         values: 0x40
       - series: 'leader_election_master_status{namespace="system",name="another",pod="b"}'
         values: 1x40
     alert_rule_test:
-      - { alertname: AtomicOperatorGone, eval_time: 9m, exp_alerts: [] }
-      - alertname: AtomicOperatorGone
+      - { alertname: AtomicOperatorDown, eval_time: 9m, exp_alerts: [] }
+      - alertname: AtomicOperatorDown
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: No operator of AtomicClusters works, so nobody scales, rolls or heals them.
-              runbook_url: docs/operations.md#atomicoperatorgone
+              summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
+              runbook_url: docs/operations.md#atomicoperatordown
 
-  - name: an operator in trouble
+  - name: operator errors, a stalled cluster, a stale watermark and unenforced approvals
     interval: 1m
     input_series:
       - series: 'controller_runtime_reconcile_errors_total{namespace="system",controller="atomiccluster"}'
@@ -397,13 +397,13 @@ tests:
       - series: 'atomic_recovery_approvals_guarded{namespace="system"}'
         values: 0x40
     alert_rule_test:
-      - alertname: AtomicOperatorFails
+      - alertname: AtomicOperatorReconcileErrors
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: warning, namespace: system }
             exp_annotations:
-              summary: The operator of AtomicClusters has failed 20 times in 10 minutes.
-              runbook_url: docs/operations.md#atomicoperatorfails
+              summary: The Atomicraft operator had 20 reconciliation errors in 10 minutes.
+              runbook_url: docs/operations.md#atomicoperatorreconcileerrors
       - alertname: AtomicClusterStalled
         eval_time: 30m
         exp_alerts:
@@ -413,19 +413,19 @@ tests:
               atomicraft_dev_cluster: counters
               reason: ForeignObject
             exp_annotations:
-              summary: The operator cannot go on with demo/counters by itself (ForeignObject).
+              summary: The operator cannot make progress on demo/counters without intervention (ForeignObject).
               runbook_url: docs/operations.md#atomicclusterstalled
       - alertname: AtomicWatermarkStale
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
             exp_annotations:
-              summary: The operator has not noted for 30m 0s how far demo/counters has written.
+              summary: The operator has not recorded the commit index of demo/counters for 30m 0s.
               runbook_url: docs/operations.md#atomicwatermarkstale
       - alertname: AtomicApprovalsUnguarded
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: warning, namespace: system }
             exp_annotations:
-              summary: Nothing makes sure that only those approve recoveries who may, so the operator would carry none out.
+              summary: Approval permissions are not enforced, so the operator will not run recoveries.
               runbook_url: docs/operations.md#atomicapprovalsunguarded

@@ -1,5 +1,5 @@
-# Ready only when the definition of AtomicCluster is served and everything was listed once. Without the
-# labels of the operator: its Service and its disruption budget would take this pod for one.
+# The operator is ready once the AtomicCluster CRD is served and its caches have synced. This pod
+# omits the operator's labels so that the Service and the PodDisruptionBudget do not select it.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -24,23 +24,23 @@ spec:
         - /usr/bin/node
         - -e
         - |
-          // Nodes learn of a Service a moment after its pod is ready.
+          // A Service becomes reachable shortly after its pod is ready.
           const url = 'http://{{ .Release.Name }}-metrics:8081/readyz';
           const endsAt = Date.now() + 30_000;
           const isReady = async () => {
             try {
-              const answer = await fetch(url);
-              console.log(answer.status, await answer.text());
-              return answer.ok;
+              const response = await fetch(url);
+              console.log(response.status, await response.text());
+              return response.ok;
             } catch (error) {
               console.log(String(error.cause ?? error));
               return false;
             }
           };
-          const ask = async () => {
+          const poll = async () => {
             if (await isReady()) process.exit(0);
             if (Date.now() > endsAt) process.exit(1);
-            setTimeout(ask, 1_000);
+            setTimeout(poll, 1_000);
           };
-          ask();
+          poll();
       securityContext: {{- include "operator.restricted" . | nindent 8 }}
