@@ -43,7 +43,7 @@ type Flags = {
 
 const KINDS = ['cas', 'get', 'exchange'] as const;
 const IN_FLIGHT_MAX = 100_000;
-/** Servers hold no more unless told to. */
+/** Default limit on the number of counters in a server. */
 const COUNTERS_MAX = 16_000_000;
 const MILLISECONDS = 1_000;
 
@@ -51,13 +51,13 @@ const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
 };
 
-/** `1,64,256`, each from 1 to `max`. */
+/** Returns a parser for a list such as `1,64,256`, with each number from 1 to `max`. */
 const numbers =
   (max: number) =>
   (text: string): readonly number[] =>
     text.split(',').map(wholeNumber(1, max));
 
-/** `--operations cas,get`. */
+/** Parses a list such as `cas,get`. */
 function kinds(text: string): readonly LoadKind[] {
   return text.split(',').map((word) => {
     const kind = KINDS.find((one) => one === word);
@@ -66,7 +66,7 @@ function kinds(text: string): readonly LoadKind[] {
   });
 }
 
-/** What is measured instead of throughput and latency; one at a time. */
+/** Mutually exclusive modes that replace the default throughput and latency measurement. */
 const MODES = [
   'goals',
   'failover',
@@ -77,9 +77,9 @@ const MODES = [
   'overload',
   'soak',
 ] as const;
-/** Those without a counterpart in etcd. */
+/** Modes that have no equivalent for etcd. */
 const OWN_MODES: readonly string[] = ['snapshot', 'scale', 'overload', 'soak'];
-/** Flags that only one of them reads. */
+/** Flags that apply to one mode only. */
 const MODE_OF_FLAG = { of: 'scale', signal: 'failover', counters: 'restart' } as const;
 
 function modeOptions(): readonly Option[] {
@@ -88,7 +88,7 @@ function modeOptions(): readonly Option[] {
   return [
     new Option(
       '--goals',
-      'all that a release must reach, beside etcd; fails if one is missed; takes half an hour',
+      'check all release performance goals against etcd and fail if one is missed; takes half an hour',
     ).conflicts([
       'servers',
       'counters',
@@ -98,24 +98,29 @@ function modeOptions(): readonly Option[] {
       'rounds',
       'slotSeconds',
     ]),
-    new Option('--failover <times>', 'how long nobody can write when the leader ends').argParser(
+    new Option('--failover <times>', 'measure the write outage after the leader stops').argParser(
       times,
     ),
-    new Option('--restart <times>', 'from the end of all servers to a read').argParser(times),
-    new Option('--memory <counters>', 'memory of the servers with so many').argParser(counters),
+    new Option(
+      '--restart <times>',
+      'measure the time from restarting all servers to the first read',
+    ).argParser(times),
+    new Option('--memory <counters>', 'measure server memory with this many counters').argParser(
+      counters,
+    ),
     new Option(
       '--snapshot <counters>',
-      'what a growing table, a snapshot of it and its installation hold up',
+      'measure event loop delay during table growth, snapshot creation and snapshot installation',
     ).argParser(counters),
     new Option(
       '--scale <list>',
-      'throughput with so many of what --of names, as in 1000,1000000',
+      'measure throughput at each size of the --of dimension, such as 1000,1000000',
     ).argParser(numbers(COUNTERS_MAX)),
     new Option(
       '--overload <times>',
-      'what is answered when so many times the peak is offered',
+      'measure goodput when the offered load is this multiple of the peak',
     ).argParser(wholeNumber(1, 100)),
-    new Option('--soak <minutes>', 'throughput in each tenth of so long').argParser(
+    new Option('--soak <minutes>', 'measure throughput in each tenth of a long run').argParser(
       wholeNumber(1, 100_000),
     ),
   ].map((option) => {
@@ -127,12 +132,12 @@ function modeOptions(): readonly Option[] {
 
 function commandLine(): Command {
   const command = new Command('npm run bench --').description(
-    'Measure real servers on this machine, each write synced to disk: throughput, latency and CPU time, as medians over rounds in which all kinds of load take turns. Each flag from --goals to --soak measures something else instead.',
+    'Benchmark real servers on this machine, with every write synced to disk. Reports throughput, latency and CPU time as medians over rounds in which the workloads alternate. Each flag from --goals to --soak selects a different measurement.',
   );
   for (const option of modeOptions()) command.addOption(option);
   return command
     .addOption(
-      new Option('--in-flight <list>', 'operations under way at any time, each on its own counter')
+      new Option('--in-flight <list>', 'numbers of concurrent operations, each on its own counter')
         .argParser(numbers(IN_FLIGHT_MAX))
         .default([1, 64, 256], '1,64,256'),
     )
@@ -144,38 +149,53 @@ function commandLine(): Command {
     .addOption(
       new Option(
         '--peer <system>',
-        'measure this beside it, and a stock Go client of our servers; needs Go to build it once',
+        'also measure this system, and our servers with a standard Go client; the first build requires Go',
       ).choices(['etcd']),
     )
     .addOption(
-      new Option('--signal <name>', 'what ends the leader with --failover')
+      new Option('--signal <name>', 'signal that stops the leader with --failover')
         .choices(['SIGKILL', 'SIGTERM'])
         .default('SIGKILL'),
     )
     .addOption(
       new Option(
         '--of <what>',
-        'what grows with --scale; snapshots: counters, with snapshots taken; batch: writes in a log entry',
+        'dimension that --scale varies (snapshots: counters, with snapshots enabled; batch: writes per log entry)',
       )
         .choices(DIMENSIONS)
         .default('counters'),
     )
-    .option('--counters <n>', 'written before --restart', wholeNumber(1, COUNTERS_MAX), 1_000_000)
-    .option('--servers <n>', 'servers of the group', wholeNumber(1, 7), 3)
-    .option('--rounds <n>', 'slots of each kind', wholeNumber(1, 1_000), 5)
-    .option('--slot-seconds <n>', 'measured time of a slot', wholeNumber(1, 3_600), 8)
-    .option('--warm-up-seconds <n>', 'load before it that does not count', wholeNumber(0, 600), 2)
+    .option(
+      '--counters <n>',
+      'number of counters to write before --restart',
+      wholeNumber(1, COUNTERS_MAX),
+      1_000_000,
+    )
+    .option('--servers <n>', 'number of servers in the group', wholeNumber(1, 7), 3)
+    .option(
+      '--rounds <n>',
+      'number of measurements (slots) of each workload',
+      wholeNumber(1, 1_000),
+      5,
+    )
+    .option('--slot-seconds <n>', 'duration of one measurement', wholeNumber(1, 3_600), 8)
+    .option(
+      '--warm-up-seconds <n>',
+      'unmeasured load before each measurement',
+      wholeNumber(0, 600),
+      2,
+    )
     .option('--port <n>', 'first port of the servers', wholeNumber(1, 65_000), 29_400)
     .addOption(
       new Option(
         '--no-sync',
-        'do not sync the log: to see what syncs cost; an acknowledged write may be lost',
+        'do not sync the log, to show the cost of syncing; acknowledged writes may be lost',
       ).conflicts([...MODES, 'peer']),
     )
-    .option('--json <file>', 'write the results there')
-    .option('--markdown <file>', 'write the tables there')
+    .option('--json <file>', 'write the results to this file')
+    .option('--markdown <file>', 'write the tables to this file')
     .addOption(
-      new Option('--svg <file>', 'draw throughput there').conflicts(
+      new Option('--svg <file>', 'write a throughput chart to this file').conflicts(
         MODES.filter((mode) => mode !== 'goals'),
       ),
     );
@@ -186,7 +206,7 @@ function readFlags(): Flags {
   const flags = command.opts<Flags>();
   for (const [flag, mode] of Object.entries(MODE_OF_FLAG)) {
     if (command.getOptionValueSource(flag) !== 'cli' || flags[mode] !== undefined) continue;
-    command.error(`error: --${flag} means nothing without --${mode}: add that, or leave it out`);
+    command.error(`error: --${flag} requires --${mode}; add --${mode} or remove --${flag}`);
   }
   return flags;
 }
@@ -230,7 +250,7 @@ async function main(): Promise<void> {
     ...(peer && { peer }),
   };
   const { table, data, chart, failures } = await measure(flags, options).catch((error: unknown) => {
-    // Loads that still run would keep this process alive.
+    // Stop any running load, which would keep this process alive.
     stop.abort();
     throw error;
   });

@@ -4,15 +4,24 @@ import type { LoadTarget } from '../../client/testing/load.ts';
 
 const CLIENTS = 4;
 const TIMEOUT_MS = 1_000;
-/** One that numbers its writes repeats them, which takes its time. */
+/** An exactly-once client retries its writes, so it needs a longer timeout. */
 const EXACTLY_ONCE_TIMEOUT_MS = 4_000;
-/** One that stays with a silent leader for as long as most pauses take, and asks it often. */
+/**
+ * Options of a client that stays with an unresponsive leader through most pauses and sends it
+ * frequent reads.
+ */
 const LOYAL = { stallMs: 10_000, timeoutMs: 300 };
 
-/** Several clients that take turns: each has connections, and a leader that it believes in. */
+/**
+ * Distributes operations round-robin over several clients, each with its own connections and cached
+ * leader.
+ */
 export class ClientCrowd implements LoadTarget, AsyncDisposable {
   readonly #clients: readonly [AtomicClient, ...AtomicClient[]];
-  /** Only reads: a leader that wakes up and answers it at once shows it the past. */
+  /**
+   * Read-only client. It gets a stale read if a deposed leader resumes and responds without
+   * checking its leadership.
+   */
   readonly #loyal: AtomicClient;
   readonly #consistency: ReadConsistency;
   #turn = 0;
@@ -28,7 +37,7 @@ export class ClientCrowd implements LoadTarget, AsyncDisposable {
     this.#clients = [connect({ servers, ...numbering }), ...others];
   }
 
-  /** The leader that one of them follows. */
+  /** The cached leader of one of the clients. */
   get leader(): string | undefined {
     return this.#next().leader;
   }

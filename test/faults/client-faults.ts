@@ -4,31 +4,31 @@ import { pauseFor } from '../../client/cli/terminal.ts';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import { chooseVictim, namesOf } from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './context.ts';
 
 const CROWD = 1_000;
 const CROWD_TIMEOUT_MS = 1_000;
 const UNREAD_CALLS = 200;
-/** The frame of a gRPC message without content: a read of the register 0. */
+/** An empty gRPC message, which is a read of register 0. */
 const EMPTY_MESSAGE = Buffer.alloc(5);
 
-/** Far more requests than usual, for a moment; they are judged as all others. */
-export function storm(scene: Scene, _random: SimulationRandom, forMs: number): Promise<void> {
-  scene.journal(`request storm for ${forMs.toFixed(0)} ms`);
-  scene.tally.add('request storms');
-  scene.storm(forMs);
+/** Sends a burst of requests. Their history is checked like any other. */
+export function storm(context: Scene, _random: SimulationRandom, forMs: number): Promise<void> {
+  context.journal(`request storm for ${forMs.toFixed(0)} ms`);
+  context.tally.add('request storms');
+  context.storm(forMs);
   return Promise.resolve();
 }
 
-/** A thousand strangers connect to one server and reset the connection at once. */
-export async function resettingCrowd(scene: Scene, random: SimulationRandom): Promise<void> {
-  const server = chooseVictim(scene, random, scene.cluster.servers);
+/** Opens a thousand connections to one server and resets each immediately. */
+export async function resettingCrowd(context: Scene, random: SimulationRandom): Promise<void> {
+  const server = chooseVictim(context, random, context.cluster.servers);
   if (server === undefined) return;
   const port = random.pick([server.port, server.httpPort]) ?? server.port;
-  scene.journal(`a crowd connects to port ${String(port)} of ${namesOf([server])}`);
-  const host = scene.cluster.hostOf(server);
+  context.journal(`connection flood on port ${String(port)} of ${namesOf([server])}`);
+  const host = context.cluster.hostOf(server);
   await Promise.all(Array.from({ length: CROWD }, () => connectAndReset(host, port)));
-  scene.tally.add('crowds that connect and reset');
+  context.tally.add('connection floods');
 }
 
 function connectAndReset(host: string, port: number): Promise<void> {
@@ -37,7 +37,7 @@ function connectAndReset(host: string, port: number): Promise<void> {
     const reset = (): void => {
       socket.resetAndDestroy();
     };
-    // A server that is down refuses, one that is cut off says nothing.
+    // A stopped server causes an error, and a partitioned one causes a timeout.
     socket.on('connect', reset).on('timeout', reset).on('error', reset);
     socket.once('close', () => {
       resolve();
@@ -45,19 +45,21 @@ function connectAndReset(host: string, port: number): Promise<void> {
   });
 }
 
-/** A client that asks a server for much and has no room for any answer. */
+/**
+ * Sends many requests with a flow-control window of zero, so the server cannot send its responses.
+ */
 export async function slowReader(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const server = chooseVictim(scene, random, scene.cluster.servers);
+  const server = chooseVictim(context, random, context.cluster.servers);
   if (server === undefined) return;
-  scene.journal(`a client does not read what ${namesOf([server])} answers`);
-  const url = `http://${scene.cluster.hostOf(server)}:${String(server.port)}`;
+  context.journal(`a client does not read the responses of ${namesOf([server])}`);
+  const url = `http://${context.cluster.hostOf(server)}:${String(server.port)}`;
   const session = connectHttp2(url, { settings: { initialWindowSize: 0 } });
   const ignore = (): void => undefined;
-  // The server may well be down, or end.
+  // The server may be down, or may stop during the fault.
   session.on('error', ignore);
   for (let call = 0; call < UNREAD_CALLS; call++) {
     const headers = { 'content-type': 'application/grpc', te: 'trailers' };
@@ -67,7 +69,7 @@ export async function slowReader(
       .on('error', ignore)
       .end(EMPTY_MESSAGE);
   }
-  scene.tally.add('clients that do not read');
-  await pauseFor(forMs, scene.stop);
+  context.tally.add('clients that do not read');
+  await pauseFor(forMs, context.stop);
   session.destroy();
 }

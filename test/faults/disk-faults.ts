@@ -4,10 +4,13 @@ import type { SimulationRandom } from '../simulation/random.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { chooseVictim, kill, namesOf } from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './context.ts';
 import type { Fault } from './tally.ts';
 
-/** A server that cannot write ends by itself; one that had nothing to write is ended. */
+/**
+ * Time for a server to exit after a failed write. A server that had nothing to write is then
+ * killed.
+ */
 const PATIENCE_MS = 5_000;
 
 type Breakage = {
@@ -16,9 +19,9 @@ type Breakage = {
   readonly end: (disk: SmallDisk) => void;
 };
 
-/** No space is left on the disk of a server; it is back when there is some. */
-export function fullDisk(scene: Scene, random: SimulationRandom): Promise<void> {
-  return breakDisk(scene, random, {
+/** Fills a server's disk, then frees the space and restarts the server. */
+export function fullDisk(context: Scene, random: SimulationRandom): Promise<void> {
+  return breakDisk(context, random, {
     what: 'full disks',
     begin: (disk) => {
       disk.fill();
@@ -29,9 +32,9 @@ export function fullDisk(scene: Scene, random: SimulationRandom): Promise<void> 
   });
 }
 
-/** A disk fails: whatever writes or syncs is refused until it is mounted anew. */
-export function failingDisk(scene: Scene, random: SimulationRandom): Promise<void> {
-  return breakDisk(scene, random, {
+/** Makes all writes and syncs on a disk fail until it is remounted. */
+export function failingDisk(context: Scene, random: SimulationRandom): Promise<void> {
+  return breakDisk(context, random, {
     what: 'failing disks',
     begin: (disk) => {
       disk.fail();
@@ -42,56 +45,56 @@ export function failingDisk(scene: Scene, random: SimulationRandom): Promise<voi
   });
 }
 
-/** Writes to a disk take as long as this, and then succeed. */
+/** Blocks writes to a disk for `forMs`, after which they succeed. */
 export async function stallingDisk(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const { victims, tally, journal, stop } = scene;
-  const { server, disk } = chooseDisk(scene, random);
+  const { victims, tally, journal, stop } = context;
+  const { server, disk } = chooseDisk(context, random);
   if (server === undefined || disk === undefined) return;
   journal(`the disk of ${namesOf([server])} stalls for ${forMs.toFixed(0)} ms`);
-  // Who removed its data now would stall as well.
+  // Hold the server, because a fault that removed its data now would also block.
   victims.hold(server);
   await disk.stall(() => pauseFor(forMs, stop));
   victims.release(server);
   tally.add('stalling disks');
 }
 
-/** The power of all is cut at once: each has what it had synced, and nothing else. */
+/** Simulates a power loss on all servers at once. Only synced data survives. */
 export async function powerCut(
-  scene: Scene,
+  context: Scene,
   _random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const { disks, victims, tally, journal } = scene;
+  const { disks, victims, tally, journal } = context;
   const chosen = victims.running();
   if (chosen.length === 0) return;
-  journal(`no power for ${namesOf(chosen)}`);
+  journal(`power loss on ${namesOf(chosen)}`);
   for (const server of chosen) victims.hold(server);
   for (const { number } of chosen) disks[number]?.fail();
   tally.add('power cuts');
-  await kill(scene, chosen, forMs, ({ number }) => disks[number]?.repair());
+  await kill(context, chosen, forMs, ({ number }) => disks[number]?.repair());
 }
 
 function chooseDisk(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
 ): { readonly server?: ServerProcess | undefined; readonly disk?: SmallDisk | undefined } {
-  const server = chooseVictim(scene, random, scene.victims.awake());
-  return { server, disk: server && scene.disks[server.number] };
+  const server = chooseVictim(context, random, context.victims.awake());
+  return { server, disk: server && context.disks[server.number] };
 }
 
 async function breakDisk(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   { what, begin, end }: Breakage,
 ): Promise<void> {
-  const { victims, tally, journal, stop } = scene;
-  const { server, disk } = chooseDisk(scene, random);
+  const { victims, tally, journal, stop } = context;
+  const { server, disk } = chooseDisk(context, random);
   if (server === undefined || disk === undefined) return;
-  journal(`${what}: that of ${namesOf([server])}`);
+  journal(`${what}: ${namesOf([server])}`);
   const ended = once(server.child, 'exit');
   victims.hold(server);
   begin(disk);

@@ -4,11 +4,11 @@ import * as disks from './disk-faults.ts';
 import * as members from './member-faults.ts';
 import * as network from './network-faults.ts';
 import * as processes from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './context.ts';
 
-type Inject = (scene: Scene, random: SimulationRandom, durationMs: number) => Promise<void>;
+type Inject = (context: Scene, random: SimulationRandom, durationMs: number) => Promise<void>;
 
-/** How each kind is done, and how often it comes beside the others. */
+/** Faults that work on any machine, with their relative frequencies. */
 const ANYWHERE = {
   killOne: { inject: processes.killOne, weight: 8 },
   killMost: { inject: processes.killMost, weight: 2 },
@@ -24,7 +24,7 @@ const ANYWHERE = {
   slowReader: { inject: clients.slowReader, weight: 1 },
 } satisfies Record<string, { inject: Inject; weight: number }>;
 
-/** What disturbs nobody else only where the servers have a network and a disk of their own. */
+/** Faults that require each server to have its own network namespace and disk. */
 const IN_PRIVATE = {
   partition: { inject: network.partition, weight: 3 },
   oneWayCut: { inject: network.oneWayCut, weight: 2 },
@@ -43,30 +43,33 @@ const IN_PRIVATE = {
 const FAULTS = {
   ...ANYWHERE,
   ...IN_PRIVATE,
-  /** Never drawn: a run has its share of them. */
+  /** Never chosen randomly; it is scheduled in fixed windows. */
   longPause: { inject: processes.pauseLong, weight: 0 },
 };
 
 export type FaultKind = keyof typeof FAULTS;
 
-/** How long a fault that has a length may take: a group has to notice it. */
+/** Duration range of a fault, long enough for the group to notice it. */
 const DURATION_MIN_MS = 200;
 const DURATION_MAX_MS = 6_000;
-/** Who is down needs some time to start, too; and a storm is heavy work for this machine. */
+/**
+ * Duration factor for the portable faults: restarts add their own downtime, and request storms are
+ * CPU-intensive.
+ */
 const SHORT = 0.4;
 
-/** What may be drawn, each as often as its weight says. */
+/** Returns the fault kinds to choose from, each repeated according to its weight. */
 export function drawnKinds(isPrivate: boolean): readonly FaultKind[] {
   const kinds = Object.keys(isPrivate ? FAULTS : ANYWHERE) as FaultKind[];
   return kinds.flatMap((kind) => Array.from({ length: FAULTS[kind].weight }, () => kind));
 }
 
-/** Does a fault from its beginning to its end. */
+/** Injects a fault and resolves when it has ended. */
 export async function inject(
-  scene: Scene,
+  context: Scene,
   kind: FaultKind,
   random: SimulationRandom,
 ): Promise<void> {
   const durationMs = random.between(DURATION_MIN_MS, DURATION_MAX_MS);
-  await FAULTS[kind].inject(scene, random, kind in ANYWHERE ? SHORT * durationMs : durationMs);
+  await FAULTS[kind].inject(context, random, kind in ANYWHERE ? SHORT * durationMs : durationMs);
 }

@@ -15,7 +15,7 @@ import { ClientCrowd } from './client-crowd.ts';
 import { drawnKinds, inject, type FaultKind } from './fault-kinds.ts';
 import { Judgement } from './judgement.ts';
 import { peersOf } from './member-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './context.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
 import { Victims } from './victims.ts';
@@ -25,9 +25,9 @@ export type FaultyGroupOptions = {
   readonly network: ServerNetwork | undefined;
   readonly disks: readonly SmallDisk[];
   readonly seed: number;
-  /** Voters when nothing is wrong: the first servers. */
+  /** Number of voters in the initial configuration, which consists of the first servers. */
   readonly voters: number;
-  /** What the clients ask for. */
+  /** Read consistency that the clients request. */
   readonly consistency: ReadConsistency;
   readonly stop: AbortSignal;
   readonly print: (line: string) => void;
@@ -36,23 +36,26 @@ export type FaultyGroupOptions = {
 type Load = { readonly report: LoadReport; readonly history?: History };
 
 const WINDOW_MS = 60_000;
-/** One window in so many has a pause as long as itself. */
+/** Every nth window includes a pause that lasts the whole window. */
 const LONG_PAUSE_EVERY = 6;
 const FAULTS_AT_ONCE = 3;
-/** Between the end of a fault and the next one from the same source. */
+/** Mean delay between the end of a fault and the next fault from the same source. */
 const MEAN_REST_MS = 1_500;
 const WAITS_FOR_SERVICE = 0.7;
 const SERVICE_PATIENCE_MS = 10_000;
 const CHANGE_TIMEOUT_MS = 5_000;
 const JOURNAL_LINES_SHOWN = 30;
-/** Far more than a quiet server needs, far less than one crowd that is never let go. */
+/** Leak threshold: far above an idle server's open files, far below one leaked connection flood. */
 const OPEN_FILES_MAX = 300;
 
-/** What clients do all the time. */
+/** The continuous background load. */
 const USUAL_LOAD = { inFlight: 48, keys: 12, paceMs: 5, durationMs: Infinity };
 const STORM = { inFlight: 512, keys: 128, paceMs: 0 };
 
-/** A group under load and faults, window after window: each one heals, serves again and is judged. */
+/**
+ * Runs a group under load and faults in time windows. After each window the group must recover, and
+ * its history is checked.
+ */
 export class FaultyGroup implements AsyncDisposable {
   readonly #tally = new Tally();
   readonly #sums = { operations: 0, failed: 0, unknown: 0 };
@@ -60,9 +63,9 @@ export class FaultyGroup implements AsyncDisposable {
   readonly #crowd: ClientCrowd;
   readonly #reader: AtomicClient;
   readonly #judgement: Judgement;
-  readonly #scene: Scene;
+  readonly #context: Scene;
   readonly #journal: string[] = [];
-  /** Those of the present window, and what ends them. */
+  /** Loads of the current window. */
   #loads: Promise<Load>[] = [];
   #windowEnded = new AbortController();
   #windows = 0;
@@ -75,7 +78,7 @@ export class FaultyGroup implements AsyncDisposable {
     this.#crowd = new ClientCrowd(peers, consistency);
     this.#reader = connect({ servers: peers });
     this.#judgement = new Judgement(this.#reader);
-    this.#scene = {
+    this.#context = {
       cluster,
       network,
       disks,
@@ -94,20 +97,20 @@ export class FaultyGroup implements AsyncDisposable {
         this.#load({ ...STORM, durationMs });
       },
       journal: (line) => {
-        // As the servers' logs have it.
+        // Uses the timestamp format of the server logs.
         this.#journal.push(`${new Date().toISOString()} ${line}`);
       },
     };
   }
 
   /**
-   * One window.
+   * Runs one window.
    *
-   * @throws Error that says which promise was broken.
+   * @throws Error that names the violated guarantee.
    */
   async window(): Promise<void> {
     const number = this.#windows++;
-    this.#scene.journal(`window ${String(number)}`);
+    this.#context.journal(`window ${String(number)}`);
     this.#windowEnded = new AbortController();
     this.#loads = [];
     this.#load(USUAL_LOAD);
@@ -126,31 +129,31 @@ export class FaultyGroup implements AsyncDisposable {
     const { operations, failures, longestGapMs, seconds } = usual.report;
     this.#options.print(
       `seed ${String(this.#options.seed)}, window ${String(number)}: ${seconds.toFixed(0)} s, ` +
-        `${String(operations)} operations answered, ` +
-        `${String(failures)} not, longest gap ${(longestGapMs / 1_000).toFixed(1)} s: as it should be`,
+        `${String(operations)} operations completed, ` +
+        `${String(failures)} failed, longest gap ${(longestGapMs / 1_000).toFixed(1)} s: ok`,
     );
   }
 
-  /** What was done and seen so far. */
+  /** Returns the operation and fault counts so far. */
   result() {
     return { ...this.#sums, faults: this.#tally.counts() };
   }
 
-  /** Writes what was done to a file and returns its end. */
+  /** Writes the fault journal to a file and returns its last lines. */
   explain(): string {
     writeFileSync(this.#file('journal.txt'), `${this.#journal.join('\n')}\n`);
     return this.#journal.slice(-JOURNAL_LINES_SHOWN).join('\n');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#scene.admin.close();
+    await this.#context.admin.close();
     await this.#reader.close();
     await this.#crowd[Symbol.asyncDispose]();
   }
 
-  /** Loads the group until the window ends, or less long. */
+  /** Starts a load that runs for its duration or until the window ends. */
   #load(load: Pick<LoadOptions, 'inFlight' | 'keys' | 'paceMs' | 'durationMs'>): void {
-    // New registers: a write of an earlier load may still happen.
+    // Use new registers, because a write from an earlier load may still take effect.
     const firstId = BigInt(this.#registers + 1);
     this.#registers += load.keys;
     const stop = AbortSignal.any([this.#windowEnded.signal, this.#options.stop]);
@@ -159,7 +162,7 @@ export class FaultyGroup implements AsyncDisposable {
     this.#loads.push(runLoad(this.#crowd, options));
   }
 
-  /** Several faults at a time, each followed by another; resolves when the last one has ended. */
+  /** Runs several concurrent sequences of faults. Resolves when the last fault has ended. */
   async #disturb(number: number): Promise<void> {
     const { seed } = this.#options;
     const sources = Array.from({ length: FAULTS_AT_ONCE }, (_, source) => {
@@ -174,13 +177,14 @@ export class FaultyGroup implements AsyncDisposable {
     const { network, stop } = this.#options;
     const kinds = drawnKinds(network !== undefined);
     const end = performance.now() + WINDOW_MS;
-    if (first !== undefined) await inject(this.#scene, first, random);
+    if (first !== undefined) await inject(this.#context, first, random);
     while (performance.now() < end && !stop.aborted) {
-      // Who is down already can hardly be hurt. But recovering must not be undisturbed either.
+      // Faults on an unavailable group test little, so usually wait for it. Sometimes do not, to
+      // also disturb its recovery.
       if (random.chance(WAITS_FOR_SERVICE)) await this.#untilItServes();
       await pauseFor(random.exponential(MEAN_REST_MS), stop);
       const kind = random.pick(kinds);
-      if (kind !== undefined) await inject(this.#scene, kind, random);
+      if (kind !== undefined) await inject(this.#context, kind, random);
     }
   }
 
@@ -192,21 +196,24 @@ export class FaultyGroup implements AsyncDisposable {
     }
   }
 
-  /** Nothing disturbs the group any more: it must have its members, all ready, and serve. */
+  /**
+   * Checks that, with all faults ended, the group returns to its initial members and all become
+   * ready.
+   */
   async #heal(): Promise<void> {
     const { cluster, voters, stop } = this.#options;
-    const { admin, victims, journal } = this.#scene;
-    journal('nothing is wrong any more');
+    const { admin, victims, journal } = this.#context;
+    journal('all faults have ended');
     const members = cluster.servers.slice(0, voters);
     const over = (): boolean => stop.aborted || victims.surprises.length > 0;
-    await eventually('the group has its first members again', async () => {
+    await eventually('the group has its initial members again', async () => {
       return over() || admin.changePeers(peersOf(members)).then(isDone, isNotDone);
     });
     await eventually('all members are ready', async () => {
       const answers = members.map((server) => cluster.http(server, '/readyz'));
       return over() || (await Promise.all(answers)).every((answer) => answer?.ok);
     });
-    await eventually('no server keeps connections that are gone', () =>
+    await eventually('all servers have released closed connections', () =>
       Promise.resolve(over() || cluster.servers.every((one) => openFilesOf(one) <= OPEN_FILES_MAX)),
     );
     const [surprise] = victims.surprises;
@@ -233,7 +240,7 @@ export class FaultyGroup implements AsyncDisposable {
   }
 }
 
-/** 0 where a process of the machine does not tell. */
+/** Returns the number of open files of a server, or 0 if /proc does not list them. */
 function openFilesOf({ child }: ServerProcess): number {
   const folder = `/proc/${String(child.pid)}/fd`;
   return existsSync(folder) ? readdirSync(folder).length : 0;

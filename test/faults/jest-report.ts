@@ -3,11 +3,11 @@ import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Report } from './report.ts';
 
-/** Writes a run as Jest writes its tests, so that CI counts it with them: as one test. */
+/** Writes the run as a Jest report with one test, so that CI counts it with the other tests. */
 export function writeJestReport(file: string, { servers, violation }: Report): void {
   const failed = violation === '' ? 0 : 1;
   const passed = 1 - failed;
-  const fullName = `${String(servers)} real servers under faults lose nothing and answer no stale read`;
+  const fullName = `${String(servers)} real servers under faults lose no write and serve no stale read`;
   const results = {
     numPassedTests: passed,
     numFailedTests: failed,

@@ -6,7 +6,7 @@ import {
 } from '../../client/testing/history.ts';
 import { Judgement } from './judgement.ts';
 
-/** Registers in memory that can be made to lie, and a record of what was asked of them. */
+/** In-memory registers that record a history and can return wrong values. */
 class Registers {
   readonly values = new Map<bigint, bigint>();
   #recorder = new HistoryRecorder();
@@ -26,7 +26,7 @@ class Registers {
     this.#note(id, { kind: 'get' }, { outcome: 'ok', oldValue, exchanged: true });
   }
 
-  /** What was asked since the last time. */
+  /** Returns the history recorded since the previous call. */
   takeHistory() {
     const history = this.#recorder.history();
     this.#recorder = new HistoryRecorder();
@@ -38,8 +38,8 @@ class Registers {
   }
 }
 
-describe('the judgement of loads on real servers', () => {
-  it('finds nothing wrong where every write stays, and one of unknown outcome comes late', async () => {
+describe('LoadChecker', () => {
+  it('accepts a history in which a write with unknown outcome takes effect late', async () => {
     const registers = new Registers();
     const judgement = new Judgement(registers);
     registers.exchange(1n, 1n);
@@ -51,7 +51,7 @@ describe('the judgement of loads on real servers', () => {
     expect(await judgement.judge(registers.takeHistory())).toBeUndefined();
   });
 
-  it('catches an acknowledged write that is gone after the load', async () => {
+  it('detects an acknowledged write that is lost after the load', async () => {
     const registers = new Registers();
     registers.exchange(1n, 1n);
     registers.exchange(1n, 2n);
@@ -60,7 +60,7 @@ describe('the judgement of loads on real servers', () => {
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1: notLinearizable')]);
   });
 
-  it('catches an acknowledged write that is gone after a later load', async () => {
+  it('detects an acknowledged write that is lost after a later load', async () => {
     const registers = new Registers();
     const judgement = new Judgement(registers);
     registers.exchange(1n, 1n);
@@ -71,7 +71,7 @@ describe('the judgement of loads on real servers', () => {
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1')]);
   });
 
-  it('catches a return to a value of unknown outcome that an acknowledged write replaced', async () => {
+  it('detects a value with unknown outcome that reappears after being overwritten', async () => {
     const registers = new Registers();
     const judgement = new Judgement(registers);
     registers.exchange(1n, 1n, 'ambiguous');
@@ -82,7 +82,7 @@ describe('the judgement of loads on real servers', () => {
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1: inventedValue')]);
   });
 
-  it('catches a write of unknown outcome that comes late twice', async () => {
+  it('detects a write with unknown outcome that takes effect twice', async () => {
     const registers = new Registers();
     const judgement = new Judgement(registers);
     registers.exchange(1n, 1n, 'ambiguous');
@@ -96,7 +96,7 @@ describe('the judgement of loads on real servers', () => {
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1: inventedValue')]);
   });
 
-  it('catches a stale read', async () => {
+  it('detects a stale read', async () => {
     const registers = new Registers();
     registers.exchange(1n, 1n);
     registers.exchange(1n, 2n);

@@ -6,17 +6,17 @@ import {
 } from '../../client/testing/history.ts';
 import { checkHistory } from '../../client/testing/verdict.ts';
 
-/** How long a read of a healthy group may take before it counts as dead. */
+/** Time after which a read from a healthy group is considered hung. */
 const PATIENCE_MS = 60_000;
-/** The client that reads back, in histories. */
+/** Client ID of the final reads in the history. */
 const READER = -2;
 
 export type BrokenPromise = { readonly reasons: readonly string[]; readonly history: History };
 
 /**
- * Judges loads one after the other, each on registers of its own, where it writes no value twice.
- * After each one all registers are read, those of earlier loads too: nothing that was acknowledged
- * may ever be lost.
+ * Checks the histories of consecutive loads for linearizability. Each load uses its own registers
+ * and writes unique values. After each load, the checker reads all registers, including those of
+ * earlier loads, to detect lost writes.
  */
 export class Judgement {
   readonly #reader: Pick<AtomicClient, 'get'>;
@@ -29,9 +29,9 @@ export class Judgement {
   }
 
   /**
-   * Resolves with what is wrong, if anything is.
+   * Resolves with the violation, or undefined if there is none.
    *
-   * @throws AtomicError when the group does not answer.
+   * @throws AtomicError if the group does not respond.
    */
   async judge({ initialValues, operations }: History): Promise<BrokenPromise | undefined> {
     const before = new Map([...this.#values, ...initialValues]);
@@ -45,7 +45,7 @@ export class Judgement {
       const wrong = violations.map(
         ({ key, rule, reason }) => `register ${key}: ${rule}: ${reason}`,
       );
-      const open = undecided.map((key) => `register ${key}: could not be judged`);
+      const open = undecided.map((key) => `register ${key}: the check was inconclusive`);
       return { reasons: [...wrong, ...open], history };
     }
     this.#pending = pendingWrites(history.operations);
@@ -67,7 +67,10 @@ export class Judgement {
   }
 }
 
-/** Writes of unknown outcome whose value no answer has shown: one that was seen cannot come again. */
+/**
+ * Returns the writes with unknown outcome whose value has not been observed. An observed write
+ * cannot take effect again.
+ */
 function pendingWrites(operations: readonly HistoryOperation[]): readonly HistoryOperation[] {
   const seen = new Set(
     operations.flatMap(({ key, result }) =>

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 
 const HOUR_MS = 3_600_000;
 
-/** Prints by how much both ways to ask for the time have changed after one signal and after two. */
+/** Prints the offsets of `Date.now()` and `new Date()` after the first and the second signal. */
 const PROGRAM = `
   const start = Date.now();
   let signals = 0;
@@ -16,7 +16,7 @@ const PROGRAM = `
   process.kill(process.pid, 'SIGUSR2');
 `;
 
-it('jumps by an hour at a signal, and back at the next one', () => {
+it('moves the clock forward an hour on a signal, and back on the next signal', () => {
   const preload = '--import=./test/faults/jumping-clock.ts';
   const printed = execFileSync(process.execPath, [preload, '-e', PROGRAM], { encoding: 'utf8' });
   const hours = printed.match(/\d+/g)?.map((ms) => Math.round(Number(ms) / HOUR_MS));

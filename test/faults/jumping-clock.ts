@@ -1,5 +1,5 @@
-// Loaded before the program of a server: its wall clock jumps whenever SIGUSR2 comes, as if somebody
-// had set it. By whole hours, so that its log can still be compared with others.
+// Preloaded into a server to make its wall clock jump on each SIGUSR2. The offsets are whole hours,
+// so that its log can still be compared with the logs of other servers.
 
 const HOUR_MS = 3_600_000;
 const OFFSETS_MS = [0, HOUR_MS, 0, -HOUR_MS];

@@ -1,5 +1,5 @@
-// Real servers under real faults. What happens to them takes place on a private machine, in a
-// process of its own: when that one ends, however it ends, everything it made is gone.
+// Injects faults into real servers. The run happens in a child process with private Linux
+// namespaces, so its networks, mounts and processes are removed however it exits.
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { requireRealDisk } from '../bench/report/machine.ts';
@@ -33,12 +33,12 @@ function sizeOfGroup(text: string): number {
 function readFlags(): Flags {
   return new Command('npm run test:faults --')
     .description(
-      'Runs a group of real servers on a real disk under load and faults drawn from a seed: kills, pauses, partitions, changes of members. Judges every answer. Fails when a promise is broken, and then keeps logs and data. As root on Linux each server has a network of its own; elsewhere faults of networks and disks are left out.',
+      'Run a group of real servers on a real disk under load and seeded faults (kills, pauses, partitions, membership changes) and check every response. On a violation, fail and keep the logs and data. Network and disk faults require root on Linux and are skipped otherwise.',
     )
-    .option('--minutes <n>', 'how long', wholeNumber(1, 10_000), 10)
-    .option('--seed <n>', 'what the faults are drawn from', wholeNumber(0, SEED_MAX), 1)
+    .option('--minutes <n>', 'duration of the run in minutes', wholeNumber(1, 10_000), 10)
+    .option('--seed <n>', 'seed for choosing the faults', wholeNumber(0, SEED_MAX), 1)
     .addOption(
-      new Option('--servers <n>', 'voters of the group; one more server waits to be added')
+      new Option('--servers <n>', 'number of voters; one spare server is also started')
         .argParser(sizeOfGroup)
         .default(3),
     )
@@ -49,13 +49,13 @@ function readFlags(): Flags {
     .opts<Flags>();
 }
 
-/** Starts this program again where it may do what it likes. */
+/** Runs this program again in a child process, in private namespaces if possible. */
 async function runOutside(args: readonly string[]): Promise<number> {
   const isPrivate = await hasPrivateMachine();
   if (!isPrivate) {
     const left = 'partitions, loss, resets, slow links and broken disks';
-    print(`Left out: ${left}. They need Linux, root, iproute2, iptables and e2fsprogs.`);
-    // Where everything has to run, nothing is left out.
+    print(`Skipped: ${left}. They require Linux, root, iproute2, iptables and e2fsprogs.`);
+    // In CI, a skipped fault kind is a failure.
     if (process.env['CI'] !== undefined) return 1;
   }
   const stop = new AbortController();
@@ -72,7 +72,7 @@ async function main(): Promise<number> {
   const flags = readFlags();
   requireRealDisk();
   if (flags.record && commit().isChanged) {
-    throw new Error('--record wants a commit: there are changes that are not committed');
+    throw new Error('cannot use --record with uncommitted changes; commit them first');
   }
   if (flags.inside === undefined) return runOutside(process.argv.slice(1));
   const stop = stopAsked();

@@ -2,7 +2,7 @@ import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { chooseVictim, namesOf } from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './context.ts';
 import type { Disturbance, Place, ServerNetwork } from './server-network.ts';
 import type { Fault } from './tally.ts';
 
@@ -10,113 +10,132 @@ type Effect = Disturbance['effect'];
 
 const FLAP_MIN_MS = 100;
 const FLAP_MAX_MS = 1_000;
-/** Clients are with one side of a partition only, or see both, which tempts a deposed leader. */
+/**
+ * Probability that clients reach only the majority side. Otherwise they also reach a deposed
+ * leader.
+ */
 const CLIENTS_TAKE_SIDES = 0.3;
 
-/** No packet passes between some servers and the rest, or between the leader and the rest. */
+/**
+ * Drops all packets between a subset of the servers, which often includes the leader, and the rest.
+ */
 export async function partition(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const [one, other] = sides(scene, random);
-  await disturb(scene, { cuts: bothWays(one, other, 'drop'), forMs, what: 'symmetric partitions' });
+  const [one, other] = sides(context, random);
+  await disturb(context, {
+    cuts: bothWays(one, other, 'drop'),
+    forMs,
+    what: 'symmetric partitions',
+  });
 }
 
-/** One server hears nothing of some others, or is not heard by them. */
+/** Drops packets between two sets of servers in one direction only. */
 export async function oneWayCut(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const [one, other] = sides(scene, random);
+  const [one, other] = sides(context, random);
   const cuts = random.chance(0.5) ? between(one, other, 'drop') : between(other, one, 'drop');
-  await disturb(scene, { cuts, forMs, what: 'one-way partitions' });
+  await disturb(context, { cuts, forMs, what: 'one-way partitions' });
 }
 
-/** Every server reaches only its two neighbours in a ring; of three, only one reaches both others. */
-export async function ring(scene: Scene, random: SimulationRandom, forMs: number): Promise<void> {
-  const order = random.shuffle(numbersOf(scene.cluster.servers));
+/**
+ * Lets each server reach only its two neighbours in a ring. With three servers, only one reaches
+ * both others.
+ */
+export async function ring(context: Scene, random: SimulationRandom, forMs: number): Promise<void> {
+  const order = random.shuffle(numbersOf(context.cluster.servers));
   const cuts = order.flatMap((from, at) =>
     order.slice(at + 2).flatMap((to, further) => {
       const closesRing = order.length > 3 && at === 0 && further === order.length - 3;
       return closesRing ? [] : bothWays([from], [to], 'drop');
     }),
   );
-  await disturb(scene, { cuts, forMs, what: 'partial partitions (ring)' });
+  await disturb(context, { cuts, forMs, what: 'partial partitions (ring)' });
 }
 
-/** A partition that comes and goes. */
+/** Repeatedly creates and heals a partition. */
 export async function flapping(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const [one, other] = sides(scene, random);
+  const [one, other] = sides(context, random);
   const cuts = bothWays(one, other, 'drop');
   const end = performance.now() + forMs;
-  note(scene, { cuts, forMs, what: 'flapping partitions' });
-  while (performance.now() < end && !scene.stop.aborted) {
-    await cut(scene, cuts, random.between(FLAP_MIN_MS, FLAP_MAX_MS));
-    await pauseFor(random.between(FLAP_MIN_MS, FLAP_MAX_MS), scene.stop);
+  note(context, { cuts, forMs, what: 'flapping partitions' });
+  while (performance.now() < end && !context.stop.aborted) {
+    await cut(context, cuts, random.between(FLAP_MIN_MS, FLAP_MAX_MS));
+    await pauseFor(random.between(FLAP_MIN_MS, FLAP_MAX_MS), context.stop);
   }
 }
 
-/** A server that clients do not reach, or whose answers do not reach them. */
+/** Drops packets from the clients to one server, or from that server to the clients. */
 export async function cutClients(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const server = chooseVictim(scene, random, scene.cluster.servers);
+  const server = chooseVictim(context, random, context.cluster.servers);
   if (server === undefined) return;
   const [here, there] = random.shuffle<Place>([server.number, 'clients']);
   if (here === undefined || there === undefined) return;
-  await disturb(scene, {
+  await disturb(context, {
     cuts: between([here], [there], 'drop'),
     forMs,
     what: 'partitions from clients',
   });
 }
 
-/** 1 to 50 % of all packets are lost. */
-export async function loss(scene: Scene, random: SimulationRandom, forMs: number): Promise<void> {
-  const places: Place[] = [...numbersOf(scene.cluster.servers), 'clients'];
+/** Drops 1 to 50 % of all packets. */
+export async function loss(context: Scene, random: SimulationRandom, forMs: number): Promise<void> {
+  const places: Place[] = [...numbersOf(context.cluster.servers), 'clients'];
   const cuts = everyPair(places, { loss: random.between(0.01, 0.5) });
-  await disturb(scene, { cuts, forMs, what: 'lossy networks' });
+  await disturb(context, { cuts, forMs, what: 'lossy networks' });
 }
 
-/** Connections of one server with the others and with clients are reset as soon as they are used. */
-export async function resets(scene: Scene, random: SimulationRandom, forMs: number): Promise<void> {
-  const server = chooseVictim(scene, random, scene.cluster.servers);
-  if (server === undefined) return;
-  const others = numbersOf(scene.cluster.servers).filter((number) => number !== server.number);
-  const cuts = bothWays([server.number], [...others, 'clients'], 'reset');
-  await disturb(scene, { cuts, forMs, what: 'times of TCP resets' });
-}
-
-/** One server sends at most some hundred kilobits a second. */
-export async function slowLink(
-  scene: Scene,
+/** Resets one server's connections to peers and clients as soon as they carry data. */
+export async function resets(
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const server = chooseVictim(scene, random, scene.cluster.servers);
-  if (server === undefined || scene.slow.has(server)) return;
-  scene.slow.add(server);
-  const kilobits = random.integer(100, 2_000);
-  scene.journal(`${namesOf([server])} sends at ${String(kilobits)} kbit/s`);
-  const end = await networkOf(scene).slowDown(server.number, kilobits);
-  scene.tally.add('slow links');
-  await pauseFor(forMs, scene.stop);
-  await end();
-  scene.slow.delete(server);
+  const server = chooseVictim(context, random, context.cluster.servers);
+  if (server === undefined) return;
+  const others = numbersOf(context.cluster.servers).filter((number) => number !== server.number);
+  const cuts = bothWays([server.number], [...others, 'clients'], 'reset');
+  await disturb(context, { cuts, forMs, what: 'periods of TCP resets' });
 }
 
-/** Two sides of a partition: the leader alone or any division; clients with both, or with one. */
-function sides(scene: Scene, random: SimulationRandom): [readonly Place[], readonly Place[]] {
-  const all = random.shuffle(numbersOf(scene.cluster.servers));
-  const victim = chooseVictim(scene, random, scene.cluster.servers)?.number;
+/** Limits the outgoing bandwidth of one server to between 100 and 2,000 kbit/s. */
+export async function slowLink(
+  context: Scene,
+  random: SimulationRandom,
+  forMs: number,
+): Promise<void> {
+  const server = chooseVictim(context, random, context.cluster.servers);
+  if (server === undefined || context.slow.has(server)) return;
+  context.slow.add(server);
+  const kilobits = random.integer(100, 2_000);
+  context.journal(`${namesOf([server])} sends at ${String(kilobits)} kbit/s`);
+  const end = await networkOf(context).slowDown(server.number, kilobits);
+  context.tally.add('slow links');
+  await pauseFor(forMs, context.stop);
+  await end();
+  context.slow.delete(server);
+}
+
+/**
+ * Chooses the two sides of a partition. The smaller side often has the leader, and is sometimes cut
+ * off from clients.
+ */
+function sides(context: Scene, random: SimulationRandom): [readonly Place[], readonly Place[]] {
+  const all = random.shuffle(numbersOf(context.cluster.servers));
+  const victim = chooseVictim(context, random, context.cluster.servers)?.number;
   const size = random.integer(1, Math.floor(all.length / 2));
   const few = [...new Set([...(victim === undefined ? [] : [victim]), ...all])].slice(0, size);
   const many = all.filter((number) => !few.includes(number));
@@ -149,9 +168,9 @@ type Trouble = {
   readonly forMs: number;
 };
 
-function disturb(scene: Scene, trouble: Trouble): Promise<void> {
-  note(scene, trouble);
-  return cut(scene, trouble.cuts, trouble.forMs);
+function disturb(context: Scene, trouble: Trouble): Promise<void> {
+  note(context, trouble);
+  return cut(context, trouble.cuts, trouble.forMs);
 }
 
 function note({ journal, tally }: Scene, { what, cuts, forMs }: Trouble): void {
@@ -160,13 +179,14 @@ function note({ journal, tally }: Scene, { what, cuts, forMs }: Trouble): void {
   tally.add(what);
 }
 
-async function cut(scene: Scene, cuts: readonly Disturbance[], forMs: number): Promise<void> {
-  const end = await networkOf(scene).disturb(cuts);
-  await pauseFor(forMs, scene.stop);
+async function cut(context: Scene, cuts: readonly Disturbance[], forMs: number): Promise<void> {
+  const end = await networkOf(context).disturb(cuts);
+  await pauseFor(forMs, context.stop);
   await end();
 }
 
 function networkOf({ network }: Scene): ServerNetwork {
-  if (network === undefined) throw new Error('this network cannot be disturbed');
+  if (network === undefined)
+    throw new Error('cannot inject network faults: the servers share the host network');
   return network;
 }

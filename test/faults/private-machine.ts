@@ -2,7 +2,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { succeeds } from '../cluster/environment/command.ts';
 
-/** Network, mounts and process ids that nobody else sees; gone, with all in them, when it ends. */
+/**
+ * Creates private network, mount and PID namespaces, which are removed with their contents on exit.
+ */
 const UNSHARE = [
   'unshare',
   '--net',
@@ -13,7 +15,7 @@ const UNSHARE = [
   '--fork',
   '--kill-child',
 ];
-/** Whether networks can be made, cut and slowed down in there, and disks made and frozen. */
+/** Shell command that checks for the tools and privileges that network and disk faults need. */
 const PROBE = [
   'ip link add probe0 type veth peer name probe1',
   'iptables -w -S',
@@ -21,15 +23,15 @@ const PROBE = [
   ...['nsenter', 'iptables-restore', 'mkfs.ext4', 'fsfreeze'].map((name) => `command -v ${name}`),
 ].join(' && ');
 
-/** Whether this user may have a private machine here. */
+/** Returns whether the current user can inject faults in private namespaces. */
 export function hasPrivateMachine(): Promise<boolean> {
   const [program = '', ...args] = UNSHARE;
   return succeeds(program, [...args, 'sh', '-c', PROBE]);
 }
 
 /**
- * Runs a program of ours to its end and resolves with its exit code: on a private machine, or here.
- * It is asked to stop by a message when `stop` fires, and when this process is gone.
+ * Runs a Node program, in private namespaces if `isPrivate`, and resolves with its exit code. The
+ * program is told to stop over IPC when `stop` aborts or this process exits.
  */
 export async function runStoppable(
   args: readonly string[],
@@ -45,7 +47,7 @@ export async function runStoppable(
   return code ?? 1;
 }
 
-/** Fires when `runStoppable` wants this process to stop. */
+/** Returns a signal that aborts when the parent's `runStoppable` requests a stop. */
 export function stopAsked(): AbortSignal {
   const stop = new AbortController();
   const abort = (): void => {
@@ -53,9 +55,9 @@ export function stopAsked(): AbortSignal {
   };
   process.once('message', abort);
   process.once('disconnect', abort);
-  // Being asked is nothing to wait for at the end.
+  // The IPC channel must not keep the process alive.
   process.channel?.unref();
-  // Ctrl-C reaches the whole group of processes: whoever started this one passes it on.
+  // Ctrl-C is sent to the whole process group, so handle it here too and stop cleanly.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, abort);
   return stop.signal;
 }

@@ -1,65 +1,67 @@
 import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './context.ts';
 
 const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 10_000;
 const LONG_PAUSE_MS = 60_000;
-/** How long the next one of a rolling restart waits for this one. */
+/** Maximum time that a rolling restart waits for each server to become ready. */
 const ROLL_PATIENCE_MS = 3_000;
-/** Leaders are worth more than chance would give them. */
+/** Probability of targeting the leader instead of a random server. */
 const AIM_AT_LEADER = 0.4;
 
-/** A server to do something to: often the leader. */
+/** Chooses the server for a fault, with a bias towards the leader. */
 export function chooseVictim(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   among: readonly ServerProcess[],
 ): ServerProcess | undefined {
-  const leader = scene.leader();
+  const leader = context.leader();
   const aims = random.chance(AIM_AT_LEADER);
   return aims && leader !== undefined && among.includes(leader) ? leader : random.pick(among);
 }
 
-/** kill -9 of one server. */
+/** Kills one server with SIGKILL. */
 export async function killOne(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
-  const victim = chooseVictim(scene, random, scene.victims.running());
-  if (victim !== undefined) await kill(scene, [victim], downMs);
+  const victim = chooseVictim(context, random, context.victims.running());
+  if (victim !== undefined) await kill(context, [victim], downMs);
 }
 
-/** kill -9 of more than half of the servers at once. */
+/** Kills a majority of the servers at once with SIGKILL. */
 export async function killMost(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
-  const running = scene.victims.running();
-  const most = Math.floor(scene.cluster.servers.length / 2) + 1;
-  await kill(scene, random.shuffle(running).slice(0, most), downMs);
+  const running = context.victims.running();
+  const most = Math.floor(context.cluster.servers.length / 2) + 1;
+  await kill(context, random.shuffle(running).slice(0, most), downMs);
 }
 
-/** kill -9 of all at once. */
+/** Kills all servers at once with SIGKILL. */
 export async function killAll(
-  scene: Scene,
+  context: Scene,
   _random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
-  await kill(scene, scene.victims.running(), downMs);
+  await kill(context, context.victims.running(), downMs);
 }
 
-/** kill -9 of these at once. Each is started again after the time, once `prepare` has seen to what it needs. */
+/**
+ * Kills the servers at once with SIGKILL. After `downMs`, calls `prepare` for each and restarts it.
+ */
 export async function kill(
-  scene: Scene,
+  context: Scene,
   chosen: readonly ServerProcess[],
   downMs: number,
   prepare?: (server: ServerProcess) => void,
 ): Promise<void> {
-  const { victims, tally, journal, stop } = scene;
+  const { victims, tally, journal, stop } = context;
   journal(`kill -9 of ${namesOf(chosen)} for ${downMs.toFixed(0)} ms`);
   await Promise.all(chosen.map((server) => victims.end(server, 'SIGKILL')));
   tally.add('kills', chosen.length);
@@ -70,28 +72,28 @@ export async function kill(
   }
 }
 
-/** One server stands still for 0.1 to 10 s: short times are as frequent as long ones. */
-export async function pauseOne(scene: Scene, random: SimulationRandom): Promise<void> {
-  const { victims, tally, stop } = scene;
-  const victim = chooseVictim(scene, random, victims.awake());
+/** Pauses one server for 0.1 to 10 s, with a log-uniform distribution. */
+export async function pauseOne(context: Scene, random: SimulationRandom): Promise<void> {
+  const { victims, tally, stop } = context;
+  const victim = chooseVictim(context, random, victims.awake());
   if (victim === undefined) return;
   const span = Math.log(PAUSE_MAX_MS / PAUSE_MIN_MS);
   const forMs = PAUSE_MIN_MS * Math.exp(random.fraction() * span);
-  scene.journal(`pause of ${namesOf([victim])} for ${forMs.toFixed(0)} ms`);
+  context.journal(`pause of ${namesOf([victim])} for ${forMs.toFixed(0)} ms`);
   const { child } = victim;
   const resume = victims.pause(victim);
   await pauseFor(forMs, stop);
   resume();
-  // Who was killed meanwhile never went on.
+  // Do not count the pause if the process was killed before it resumed.
   if (victim.child === child && !stop.aborted) tally.add('pauses');
 }
 
-/** One server stands still for a minute, and is killed by nobody. */
-export async function pauseLong(scene: Scene, random: SimulationRandom): Promise<void> {
-  const { victims, tally, stop } = scene;
-  const victim = chooseVictim(scene, random, victims.awake());
+/** Pauses one server for a minute and protects it from other process faults. */
+export async function pauseLong(context: Scene, random: SimulationRandom): Promise<void> {
+  const { victims, tally, stop } = context;
+  const victim = chooseVictim(context, random, victims.awake());
   if (victim === undefined) return;
-  scene.journal(`pause of ${namesOf([victim])} for a minute`);
+  context.journal(`pause of ${namesOf([victim])} for a minute`);
   victims.hold(victim);
   const resume = victims.pause(victim);
   await pauseFor(LONG_PAUSE_MS, stop);
@@ -100,29 +102,32 @@ export async function pauseLong(scene: Scene, random: SimulationRandom): Promise
   if (!stop.aborted) tally.add('pauses of 60 s');
 }
 
-/** The wall clock of a server is an hour wrong for some time: nothing that matters may go by it. */
+/**
+ * Shifts a server's wall clock by an hour for `forMs`. Correctness must not depend on the wall
+ * clock.
+ */
 export async function jumpClock(
-  scene: Scene,
+  context: Scene,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const { cluster, victims, tally, journal, stop } = scene;
-  const victim = chooseVictim(scene, random, victims.awake());
+  const { cluster, victims, tally, journal, stop } = context;
+  const victim = chooseVictim(context, random, victims.awake());
   if (victim === undefined) return;
   const { child } = victim;
-  // The signal ends a process that has not begun to listen for it.
+  // SIGUSR2 terminates a process that has not installed its handler yet.
   if ((await cluster.http(victim, '/readyz'))?.ok !== true || victim.child !== child) return;
   journal(`the clock of ${namesOf([victim])} jumps, and back in ${forMs.toFixed(0)} ms`);
   child.kill('SIGUSR2');
   await pauseFor(forMs, stop);
   child.kill('SIGUSR2');
-  tally.add('jumps of the clock', 2);
+  tally.add('clock jumps', 2);
 }
 
-/** SIGTERM and a start for each server, one after the other. */
-export async function roll(scene: Scene, random: SimulationRandom): Promise<void> {
-  const { victims, tally, journal, stop } = scene;
-  for (const server of random.shuffle(scene.cluster.servers)) {
+/** Restarts the servers one at a time with SIGTERM. */
+export async function roll(context: Scene, random: SimulationRandom): Promise<void> {
+  const { victims, tally, journal, stop } = context;
+  for (const server of random.shuffle(context.cluster.servers)) {
     if (!victims.awake().includes(server) || stop.aborted) continue;
     journal(`SIGTERM to ${namesOf([server])}`);
     await victims.end(server, 'SIGTERM');
@@ -133,5 +138,5 @@ export async function roll(scene: Scene, random: SimulationRandom): Promise<void
 }
 
 export function namesOf(servers: readonly ServerProcess[]): string {
-  return servers.map(({ number }) => `server ${String(number)}`).join(', ') || 'nobody';
+  return servers.map(({ number }) => `server ${String(number)}`).join(', ') || 'no servers';
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { emptinessOf, type Report } from './report.ts';
 
-describe('the report of a run under faults', () => {
+describe('the fault run report', () => {
   const run: Omit<Report, 'violation'> = {
     seed: 1,
     servers: 3,
@@ -15,16 +15,16 @@ describe('the report of a run under faults', () => {
   };
 
   it.each([
-    ['has seen some of everything', run, ''],
-    ['is too short to tell', { ...run, minutes: 2.9, faults: {} }, ''],
+    ['covered every required fault', run, ''],
+    ['is too short to require coverage', { ...run, minutes: 2.9, faults: {} }, ''],
     [
-      'cannot disturb the network',
+      'cannot inject network faults',
       { ...run, isPrivate: false, faults: { kills: 1, pauses: 1 } },
       '',
     ],
-    ['had no answers', { ...run, operations: 0 }, 'shows nothing: no answers'],
-    ['had no faults', { ...run, faults: {} }, 'shows nothing: no kills, no pauses, no partitions'],
-  ])('judges a run that %s', (_what, given, expected) => {
+    ['had no responses', { ...run, operations: 0 }, 'inconclusive: no responses'],
+    ['had no faults', { ...run, faults: {} }, 'inconclusive: no kills, no pauses, no partitions'],
+  ])('checks the coverage of a run that %s', (_what, given, expected) => {
     expect(emptinessOf(given)).toBe(expected);
   });
 });

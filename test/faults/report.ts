@@ -4,22 +4,22 @@ import type { Column } from '../support/markdown-table.ts';
 import { commit } from '../simulation/report/record.ts';
 import { PARTITIONS, type Counts } from './tally.ts';
 
-/** What a run did and saw. */
+/** Result of a fault run. */
 export type Report = {
   readonly seed: number;
   readonly servers: number;
-  /** How clients read. */
+  /** Read consistency that the clients used. */
   readonly consistency: ReadConsistency;
-  /** False: on loopback, so without the faults that need a network, or a disk, of their own. */
+  /** False if the run used loopback and the host disk, and so had no network or disk faults. */
   readonly isPrivate: boolean;
   readonly minutes: number;
-  /** Answered, and judged. */
+  /** Operations that completed and were checked. */
   readonly operations: number;
-  /** Certainly without effect. */
+  /** Operations that definitely had no effect. */
   readonly failed: number;
   readonly unknown: number;
   readonly faults: Counts;
-  /** What was wrong; empty if nothing was. */
+  /** Description of the violation, or empty if there was none. */
   readonly violation: string;
 };
 
@@ -32,41 +32,44 @@ const COLUMNS: readonly Column[] = [
   { title: 'Partitions', isNumber: true },
   { title: 'Pauses', isNumber: true },
   { title: 'Of 60 s', isNumber: true },
-  { title: 'Changes of members', isNumber: true },
+  { title: 'Membership changes', isNumber: true },
   { title: 'Other faults', isNumber: true },
-  { title: 'Answers', isNumber: true },
+  { title: 'Responses', isNumber: true },
   { title: 'Unknown', isNumber: true },
   { title: 'Violations', isNumber: true },
 ];
-/** The columns that say which run it was: all others can be summed. */
+/** Number of leading columns that identify the run. The other columns are summed. */
 const NAMING = 3;
 const SUM = 'All';
-/** In this time each of the usual faults comes many times. */
+/** Minimum run length in which each common fault is expected many times. */
 const TELLING_MINUTES = 3;
 
 export function reportText(report: Report): string {
   const { seed, servers, consistency, minutes, operations, failed, unknown, faults, violation } =
     report;
   const rows: (readonly [string, number])[] = [
-    ['operations answered and judged', operations],
-    ['operations refused without effect', failed],
-    ['operations whose outcome stayed unknown', unknown],
+    ['operations completed and checked', operations],
+    ['operations rejected without effect', failed],
+    ['operations with unknown outcome', unknown],
     ...Object.entries(faults),
-    ['partitions in sum', partitionsOf(faults)],
+    ['partitions in total', partitionsOf(faults)],
   ];
   return [
     ...rows.map(([name, count]) => `${count.toLocaleString('en').padStart(11)}  ${name}`),
     `seed ${String(seed)}, ${String(servers)} servers, ${consistency} reads, ${minutes.toFixed(1)} minutes: ` +
-      (violation === '' ? 'nothing lost, no stale read' : violation),
+      (violation === '' ? 'no lost write, no stale read' : violation),
   ].join('\n');
 }
 
-/** Why a run shows nothing, however well it went; empty if it does, or was too short to tell. */
+/**
+ * Returns why a run without violations is inconclusive, or '' if it had enough coverage or was too
+ * short to require it.
+ */
 export function emptinessOf(run: Omit<Report, 'violation'>): string {
   const { minutes, isPrivate, operations, faults } = run;
   if (minutes < TELLING_MINUTES) return '';
   const counts = {
-    answers: operations,
+    responses: operations,
     kills: faults.kills ?? 0,
     pauses: pausesOf(faults),
     ...(isPrivate && { partitions: partitionsOf(faults) }),
@@ -74,10 +77,10 @@ export function emptinessOf(run: Omit<Report, 'violation'>): string {
   const missing = Object.entries(counts).filter(([, count]) => count === 0);
   return missing.length === 0
     ? ''
-    : `shows nothing: no ${missing.map(([name]) => name).join(', no ')}`;
+    : `inconclusive: no ${missing.map(([name]) => name).join(', no ')}`;
 }
 
-/** Adds a run to docs/proof.md, and to the sum of all runs there. */
+/** Adds a run to the table in docs/proof.md and updates the totals. */
 export function record(report: Report): void {
   const { seed, servers, minutes, operations, unknown, faults, violation } = report;
   const longPauses = faults['pauses of 60 s'] ?? 0;
@@ -85,7 +88,7 @@ export function record(report: Report): void {
     faults.kills ?? 0,
     partitionsOf(faults),
     pausesOf(faults),
-    faults['changes of members'] ?? 0,
+    faults['membership changes'] ?? 0,
   ] as const;
   const [kills, partitions, pauses, changes] = named;
   const numbers = [

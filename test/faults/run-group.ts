@@ -10,7 +10,7 @@ export type RunOptions = {
   readonly minutes: number;
   readonly seed: number;
   readonly servers: number;
-  /** Whether networks and disks can be made here that nobody else sees. */
+  /** Whether the run is in private namespaces, where it can create networks and disks. */
   readonly isPrivate: boolean;
   readonly stop: AbortSignal;
   readonly print: (line: string) => void;
@@ -20,12 +20,15 @@ const FIRST_PORT = 23_000;
 const SMALL_DISK_MEBIBYTES = 32;
 const SPARES = 1;
 const MS_PER_MINUTE = 60_000;
-/** Small segments and frequent snapshots: whoever was away for some seconds needs one. */
+/**
+ * Small segments and frequent snapshots, so that a server that is down for a few seconds needs a
+ * snapshot.
+ */
 const FLAGS = ['--raft_max_segment_size=262144', '--snapshot_interval=3', '--tls_mode=off'];
-/** All servers have the same clock: the next leader may come as soon as a lease ends. */
+/** All servers share one clock, so a new leader can be elected as soon as a lease expires. */
 const LEASES = ['--raft_enable_leader_lease=true', '--max_clock_drift_ms=0'];
 
-/** Of seeds one after the other each reads in another way. */
+/** Rotates the read consistency over consecutive seeds. */
 function consistencyOf(seed: number): ReadConsistency {
   const all = ['lease', 'linearizable', 'member'] as const;
   return all[seed % all.length] ?? 'linearizable';
@@ -47,7 +50,7 @@ function clusterOf(size: number, { consistency, network, disks }: Setting): Clus
   });
 }
 
-/** Runs a group for some minutes; keeps its logs and data if a promise was broken. */
+/** Runs a group under faults for the given time. Keeps its logs and data after a violation. */
 export async function runGroup(options: RunOptions): Promise<Report> {
   const { minutes, seed, servers, isPrivate, stop, print } = options;
   const start = performance.now();

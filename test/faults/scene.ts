@@ -5,26 +5,26 @@ import type { ServerNetwork } from './server-network.ts';
 import type { Tally } from './tally.ts';
 import type { Victims } from './victims.ts';
 
-/** All that faults are done to. */
+/** The system under test and the state that all faults share. */
 export type Scene = {
   readonly cluster: ClusterProcess;
   readonly victims: Victims;
-  /** Undefined where the servers share one network, which cannot be disturbed. */
+  /** Undefined if the servers share the host network. */
   readonly network: ServerNetwork | undefined;
-  /** By the number of its server; none where they share the disk of the machine. */
+  /** Disks by server number. Empty if the servers share the host disk. */
   readonly disks: readonly SmallDisk[];
-  /** Loads the group for a while beyond measure. */
+  /** Starts a burst of requests that lasts `forMs`. */
   readonly storm: (forMs: number) => void;
-  /** Servers whose link is slow already. */
+  /** Servers whose bandwidth is currently limited. */
   readonly slow: Set<ServerProcess>;
   readonly admin: MembershipClient;
-  /** Whether the members are being changed. */
+  /** Whether a membership change is in progress. */
   readonly changing: { now: boolean };
-  /** The leader that clients follow now. */
+  /** Returns the leader that a client currently uses. */
   readonly leader: () => ServerProcess | undefined;
   readonly tally: Tally;
-  /** Notes what is done, for whoever has to explain a failure. */
+  /** Records a line in the journal that is printed after a failure. */
   readonly journal: (line: string) => void;
-  /** Ends all waiting. */
+  /** Aborts all waits. */
   readonly stop: AbortSignal;
 };

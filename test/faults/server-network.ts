@@ -3,14 +3,14 @@ import { run } from '../cluster/environment/command.ts';
 import { inNamespace } from '../cluster/environment/network.ts';
 import type { Hosts } from '../support/cluster-process.ts';
 
-/** A server by its number, or where the clients are. */
+/** A network endpoint: a server number, or the clients. */
 export type Place = number | 'clients';
 
-/** What happens to packets on their way from one place to another. */
+/** A rule for the packets from one endpoint to another. */
 export type Disturbance = {
   readonly from: Place;
   readonly to: Place;
-  /** Lost in silence; answered with a TCP reset; or lost by chance. */
+  /** Drop silently, respond with a TCP reset, or drop with probability `loss`. */
   readonly effect: 'drop' | 'reset' | { readonly loss: number };
 };
 
@@ -20,12 +20,12 @@ const NAMESPACES = '/run/netns';
 const BRIDGE = 'bridge0';
 
 /**
- * A network namespace for each server, joined by a bridge on which the clients are. To be made on a
- * private machine, with which it goes.
+ * A network namespace for each server, connected by a bridge that the clients also use. Create it
+ * only inside private namespaces, whose removal cleans it up.
  */
 export class ServerNetwork implements Hosts {
   readonly #disturbances = new Set<Disturbance>();
-  /** The last change of the rules of each server, so that they are made one after the other. */
+  /** The latest rule update of each server, used to serialize updates. */
   readonly #changes: Promise<unknown>[];
 
   private constructor(servers: number) {
@@ -52,7 +52,7 @@ export class ServerNetwork implements Hosts {
     return inNamespace(namespaceOf(number), command);
   }
 
-  /** Brings these about; resolves with what ends them. */
+  /** Applies the rules. Resolves with a function that removes them. */
   async disturb(disturbances: readonly Disturbance[]): Promise<() => Promise<void>> {
     for (const one of disturbances) this.#disturbances.add(one);
     await this.#update(disturbances);
@@ -62,7 +62,10 @@ export class ServerNetwork implements Hosts {
     };
   }
 
-  /** Lets a server send so many kilobits a second; resolves with what ends it. */
+  /**
+   * Limits a server's outgoing bandwidth in kbit/s. Resolves with a function that removes the
+   * limit.
+   */
   async slowDown(number: number, kilobits: number): Promise<() => Promise<void>> {
     const shape = ['rate', `${String(kilobits)}kbit`, 'burst', '16kb', 'latency', '200ms'];
     await this.#runAt(number, ['tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', ...shape]);
@@ -84,7 +87,7 @@ export class ServerNetwork implements Hosts {
     await Promise.all([...new Set(changed.map(enforcerOf))].map((number) => this.#enforce(number)));
   }
 
-  /** Replaces all rules of a server by those that hold when it is its turn. */
+  /** Queues an update that replaces a server's iptables rules with those active when it runs. */
   #enforce(number: number): Promise<unknown> {
     const change = async (): Promise<void> => {
       const rules = [...this.#disturbances].filter((one) => enforcerOf(one) === number);
@@ -118,11 +121,11 @@ export class ServerNetwork implements Hosts {
   }
 }
 
-/** The server whose rules bring it about: the receiver, or the sender to clients. */
+/** Returns the server that holds the rule: the receiver, or the sender for packets to clients. */
 function enforcerOf({ from, to }: Disturbance): number {
   if (to !== 'clients') return to;
   if (from !== 'clients') return from;
-  throw new Error('clients are in one place');
+  throw new Error('cannot apply a network rule from clients to clients');
 }
 
 function namespaceOf(number: number): string {

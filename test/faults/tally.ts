@@ -6,7 +6,7 @@ export const PARTITIONS = [
   'partitions from clients',
 ] as const;
 
-/** What is counted. */
+/** Fault names as they appear in the report. */
 export type Fault =
   | (typeof PARTITIONS)[number]
   | 'kills'
@@ -14,23 +14,23 @@ export type Fault =
   | 'pauses of 60 s'
   | 'restarts by SIGTERM'
   | 'lossy networks'
-  | 'times of TCP resets'
+  | 'periods of TCP resets'
   | 'slow links'
   | 'full disks'
   | 'failing disks'
   | 'stalling disks'
   | 'power cuts'
-  | 'jumps of the clock'
+  | 'clock jumps'
   | 'request storms'
-  | 'crowds that connect and reset'
+  | 'connection floods'
   | 'clients that do not read'
-  | 'transfers of the leadership'
-  | 'changes of members'
+  | 'leadership transfers'
+  | 'membership changes'
   | 'removed members that lost their disk';
 
 export type Counts = Readonly<Partial<Record<Fault, number>>>;
 
-/** How often each fault was brought about. */
+/** Counts how often each fault was injected. */
 export class Tally {
   readonly #counts: Partial<Record<Fault, number>> = {};
 

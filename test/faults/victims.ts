@@ -3,9 +3,9 @@ import type { ClusterProcess, ServerProcess } from '../support/cluster-process.t
 
 const LOOK_EVERY_MS = 50;
 
-/** The servers, as faults have them: each one ends and starts by one fault at a time. */
+/** Tracks the server processes so that only one fault at a time stops and starts each of them. */
 export class Victims {
-  /** Servers that ended though nobody had ended them. */
+  /** Descriptions of server exits that no fault caused. */
   readonly surprises: string[] = [];
   readonly #cluster: ClusterProcess;
   readonly #held = new Set<ServerProcess>();
@@ -16,17 +16,17 @@ export class Victims {
     for (const server of cluster.servers) this.#watch(server);
   }
 
-  /** Those that run, paused ones too. */
+  /** Returns the servers that no fault holds, including paused ones. */
   running(): readonly ServerProcess[] {
     return this.#cluster.servers.filter((server) => !this.#held.has(server));
   }
 
-  /** Those that run and are not paused. */
+  /** Returns the running servers that are not paused. */
   awake(): readonly ServerProcess[] {
     return this.running().filter((server) => !this.#paused.has(server));
   }
 
-  /** Ends a running server, which belongs to the caller until `start`. */
+  /** Stops a running server. The caller holds it until `start`. */
   async end(server: ServerProcess, signal: NodeJS.Signals): Promise<void> {
     this.hold(server);
     await this.#cluster.kill(server, signal);
@@ -39,7 +39,7 @@ export class Victims {
     this.#watch(server);
   }
 
-  /** Lets a process stand still; what is returned lets it go on, if it is still that process. */
+  /** Pauses a server with SIGSTOP. Returns a function that resumes the same process. */
   pause(server: ServerProcess): () => void {
     const { child } = server;
     this.#paused.add(server);
@@ -50,7 +50,9 @@ export class Victims {
     };
   }
 
-  /** From now on nobody else ends this server, and it may end by itself until `start`. */
+  /**
+   * Reserves a server until `start` or `release`. Other faults skip it, and it is allowed to exit.
+   */
   hold(server: ServerProcess): void {
     this.#held.add(server);
   }
@@ -61,7 +63,7 @@ export class Victims {
     if (exitCode !== null || signalCode !== null) this.#noteEnd(server);
   }
 
-  /** Waits until a server is ready, or only alive, but no longer than this. */
+  /** Waits until a server's readiness or liveness check passes, or until the timeout. */
   async settle(
     server: ServerProcess,
     patienceMs: number,
@@ -82,6 +84,6 @@ export class Victims {
 
   #noteEnd({ number, child: { exitCode, signalCode } }: ServerProcess): void {
     const how = String(exitCode ?? signalCode);
-    this.surprises.push(`server ${String(number)} ended by itself: ${how}`);
+    this.surprises.push(`server ${String(number)} exited unexpectedly: ${how}`);
   }
 }

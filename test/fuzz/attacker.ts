@@ -2,19 +2,19 @@ import { connect as connectHttp2, type ClientHttp2Session } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import type { Attack } from './attacks.ts';
 
-/** A server that has not reacted by then never will. */
+/** Time after which a server that has not reacted is considered hung. */
 const HANG_MS = 30_000;
 
-/** Sends what is malformed, and waits until the server has done with it. */
+/** Sends malformed input and waits until the server has handled it. */
 export class Attacker implements Disposable {
   readonly #sessions = new Map<number, ClientHttp2Session>();
 
-  /** @throws Error when the server neither answers nor hangs up. */
+  /** @throws Error if the server neither responds nor closes the connection. */
   async send(attack: Attack): Promise<void> {
     const sent = attack.type === 'connection' ? this.#connect(attack) : this.#call(attack);
     const hang = Promise.withResolvers<undefined>();
     const timer = setTimeout(() => {
-      hang.reject(new Error('the server neither answers nor hangs up'));
+      hang.reject(new Error('the server neither responded nor closed the connection'));
     }, HANG_MS);
     try {
       await Promise.race([sent, hang.promise]);
@@ -23,7 +23,7 @@ export class Attacker implements Disposable {
     }
   }
 
-  /** Ends as soon as everything is said; the server is to follow. */
+  /** Sends the bytes, half-closes the socket and waits for the server to close it. */
   #connect({ port, bytes }: Extract<Attack, { type: 'connection' }>): Promise<undefined> {
     const closed = Promise.withResolvers<undefined>();
     const socket: Socket = connect({ port, host: '127.0.0.1' });
@@ -46,7 +46,7 @@ export class Attacker implements Disposable {
       ...metadata,
     });
     stream.on('error', () => undefined);
-    // Some calls last as long as the caller likes.
+    // Streaming calls stay open until the caller closes them.
     stream.on('response', () => {
       stream.close();
     });

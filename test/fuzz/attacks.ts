@@ -6,7 +6,7 @@ import { framesTo, sessionRequests } from './strangers.ts';
 import type { Ports, Recordings } from './victim.ts';
 import { mutated, wildMessage } from './wild-bytes.ts';
 
-/** Bytes on a connection of their own, or the body of one call among others. */
+/** Raw bytes on a new connection, or the body of one call on a shared HTTP/2 connection. */
 export type Attack =
   | { readonly type: 'connection'; readonly port: number; readonly bytes: Uint8Array }
   | {
@@ -17,7 +17,7 @@ export type Attack =
       readonly body: Uint8Array;
     };
 
-/** What begins an HTTP/2 connection: the magic words and empty settings. */
+/** The HTTP/2 connection preface and an empty SETTINGS frame. */
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0', 'latin1');
 const HTTP_REQUESTS = [
   'GET /raft_stat HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n',
@@ -27,10 +27,10 @@ const HTTP_REQUESTS = [
 const HEALTH = ['/grpc.health.v1.Health/Check', '/grpc.health.v1.Health/Watch'];
 const METADATA = ['atomic-group', 'atomic-lineage', 'grpc-encoding', 'grpc-timeout'];
 const METADATA_VALUES = ['Atomic', 'gzip', 'deflate', '1n', '0S', '99999999H'];
-/** Administration that names the group and is understood must leave it as it is. */
+/** Admin methods that do not change the group. Only these may be sent with the real group name. */
 const HARMLESS = /\/(GetLeader|ListPeers|GetStatus|GetReplica|Snapshot|GetStateHash|Backup)$/;
 
-/** Everything that may come over the network, for each port of a server. */
+/** Generates network input for every port of a server. */
 export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Attack> {
   const { peer, grpc, http, health } = ports;
   const talk = mutated([...recordings.client, PREFACE]);
@@ -47,7 +47,7 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
   );
 }
 
-/** Most callers get as far as a handler only if the rest is right. */
+/** Generates a value rarely, because a request reaches its handler only if most of it is valid. */
 function seldom<T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
   return fc.oneof({ weight: 15, arbitrary: fc.constant(undefined) }, arbitrary);
 }
@@ -56,14 +56,14 @@ function on(port: number, arbitrary: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Att
   return arbitrary.map((bytes) => ({ type: 'connection', port, bytes }));
 }
 
-/** What true peers said, word for word up to some point: a network may say it again, too. */
+/** Generates prefixes of recorded peer traffic, as if the network had replayed it. */
 function replays(peers: readonly Buffer[]): fc.Arbitrary<Uint8Array> {
   return fc
     .tuple(fc.constantFrom(...peers), fc.nat())
     .map(([bytes, at]) => bytes.subarray(0, 1 + (at % bytes.length)));
 }
 
-/** Frames of every type and of none, with true lengths and false ones. */
+/** Generates HTTP/2 frames with known and unknown types, and correct and incorrect lengths. */
 const frames: fc.Arbitrary<Uint8Array> = fc
   .array(
     fc.record({
@@ -88,13 +88,13 @@ const frames: fc.Arbitrary<Uint8Array> = fc
   });
 
 function calls(port: number): fc.Arbitrary<Attack> {
-  const paths = [...METHODS.map(({ path }) => path), '/nobody/Knows'];
+  const paths = [...METHODS.map(({ path }) => path), '/unknown/Method'];
   return fc
     .constantFrom(...paths)
     .chain((path) => call(port, path, wildMessage([HARMLESS.test(path) ? 'Atomic' : 'Other'])));
 }
 
-/** Messages in gRPC's frames: a flag, a length, and what may be as long. */
+/** Generates a call whose gRPC messages sometimes have a wrong flag or length. */
 function call(port: number, path: string, bytes: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Attack> {
   const message = fc
     .record({
@@ -113,7 +113,7 @@ function call(port: number, path: string, bytes: fc.Arbitrary<Uint8Array>): fc.A
   return fc
     .record({
       metadata: seldom(metadata),
-      // Most methods take exactly one.
+      // Most methods take exactly one message.
       messages: fc.oneof(
         { weight: 7, arbitrary: fc.tuple(message) },
         fc.array(message, { maxLength: 3 }),

@@ -10,10 +10,10 @@ import type { SimulatedDisk } from '../support/simulated-disk.ts';
 import { usedDisk } from '../support/used-disk.ts';
 
 const PLAN_HASH = 'c0ffee03';
-/** In each file; smaller ones have each of their bits flipped. */
+/** Maximum number of flips per file. In smaller files every bit is flipped. */
 const FLIPS_MAX = 1_500;
 
-/** Every kind of file that a member keeps. */
+/** Every kind of file in a data directory. */
 const KINDS = {
   'closed segments': /\/log_\d{20}_\d{20}$/,
   'open segments': /\/log_inprogress_\d{20}$/,
@@ -27,15 +27,15 @@ const KINDS = {
   'complete.json': /\/complete\.json$/,
 };
 
-/** What a start may make of a flipped bit. */
-type Verdict = 'right' | 'refused';
+/** The acceptable results of starting with a flipped bit. */
+type Verdict = 'right' | 'rejected';
 export type FlipCounts = { readonly kind: string } & Readonly<Partial<Record<Verdict, number>>>;
 
 /**
- * Flips bits all over the data directories of members, one in `oneIn` of 13,000, and starts from
- * each by itself.
+ * Flips single bits throughout the data directories of members (one in `oneIn` of about 13,000) and
+ * starts a member after each flip.
  *
- * @throws Error naming file and bit when a start gives a wrong state.
+ * @throws Error with the file and bit if a member starts with a wrong state.
  */
 export async function flipBits(oneIn: number): Promise<readonly FlipCounts[]> {
   const [killed, undoing] = [await killedMember(), await undoingMember()];
@@ -50,7 +50,7 @@ export async function flipBits(oneIn: number): Promise<readonly FlipCounts[]> {
   const counts = new Map<string, Partial<Record<Verdict, number>>>();
   for (const { scene, path } of places) {
     const [kind] = Object.entries(KINDS).find(([, name]) => name.test(path)) ?? [];
-    if (kind === undefined) throw new Error(`${path} is of a kind that nobody looks at`);
+    if (kind === undefined) throw new Error(`${path} is an unknown kind of file; add it to KINDS`);
     const ofKind = counts.get(kind) ?? {};
     counts.set(kind, ofKind);
     const bits = scene.disk.contents(path).length * 8;
@@ -63,10 +63,12 @@ export async function flipBits(oneIn: number): Promise<readonly FlipCounts[]> {
   return Array.from(counts, ([kind, ofKind]) => ({ kind, ...ofKind }));
 }
 
-/** A disk, and what a start makes of it. */
+/** A disk and the state that a member must serve when started from it. */
 type Scene = { readonly disk: SimulatedDisk; readonly right: ServedState };
 
-/** A member that was killed some writes after its last start, and some seconds after the last of them. */
+/**
+ * Returns the disk of a member that was restarted, wrote, idled for a few seconds and was killed.
+ */
 async function killedMember(): Promise<Scene> {
   const disk = await usedDisk();
   const member = await CounterMember.start(disk, '/data');
@@ -77,7 +79,9 @@ async function killedMember(): Promise<Scene> {
   return { disk: killed, right: await servedFrom(killed) };
 }
 
-/** A member whose next start takes a planned reset back, and with it all that was written since. */
+/**
+ * Returns the disk of a member whose next start rolls back a planned reset and all later writes.
+ */
 async function undoingMember(): Promise<Scene> {
   const disk = await usedDisk();
   await (await CounterMember.start(disk, '/data')).close();
@@ -106,7 +110,7 @@ async function servedFrom(disk: SimulatedDisk): Promise<ServedState> {
   return served;
 }
 
-/** @throws Error unless the state is right, or refused with a reason that names the file. */
+/** @throws Error unless the state is correct or startup fails with an error that names the file. */
 async function verdictOn({ disk, right }: Scene, path: string, bit: number): Promise<Verdict> {
   const where = `bit ${String(bit)} of ${path}`;
   const damaged = disk.durableCopy();
@@ -120,10 +124,12 @@ async function verdictOn({ disk, right }: Scene, path: string, bit: number): Pro
       error.code === 'EIO' &&
       error.message.includes(basename(path))
     ) {
-      return 'refused';
+      return 'rejected';
     }
-    throw new Error(`no clear refusal after a flip of ${where}`, { cause: error });
+    throw new Error(`startup failed without an EIO that names the file after flipping ${where}`, {
+      cause: error,
+    });
   }
   if (isDeepStrictEqual(served, right)) return 'right';
-  throw new Error(`a wrong state after a flip of ${where}`);
+  throw new Error(`wrong state after flipping ${where}`);
 }

@@ -8,12 +8,14 @@ import type { Decoder } from './decoder.ts';
 import { mutated } from './wild-bytes.ts';
 
 const DATA = '/data';
-/** Ours end with a checksum that braft does not know and does not write. */
+/** Size of the checksum trailer in our files. braft's files do not have it. */
 const SEAL_BYTES = 6;
 const LENGTH_BYTES = 4;
 const SEALED = /\/(log_meta|raft_meta|__raft_snapshot_meta)$/;
 
-/** Every file that a member keeps, read with the others as a start would read them. */
+/**
+ * Returns a decoder for each file in a data directory, which reads the directory as startup does.
+ */
 export async function dataFolderDecoders(): Promise<readonly Decoder[]> {
   const disk = await usedDisk();
   const right = await readDisk(disk, DATA);
@@ -32,18 +34,20 @@ function ourFile(disk: SimulatedDisk, path: string, right: DiskContent): Decoder
     decode: async (bytes) => {
       const found = await readWith(disk, path, bytes);
       if (found.corruption !== '' || hasGap(found)) throw new RaftError('EIO', found.corruption);
-      if (!isDeepStrictEqual(found, right)) throw new Error('it gives a wrong state');
+      if (!isDeepStrictEqual(found, right)) throw new Error('the decoded state is wrong');
     },
-    refusal: RaftError,
+    rejection: RaftError,
   };
 }
 
-/** A node does not start then: nobody can tell what stood between snapshot and log. */
+/** Returns whether entries are missing between the snapshot and the log, which prevents startup. */
 function hasGap({ log, snapshot }: DiskContent): boolean {
   return log.firstIndex > (snapshot?.lastIncluded.index ?? 0) + 1;
 }
 
-/** Without a checksum nobody can tell what is right; it must be refused or read. */
+/**
+ * Without a checksum, corruption may be undetectable, so the file only has to be read or rejected.
+ */
 function braftFile(disk: SimulatedDisk, path: string): Decoder {
   const message = disk.contents(path).slice(LENGTH_BYTES, -SEAL_BYTES);
   return {
@@ -55,11 +59,13 @@ function braftFile(disk: SimulatedDisk, path: string): Decoder {
       const { corruption: damage } = await readWith(disk, path, Buffer.concat([length, bytes]));
       if (damage !== '') throw new RaftError('EIO', damage);
     },
-    refusal: RaftError,
+    rejection: RaftError,
   };
 }
 
-/** Reading changes nothing, so that one disk will do. */
+/**
+ * Reads the directory with one file replaced. Reading does not modify the disk, so it is reused.
+ */
 async function readWith(
   disk: SimulatedDisk,
   path: string,

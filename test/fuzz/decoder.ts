@@ -1,32 +1,32 @@
 import fc from 'fast-check';
 import { Watchdog } from './watchdog.ts';
 
-/** Something that makes sense of bytes that others may have written, or damaged. */
+/** A parser of untrusted or possibly corrupt bytes. */
 export type Decoder = {
   readonly name: string;
   readonly inputs: fc.Arbitrary<Uint8Array>;
-  /** Throws `refusal` when the bytes are no good; whatever else it throws is a fault. */
+  /** Throws `rejection` for invalid input. Any other exception is a bug. */
   readonly decode: (bytes: Uint8Array) => unknown;
-  readonly refusal: new (...args: never[]) => Error;
+  readonly rejection: new (...args: never[]) => Error;
 };
 
-export type Tally = { readonly name: string; readonly inputs: number; readonly refused: number };
+export type Tally = { readonly name: string; readonly inputs: number; readonly rejected: number };
 
-/** @throws Error naming the smallest input that breaks the decoder, and the seed. */
+/** @throws Error with the seed and the smallest input that makes the decoder fail. */
 export async function fuzzDecoder(
   decoder: Decoder,
   { inputs, seed }: { readonly inputs: number; readonly seed: number },
 ): Promise<Tally> {
-  const { name, decode, refusal } = decoder;
+  const { name, decode, rejection } = decoder;
   await using watchdog = new Watchdog();
-  let refused = 0;
+  let rejected = 0;
   const property = fc.asyncProperty(decoder.inputs, async (bytes) => {
     watchdog.begin(bytes);
     try {
       await decode(bytes);
     } catch (error) {
-      if (!(error instanceof refusal)) throw error;
-      refused++;
+      if (!(error instanceof rejection)) throw error;
+      rejected++;
     } finally {
       watchdog.end();
     }
@@ -35,7 +35,7 @@ export async function fuzzDecoder(
   if (details.failed) {
     const input = Buffer.from(details.counterexample?.[0] ?? []).toString('hex');
     const options = { cause: details.errorInstance };
-    throw new Error(`seed ${String(seed)}, ${name}: the bytes ${input} break it`, options);
+    throw new Error(`seed ${String(seed)}, ${name}: failed on input ${input}`, options);
   }
-  return { name, inputs, refused };
+  return { name, inputs, rejected };
 }

@@ -27,7 +27,7 @@ import { mutated, wildMessage } from './wild-bytes.ts';
 
 const WRITE_ID = { sessionId: 7, sequence: 3, lowestPending: 2 };
 
-/** Everything in the server that reads bytes, whoever wrote them. */
+/** Returns all decoders of the server's files and messages. */
 export async function allDecoders(): Promise<readonly Decoder[]> {
   return [
     peerFrames(),
@@ -43,23 +43,23 @@ export async function allDecoders(): Promise<readonly Decoder[]> {
 
 function peerFrames(): Decoder {
   return {
-    name: 'frames of peers',
+    name: 'peer frames',
     inputs: mutated(framesTo(peer('a'))),
     decode: (bytes) => {
       const { malformed } = new FrameDecoder().decode(bytes);
       if (malformed.length > 0) throw new RaftError('EINVAL', malformed.join('; '));
     },
-    refusal: RaftError,
+    rejection: RaftError,
   };
 }
 
-/** gRPC answers whatever is thrown there with a status; it must only end soon. */
+/** gRPC turns any deserialization error into a status, so the decoder only has to terminate. */
 function requests(): Decoder {
   const messages = wildMessage(['Atomic', peer('a')]);
   return {
     name: 'requests of every method',
     inputs: fc.oneof(messages, mutated(sessionRequests())),
-    // Any method will do, if it is the same one for the same bytes.
+    // Choose the method deterministically from the input.
     decode: (bytes) => {
       try {
         METHODS[bytes.length % METHODS.length]?.requestDeserialize(asBuffer(bytes));
@@ -67,17 +67,17 @@ function requests(): Decoder {
         throw new RaftError('EINVAL', 'not a request', { cause });
       }
     },
-    refusal: RaftError,
+    rejection: RaftError,
   };
 }
 
 function logRecords(): Decoder {
   const records = [1, 2, 3].map((index) => recordOf(entryAt(index, index)));
   return {
-    name: 'records of the log',
+    name: 'log records',
     inputs: mutated([Buffer.concat(records)]),
     decode: (bytes) => decodeRecords(bytes, LogIndex(1)),
-    refusal: RaftError,
+    rejection: RaftError,
   };
 }
 
@@ -99,7 +99,7 @@ function logCommands(): Decoder {
       encodeVerdict(1, 2n),
     ]),
     decode: decodeCommand,
-    refusal: CommandError,
+    rejection: CommandError,
   };
 }
 
@@ -109,7 +109,7 @@ function configurations(): Decoder {
     name: 'configurations in the log',
     inputs: fc.oneof(mutated(samples), wildMessage([peer('a'), peer('b')])),
     decode: decodeConfiguration,
-    refusal: RaftError,
+    rejection: RaftError,
   };
 }
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 
 type Answer = { readonly result: { readonly result: { readonly value?: unknown } } };
 
-/** The value of an expression in another process, whose Node listens for debuggers at `url`. */
+/** Evaluates an expression in another Node process whose inspector listens at `url`. */
 export async function evaluateIn(url: string, expression: string): Promise<unknown> {
   const socket = new WebSocket(url);
   try {

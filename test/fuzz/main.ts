@@ -9,11 +9,11 @@ import { fuzzPorts } from './ports.ts';
 import { record, reportText, type Report } from './report.ts';
 
 const INPUTS = 1_000_000;
-/** Of all inputs one in so many goes over the network, where it costs ten times as much. */
+/** One in this many inputs is sent over the network, which is ten times as expensive. */
 const ONE_IN_PORTS = 20;
 const FIRST_PORT = 28_600;
 const MIB = 2 ** 20;
-/** Compiled code adds a little. */
+/** Allowed heap growth, which covers JIT-compiled code. */
 const GROWTH_MIB_MAX = 8;
 
 type Flags = {
@@ -25,22 +25,27 @@ type Flags = {
 
 const flags = new Command('npm run fuzz --')
   .description(
-    'Flips single bits in data directories, and feeds malformed input to everything that reads files or messages and to every port of a real server. Fails when anything crashes, hangs, leaks or gives a wrong state.',
+    'Flip single bits in data directories, and send malformed input to every file and message decoder and to every port of a real server. Fail on a crash, hang, leak or wrong state.',
   )
-  .option('--inputs <n>', 'malformed inputs, beside the bits', wholeNumber(1_000, 1e9), INPUTS)
-  .option('--seed <n>', 'what they follow from', wholeNumber(0, 2 ** 31 - 1), 1)
+  .option(
+    '--inputs <n>',
+    'number of malformed inputs, in addition to the bit flips',
+    wholeNumber(1_000, 1e9),
+    INPUTS,
+  )
+  .option('--seed <n>', 'seed for generating the inputs', wholeNumber(0, 2 ** 31 - 1), 1)
   .option('--json', 'print the report as JSON', false)
   .option('--record', 'add the report to docs/proof.md', false)
   .parse()
   .opts<Flags>();
 
-/** What this process holds after everything that can go has gone. */
+/** Returns the heap size in MiB after a garbage collection. */
 function heldMiB(): number {
   globalThis.gc?.();
   return process.memoryUsage().heapUsed / MIB;
 }
 
-/** @throws Error when a decoder is broken by an input, or keeps memory. */
+/** @throws Error if a decoder fails on an input or leaks memory. */
 async function fuzzDecoders(inputs: number, bar: SingleBar): Promise<readonly Tally[]> {
   const all = await allDecoders();
   const tallies: Tally[] = [];
@@ -52,7 +57,7 @@ async function fuzzDecoders(inputs: number, bar: SingleBar): Promise<readonly Ta
     bar.increment(share);
   }
   const growth = heldMiB() - (atFirst ?? 0);
-  if (growth > GROWTH_MIB_MAX) throw new Error(`decoders keep ${growth.toFixed(1)} MiB`);
+  if (growth > GROWTH_MIB_MAX) throw new Error(`the decoders leaked ${growth.toFixed(1)} MiB`);
   return tallies;
 }
 
@@ -80,7 +85,7 @@ async function fuzz(): Promise<Report> {
 }
 
 if (flags.record && commit().isChanged) {
-  throw new Error('--record wants a commit: there are changes that are not committed');
+  throw new Error('cannot use --record with uncommitted changes; commit them first');
 }
 const report = await fuzz();
 console.log(flags.json ? JSON.stringify(report) : reportText(report));

@@ -15,7 +15,7 @@ const SERVICES: readonly ServiceDefinition[] = [
   RaftServiceService,
 ];
 
-/** Every method of the gRPC port that is ours. */
+/** All methods of our own services on the gRPC port. */
 export const METHODS: readonly Pick<
   MethodDefinition<unknown, unknown>,
   'path' | 'requestDeserialize'

@@ -3,26 +3,26 @@ import { Attacker } from './attacker.ts';
 import { attacks, type Attack } from './attacks.ts';
 import { Victim, type Footprint } from './victim.ts';
 
-/** Under way at once. */
+/** Number of inputs in flight at once. */
 const BATCH = 64;
-/** The server leads in every other one. What it holds after the first it may keep. */
+/** The server is the leader in every second round. The first round sets the memory baseline. */
 const ROUNDS = 5;
-/** Compiled code, and the counters that wild calls have made, add a little. */
+/** Allowed memory growth, which covers JIT-compiled code and counters created by random calls. */
 const GROWTH_MIB_MAX = 8;
 
 export type PortsOptions = {
   readonly inputs: number;
   readonly seed: number;
-  /** Ports from here on are used. */
+  /** Start of the port range to use. */
   readonly firstPort: number;
   readonly onSent?: (inputs: number) => void;
 };
 
 /**
- * Sends malformed input to every port of a real server, while an honest client goes on counting.
- * Returns what the server held after each round.
+ * Sends malformed input to every port of a real server while a valid client keeps writing. Returns
+ * the server's resource usage after each round.
  *
- * @throws Error with the seed when it ends, hangs, answers wrong, keeps connections or keeps memory.
+ * @throws Error if the server exits, hangs, returns a wrong value, or leaks connections or memory.
  */
 export async function fuzzPorts(options: PortsOptions): Promise<readonly Footprint[]> {
   const { inputs, seed, firstPort, onSent } = options;
@@ -44,7 +44,7 @@ export async function fuzzPorts(options: PortsOptions): Promise<readonly Footpri
   }
   const growth = (held.at(-1)?.heldMiB ?? 0) - (held[0]?.heldMiB ?? 0);
   if (growth > GROWTH_MIB_MAX) {
-    throw new Error(`seed ${String(seed)}: the server keeps ${growth.toFixed(1)} MiB more`);
+    throw new Error(`seed ${String(seed)}: the server leaked ${growth.toFixed(1)} MiB`);
   }
   return held;
 }
@@ -59,7 +59,10 @@ async function sendAll(
     await Promise.all([server.answerRight(), ...batch.map((attack) => attacker.send(attack))]);
     server.live();
   } catch (cause) {
-    throw new Error(`seed ${String(seed)}, one of these: ${batch.map(text).join('\n')}`, { cause });
+    throw new Error(
+      `seed ${String(seed)}, failed on one of these inputs: ${batch.map(text).join('\n')}`,
+      { cause },
+    );
   }
 }
 

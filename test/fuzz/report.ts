@@ -5,12 +5,12 @@ import type { FlipCounts } from './bit-flips.ts';
 import type { Tally } from './decoder.ts';
 import type { Footprint } from './victim.ts';
 
-/** What a run came to in which nothing was found. */
+/** Result of a run that found no bug. */
 export type Report = {
   readonly seed: number;
   readonly flips: readonly FlipCounts[];
   readonly decoders: readonly Tally[];
-  /** Inputs to the ports of a server, and what it held after each round of them. */
+  /** Number of inputs sent to the server's ports. */
   readonly toPorts: number;
   readonly held: readonly Footprint[];
 };
@@ -20,7 +20,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'Seed', isNumber: true },
   { title: 'Flipped bits', isNumber: true },
   { title: 'Files and messages', isNumber: true },
-  { title: 'Of which refused', isNumber: true },
+  { title: 'Of which rejected', isNumber: true },
   { title: 'To the ports', isNumber: true },
   { title: 'Open files' },
   { title: 'Memory, MiB' },
@@ -28,11 +28,11 @@ const COLUMNS: readonly Column[] = [
 
 export function reportText(report: Report): string {
   const { flips, decoders, toPorts, held } = report;
-  const starts = flips.map(({ kind, right = 0, refused = 0 }) => {
-    return `${kind}: ${String(right)} right, ${String(refused)} refused`;
+  const starts = flips.map(({ kind, right = 0, rejected = 0 }) => {
+    return `${kind}: ${String(right)} right, ${String(rejected)} rejected`;
   });
-  const tallies = decoders.map(({ name, inputs, refused }) => {
-    return `${name}: ${String(inputs)}, ${String(refused)} refused`;
+  const tallies = decoders.map(({ name, inputs, rejected }) => {
+    return `${name}: ${String(inputs)}, ${String(rejected)} rejected`;
   });
   const rounds = held.map(({ descriptors, heldMiB }) => {
     return `${String(descriptors)} open files, ${heldMiB.toFixed(1)} MiB`;
@@ -44,22 +44,22 @@ export function reportText(report: Report): string {
     'Malformed files and messages',
     ...tallies,
     '',
-    `${String(toPorts)} inputs to the ports; the server held after each round`,
+    `${String(toPorts)} inputs to the ports; server resource usage after each round`,
     ...rounds,
     '',
-    `${countsOf(report).all.toLocaleString('en')} inputs, nothing found`,
+    `${countsOf(report).all.toLocaleString('en')} inputs, no bug found`,
   ].join('\n');
 }
 
 /** Adds the run to docs/proof.md. */
 export function record(report: Report): void {
   const { seed, toPorts, held } = report;
-  const { flipped, decoded, refused } = countsOf(report);
+  const { flipped, decoded, rejected } = countsOf(report);
   const [first, last] = [held[0], held.at(-1)];
   const row = [
     commit().name,
     String(seed),
-    ...[flipped, decoded, refused, toPorts].map((count) => count.toLocaleString('en')),
+    ...[flipped, decoded, rejected, toPorts].map((count) => count.toLocaleString('en')),
     `${String(first?.descriptors)}, then ${String(last?.descriptors)}`,
     `${String(first?.heldMiB.toFixed(1))}, then ${String(last?.heldMiB.toFixed(1))}`,
   ];
@@ -68,8 +68,8 @@ export function record(report: Report): void {
 
 function countsOf({ flips, decoders, toPorts }: Report) {
   const sum = (counts: readonly number[]): number => counts.reduce((one, other) => one + other, 0);
-  const flipped = sum(flips.flatMap(({ right = 0, refused = 0 }) => [right, refused]));
+  const flipped = sum(flips.flatMap(({ right = 0, rejected = 0 }) => [right, rejected]));
   const decoded = sum(decoders.map(({ inputs }) => inputs));
-  const refused = sum(decoders.map((tally) => tally.refused));
-  return { flipped, decoded, refused, all: flipped + decoded + toPorts };
+  const rejected = sum(decoders.map((tally) => tally.rejected));
+  return { flipped, decoded, rejected, all: flipped + decoded + toPorts };
 }

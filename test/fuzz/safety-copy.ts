@@ -20,7 +20,9 @@ const OWNER = {
   generateIncarnation: () => 'another',
 };
 
-/** The valid safety copy manifest, of which an earlier start has brought the log back already. */
+/**
+ * Fuzzes the manifest of a safety copy whose log was already restored by an interrupted rollback.
+ */
 export async function safetyCopyDecoder(): Promise<Decoder> {
   const disk = await usedDisk();
   const right = await readDisk(disk, DATA);
@@ -28,7 +30,7 @@ export async function safetyCopyDecoder(): Promise<Decoder> {
   await disk.remove(`${COPY}/log`);
   await disk.syncDirectory(COPY);
   return {
-    name: 'valid safety copy manifest',
+    name: 'safety copy manifest',
     inputs: mutated([disk.contents(LIST)]),
     decode: async (bytes) => {
       const damaged = disk.durableCopy();
@@ -36,8 +38,8 @@ export async function safetyCopyDecoder(): Promise<Decoder> {
       const identify = (directory: string) => openIdentity(damaged, directory, OWNER);
       await restoreSafetyCopy(damaged, DATA, { planHash: PLAN_HASH, identify });
       const found = await readDisk(damaged, DATA);
-      if (!isDeepStrictEqual(found, right)) throw new Error('it gives a wrong state');
+      if (!isDeepStrictEqual(found, right)) throw new Error('the restored state is wrong');
     },
-    refusal: RaftError,
+    rejection: RaftError,
   };
 }

@@ -13,32 +13,32 @@ import { mutated } from './wild-bytes.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 
-/** The files of counters within a snapshot, in our form and in braft's. */
+/** Returns decoders for the counters file of a snapshot, in our format and in braft's. */
 export async function snapshotDecoders(): Promise<readonly Decoder[]> {
   const blocks: Uint8Array[] = [];
   for await (const block of snapshotBlocks(freezeState(usedState()), budget())) blocks.push(block);
   const [header = new Uint8Array(0), ...rest] = blocks;
   return [
     {
-      name: 'snapshots of counters',
+      name: 'counter snapshots',
       inputs: mutated([Buffer.concat(blocks)]),
       decode: (bytes) => loadSnapshot(only(bytes), budget()),
-      refusal: SnapshotFormatError,
+      rejection: SnapshotFormatError,
     },
     {
-      name: 'snapshots with true checksums',
+      name: 'snapshots with valid checksums',
       inputs: mutated(blocks.map(unsealed)),
       decode: (bytes) => {
         const block = encodeBlock(bytes[0] ?? 0, bytes.subarray(1));
         return loadSnapshot(only(Buffer.concat([header, block, ...rest])), budget());
       },
-      refusal: SnapshotFormatError,
+      rejection: SnapshotFormatError,
     },
     {
       name: "snapshots of braft's example",
       inputs: mutated([Buffer.from(TEXT)]),
       decode: (bytes) => loadBraftText(only(bytes), budget()),
-      refusal: SnapshotFormatError,
+      rejection: SnapshotFormatError,
     },
   ];
 }
@@ -54,14 +54,14 @@ function usedState(): AtomicState {
   return state;
 }
 
-/** The type and the payload: what the checksum covers. */
+/** Returns the block's type and payload, which are the bytes that the checksum covers. */
 function unsealed(block: Uint8Array): Uint8Array {
   return Buffer.concat([block.subarray(0, 1), block.subarray(BLOCK_HEADER_BYTES)]);
 }
 
 const budget = (): TurnBudget => new TurnBudget(systemClock);
 
-// eslint-disable-next-line @typescript-eslint/require-await -- a file arrives in pieces
+// eslint-disable-next-line @typescript-eslint/require-await -- a file arrives in chunks
 async function* only(piece: Uint8Array): AsyncGenerator<Uint8Array> {
   yield piece;
 }

@@ -5,11 +5,13 @@ import { FrameEncoder } from '../../server/raft/transport/codec/frame-encoder.ts
 import { anyAddressed } from '../support/message-arbitraries.ts';
 
 const GROUP = 'Atomic';
-/** The same in every run: only what is done to them depends on the seed. */
+/** The samples are the same in every run. Only their mutations depend on the seed. */
 export const SAMPLES = { seed: 1, numRuns: 200 };
 const OPERATIONS_MAX = 4;
 
-/** What servers that belong elsewhere may say to `to`: none knows the incarnation of its disk. */
+/**
+ * Returns frames from non-members to `to`. None carries the correct incarnation of the receiver.
+ */
 export function framesTo(to: PeerId): readonly Uint8Array[] {
   const encoder = new FrameEncoder();
   const several = fc.array(anyAddressed, { minLength: 1, maxLength: 4 });
@@ -23,7 +25,7 @@ export function framesTo(to: PeerId): readonly Uint8Array[] {
   });
 }
 
-/** Reads and writes that are right, for counters of their own. */
+/** Returns valid session requests that read and write random counters. */
 export function sessionRequests(): readonly Uint8Array[] {
   const batch = fc.integer({ min: 1, max: OPERATIONS_MAX }).chain((length) => {
     const column = fc.uint8Array({ minLength: length * 8, maxLength: length * 8 });

@@ -13,19 +13,19 @@ import { peerId } from '../support/transport-host.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { evaluateIn } from './inspector.ts';
 
-/** Kept of what a connection has sent. */
+/** Recording of a connection stops after this many bytes. */
 const RECORDED_BYTES_MAX = 32_768;
-/** Ids that nobody hits by chance. */
+/** Counter IDs that random input is unlikely to hit. */
 const KNOWN = Array.from({ length: 50 }, (_, at) => 0x5eed_0000_0000_0000n + BigInt(at));
 const TIMEOUT_MS = 20_000;
 const SERVER_NAME = 'server.fuzz.test';
 const MIB = 2 ** 20;
-/** Files of the log and connections between servers come and go. */
+/** Allowed variation in open files, because log segments and peer connections open and close. */
 const DESCRIPTORS_SLACK = 8;
-/** All that a process holds once everything that can go has gone. */
+/** Expression that returns a process's live memory in bytes after a garbage collection. */
 const HELD = '{ gc(); const { heapUsed, external } = process.memoryUsage(); heapUsed + external; }';
 
-/** Where the server that is attacked can be reached, and its name among its peers. */
+/** Ports and peer ID of the fuzzed server. */
 export type Ports = {
   readonly peer: PeerId;
   readonly grpc: number;
@@ -33,20 +33,20 @@ export type Ports = {
   readonly health: number;
 };
 
-/** What callers of a server have sent, a connection each. */
+/** Recorded traffic to the server, one buffer per connection. */
 export type Recordings = {
   readonly peers: readonly Buffer[];
   readonly client: readonly Buffer[];
-  /** The first words of a caller with TLS. */
+  /** A TLS ClientHello. */
   readonly clientHello: Buffer;
 };
 
-/** What a server holds when nobody calls it: memory as it is after a garbage collection. */
+/** Open files and live memory of an idle server. */
 export type Footprint = { readonly descriptors: number; readonly heldMiB: number };
 
 /**
- * Three real servers that count. The first one gets what is malformed; the others and an honest
- * client reach it through a proxy that writes down what they send.
+ * A group of three real servers, of which the first receives the malformed input. Its peers and a
+ * valid client reach it through a proxy that records their traffic.
  */
 export class Victim implements AsyncDisposable {
   readonly ports: Ports;
@@ -61,12 +61,12 @@ export class Victim implements AsyncDisposable {
     this.ports = ports;
     this.#cluster = cluster;
     this.#proxy = proxy;
-    // On a busy machine a connection may end by itself: its writes must still happen once.
+    // A connection can drop on a busy machine, and each write must still be applied exactly once.
     this.#client = connect({ servers: cluster.conf, timeoutMs: TIMEOUT_MS, exactlyOnce: true });
     this.#admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf });
   }
 
-  /** Starts them; ports from `firstPort` on are used. */
+  /** Starts the servers on ports from `firstPort` upwards. */
   static async start(
     firstPort: number,
   ): Promise<{ readonly victim: Victim; readonly recordings: Recordings }> {
@@ -88,7 +88,8 @@ export class Victim implements AsyncDisposable {
     };
     const victim = new Victim(ports, cluster, proxy);
     await cluster.start();
-    // What its leader sends to it is what is worth recording; before that nobody may have called it.
+    // Make the server a follower to record a leader's traffic. Until then it may have received
+    // none.
     await victim.lead(false);
     const peers = new Set(sent.keys());
     await victim.answerRight();
@@ -99,32 +100,33 @@ export class Victim implements AsyncDisposable {
     return { victim, recordings: { peers: said(true), client: said(false), clientHello } };
   }
 
-  /** Has the first server lead, or another one. */
+  /** Transfers leadership to the fuzzed server if `leads`, otherwise to another server. */
   async lead(leads: boolean): Promise<void> {
     const to = this.#cluster.server(leads ? 0 : 1).peer;
     await this.#admin.transferLeader(to);
-    await this.#cluster.until(`${to} leads`, async () => {
+    await this.#cluster.until(`${to} is the leader`, async () => {
       return (await this.#admin.getStatus(to)).state === 'LEADER';
     });
   }
 
-  /** Fails unless every counter has its last value, and takes a new one. */
+  /** Writes the next value to every known counter, and fails if a previous value was wrong. */
   async answerRight(): Promise<void> {
     const next = this.#value + 1n;
     const before = await Promise.all(KNOWN.map((id) => this.#client.exchange(id, next)));
     const wrong = before.find((value) => value !== this.#value);
-    if (wrong !== undefined) throw new Error(`a counter was ${wrong}, not ${this.#value}`);
+    if (wrong !== undefined)
+      throw new Error(`a counter had the value ${wrong}, expected ${this.#value}`);
     this.#value = next;
   }
 
-  /** @throws Error with what it said last when the server is gone. */
+  /** @throws Error with the end of the server's log if the server has exited. */
   live(): void {
     const { child, log } = this.#cluster.server(0);
     if (child.exitCode === null && child.signalCode === null) return;
-    throw new Error(`the server has ended: ${readFileSync(log, 'utf8').slice(-2_000)}`);
+    throw new Error(`the server has exited: ${readFileSync(log, 'utf8').slice(-2_000)}`);
   }
 
-  /** Waits until a server that nobody attacks any more has closed what it had open for them. */
+  /** Waits until the server has closed the fuzzer's connections, and returns its resource usage. */
   async atRest(): Promise<Footprint> {
     const max = this.#descriptorsAtFirst + DESCRIPTORS_SLACK;
     await this.#cluster.until(`no more than ${max} file descriptors`, async () => {
@@ -158,7 +160,7 @@ function flagsOfFirst(firstPort: number, ports: Ports, tls: string): readonly st
     `--port=${String(ports.grpc)}`,
     `--health_port=${String(ports.health)}`,
     `--peer=127.0.0.1:${String(firstPort)}`,
-    // With TLS and without: both ways in are open.
+    // Accept both TLS and plaintext, so that both are fuzzed.
     '--tls_mode=prefer',
     `--tls_path=${tls}`,
     `--tls_peer_names=${SERVER_NAME}`,

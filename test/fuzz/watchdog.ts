@@ -6,15 +6,15 @@ const STUCK_MS = 20_000;
 const INPUT_BYTES_MAX = 65_536;
 
 type Shared = {
-  /** Number of the input under way; 0: none. */
+  /** Sequence number of the input being processed, or 0 if there is none. */
   readonly current: Int32Array;
   readonly length: Int32Array;
   readonly input: Uint8Array;
 };
 
 /**
- * Ends the process when it is stuck on one input, and says on which: a loop without end is noticed
- * by nobody in its own thread.
+ * Kills the process and prints the input if a decoder hangs. It runs in a worker thread, because an
+ * infinite loop blocks the timers of the main thread.
  */
 export class Watchdog implements AsyncDisposable {
   readonly #shared: Shared = {
@@ -47,7 +47,7 @@ function watch({ current, length, input }: Shared): void {
     const now = Atomics.load(current, 0);
     if (now !== 0 && now === last) {
       const bytes = Buffer.from(input.subarray(0, Atomics.load(length, 0)));
-      writeSync(process.stderr.fd, `stuck on the bytes ${bytes.toString('hex')}\n`);
+      writeSync(process.stderr.fd, `hung on input ${bytes.toString('hex')}\n`);
       process.kill(process.pid, 'SIGKILL');
     }
     last = now;

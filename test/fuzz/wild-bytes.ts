@@ -3,14 +3,14 @@ import fc from 'fast-check';
 
 const SPLICE_MAX = 8;
 const ALL = 1e9;
-/** Where lengths, counts and indexes like to break, as the formats write them. */
+/** Boundary values for lengths, counts and indexes, as 32-bit integers in both byte orders. */
 const BORDERS = [0, 1, 0x7f, 0xff, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff].flatMap((number) => {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32BE(number);
   return [Uint8Array.from(bytes), Uint8Array.from(bytes).reverse()];
 });
 
-/** What stands at `at` for `cut` bytes gives way to `bytes`. */
+/** Replaces `cut` bytes at offset `at` with `bytes`. */
 type Splice = { readonly at: number; readonly cut: number; readonly bytes: Uint8Array };
 
 const splice: fc.Arbitrary<Splice> = fc.record({
@@ -19,7 +19,7 @@ const splice: fc.Arbitrary<Splice> = fc.record({
   bytes: fc.oneof(fc.uint8Array({ maxLength: SPLICE_MAX }), fc.constantFrom(...BORDERS)),
 });
 
-/** One of the samples with some changes, or bytes that never were anything. */
+/** Generates a mutated sample or, less often, random bytes. */
 export function mutated(samples: readonly Uint8Array[]): fc.Arbitrary<Uint8Array> {
   const changed = fc
     .tuple(fc.constantFrom(...samples), fc.array(splice, { minLength: 1, maxLength: 4 }))
@@ -36,7 +36,7 @@ function spliced(bytes: Uint8Array, { at, cut, bytes: put }: Splice): Uint8Array
 const field = fc.oneof(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 16 }));
 const number = fc.oneof(fc.nat(100).map(BigInt), fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }));
 
-/** Well-formed protobuf messages that follow no definition; strings are among `texts` or wild. */
+/** Generates well-formed protobuf messages without a schema. Strings are from `texts` or random. */
 export function wildMessage(texts: readonly string[]): fc.Arbitrary<Uint8Array> {
   const text = fc.oneof(fc.constantFrom(...texts), fc.string({ maxLength: 20 }));
   const { message } = fc.letrec<{ message: Uint8Array; value: Value }>((tie) => ({

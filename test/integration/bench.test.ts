@@ -11,7 +11,7 @@ it('rejects two measurement modes in one run', async () => {
 it('rejects a flag that belongs to another mode', async () => {
   const { code, stderr } = await runProgram('test/bench/main.ts', ['--of=entries']);
   expect(code).toBe(1);
-  expect(stderr).toContain('--of means nothing without --scale');
+  expect(stderr).toContain('--of requires --scale');
 });
 
 it('rejects a size that is out of range', async () => {

@@ -38,11 +38,11 @@ it('measures real servers and writes a flat list of results', async () => {
   }
 });
 
-/** Each mode in its smallest form: what it writes, and a figure that must be there. */
+/** Runs each mode at a small size and checks its JSON output. */
 it.each([
   [
     '--restart=1 --counters=1000',
-    { absencesSeconds: [{ system: 'atomicraft', values: [expect.any(Number)] }] },
+    { downtimesSeconds: [{ system: 'atomicraft', values: [expect.any(Number)] }] },
   ],
   ['--memory=1000', { memory: [{ when: 'empty' }, { when: 'written' }, { when: 'restarted' }] }],
   ['--snapshot=1000', { loopDelays: [{}, {}, {}, { during: 'snapshot' }, { during: 'install' }] }],
@@ -55,7 +55,7 @@ it.each([
       ],
     },
   ],
-  // Each write is an entry; the group has made a few of its own.
+  // Each write is one entry, and the group adds a few internal entries.
   ['--scale=5000 --of=entries', { steps: [{ logEntries: expect.closeTo(5_000, -2) }] }],
   ['--scale=1,2 --of=servers', { steps: [{ cpuUsPerOp: { followers: 0 } }, { size: 2 }] }],
   ['--scale=16 --of=batch', { steps: [{ size: 16, failures: 0 }] }],

@@ -1,4 +1,4 @@
-// House rules that no linter knows.
+// Repository conventions that the linters do not check.
 import { describe, expect, it } from '@jest/globals';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -19,7 +19,7 @@ const GOLDEN = globSync('test/interaction/golden/*.txt');
 const THIS_FILE = 'test/unit/tidy.test.ts';
 const SKIP_FACILITY = 'test/support/requires.ts';
 
-/** The lines of `files` that match, as `file:line text`. */
+/** Returns the matching lines of `files` as `file:line text`. */
 function linesMatching(files: readonly string[], pattern: RegExp): string[] {
   return files
     .filter((file) => file !== THIS_FILE)
@@ -33,17 +33,17 @@ function linesMatching(files: readonly string[], pattern: RegExp): string[] {
 }
 
 describe('names', () => {
-  it('gives no file a name that takes anything in', () => {
+  it('rejects generic file names such as utils', () => {
     const dumpingGround = /^(utils?|helpers?|common|misc|types)\./;
     expect(CODE.filter((file) => dumpingGround.test(basename(file)))).toEqual([]);
   });
 
-  it('writes file names in kebab-case', () => {
+  it('requires kebab-case file names', () => {
     const kebab = /^[a-z0-9]+(-[a-z0-9]+)*(\.(test|config))?\.(ts|mjs|js)$/;
     expect(CODE.filter((file) => !kebab.test(basename(file)))).toEqual([]);
   });
 
-  it('keeps index.ts for the public entries', () => {
+  it('allows index.ts only for public entry points', () => {
     const entries = CODE.filter((file) => basename(file) === 'index.ts');
     const allowed = [
       'server/library/index.ts',
@@ -57,15 +57,15 @@ describe('names', () => {
 });
 
 describe('text', () => {
-  it('leaves nothing to be done', () => {
+  it('contains no to-do markers', () => {
     expect(linesMatching(TEXT, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
   });
 
-  it('names no path of one machine', () => {
+  it('contains no machine-specific paths', () => {
     expect(linesMatching(TEXT, /(^|[\s'"`(])(\/work\/|\/root\/|(\.\.\/)+shared\/)/)).toEqual([]);
   });
 
-  it('skips or singles out no test, except where a machine lacks something', () => {
+  it('contains no skipped or focused tests, except through `requires`', () => {
     const tests = CODE.filter((file) => file.startsWith('test/') && file !== SKIP_FACILITY);
     const skips = /\b(it|test|describe)\.(only|skip|todo|failing)\b|\b([fx](it|describe)|xtest)\(/;
     expect(linesMatching(tests, skips)).toEqual([]);
@@ -73,14 +73,14 @@ describe('text', () => {
 });
 
 describe('the core', () => {
-  it('says in every file where its rules come from', () => {
+  it('cites the source of its rules in every file', () => {
     const source = /^\s*(\/\/|\/?\*).*(§|dissertation|braft|Raft paper)/m;
     expect(CORE.filter((file) => !source.test(readFileSync(file, 'utf8')))).toEqual([]);
   });
 });
 
 describe('golden transcripts', () => {
-  it('hold a script and what is expected of it', () => {
+  it('contain a script and its expected output', () => {
     const transcript = /^(?!----$).+[^]*^----$[^]+/m;
     expect(GOLDEN.filter((file) => !transcript.test(readFileSync(file, 'utf8')))).toEqual([]);
   });

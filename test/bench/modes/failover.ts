@@ -4,24 +4,28 @@ import type { Target } from '../systems/target.ts';
 import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
 import { inTurns } from './turns.ts';
 
-/** The Go client makes another call after so long; ours notices by itself that a leader is gone. */
+/** Attempt timeout of the Go client. Our client detects a lost leader by itself. */
 const TRY_MS = 50;
-/** The leader is stopped somewhere within a second, and there is time for a second election. */
+/**
+ * The leader is stopped at a random time within SPREAD_MS after QUIET_MS. The observation period
+ * leaves time for a second election.
+ */
 const QUIET_MS = 250;
 const SPREAD_MS = 1_000;
 const WATCHED_MS = 4_500;
-/** An outage of this length had not ended when the watch did. */
+/** An outage this long may not have ended within the observation period. */
 const ENDLESS_MS = WATCHED_MS - QUIET_MS - SPREAD_MS;
 
 export type FailoverOptions = ModeOptions & {
   readonly times: number;
-  /** SIGKILL is a crash; SIGTERM lets the leader hand over. */
+  /** SIGKILL simulates a crash; SIGTERM lets the leader transfer leadership. */
   readonly signal: 'SIGKILL' | 'SIGTERM';
 };
 
 /**
- * Stops leaders, each group's in its turn, at a random moment, and measures the gap that a client sees
- * which goes on writing. The election timeout is 1000 ms everywhere, as is etcd's default.
+ * Stops the leader of each group in turn at a random time, and measures the outage that a
+ * continuously writing client sees. All systems use an election timeout of 1000 ms, which is etcd's
+ * default.
  */
 export async function measureFailover(
   options: FailoverOptions,
@@ -33,7 +37,7 @@ export async function measureFailover(
   const spreads = await inTurns(targets, { times, stop }, async (target, turn) => {
     const gapMs = await outageOf(target, signal);
     const isEndless = gapMs >= ENDLESS_MS;
-    // A peer's is counted as shorter than it was, which is no failure of ours.
+    // An unfinished outage of the peer system is underestimated, but does not fail the run.
     if (isEndless && target.system !== options.peer) endless++;
     print(`${signal} ${turn}: ${isEndless ? 'more than ' : ''}${String(gapMs)} ms`);
     return gapMs;

@@ -16,12 +16,12 @@ import { measureScale } from './scale.ts';
 
 const MILLION = 1_000_000;
 
-/** Measurements, and the goals that they decide. */
+/** Measurements and the goals that they are checked against. */
 type Part = { readonly outcomes: readonly Outcome[]; readonly goals: readonly Goal[] };
 
-/** Measures all that a release must reach, beside etcd. Each goal that is missed counts as a failure. */
+/** Measures all release goals, with etcd as the baseline. Each missed goal counts as a failure. */
 export async function measureGoals(options: ModeOptions): Promise<Outcome> {
-  // Whoever lacks Go should hear of it now.
+  // Build first, so that a missing Go toolchain is reported immediately.
   await buildPeers(options.print);
   const outcomes: Outcome[] = [];
   const goals: Goal[] = [];
@@ -41,7 +41,10 @@ export async function measureGoals(options: ModeOptions): Promise<Outcome> {
   };
 }
 
-/** A part that breaks or is stopped is a missed goal; what the others measured is kept. */
+/**
+ * Runs one part. If it fails or is aborted, it counts as a missed goal and the other results are
+ * kept.
+ */
 async function attempt(
   measure: (options: ModeOptions) => Promise<Part>,
   options: ModeOptions,
@@ -106,7 +109,7 @@ async function failover(options: ModeOptions): Promise<Part> {
   return { outcomes: [outcome], goals: [{ what: 'failover / etcd', atMost: 1, measured }] };
 }
 
-/** Together, for filling etcd takes minutes. */
+/** Measures both with one etcd cluster, because filling etcd takes minutes. */
 async function memoryAndRestart(modeOptions: ModeOptions): Promise<Part> {
   const options = { ...modeOptions, counters: MILLION };
   await using running = new AsyncDisposableStack();
@@ -119,10 +122,10 @@ async function memoryAndRestart(modeOptions: ModeOptions): Promise<Part> {
     Math.max(
       ...memory.data.memory.filter((use) => use.system === system).map((use) => use.resident),
     );
-  const absence = ratioOfMedians(restart.data.absencesSeconds);
+  const absence = ratioOfMedians(restart.data.downtimesSeconds);
   const goals = [
     {
-      what: 'most memory, 1 M counters / etcd',
+      what: 'max memory, 1 M counters / etcd',
       atMost: 0.5,
       measured: most('atomicraft') / most('etcd'),
     },
@@ -158,11 +161,11 @@ async function growth(options: ModeOptions): Promise<Part> {
 async function overload(options: ModeOptions): Promise<Part> {
   const outcome = await measureOverload({ ...options, times: 10 });
   const { goodput, memory, elections, overloads } = outcome.data;
-  const refusals = median(overloads.map(({ refused }) => refused));
+  const refusals = median(overloads.map(({ rejected }) => rejected));
   const goals = [
     { what: 'overload 10x, goodput / peak', atLeast: 0.7, measured: goodput },
-    // Otherwise it was no overload.
-    { what: 'overload 10x, refused/s', atLeast: 1, measured: refusals },
+    // Without rejections, the servers were not overloaded.
+    { what: 'overload 10x, rejected/s', atLeast: 1, measured: refusals },
     { what: 'overload 10x, resident MiB', atMost: 512, measured: memory },
     { what: 'overload 10x, elections', atMost: 0, measured: elections },
   ];

@@ -13,24 +13,24 @@ import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
 import { orderIn } from './turns.ts';
 
 /**
- * Our servers compile what they run often, the more often the better. Without load before the first round
- * it would measure compilers, most of all with one caller: its few operations take minutes to warm anything.
+ * Number of callers for the initial warm-up. Without it, the first round would measure JIT
+ * compilation, especially with one caller, which takes minutes to warm up the servers.
  */
 const COLD_CALLERS = 64;
-/** Warm-ups of a slot that this takes. */
+/** Length of the initial warm-up, as a multiple of a slot's warm-up. */
 const COLD_WARM_UPS = 6;
 
 export type LoadModeOptions = ModeOptions & {
   readonly inFlight: readonly number[];
   readonly operations: readonly LoadKind[];
-  /** Which of all that these make are measured; default: each. */
+  /** Selects the combinations of system, operation and concurrency to measure. Default: all. */
   readonly isWanted?: (kind: SlotKind) => boolean;
   readonly sync: boolean;
 };
 
 /**
- * Throughput, latency and CPU time. The kinds of slot take turns (A B C C B A), so that a slow minute of
- * the machine hits all of them. What is not measured just then idles.
+ * Measures throughput, latency and CPU time. The workloads alternate (A B C C B A), so that a slow
+ * period of the machine affects all of them. Systems that are not being measured are idle.
  */
 export async function measureLoad(
   options: LoadModeOptions,

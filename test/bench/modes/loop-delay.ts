@@ -14,7 +14,7 @@ export type LoopDelayOptions = ModeOptions & { readonly counters: number };
 
 const PHASES = {
   growth: 'writing new counters',
-  noGrowth: 'writing the same ones again',
+  noGrowth: 'rewriting existing counters',
   noSnapshot: `${String(LOAD.inFlight)} callers`,
   snapshot: 'the same while a snapshot is taken',
   install: 'the same while a new peer installs it',
@@ -29,8 +29,8 @@ type Phase = LoopDelay & {
 type Work = Pick<LoadOutcome, 'operations' | 'failures'>;
 
 /**
- * How long the event loop of the leader is held up while its table grows, and while a snapshot of it is
- * taken and installed; each beside the same load without. What holds up the loop holds up every caller.
+ * Measures the leader's event loop delay during table growth, snapshot creation and snapshot
+ * installation, each with a baseline under the same load. An event loop delay affects every caller.
  */
 export async function measureLoopDelay(
   options: LoopDelayOptions,
@@ -55,7 +55,7 @@ export async function measureLoopDelay(
     const seconds = (performance.now() - start) / 1_000;
     const delay = await probe.take(leader);
     if ((await own.servers.progress()).term !== term)
-      throw new Error(`${PHASES[during]}: the leader lost its office`);
+      throw new Error(`${PHASES[during]}: the leader changed during the measurement`);
     const opsPerSecond = Math.round(done.operations / seconds);
     phases.push({ during, seconds: tenths(seconds), opsPerSecond, ...delay });
     failures += done.failures;
@@ -91,14 +91,14 @@ async function loadDuring(
   return outcome;
 }
 
-/** An empty server, to which the leader can only send a snapshot. */
+/** Starts an empty server that can catch up only by installing a snapshot. */
 async function startNewcomer({ servers, client }: AtomicraftTarget): Promise<ServerProcess> {
-  // The log is kept back to the snapshot before the last one.
+  // The log is kept back to the previous snapshot, so a second snapshot is needed to compact it.
   await client.exchange(0n, 1n);
   await servers.saveSnapshot();
   const { cluster } = servers;
   const server = cluster.addServer();
-  await cluster.until('the new server answers', async () => {
+  await cluster.until('the new server responds', async () => {
     return (await cluster.http(server, '/healthz'))?.ok === true;
   });
   return server;
@@ -112,7 +112,7 @@ function tableOf(phases: readonly Phase[]): string {
     'p50',
     'p99.9',
     'longest',
-    'at work: p99.9',
+    'busy: p99.9',
     'longest',
   ];
   const rows = phases.map((phase) => [

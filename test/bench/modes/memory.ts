@@ -5,19 +5,19 @@ import { startTargets, type ModeOptions, type Outcome } from './mode.ts';
 
 export type MemoryOptions = ModeOptions & { readonly counters: number };
 
-/** The most that any server of a group uses, in MiB. */
+/** Highest memory usage of any server in a group, in MiB. */
 type GroupMemory = MemoryUse & {
   readonly system: System;
   readonly when: 'empty' | 'written' | 'restarted';
 };
 
-/** Measures the memory of the servers before and after each counter was written once, and restarted. */
+/** Measures server memory when empty, after writing each counter once, and after a restart. */
 export async function measureMemory(options: MemoryOptions): Promise<Outcome> {
   await using running = new AsyncDisposableStack();
   return await fillAndWeigh(await startTargets(running, options), options);
 }
 
-/** The same of groups that run already, and are empty. */
+/** Like `measureMemory`, for empty groups that are already running. */
 export async function fillAndWeigh(
   targets: readonly FillableTarget[],
   { counters, stop, print }: MemoryOptions,
@@ -45,7 +45,7 @@ export async function fillAndWeigh(
     anonymous,
   ]);
   return {
-    table: table([['system', 'counters', 'resident MiB', 'of it anonymous'], ...rows]),
+    table: table([['system', 'counters', 'resident MiB', 'anonymous MiB'], ...rows]),
     data: { counters, memory },
     failures: 0,
   };

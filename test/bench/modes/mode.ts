@@ -10,35 +10,38 @@ import {
 import type { SlotLength } from '../systems/slot.ts';
 import { QUICK_FILL_IN_FLIGHT, type FillableTarget } from '../systems/target.ts';
 
-/** What every kind of measurement is told. */
+/** Options common to all measurement modes. */
 export type ModeOptions = TargetOptions & {
-  /** What is measured beside our servers, in turn with them. */
+  /** System to compare with. It is measured alternately with our servers. */
   readonly peer?: 'etcd';
   readonly print: (line: string) => void;
-  /** Of one slot of load. */
+  /** Warm-up and measured duration of one slot. */
   readonly length: SlotLength;
-  /** Slots of each kind. */
+  /** Number of slots of each kind. */
   readonly rounds: number;
 };
 
-/** What a measurement gives. */
+/** Result of a measurement. */
 export type Outcome<Data = Readonly<Record<string, unknown>>> = {
-  /** In Markdown, for people. */
+  /** Human-readable result in Markdown. */
   readonly table: string;
-  /** For programs. */
+  /** Machine-readable result. */
   readonly data: Data;
   readonly chart?: Chart;
   /** Operations that failed though no server was killed. */
   readonly failures: number;
 };
 
-/** For our servers: none takes a snapshot by itself. */
+/** Server flags that disable automatic snapshots. */
 export const NO_SNAPSHOTS = ['--snapshot_interval=0', '--snapshot_log_bytes=0'] as const;
 
-/** For our servers: each batch of a client is a log entry. */
+/** Server flag that puts each client batch in its own log entry. */
 export const ENTRY_PER_BATCH = '--entry_operations_max=1';
 
-/** Starts our group with a log of so many entries: one write each, to the counters from 0 up in turn. */
+/**
+ * Starts our group and writes `entries` log entries of one write each, cycling through the
+ * counters.
+ */
 export async function startWithLog(
   running: AsyncDisposableStack,
   options: ModeOptions,
@@ -52,7 +55,7 @@ export async function startWithLog(
   return own;
 }
 
-/** Starts the group of the peer, if one is asked for. */
+/** Starts the comparison system, if one was requested. */
 export async function startPeers(
   running: AsyncDisposableStack,
   options: ModeOptions,
@@ -61,7 +64,7 @@ export async function startPeers(
   return [await etcd(running, await buildPeers(options.print), options)];
 }
 
-/** Starts our group, with `flags`, and that of the peer, if one is asked for. */
+/** Starts our group with `flags`, and the comparison system if one was requested. */
 export async function startTargets(
   running: AsyncDisposableStack,
   options: ModeOptions,

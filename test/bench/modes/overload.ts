@@ -7,25 +7,28 @@ import { failuresOf } from '../systems/slot.ts';
 import { atomicraft } from '../systems/targets.ts';
 import type { ModeOptions, Outcome } from './mode.ts';
 
-/** Where the peak is looked for; a server takes all of these. */
+/** Concurrency levels at which to search for the peak. A server admits all of them. */
 const IN_FLIGHT = [4_096, 16_384, 65_536];
 
 export type OverloadOptions = ModeOptions & { readonly times: number };
 
-/** A flood, and how long a lone caller of our client had to wait beside it. */
+/** Result of a flood, with the latency of one regular caller that ran at the same time. */
 type Flooded = FloodOutcome & { readonly bystanderP99Us: number };
 
 type Overload = {
   readonly peaks: readonly Flooded[];
   readonly overloads: readonly Flooded[];
-  /** What is answered under overload, divided by the peak. */
+  /** Completed writes per second under overload, divided by the peak rate. */
   readonly goodput: number;
-  /** The most that any server has ever had resident, in MiB. */
+  /** Highest peak resident memory of any server, in MiB. */
   readonly memory: number;
   readonly elections: number;
 };
 
-/** In each round: how much a group answers at best, and how much when so many times that is offered. */
+/**
+ * In each round, measures the peak throughput, then the throughput when `times` the peak is
+ * offered.
+ */
 export async function measureOverload(options: OverloadOptions): Promise<Outcome<Overload>> {
   const { times, rounds, length, stop, print } = options;
   await using running = new AsyncDisposableStack();
@@ -47,26 +50,26 @@ export async function measureOverload(options: OverloadOptions): Promise<Outcome
   };
   if (length.warmUpMs > 0)
     await offer({ inFlight: Math.min(...IN_FLIGHT), durationMs: 3 * length.warmUpMs });
-  let best = { inFlight: 0, answered: 0 };
+  let best = { inFlight: 0, completed: 0 };
   for (const inFlight of IN_FLIGHT) {
-    const { answered } = await offer({ inFlight, durationMs: length.durationMs / 2 });
-    print(`${inFlight} in flight: ${answered}/s`);
-    if (answered > best.answered) best = { inFlight, answered };
+    const { completed } = await offer({ inFlight, durationMs: length.durationMs / 2 });
+    print(`${inFlight} in flight: ${completed}/s`);
+    if (completed > best.completed) best = { inFlight, completed };
   }
   const peaks: Flooded[] = [];
   const overloads: Flooded[] = [];
   for (let round = 1; round <= rounds && !stop.aborted; round++) {
     const peak = await offer({ inFlight: best.inFlight });
-    const overload = await offer({ perSecond: times * peak.answered });
+    const overload = await offer({ perSecond: times * peak.completed });
     peaks.push(peak);
     overloads.push(overload);
-    print(`round ${round} of ${rounds}: ${peak.answered}/s, overloaded ${overload.answered}/s`);
+    print(`round ${round} of ${rounds}: ${peak.completed}/s, overloaded ${overload.completed}/s`);
   }
   const { leader, followers } = await servers.pids();
   const data = {
     peaks,
     overloads,
-    goodput: ratioOf(overloads, peaks, ({ answered }) => answered),
+    goodput: ratioOf(overloads, peaks, ({ completed }) => completed),
     memory: Math.max(...[leader, ...followers].map((pid) => memoryOf(pid).residentPeak)),
     elections: (await servers.progress()).term - term,
   };
@@ -78,13 +81,13 @@ function tablesOf(
   times: number,
 ): string {
   const row = (all: readonly Flooded[]): readonly number[] => [
-    ...(['answered', 'refused', 'p99Us', 'bystanderP99Us'] as const).map((name) =>
+    ...(['completed', 'rejected', 'p99Us', 'bystanderP99Us'] as const).map((name) =>
       median(all.map((one) => one[name])),
     ),
     failuresOf(all),
   ];
   const rates = table([
-    ['offered', 'answered/s', 'refused/s', 'p99 us', 'p99 us of a bystander', 'failures'],
+    ['offered', 'completed/s', 'rejected/s', 'p99 us', 'p99 us of a bystander', 'failures'],
     ['the peak', ...row(peaks)],
     [`${times} times that`, ...row(overloads)],
   ]);

@@ -8,9 +8,9 @@ const MILLISECONDS = 1_000;
 export type RestartOptions = ModeOptions & { readonly times: number; readonly counters: number };
 
 /**
- * Kills all servers of a group at once, starts them again and measures how long it takes until a new
- * client has read linearizably. Before, each counter was written once, by a log entry of its own; of our servers
- * nobody takes a snapshot of that, so they go through the whole log.
+ * Kills all servers of a group, restarts them, and measures the time until a new client completes a
+ * linearizable read. Each counter is first written once in its own log entry. Our servers take no
+ * snapshot, so they replay the whole log.
  */
 export async function measureRestart(options: RestartOptions): Promise<Outcome> {
   const { counters, print } = options;
@@ -23,11 +23,11 @@ export async function measureRestart(options: RestartOptions): Promise<Outcome> 
   return await restartBeside(peers, options);
 }
 
-/** The same beside peers that hold their counters already. */
+/** Like `measureRestart`, for comparison systems that are already filled. */
 export async function restartBeside(
   peers: readonly FillableTarget[],
   options: RestartOptions,
-): Promise<Outcome<{ counters: number; absencesSeconds: readonly Spread[] }>> {
+): Promise<Outcome<{ counters: number; downtimesSeconds: readonly Spread[] }>> {
   const { times, counters, stop, print } = options;
   await using running = new AsyncDisposableStack();
   const targets = [await startWithLog(running, options, { entries: counters, counters }), ...peers];
@@ -43,7 +43,7 @@ export async function restartBeside(
   });
   return {
     table: spreadTable('s to the first read', spreads),
-    data: { counters, absencesSeconds: spreads },
+    data: { counters, downtimesSeconds: spreads },
     failures: 0,
   };
 }

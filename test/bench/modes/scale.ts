@@ -14,11 +14,16 @@ import {
 } from './mode.ts';
 import { orderIn } from './turns.ts';
 
-/** What may grow: the table, the same with its snapshots, the log, the group, or the writes in one log entry. */
+/**
+ * Dimensions to vary: counters (without or with snapshots), log entries, servers, or writes per log
+ * entry.
+ */
 export const DIMENSIONS = ['counters', 'snapshots', 'entries', 'servers', 'batch'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
-/** Not compare-exchange: on a counter drawn by chance it would find another value, and store nothing. */
+/**
+ * Uses exchange, because a compare-exchange on a random counter would mismatch and store nothing.
+ */
 const LOAD: SlotKind = { system: 'atomicraft', operation: 'exchange', inFlight: 256 };
 const SIZE_MAX = {
   counters: Infinity,
@@ -27,10 +32,13 @@ const SIZE_MAX = {
   servers: 7,
   batch: LOAD.inFlight,
 };
-/** The groups share the hundred ports that come before those of their status pages. */
+/** All groups must fit in the 100 ports below the status page ports. */
 const PORTS_PER_GROUP = 10;
 const STEPS_MAX = 10;
-/** Warm-ups of a slot before the first round: a small group has hardly worked yet, unlike a large one. */
+/**
+ * Length of the initial warm-up, as a multiple of a slot's warm-up. Filling warms up a large group,
+ * but not a small one.
+ */
 const COLD_WARM_UPS = 4;
 
 export type ScaleOptions = ModeOptions & {
@@ -40,17 +48,18 @@ export type ScaleOptions = ModeOptions & {
 
 type Step = Result & {
   readonly size: number;
-  /** Before the first round. */
+  /** Number of log entries before the first round. */
   readonly logEntries: number;
   /** Throughput divided by that of the first size. */
   readonly ratio: number;
 };
 
 /**
- * What operations cost as one thing grows: a group for each size, and the same load on them in turns. Only with
- * `snapshots` do they take any, as they do by default: slots then need to be long enough for several.
+ * Measures the cost of operations as one dimension grows. Starts a group for each size and applies
+ * the same load to each in turn. Snapshots are enabled only for `snapshots`, where a slot should be
+ * long enough to include several.
  *
- * @throws Error when the sizes are too many or too large.
+ * @throws Error if there are too many sizes or one is too large.
  */
 export async function measureScale(
   options: ScaleOptions,
@@ -119,7 +128,7 @@ async function startOfSize(
   }
 }
 
-/** The counters that a load asks for become ones drawn from all. */
+/** Wraps a client so that each operation uses a random counter instead of the requested one. */
 function spreadOver(client: LoadTarget, counters: number): LoadTarget {
   const drawn = (): bigint => BigInt(Math.floor(Math.random() * counters));
   return {
@@ -130,7 +139,7 @@ function spreadOver(client: LoadTarget, counters: number): LoadTarget {
 }
 
 function tableOf(of: Dimension, steps: readonly Step[]): string {
-  const head = [of, 'ops/s', 'of the first', 'p50 us', 'p99 us', 'CPU us/op', 'entries/sync'];
+  const head = [of, 'ops/s', 'relative to first', 'p50 us', 'p99 us', 'CPU us/op', 'entries/sync'];
   const rows = steps.map((step) => [
     step.size,
     step.opsPerSecond,

@@ -9,7 +9,7 @@ const MINUTE_MS = 60_000;
 
 export type SoakOptions = ModeOptions & { readonly minutes: number };
 
-/** The same load for a long time, in ten parts: what drifts will show. */
+/** Applies a constant load for a long time and reports it in ten parts, to reveal drift. */
 export async function measureSoak(options: SoakOptions): Promise<Outcome> {
   const { minutes, stop, print } = options;
   await using running = new AsyncDisposableStack();

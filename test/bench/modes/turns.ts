@@ -2,12 +2,18 @@ import type { Spread } from '../report/spread.ts';
 import type { FillableTarget } from '../systems/target.ts';
 import type { ModeOptions } from './mode.ts';
 
-/** Forth in one round and back in the next: what one leaves to be cleaned up does not always hit the same other. */
+/**
+ * Reverses the order in even rounds, so that one item's cleanup work does not always affect the
+ * same successor.
+ */
 export function orderIn<Item>(round: number, items: readonly Item[]): readonly Item[] {
   return round % 2 === 1 ? items : items.toReversed();
 }
 
-/** Takes a figure of each target in its turn, `times` times, so that a slow minute hits all of them. */
+/**
+ * Measures each target in turn, `times` times, so that a slow period of the machine affects all of
+ * them.
+ */
 export async function inTurns(
   targets: readonly FillableTarget[],
   { times, stop }: Pick<ModeOptions, 'stop'> & { readonly times: number },

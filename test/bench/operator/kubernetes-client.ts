@@ -10,13 +10,13 @@ type Waiting = {
   readonly reject: (error: Error) => void;
 };
 
-/** The API server of another process. */
+/** IPC client of the fake API server that runs in a child process. */
 export class KubernetesClient implements KubernetesApi, Disposable {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, Waiting>();
   readonly #watches = new Map<number, FakeWatch>();
   #calls = 0;
-  /** Of all servers, whatever their address. */
+  /** The gRPC port shared by all fake members. */
   readonly port: Promise<number>;
 
   constructor() {
@@ -43,7 +43,7 @@ export class KubernetesClient implements KubernetesApi, Disposable {
     const watch = new FakeWatch(() => this.#watches.delete(id));
     this.#watches.set(id, watch);
     const abort = (): void => {
-      watch.end(new ApiError('the watch broke off: aborted', { code: 0 }));
+      watch.end(new ApiError('the watch was aborted', { code: 0 }));
     };
     signal.addEventListener('abort', abort);
     void this.#call('watch', [type, options]).then(() => {
@@ -52,7 +52,7 @@ export class KubernetesClient implements KubernetesApi, Disposable {
     yield* watch;
   }
 
-  /** Makes so many AtomicClusters. */
+  /** Creates `count` AtomicClusters. */
   applyClusters(count: number): Promise<void> {
     return this.#call('applyClusters', [count]);
   }

@@ -1,5 +1,5 @@
-// A process with an API server in memory and the servers of all pods, which main.ts of the operator's
-// measurement starts: what they cost is not counted there.
+// Child process of the operator benchmark. It hosts the fake API server and the fake members, so
+// that their CPU time and memory are not attributed to the operator.
 import { Server, ServerCredentials, status, type handleUnaryCall } from '@grpc/grpc-js';
 import type { KubernetesApi } from '../../../operator/controller/api-client.ts';
 import { ApiError } from '../../../operator/controller/api-error.ts';
@@ -14,14 +14,14 @@ import {
 } from '../../../proto/gen/raft/v1/cli.ts';
 import { FakeKubernetes } from '../../support/operator/fake-kubernetes.ts';
 
-/** What may be called from outside, by the names of KubernetesApi and of FakeKubernetes. */
+/** An IPC request for a method of KubernetesApi or FakeKubernetes. */
 export type Call = {
   readonly id: number;
   readonly method: keyof KubernetesApi | 'applyClusters' | 'progress';
   readonly args: readonly unknown[];
 };
 
-/** An answer, or one event of a watch. */
+/** An IPC response, or one event of a watch. */
 export type Reply = {
   readonly id: number;
   readonly result?: unknown;
@@ -83,7 +83,7 @@ process.on('disconnect', () => {
   process.exit(0);
 });
 
-/** Answers a call as the server that was called by its address. */
+/** Returns a gRPC handler that dispatches to the fake member at the address that was called. */
 function answer<Q, R>(call: (replica: Replica, request: Q) => Promise<R>): handleUnaryCall<Q, R> {
   return (received, respond) => {
     const [ip = ''] = received.getHost().split(':');

@@ -15,13 +15,13 @@ import { machineLine } from '../report/machine.ts';
 const MEBIBYTE = 2 ** 20;
 const SECONDS = 1_000;
 const POLL_MS = 250;
-/** After so long the watermarks, too, have been written for the last time. */
+/** Time to wait after creation until the operator has written the final watermarks. */
 const QUIET_MS = 40 * SECONDS;
 
 type Flags = { readonly clusters: number; readonly idleSeconds: number };
 type Row = readonly [name: string, value: string];
 
-/** Lines about each step of hundreds of clusters say nothing here. */
+/** Logs only warnings and errors, because hundreds of clusters produce too many info lines. */
 const LOGGER: Logger = {
   debug: () => undefined,
   info: () => undefined,
@@ -35,7 +35,7 @@ function memory(): { readonly heap: number; readonly resident: number } {
   return { heap: heapUsed / MEBIBYTE, resident: rss / MEBIBYTE };
 }
 
-/** An operator that has listed everything, and how long its passes take. */
+/** Starts an operator and records the duration of its reconciliations. */
 async function startOperator(api: KubernetesClient): Promise<{
   readonly operator: RunningOperator;
   readonly passes: Latencies;
@@ -92,28 +92,30 @@ async function measure({ clusters, idleSeconds }: Flags): Promise<readonly Row[]
     ['clusters of three members', String(clusters)],
     ['all of them created within', `${creationSeconds.toFixed(1)} s`],
     ['API calls to create one', `${each(made.calls)}, ${each(made.writes)} of them writes`],
-    ['pass while creating, p50 / p99', times(creating)],
-    ['API calls a minute for a healthy one', each((idleCalls * 60) / idleSeconds)],
-    ['passes a second, all healthy', (idle.count / idleSeconds).toFixed(1)],
-    ['pass over a healthy one, p50 / p99', times(idle)],
-    [
-      'processor, all healthy',
-      `${((user + system) / idleSeconds / 10_000).toFixed(1)} % of a core`,
-    ],
-    ['heap for one', `${((full.heap - empty.heap) / clusters).toFixed(2)} MiB`],
+    ['reconciliation while creating, p50 / p99', times(creating)],
+    ['API calls per minute per healthy cluster', each((idleCalls * 60) / idleSeconds)],
+    ['reconciliations per second, all healthy', (idle.count / idleSeconds).toFixed(1)],
+    ['reconciliation when healthy, p50 / p99', times(idle)],
+    ['CPU, all healthy', `${((user + system) / idleSeconds / 10_000).toFixed(1)} % of a core`],
+    ['heap per cluster', `${((full.heap - empty.heap) / clusters).toFixed(2)} MiB`],
     [
       'memory of the process',
-      `${full.resident.toFixed(0)} MiB, ${empty.resident.toFixed(0)} MiB without any`,
+      `${full.resident.toFixed(0)} MiB, ${empty.resident.toFixed(0)} MiB without clusters`,
     ],
   ];
 }
 
 const program = new Command('npm run bench:operator --')
   .description(
-    'Measure one operator with many clusters: an API server in memory in another process, pods that run at once, connections to servers that always answer.',
+    'Benchmark one operator with many clusters. A child process provides an in-memory API server, pods that start immediately, and fake members that always respond.',
   )
-  .option('--clusters <n>', 'AtomicClusters of three members', wholeNumber(1, 2_000), 300)
-  .option('--idle-seconds <n>', 'how long healthy clusters are watched', wholeNumber(1, 3_600), 60);
+  .option('--clusters <n>', 'number of three-member AtomicClusters', wholeNumber(1, 2_000), 300)
+  .option(
+    '--idle-seconds <n>',
+    'how long to measure once all clusters are healthy',
+    wholeNumber(1, 3_600),
+    60,
+  );
 const rows = await measure(program.parse().opts<Flags>());
 const width = Math.max(...rows.map(([name]) => name.length));
 console.log(machineLine());

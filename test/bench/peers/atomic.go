@@ -10,13 +10,13 @@ import (
 	"atomicraft.dev/test/bench/peers/example"
 )
 
-// A client as protoc generates it for the service that is braft's: one call, one answer.
+// atomicClient uses the generated unary client of braft's AtomicService.
 type atomicClient struct {
 	connection *grpc.ClientConn
 	service    example.AtomicServiceClient
 }
 
-var errRedirected = errors.New("this server does not lead")
+var errRedirected = errors.New("this server is not the leader")
 
 func connectAtomic(address string) (client, error) {
 	connection, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -28,22 +28,22 @@ func connectAtomic(address string) (client, error) {
 
 func (c atomicClient) compareExchange(ctx context.Context, key, expected, next int64) (int64, error) {
 	request := &example.CompareExchangeRequest{Id: &key, ExpectedValue: &expected, NewValue: &next}
-	answer, err := c.service.CompareExchange(ctx, request)
+	response, err := c.service.CompareExchange(ctx, request)
 	if err != nil {
 		return expected, err
 	}
-	if answer.OldValue == nil {
+	if response.OldValue == nil {
 		return expected, errRedirected
 	}
-	if answer.GetSuccess() {
+	if response.GetSuccess() {
 		return next, nil
 	}
-	return answer.GetOldValue(), nil
+	return response.GetOldValue(), nil
 }
 
 func (c atomicClient) get(ctx context.Context, key int64) error {
-	answer, err := c.service.Get(ctx, &example.GetRequest{Id: &key})
-	if err == nil && answer.OldValue == nil {
+	response, err := c.service.Get(ctx, &example.GetRequest{Id: &key})
+	if err == nil && response.OldValue == nil {
 		return errRedirected
 	}
 	return err

@@ -25,7 +25,7 @@ func (c etcdClient) compareExchange(ctx context.Context, key, expected, next int
 	if expected == 0 {
 		holds = clientv3.Compare(clientv3.CreateRevision(name), "=", 0)
 	}
-	answer, err := c.client.Txn(ctx).
+	response, err := c.client.Txn(ctx).
 		If(holds).
 		Then(clientv3.OpPut(name, strconv.FormatInt(next, 10))).
 		Else(clientv3.OpGet(name)).
@@ -33,10 +33,10 @@ func (c etcdClient) compareExchange(ctx context.Context, key, expected, next int
 	if err != nil {
 		return expected, err
 	}
-	if answer.Succeeded {
+	if response.Succeeded {
 		return next, nil
 	}
-	found := answer.Responses[0].GetResponseRange().Kvs
+	found := response.Responses[0].GetResponseRange().Kvs
 	if len(found) == 0 {
 		return 0, nil
 	}
@@ -44,14 +44,14 @@ func (c etcdClient) compareExchange(ctx context.Context, key, expected, next int
 }
 
 func (c etcdClient) get(ctx context.Context, key int64) error {
-	// Linearizable unless asked otherwise.
+	// Linearizable by default.
 	_, err := c.client.Get(ctx, strconv.FormatInt(key, 10))
 	return err
 }
 
 func (c etcdClient) close() error {
 	if err := c.client.Close(); err != nil {
-		return fmt.Errorf("closing the client of etcd: %w", err)
+		return fmt.Errorf("closing the etcd client: %w", err)
 	}
 	return nil
 }

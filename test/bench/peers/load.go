@@ -12,13 +12,13 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Longer than any call may take.
+// Upper bound of the latency histogram; larger than any call timeout.
 const latencyMaxUs = 60_000_000
 
-// How long a call waits for its answer, as with our own client.
-const patience = 10 * time.Second
+// Default call timeout, the same as for the TypeScript client in the benchmark.
+const callTimeout = 10 * time.Second
 
-// A group that does not serve for so long never will.
+// Time after which an unavailable group is considered hung.
 const hangGuard = time.Minute
 
 // A plan is one slot of the benchmark: a closed loop of InFlight callers, each with a key of its own.
@@ -26,18 +26,18 @@ type plan struct {
 	Operation  string `json:"operation"`
 	InFlight   int    `json:"inFlight"`
 	DurationMs int64  `json:"durationMs"`
-	// After so long a call is given up, and another one made; 0: after patience.
+	// Timeout of one attempt in milliseconds; 0 means callTimeout.
 	TryMs int64 `json:"tryMs"`
 }
 
 func (p plan) try() time.Duration {
 	if p.TryMs == 0 {
-		return patience
+		return callTimeout
 	}
 	return time.Duration(p.TryMs) * time.Millisecond
 }
 
-// A report has the names that the slots of the benchmark have.
+// A report has the same JSON fields as LoadOutcome in systems/target.ts.
 type report struct {
 	Operations   int64   `json:"operations"`
 	Seconds      float64 `json:"seconds"`
@@ -46,14 +46,14 @@ type report struct {
 	P999Us       int64   `json:"p999Us"`
 	Failures     int64   `json:"failures"`
 	ProcessCPUUs int64   `json:"processCpuUs"`
-	// The longest time in which a caller had no answer.
+	// The longest time that a caller waited for a successful response.
 	LongestGapMs int64 `json:"longestGapMs"`
 }
 
-// run measures every call that is answered before the end of the slot.
+// run measures every call that completes before the end of the slot.
 func run(c client, p plan) (report, error) {
 	if p.Operation != "cas" && p.Operation != "get" {
-		return report{}, fmt.Errorf("no operation is called %q", p.Operation)
+		return report{}, fmt.Errorf("unknown operation %q", p.Operation)
 	}
 	var ended atomic.Bool
 	callers := make([]caller, p.InFlight)
@@ -90,7 +90,7 @@ func run(c client, p plan) (report, error) {
 	}, nil
 }
 
-// A caller has one call under way at any time.
+// A caller has one call in flight at any time.
 type caller struct {
 	latencies  *hdrhistogram.Histogram
 	failures   int64
@@ -98,9 +98,9 @@ type caller struct {
 }
 
 func (one *caller) loop(c client, p plan, key int64, ended *atomic.Bool) {
-	// What an earlier slot has left is found out by the first call.
+	// The first call learns the value that an earlier slot left.
 	held := int64(0)
-	answered := time.Now()
+	lastSuccess := time.Now()
 	for !ended.Load() {
 		start := time.Now()
 		next, err := call(c, p, key, held)
@@ -114,10 +114,10 @@ func (one *caller) loop(c client, p plan, key int64, ended *atomic.Bool) {
 		held = next
 		now := time.Now()
 		_ = one.latencies.RecordValue(min(latencyMaxUs, now.Sub(start).Microseconds()))
-		one.longestGap = max(one.longestGap, now.Sub(answered))
-		answered = now
+		one.longestGap = max(one.longestGap, now.Sub(lastSuccess))
+		lastSuccess = now
 	}
-	one.longestGap = max(one.longestGap, time.Since(answered))
+	one.longestGap = max(one.longestGap, time.Since(lastSuccess))
 }
 
 func call(c client, p plan, key, held int64) (int64, error) {
@@ -151,8 +151,8 @@ func fill(c client, keys int64, inFlight int) error {
 	return all
 }
 
-// firstRead returns when a client has got its answer. Every so often another one tries, for one that has
-// met a dead server waits a second before it calls that one again; those before it go on waiting.
+// firstRead returns when a read succeeds. It starts a new client at each interval, because a client
+// that failed to connect backs off for a second. Earlier clients keep waiting.
 func firstRead(connect func() (client, error), every time.Duration) error {
 	var tries sync.WaitGroup
 	defer tries.Wait()
@@ -177,7 +177,7 @@ func firstRead(connect func() (client, error), every time.Duration) error {
 		}
 	}
 	if errors.Is(all.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("nobody could read within %s", hangGuard)
+		return fmt.Errorf("no read succeeded within %s", hangGuard)
 	}
 	return nil
 }

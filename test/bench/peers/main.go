@@ -1,5 +1,5 @@
-// Command peers holds what the benchmark compares with: etcd itself, and loads of unary calls by
-// stock Go clients. The name it is called by picks the part, as with the programs of a test cluster.
+// Command peers contains the baselines of the benchmark: etcd, and load generators that make unary
+// calls with standard Go clients. The program name (argv[0]) selects which one runs.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 
 // A client makes the calls of a load.
 type client interface {
-	// compareExchange answers what the key holds afterwards: next, unless it did not hold expected.
+	// compareExchange returns the resulting value: next, or the current value on a mismatch.
 	compareExchange(ctx context.Context, key, expected, next int64) (int64, error)
 	get(ctx context.Context, key int64) error
 	close() error
@@ -36,7 +36,7 @@ func main() {
 	}
 	connect, known := clients[name]
 	if !known || len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "call this as etcd, or as etcd-load or atomic-load with addresses, the leader's alone is the shortest way")
+		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load or atomic-load with the server addresses (fastest with only the leader's)")
 		os.Exit(2)
 	}
 	if err := serve(connect, os.Args[1]); err != nil {
@@ -45,47 +45,47 @@ func main() {
 	}
 }
 
-// endWithInput ends etcd with whoever started it.
+// endWithInput exits when standard input closes, so that etcd stops with its parent process.
 func endWithInput() {
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	os.Exit(1)
 }
 
-// serve runs the load that each line of standard input asks for and answers with a line.
+// serve executes one JSON command per input line and writes one JSON report per line.
 func serve(connect func(address string) (client, error), address string) error {
 	c, err := connect(address)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.close() }()
-	orders := bufio.NewScanner(os.Stdin)
-	answers := json.NewEncoder(os.Stdout)
-	for orders.Scan() {
-		var o order
-		if err := json.Unmarshal(orders.Bytes(), &o); err != nil {
+	commands := bufio.NewScanner(os.Stdin)
+	reports := json.NewEncoder(os.Stdout)
+	for commands.Scan() {
+		var o command
+		if err := json.Unmarshal(commands.Bytes(), &o); err != nil {
 			return err
 		}
-		r, err := obey(o, c, func() (client, error) { return connect(address) })
+		r, err := execute(o, c, func() (client, error) { return connect(address) })
 		if err != nil {
 			return err
 		}
-		if err := answers.Encode(r); err != nil {
+		if err := reports.Encode(r); err != nil {
 			return err
 		}
 	}
-	return orders.Err()
+	return commands.Err()
 }
 
-// An order is a line of standard input: what to do, and how.
-type order struct {
+// A command is one line of standard input.
+type command struct {
 	plan
 	// Write the keys below this once each.
 	Fill int64 `json:"fill"`
-	// Read once, by a client that looks for the group anew with each try.
+	// Read once, with a new client for each attempt.
 	FirstRead bool `json:"firstRead"`
 }
 
-func obey(o order, c client, connect func() (client, error)) (report, error) {
+func execute(o command, c client, connect func() (client, error)) (report, error) {
 	switch {
 	case o.FirstRead:
 		return report{}, firstRead(connect, o.try())

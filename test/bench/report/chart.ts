@@ -3,7 +3,7 @@ import { init } from 'echarts';
 const WIDTH = 820;
 const HEIGHT = 400;
 
-/** A line for each name over common steps; undefined where nothing was measured. */
+/** A line chart with one line per name. A value is undefined where nothing was measured. */
 export type Chart = {
   readonly title: string;
   readonly stepName: string;
@@ -12,7 +12,10 @@ export type Chart = {
   readonly lines: ReadonlyMap<string, readonly (number | undefined)[]>;
 };
 
-/** The chart as an SVG file. The values have a logarithmic axis: systems differ by factors. */
+/**
+ * Renders the chart as SVG. The value axis is logarithmic, because the systems differ by large
+ * factors.
+ */
 export function svgOf({ title, stepName, steps, valueName, lines }: Chart): string {
   const chart = init(null, null, { renderer: 'svg', ssr: true, width: WIDTH, height: HEIGHT });
   try {
@@ -20,7 +23,7 @@ export function svgOf({ title, stepName, steps, valueName, lines }: Chart): stri
       animation: false,
       backgroundColor: '#fff',
       title: { text: title, left: 'center' },
-      // One below the other: without a page the width of a name is only guessed.
+      // The legend is vertical because text widths are only estimated without a browser.
       legend: { orient: 'vertical', right: 30, top: 'middle' },
       grid: { left: 90, right: 220, top: 80, bottom: 60 },
       xAxis: { name: stepName, nameLocation: 'middle', nameGap: 28, data: [...steps] },

@@ -4,7 +4,7 @@ import { availableParallelism, cpus, release, tmpdir, totalmem } from 'node:os';
 const TMPFS_MAGIC = 0x0102_1994;
 const GIBIBYTE = 2 ** 30;
 
-/** The machine in one line, to stand beside every figure. */
+/** Returns a one-line description of the machine, to print with the results. */
 export function machineLine(): string {
   const processor = cpus()[0]?.model ?? 'unknown processor';
   const memory = `${String(Math.round(totalmem() / GIBIBYTE))} GiB`;
@@ -12,9 +12,9 @@ export function machineLine(): string {
 }
 
 /**
- * The folder under which the servers keep their data.
+ * Returns the directory in which the servers keep their data.
  *
- * @throws Error when it lies in memory: a sync that costs nothing measures nothing.
+ * @throws Error if it is a tmpfs, where syncs are free and the results would be meaningless.
  */
 export function requireRealDisk(): string {
   const folder = tmpdir();

@@ -4,7 +4,7 @@ import type { Chart } from './chart.ts';
 import { median } from './median.ts';
 import { table } from './table.ts';
 
-/** One row of the outcome: medians over the slots of one kind, and how far those spread. */
+/** One result row: the medians over the slots of one kind, and the throughput range. */
 export type Result = Omit<Slot, 'clientCpuUs' | 'leaderCpuUs' | 'followersCpuUs' | 'elected'> & {
   readonly slots: number;
   /** Slots in which the leader changed. */
@@ -14,13 +14,13 @@ export type Result = Omit<Slot, 'clientCpuUs' | 'leaderCpuUs' | 'followersCpuUs'
   readonly cpuUsPerOp: {
     readonly client: number;
     readonly leader: number;
-    /** The followers together. */
+    /** Total of all followers. */
     readonly followers: number;
     readonly all: number;
   };
 };
 
-/** Sums up the slots of one kind. */
+/** Summarizes the slots of one kind. */
 export function resultOf(kind: SlotKind, all: readonly Slot[]): Result {
   const { system, operation, inFlight } = kind;
   const slots = slotsOf(kind, all);
@@ -51,7 +51,7 @@ export function resultOf(kind: SlotKind, all: readonly Slot[]): Result {
   };
 }
 
-/** Two Markdown tables: speed, and what it costs. */
+/** Returns two Markdown tables: speed and resource usage. */
 export function markdownOf(results: readonly Result[]): string {
   const kind = ['system', 'operation', 'in flight'];
   const speed = results.map((result) => {
@@ -102,14 +102,14 @@ export function markdownOf(results: readonly Result[]): string {
   );
 }
 
-/** The slots of one kind, round by round. */
+/** Returns the slots of one kind in round order. */
 export function slotsOf(kind: SlotKind, all: readonly Slot[]): readonly Slot[] {
   return all.filter((slot) => isSame(slot, kind));
 }
 
 /**
- * A figure of `these` divided by that of `those`: the median of the ratios in each round, for from one round to
- * the next the machine itself changes more.
+ * Returns the median of the per-round ratios of `these` to `those`. Ratios are taken within a round
+ * because the speed of the machine varies between rounds.
  */
 export function ratioOf<Round>(
   these: readonly Round[],
@@ -124,7 +124,7 @@ export function ratioOf<Round>(
   );
 }
 
-/** How each of our figures stands to that of a peer, as a Markdown table. */
+/** Returns a Markdown table of our results relative to those of `peer`. */
 export function comparisonOf(slots: readonly Slot[], peer: System): string {
   const head = ['system', 'operation', 'in flight', `ops/s / ${peer}`, 'p50', 'p99', 'CPU'];
   const kinds = slots.filter((slot, at) => slots.findIndex((one) => isSame(one, slot)) === at);
@@ -145,7 +145,7 @@ export function comparisonOf(slots: readonly Slot[], peer: System): string {
   return table([head, ...rows]);
 }
 
-/** Throughput over the operations in flight, a line for each system and operation. */
+/** Returns a chart of throughput by concurrency, with one line per system and operation. */
 export function throughputChart(results: readonly Result[]): Chart {
   const steps = [...new Set(results.map(({ inFlight }) => inFlight))];
   const names = new Set(results.map(nameOf));

@@ -2,10 +2,10 @@ import type { System } from '../systems/target.ts';
 import { median } from './median.ts';
 import { table } from './table.ts';
 
-/** What was measured of a system, once for each time. */
+/** Repeated measurements of one system. */
 export type Spread = { readonly system: System; readonly values: readonly number[] };
 
-/** Median and extremes of each system. */
+/** Returns a table with the median, minimum and maximum of each system. */
 export function spreadTable(what: string, spreads: readonly Spread[]): string {
   const head = ['system', 'times', `${what}: median`, 'lowest', 'highest'];
   const rows = spreads

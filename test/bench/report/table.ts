@@ -2,7 +2,7 @@ import { markdownTable } from '../../support/markdown-table.ts';
 
 type Cell = string | number;
 
-/** A Markdown table with numbers as people read them; the first row is its head. */
+/** Returns a Markdown table with thousands separators. The first row is the header. */
 export function table([head = [], ...rows]: readonly (readonly Cell[])[]): string {
   const columns = head.map((title) => ({ title: textOf(title) }));
   return markdownTable(

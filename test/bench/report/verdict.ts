@@ -1,19 +1,19 @@
 import { table } from './table.ts';
 
-/** A figure, the bound that a release must keep, and the one that we are after. */
+/** A measured value, the bound that a release must meet, and an optional stretch target (`aim`). */
 export type Goal = {
   readonly what: string;
-  /** NaN: it could not be measured, which keeps no bound. */
+  /** NaN if the measurement failed, which misses any bound. */
   readonly measured: number;
   readonly aim?: number;
 } & ({ readonly atLeast: number } | { readonly atMost: number });
 
-/** Whether the figure keeps the bound that it must. */
+/** Returns whether the measured value meets the required bound. */
 export function holds(goal: Goal): boolean {
   return keeps(goal, 'atLeast' in goal ? goal.atLeast : goal.atMost);
 }
 
-/** Each goal and what became of it, as a Markdown table. */
+/** Returns a Markdown table of the goals and their results. */
 export function verdictTable(goals: readonly Goal[]): string {
   const rows = goals.map((goal) => {
     const must = 'atLeast' in goal ? `>= ${goal.atLeast}` : `<= ${goal.atMost}`;

@@ -4,7 +4,7 @@ import { FILL_IN_FLIGHT, HANG_GUARD_MS, type LoadOutcome, type LoadPlan } from '
 
 export const CLIENT_TIMEOUT_MS = 10_000;
 
-/** A client as a program has it that waits for its answers. */
+/** Connects a client with the benchmark's long timeout. */
 export function patientClient(
   servers: string,
   options: Partial<ConnectOptions> = {},
@@ -29,8 +29,8 @@ export async function loadBy(
     durationMs,
     mix: { get: 0, exchange: 0, cas: 0, [operation]: 1 },
   });
-  // A load waits for as long as it takes until every counter could be read.
-  if (hung.aborted) throw new Error(`the group does not answer: ${await failureOf(client)}`);
+  // runLoad has no timeout of its own for reading the initial counter values.
+  if (hung.aborted) throw new Error(`the group does not respond: ${await failureOf(client)}`);
   const { operations, seconds, failures, longestGapMs, latency } = report;
   return {
     operations,
@@ -46,13 +46,13 @@ export async function loadBy(
 
 type Fill = {
   readonly counters: number;
-  /** Default: one for each counter. */
+  /** Number of writes. Default: one per counter. */
   readonly writes?: number;
   readonly inFlight?: number;
   readonly stop: AbortSignal;
 };
 
-/** Writes the counters from 0 up in turn. */
+/** Writes the counters in order from 0, wrapping around. */
 export async function fillBy(client: LoadTarget, fill: Fill): Promise<void> {
   const { counters, writes = counters, inFlight = FILL_IN_FLIGHT, stop } = fill;
   let next = 0;
@@ -71,7 +71,10 @@ async function failureOf(client: LoadTarget): Promise<string> {
   }
 }
 
-/** One call is enough: unlike etcd's, our client soon calls a server again that it has found dead. */
+/**
+ * Resolves after one read. One client is enough because, unlike etcd's, it reconnects quickly to a
+ * server that was down.
+ */
 export async function firstReadOf(servers: string, stop: AbortSignal): Promise<void> {
   await using client = connect({ servers, timeoutMs: HANG_GUARD_MS });
   await client.get(0n, { signal: stop });

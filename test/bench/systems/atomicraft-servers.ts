@@ -4,19 +4,19 @@ import { ClusterProcess, type ServerProcess } from '../../support/cluster-proces
 import { metricOf } from './metric.ts';
 import type { Progress, ServerPids, Servers } from './target.ts';
 
-/** Longer than saving or installing any snapshot takes. */
+/** Timeout for saving or installing a snapshot. */
 export const SNAPSHOT_MAX_MS = 600_000;
 
 export type AtomicraftOptions = {
   readonly size: number;
   readonly firstPort: number;
   readonly flags?: readonly string[];
-  /** For Node itself. */
+  /** Flags for the Node runtime. */
   readonly nodeFlags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 };
 
-/** Our servers, as they are shipped. */
+/** A group of Atomicraft servers, run from the release bundle. */
 export class AtomicraftServers implements Servers, AsyncDisposable {
   readonly cluster: ClusterProcess;
 
@@ -24,7 +24,7 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
     this.cluster = new ClusterProcess({ ...options, program, ownProcessGroup: true });
   }
 
-  /** Resolves when a new group serves. */
+  /** Starts a new group and resolves when it is available. */
   static async start(options: AtomicraftOptions): Promise<AtomicraftServers> {
     const servers = new AtomicraftServers(options, await bundleProgram('atomic-server'));
     try {
@@ -57,13 +57,13 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
     await members.snapshot((await this.cluster.leader()).peer);
   }
 
-  /** Resolves when a server that was waiting for it has caught up, and votes. */
+  /** Adds a running server and resolves when it has caught up and is a voter. */
   async addPeer({ peer }: ServerProcess): Promise<void> {
     await using members = this.#members();
     await members.addPeer(peer);
   }
 
-  /** What each server says of a metric. */
+  /** Returns the value of a metric on each server. */
   metric(name: string): Promise<readonly number[]> {
     const { servers } = this.cluster;
     return Promise.all(
@@ -90,7 +90,7 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
 
   async healthy(): Promise<void> {
     await Promise.all(this.cluster.servers.map((server) => this.cluster.serving(server)));
-    await this.cluster.until('all servers have applied the same', async () => {
+    await this.cluster.until('all servers have the same applied index', async () => {
       return new Set(await this.metric('raft_applied_index')).size === 1;
     });
   }

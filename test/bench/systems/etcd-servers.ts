@@ -9,13 +9,12 @@ import type { Progress, ServerPids, Servers } from './target.ts';
 
 const START_MS = 60_000;
 const ANSWER_MS = 2_000;
-/** More than any run writes: a full quota would end it. */
+/** Backend quota, larger than any run needs, because etcd rejects writes once it is exceeded. */
 const QUOTA_BYTES = 8 * 2 ** 30;
 
-/** One process of etcd. */
 type EtcdServer = {
   readonly name: string;
-  /** Where clients call it. */
+  /** Client address. */
   readonly address: string;
   readonly log: string;
   child: ChildProcess;
@@ -28,14 +27,16 @@ type EtcdStatus = {
   readonly header?: { readonly member_id?: string };
 };
 
-/** Real etcd processes on loopback, as etcd is by default, with data on the same disk as ours. */
+/** Real etcd processes on loopback with default settings, using the same disk as our servers. */
 export class EtcdServers implements Servers, AsyncDisposable {
   readonly #servers: EtcdServer[] = [];
   readonly #program: string;
   readonly #folder = mkdtempSync(join(tmpdir(), 'etcd-bench-'));
   readonly #flags: readonly (readonly string[])[];
 
-  /** `program`: see test/bench/peers. Two ports a server, from `firstPort` on. */
+  /**
+   * `program` is built from test/bench/peers. Each server uses two ports, starting at `firstPort`.
+   */
   constructor(program: string, { size, firstPort }: { size: number; firstPort: number }) {
     this.#program = program;
     const members = Array.from({ length: size }, (_, at) => ({
@@ -63,12 +64,12 @@ export class EtcdServers implements Servers, AsyncDisposable {
     }
   }
 
-  /** Where clients may call it; any server will do. */
+  /** Comma-separated client addresses of all servers. */
   get addresses(): string {
     return this.#servers.map(({ address }) => address).join(',');
   }
 
-  /** Where the server listens that leads, once there is one. */
+  /** Waits for a leader and returns its client address. */
   async leaderAddress(): Promise<string> {
     return (await this.#leader()).address;
   }
@@ -105,7 +106,7 @@ export class EtcdServers implements Servers, AsyncDisposable {
     for (const server of this.#servers) this.#start(server);
   }
 
-  /** Resolves when every server takes part. */
+  /** Resolves when every server reports that it is healthy. */
   async healthy(): Promise<void> {
     for (const server of this.#servers) {
       await eventually(`${server.name} of etcd is healthy`, () => isHealthy(server), START_MS);
@@ -137,7 +138,7 @@ export class EtcdServers implements Servers, AsyncDisposable {
 
   #launch(at: number, log: string): ChildProcess {
     const output = openSync(log, 'a');
-    // It ends when its input does, at the latest with this process.
+    // The program exits when its standard input closes, so it cannot outlast this process.
     const child = spawn(this.#program, this.#flags[at] ?? [], {
       argv0: 'etcd',
       detached: true,
@@ -161,9 +162,9 @@ async function isHealthy({ address }: EtcdServer): Promise<boolean> {
   return answer?.ok === true;
 }
 
-/** @throws Error with what it printed when the server has ended. */
+/** @throws Error with the server's log if the server has exited. */
 async function statusOf({ address, log, child }: EtcdServer): Promise<EtcdStatus> {
-  if (child.exitCode !== null) throw new Error(`etcd has ended:\n${readFileSync(log, 'utf8')}`);
+  if (child.exitCode !== null) throw new Error(`etcd has exited:\n${readFileSync(log, 'utf8')}`);
   const answer = await fetch(`http://${address}/v3/maintenance/status`, {
     method: 'POST',
     body: '{}',

@@ -14,26 +14,26 @@ import { HANG_GUARD_MS } from './target.ts';
 
 const CONNECTIONS = 16;
 const BATCH_OPERATIONS = 256;
-/** What our client has under way at most. */
+/** Maximum batches per message, equal to our client's limit on batches in flight. */
 const MESSAGE_BATCHES = 32;
 const BUSY: number = status.RESOURCE_EXHAUSTED;
 
 export type FloodPlan = {
   readonly durationMs: number;
-  /** Writes that are due each second, whatever became of those before. */
+  /** Offered writes per second, regardless of responses. */
   readonly perSecond: number;
-  /** No more than so many are unanswered. */
+  /** Maximum number of writes in flight. */
   readonly inFlight: number;
 };
 
-/** Rates are writes a second. */
+/** Rates are in writes per second. */
 export type FloodOutcome = {
-  readonly answered: number;
-  /** With RESOURCE_EXHAUSTED. */
-  readonly refused: number;
-  /** Of those that were answered. */
+  readonly completed: number;
+  /** Rejected with RESOURCE_EXHAUSTED. */
+  readonly rejected: number;
+  /** Latency of the completed writes. */
   readonly p99Us: number;
-  /** Batches that ended in any other way, and connections that broke. */
+  /** Number of batches with any other error, plus broken connections. */
   readonly failures: number;
 };
 
@@ -45,9 +45,9 @@ type Connection = {
 };
 
 /**
- * Writes to a leader as many clients together would. Our own client cannot overload one: it costs more than the
- * server does, bounds what it has under way and backs off. This sends batches that were made once, repeats
- * nothing, and drops what is due while no connection takes it.
+ * Sends writes to a leader at the rate of many clients. Our client cannot overload a server: it
+ * uses more CPU than the server, limits its requests in flight and backs off. This function sends
+ * prebuilt batches, never retries, and drops writes that are due while all connections are full.
  */
 export async function flood(
   port: number,
@@ -62,13 +62,13 @@ export async function flood(
 class Writers implements Disposable {
   readonly #plan: FloodPlan;
   readonly #connections: Connection[] = [];
-  /** When each unanswered batch was sent, by its number. */
+  /** Send time of each pending batch, by batch number. */
   readonly #sentAt = new Map<number, number>();
   readonly #latencies = new Latencies();
   #number = 0;
   #dueBatches = 0;
-  #answered = 0;
-  #refused = 0;
+  #completed = 0;
+  #rejected = 0;
   #failures = 0;
 
   constructor(plan: FloodPlan) {
@@ -110,9 +110,9 @@ class Writers implements Disposable {
     this.#dueBatches = 0;
     const rate = (batches: number): number =>
       Math.round((batches * BATCH_OPERATIONS * 1_000) / (now - start));
-    const rates = { answered: rate(this.#answered), refused: rate(this.#refused) };
+    const rates = { completed: rate(this.#completed), rejected: rate(this.#rejected) };
     const isOver = () => Promise.resolve(this.#sentAt.size === 0 || this.#failures > 0);
-    await eventually('each batch is answered or refused', isOver, HANG_GUARD_MS);
+    await eventually('every batch is completed or rejected', isOver, HANG_GUARD_MS);
     return { ...rates, p99Us: this.#latencies.summary().p99Us, failures: this.#failures };
   }
 
@@ -123,7 +123,7 @@ class Writers implements Disposable {
     }
   }
 
-  /** Shares what is due out over the connections that take more. */
+  /** Sends the batches that are due over the connections that are not full. */
   #send(): void {
     const room = this.#plan.inFlight / BATCH_OPERATIONS - this.#sentAt.size;
     let left = Math.ceil(Math.min(room, this.#dueBatches));
@@ -144,15 +144,15 @@ class Writers implements Disposable {
 
   #count({ number, failure }: BatchResult): void {
     if (failure === undefined) {
-      this.#answered++;
+      this.#completed++;
       this.#latencies.record(performance.now() - (this.#sentAt.get(number) ?? 0));
-    } else if (failure.status === BUSY) this.#refused++;
+    } else if (failure.status === BUSY) this.#rejected++;
     else this.#failures++;
     this.#sentAt.delete(number);
   }
 }
 
-/** Exchanges of counters that no other connection writes. */
+/** Returns a batch of exchanges on counters that no other connection writes. */
 function batchOf(connection: number): OperationBatch {
   const first = connection * BATCH_OPERATIONS;
   const ids = BigInt64Array.from({ length: BATCH_OPERATIONS }, (_, at) => BigInt(first + at));

@@ -4,10 +4,10 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome, type LoadPlan } from './target.ts';
 
-/** What a load is called by; see test/bench/peers/main.go. */
+/** Program name that selects the load generator; see test/bench/peers/main.go. */
 type LoadName = 'etcd-load' | 'atomic-load';
 
-/** One line that the program reads; see test/bench/peers/load.go. */
+/** One input line of the program; see test/bench/peers/main.go. */
 type Order = Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean };
 
 type Running = {
@@ -16,7 +16,7 @@ type Running = {
   readonly answers: AsyncIterator<string>;
 };
 
-/** A stock Go client in a process of its own. */
+/** A standard Go client in a child process. */
 export class GoClient implements AsyncDisposable {
   readonly #program: string;
   readonly #name: LoadName;
@@ -27,7 +27,7 @@ export class GoClient implements AsyncDisposable {
     this.#name = name;
   }
 
-  /** Loads the server at `address`, or whichever of several answers. */
+  /** Runs a load against `address`, which is one server or a comma-separated list. */
   load(address: string, plan: LoadPlan): Promise<LoadOutcome> {
     return this.#ask(address, plan);
   }
@@ -37,7 +37,7 @@ export class GoClient implements AsyncDisposable {
     await this.#ask(address, { fill: keys, inFlight: FILL_IN_FLIGHT });
   }
 
-  /** Resolves when a client made just for it has got the answer to a linearizable read. */
+  /** Resolves when a new client has completed a linearizable read. */
   async firstRead(address: string): Promise<void> {
     await this.#ask(address, { firstRead: true, tryMs: FIRST_READ_TRY_MS });
   }
@@ -55,7 +55,8 @@ export class GoClient implements AsyncDisposable {
     const { child, answers } = await this.#connected(address);
     child.stdin.write(`${JSON.stringify(order)}\n`);
     const answer = await answers.next();
-    if (answer.done === true) throw new Error(`${this.#name} has ended, see above`);
+    if (answer.done === true)
+      throw new Error(`${this.#name} exited unexpectedly; see its output above`);
     return JSON.parse(answer.value) as LoadOutcome;
   }
 
@@ -65,7 +66,7 @@ export class GoClient implements AsyncDisposable {
     const child = spawn(this.#program, [address], {
       argv0: this.#name,
       detached: true,
-      // Each call that etcd's client gives up would be a line.
+      // Otherwise etcd's client logs every call that times out.
       env: { ...process.env, ETCD_CLIENT_DEBUG: 'fatal' },
       stdio: ['pipe', 'pipe', 'inherit'],
     });

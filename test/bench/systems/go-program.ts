@@ -8,14 +8,14 @@ export type GoProgram = {
   readonly name: string;
   /** The folder of the module. */
   readonly source: string;
-  /** The package to build; that of the module unless told. */
+  /** Package to build. Default: the module's root package. */
   readonly main?: string;
   readonly linkerFlags?: string;
-  /** Where what was built is kept. */
+  /** Output directory, which also serves as the cache. */
   readonly folder: string;
 };
 
-/** Builds a program unless its sources were built before; resolves with its path. */
+/** Builds a program unless a build of the same sources is cached. Resolves with its path. */
 export async function buildGoProgram(
   { name, source, main = '.', linkerFlags = '-s -w', folder }: GoProgram,
   print: (line: string) => void,

@@ -2,17 +2,17 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 
-/** Names the environment variable with the folder where the delays are told. */
+/** Environment variable with the directory to which the delays are written. */
 export const PROBE_FOLDER = 'ATOMICRAFT_LOOP_PROBE';
 
 export type LoopDelay = {
-  /** How late timers of a millisecond were, in milliseconds, whatever held them up. */
+  /** Delay of a 1 ms timer in milliseconds, from any cause. */
   readonly p50Ms: number;
   readonly p999Ms: number;
   readonly maxMs: number;
   /**
-   * Processor time that the event loop used at one go, to within 4 ms, which is how often Linux counts it. The
-   * rest of a delay it waited: for a processor, the disk, or other threads of V8.
+   * CPU time that the event loop used without yielding, with Linux's accounting resolution of 4 ms.
+   * The rest of a delay is spent waiting for a CPU, the disk or other V8 threads.
    */
   readonly busyP999Ms: number;
   readonly busyMaxMs: number;
@@ -20,7 +20,9 @@ export type LoopDelay = {
 
 const RESOLUTION_MS = 1;
 
-/** Loaded into a server by `--import`, this tells and forgets the delays at each SIGUSR2. */
+/**
+ * Runs in a server via `--import`. On each SIGUSR2, writes the delays to a file and resets them.
+ */
 function probe(folder: string): void {
   const delays = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
   const busy = createHistogram({ figures: 3 });
@@ -49,7 +51,7 @@ function probe(folder: string): void {
   delays.enable();
 }
 
-/** Of this thread, the one of the event loop. */
+/** Returns the CPU time of the event loop thread in microseconds. */
 function cpuTimeUs(): number {
   const { user, system } = process.threadCpuUsage();
   return user + system;

@@ -12,18 +12,18 @@ const ANSWER_MS = 60_000;
 export class LoopProbe implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'loop-probe-'));
 
-  /** What the servers must be started with. */
+  /** Options that load the probe into the servers. */
   get serverOptions() {
     const module = join(import.meta.dirname, 'loop-probe-server.ts');
     return { nodeFlags: ['--import', module], env: { [PROBE_FOLDER]: this.#folder } };
   }
 
-  /** The delays of a process since they were last taken. */
+  /** Returns the delays of a process since the previous call. */
   async take(pid: number): Promise<LoopDelay> {
     const file = join(this.#folder, String(pid));
     process.kill(pid, 'SIGUSR2');
     await eventually(
-      'the server tells its delays',
+      'the server reports its delays',
       () => Promise.resolve(existsSync(file)),
       ANSWER_MS,
     );

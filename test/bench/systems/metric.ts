@@ -1,6 +1,6 @@
 const ANSWER_MS = 2_000;
 
-/** The value of a metric that a server shows to Prometheus, summed over its labels; 0 before the first. */
+/** Scrapes a Prometheus metric and returns the sum over its labels, or 0 if it has no samples. */
 export async function metricOf(address: string, name: string): Promise<number> {
   const url = `http://${address}/metrics`;
   const text = await (await fetch(url, { signal: AbortSignal.timeout(ANSWER_MS) })).text();

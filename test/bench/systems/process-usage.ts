@@ -7,25 +7,26 @@ const KIBIBYTES_PER_MEBIBYTE = 1_024;
 /** CPU time that a process has used so far, in microseconds, user and system together. */
 export function cpuTimeUs(pid: number): number {
   const stat = readFileSync(`/proc/${String(pid)}/stat`, 'utf8');
-  // The name in parentheses may hold anything; utime and stime are the 12th and 13th after it.
+  // The command name in parentheses may contain spaces. utime and stime are the 12th and 13th
+  // fields after it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * MICROSECONDS_PER_TICK;
 }
 
 /** Memory of a process in MiB. */
 export type MemoryUse = {
-  /** All that is in memory, files included that are mapped: programs, and the database of etcd. */
+  /** Resident set size, including mapped files such as executables and etcd's database. */
   readonly resident: number;
-  /** What the system could only free by swapping. */
+  /** Anonymous memory, which the kernel can reclaim only by swapping. */
   readonly anonymous: number;
 };
 
-/** What a process has now, and the most that it ever had resident. */
+/** Returns the current memory usage and the peak resident size of a process. */
 export function memoryOf(pid: number): MemoryUse & { readonly residentPeak: number } {
   const status = readFileSync(`/proc/${String(pid)}/status`, 'utf8');
   const mebibytes = (name: string): number => {
     const found = new RegExp(`^${name}:\\s+(\\d+) kB$`, 'm').exec(status);
-    if (found === null) throw new Error(`process ${String(pid)} has ended`);
+    if (found === null) throw new Error(`process ${String(pid)} has exited`);
     return Math.round(Number(found[1]) / KIBIBYTES_PER_MEBIBYTE);
   };
   return {

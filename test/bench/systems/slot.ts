@@ -2,27 +2,27 @@ import type { LoadKind } from '../../../client/testing/load.ts';
 import { cpuTimeUs, memoryOf } from './process-usage.ts';
 import type { ServerPids, System, Target } from './target.ts';
 
-/** What one slot of the benchmark does. */
+/** The workload of a slot, which is one timed measurement. */
 export type SlotKind = {
   readonly system: System;
   readonly operation: LoadKind;
   readonly inFlight: number;
 };
 
-/** What one slot gave. CPU microseconds are per operation. */
+/** Result of one slot. CPU times are in microseconds per operation. */
 export type Slot = SlotKind & {
   readonly opsPerSecond: number;
   readonly p50Us: number;
   readonly p99Us: number;
   readonly p999Us: number;
   readonly failures: number;
-  /** Whether the term has changed; the CPU time is then that of the old leader. */
+  /** Whether the term changed. If so, `leaderCpuUs` refers to the old leader. */
   readonly elected: boolean;
   readonly clientCpuUs: number;
   readonly leaderCpuUs: number;
-  /** All servers but the leader. */
+  /** Total of all followers. */
   readonly followersCpuUs: number;
-  /** Syncs of the log, for each server. */
+  /** Log syncs per second and server. */
   readonly syncsPerSecond: number;
   readonly entriesPerSync: number;
   /** Memory of the leader in MiB at the end, without mapped files. */
@@ -31,7 +31,7 @@ export type Slot = SlotKind & {
 
 export type SlotLength = { readonly warmUpMs: number; readonly durationMs: number };
 
-/** Loads a group: first to warm up, then to measure, the servers' CPU time and syncs included. */
+/** Warms up a group, then measures it under load, including the servers' CPU time and syncs. */
 export async function measureSlot(
   { system, servers, load }: Target,
   { operation, inFlight }: Pick<SlotKind, 'operation' | 'inFlight'>,
@@ -66,7 +66,7 @@ export async function measureSlot(
   };
 }
 
-/** CPU time of an operation in all processes. */
+/** Returns the CPU microseconds per operation, summed over all processes. */
 export function cpuUsOf({ clientCpuUs, leaderCpuUs, followersCpuUs }: Slot): number {
   return clientCpuUs + leaderCpuUs + followersCpuUs;
 }

@@ -1,18 +1,21 @@
 import type { LoadKind } from '../../../client/testing/load.ts';
 
-/** What is measured: `unary` is our servers under a stock gRPC client, one call an operation. */
+/**
+ * The system under test. `atomicraft-unary` is our servers with a standard gRPC client and one call
+ * per operation.
+ */
 export type System = 'atomicraft' | 'atomicraft-unary' | 'etcd';
 
-/** A closed loop: `inFlight` callers, each with a counter of its own and one call under way. */
+/** A closed loop of `inFlight` callers, each with its own counter and one call in flight. */
 export type LoadPlan = {
   readonly operation: LoadKind;
   readonly inFlight: number;
   readonly durationMs: number;
-  /** After so long a Go client gives a call up, and makes another one; default: after 10 s. */
+  /** Timeout of one attempt of a Go client, after which it retries. Default: 10 s. */
   readonly tryMs?: number;
 };
 
-/** What the client has measured. */
+/** Client-side results of a load. */
 export type LoadOutcome = {
   readonly operations: number;
   readonly seconds: number;
@@ -20,18 +23,18 @@ export type LoadOutcome = {
   readonly p99Us: number;
   readonly p999Us: number;
   readonly failures: number;
-  /** All CPU time of its process meanwhile. */
+  /** CPU time of the client process during the load. */
   readonly processCpuUs: number;
-  /** The longest time in which a caller had no answer. */
+  /** Longest time that a caller waited for a successful response. */
   readonly longestGapMs: number;
 };
 
 /** Process ids of a group. */
 export type ServerPids = { readonly leader: number; readonly followers: readonly number[] };
 
-/** How far a group has come. */
+/** Replication progress of a group. */
 export type Progress = {
-  /** How often the servers have synced their logs since they were started, in all. */
+  /** Total log syncs of all servers since they started. */
   readonly syncs: number;
   readonly committedIndex: number;
   readonly term: number;
@@ -42,16 +45,19 @@ export type Servers = {
   /** Resolves when there is a leader. */
   pids(): Promise<ServerPids>;
   progress(): Promise<Progress>;
-  /** Ends the leader; resolves with what starts it again and waits until it takes part. */
+  /**
+   * Stops the leader. Resolves with a function that restarts it and waits until the group is
+   * healthy.
+   */
   stopLeader(signal: 'SIGKILL' | 'SIGTERM'): Promise<() => Promise<void>>;
   killAll(): Promise<void>;
-  /** Starts all that were killed, and does not wait for them. */
+  /** Restarts all servers without waiting for them. */
   startAll(): void;
-  /** Resolves when every server takes part and has applied all that there is. */
+  /** Resolves when every server is healthy and has caught up. */
   healthy(): Promise<void>;
 };
 
-/** A group and the client that it is measured by. */
+/** A group and the client used to measure it. */
 export type Target = {
   readonly system: System;
   readonly operations: readonly LoadKind[];
@@ -59,19 +65,19 @@ export type Target = {
   readonly load: (plan: LoadPlan) => Promise<LoadOutcome>;
 };
 
-/** One that can be filled, and looked for when it comes back. */
+/** A target that also supports the memory and restart measurements. */
 export type FillableTarget = Target & {
   /** Writes the counters 0 to `counters` - 1 once each. */
   readonly fill: (counters: number) => Promise<void>;
-  /** Resolves when a client that has just been made has got the answer to a linearizable read. */
+  /** Resolves when a new client has completed a linearizable read. */
   readonly firstRead: () => Promise<void>;
 };
 
-/** Callers that fill a group. */
+/** Number of concurrent callers that fill a group. */
 export const FILL_IN_FLIGHT = 256;
-/** The same where nothing is compared that depends on it. */
+/** Number of concurrent callers for fills whose concurrency does not affect a comparison. */
 export const QUICK_FILL_IN_FLIGHT = 2_048;
-/** While a group is coming back, another Go client begins to look for it after so long. */
+/** Interval at which new Go clients try to read while a group restarts. */
 export const FIRST_READ_TRY_MS = 100;
-/** A group that does not serve for so long never will. */
+/** Time after which an unavailable group is considered hung. */
 export const HANG_GUARD_MS = 60_000;

@@ -7,12 +7,11 @@ import { EtcdServers } from './etcd-servers.ts';
 import { GoClient } from './go-client.ts';
 import type { FillableTarget, Target } from './target.ts';
 
-/** Ports of etcd come after those of our servers. */
+/** Offset of etcd's ports from those of our servers. */
 const ETCD_PORTS = 200;
 
-/** What is measured on which ports. */
 export type TargetOptions = {
-  /** Servers of a group. */
+  /** Number of servers in a group. */
   readonly servers: number;
   readonly firstPort: number;
   readonly stop: AbortSignal;
@@ -23,7 +22,7 @@ export type AtomicraftTarget = FillableTarget & {
   readonly client: AtomicClient;
 };
 
-/** Our servers, through the project's own client. */
+/** Starts our servers and returns a target that uses our client. */
 export async function atomicraft(
   running: AsyncDisposableStack,
   { servers: size, stop, ...options }: TargetOptions & Omit<AtomicraftOptions, 'size'>,
@@ -42,7 +41,7 @@ export async function atomicraft(
   };
 }
 
-/** The same servers, as a program sees them that was written for braft's. */
+/** Returns a target that calls the same servers through braft's unary API, with a Go client. */
 export function atomicraftUnary(
   running: AsyncDisposableStack,
   program: string,
@@ -60,7 +59,10 @@ export function atomicraftUnary(
   };
 }
 
-/** etcd through its own client, which calls the leader: the shortest way there is. */
+/**
+ * Starts etcd and returns a target that uses etcd's client, connected directly to the leader for
+ * the lowest latency.
+ */
 export async function etcd(
   running: AsyncDisposableStack,
   program: string,
@@ -76,7 +78,7 @@ export async function etcd(
     operations: ['cas', 'get'],
     servers,
     load: async (plan) =>
-      // Who gives up on a server needs to know the others.
+      // A client that retries after a timeout needs all addresses to fail over.
       client.load(
         plan.tryMs === undefined ? await servers.leaderAddress() : servers.addresses,
         plan,
@@ -86,7 +88,7 @@ export async function etcd(
   };
 }
 
-/** Builds etcd and the Go clients; resolves with the program that is both. */
+/** Builds the program that contains etcd and the Go clients, and resolves with its path. */
 export function buildPeers(print: (line: string) => void): Promise<string> {
   const source = join(import.meta.dirname, '../peers');
   const folder = resolve(import.meta.dirname, '../../../.cache/bench');

@@ -28,13 +28,13 @@ const PODS: ResourceType = { group: '', version: 'v1', plural: 'pods', kind: 'Po
 
 /** A kind that the fake serves. */
 export type FakeKind = ResourceType & {
-  /** It has a status subresource and a generation. Default: no. */
+  /** Whether the kind has a status subresource and a generation. Default: false. */
   readonly hasStatus?: boolean;
 };
 
-/** What a fault hook is asked about. */
+/** A request as passed to the fault hooks. */
 export type FakeRequest = {
-  /** Counts all requests from 1. */
+  /** Sequence number of the request, starting at 1. */
   readonly number: number;
   readonly verb: 'get' | 'list' | 'watch' | 'create' | 'apply' | 'patch' | 'delete' | 'evict';
   readonly type: ResourceType;
@@ -46,9 +46,11 @@ export type FakeRequest = {
 export type FakeApiServerOptions = {
   readonly clock: Clock;
   readonly kinds: readonly FakeKind[];
-  /** An error instead of the request; a throw stands for the caller's own crash. */
+  /**
+   * Hook that can fail a request before it takes effect. Throwing simulates a crash of the caller.
+   */
   readonly before?: (request: FakeRequest) => 'proceed' | ApiError;
-  /** The same once the request has taken effect: an answer that gets lost. */
+  /** Hook that can fail a request after it took effect, which simulates a lost response. */
   readonly after?: (request: FakeRequest) => 'proceed' | ApiError;
   /** Whether disruption budgets allow the eviction of a pod. Default: yes. */
   readonly mayEvict?: (pod: KubernetesObject) => boolean;
@@ -65,7 +67,9 @@ type Happening = {
   readonly kind: FakeKind;
   readonly old: KubernetesObject | undefined;
   readonly current: KubernetesObject | undefined;
-  /** The last state of what was deleted, at the version of the deletion. */
+  /**
+   * The object to send in the event. For a deletion, its last state with the deletion's version.
+   */
   readonly object: KubernetesObject;
 };
 
@@ -76,9 +80,9 @@ type OpenWatch = {
 };
 
 /**
- * An API server in memory. Every request takes effect at the call, before its promise settles, so
- * runs repeat exactly. The objects it hands out are frozen. Methods that do not return promises are
- * for the test itself: they pass no fault hook.
+ * An in-memory API server. Each request takes effect synchronously at the call, so runs are
+ * deterministic. Returned objects are frozen. The synchronous methods are for test code and bypass
+ * the fault hooks.
  */
 export class FakeApiServer implements KubernetesApi {
   readonly #options: FakeApiServerOptions;
@@ -87,19 +91,19 @@ export class FakeApiServer implements KubernetesApi {
   #history: Happening[] = [];
   /** Watches cannot start before this version. */
   #compactedAt = 0;
-  /** That of an empty store: no object has it. */
+  /** Current resource version. Version 1 is the empty store, so no object has it. */
   #version = 1;
   #uids = 0;
   #requests = 0;
 
-  /** Requests by verb since the beginning. */
+  /** All requests received, in order. */
   readonly requests: FakeRequest[] = [];
 
   constructor(options: FakeApiServerOptions) {
     this.#options = options;
   }
 
-  /** Requests so far that change something. */
+  /** The mutating requests received so far. */
   get writes(): readonly FakeRequest[] {
     return this.requests.filter(({ verb }) => !['get', 'list', 'watch'].includes(verb));
   }
@@ -230,7 +234,7 @@ export class FakeApiServer implements KubernetesApi {
       watch.end();
     });
     const abort = (): void => {
-      watch.end(new ApiError('the watch broke off: aborted', { code: 0 }));
+      watch.end(new ApiError('the watch was aborted', { code: 0 }));
     };
     signal.addEventListener('abort', abort);
     if (signal.aborted) abort();
@@ -242,12 +246,12 @@ export class FakeApiServer implements KubernetesApi {
     }
   }
 
-  /** An object as it is. */
+  /** Returns a stored object without recording a request. */
   peek<T extends KubernetesObject>(type: ResourceType, key: ObjectKey): Readonly<T> | undefined {
     return this.#find(type, key)?.object as Readonly<T> | undefined;
   }
 
-  /** All objects of a kind, by key. */
+  /** Returns all objects of a kind, sorted by key, without recording a request. */
   peekAll<T extends KubernetesObject>(type: ResourceType, options: ListOptions = {}): T[] {
     this.#kindOf(type);
     return [...this.#objects]
@@ -257,7 +261,7 @@ export class FakeApiServer implements KubernetesApi {
       .filter((object) => isSelected(object, options));
   }
 
-  /** Makes `object` what is stored, status included, whatever was there: as others would. */
+  /** Creates or overwrites an object, including its status, as another controller would. */
   put(
     type: ResourceType,
     object: KubernetesObject & { readonly spec?: unknown; readonly status?: unknown },
@@ -269,7 +273,9 @@ export class FakeApiServer implements KubernetesApi {
     return this.#store(this.#kindOf(type), { object, ownership });
   }
 
-  /** Deletes an object and what it owns; one with finalizers gets its deletion timestamp. */
+  /**
+   * Deletes an object and its dependents. An object with finalizers only gets a deletion timestamp.
+   */
   remove(
     type: ResourceType,
     key: ObjectKey,
@@ -288,7 +294,7 @@ export class FakeApiServer implements KubernetesApi {
     this.#store(kind, { object: { ...object, metadata }, ownership });
   }
 
-  /** Forgets the history: watches that start from before now are told `Expired`. */
+  /** Discards past events. Watches that start from an earlier version fail with `Expired`. */
   compact(): void {
     this.#compactedAt = this.#version;
     this.#history = [];
@@ -300,7 +306,7 @@ export class FakeApiServer implements KubernetesApi {
     this.#send(type, { type: 'BOOKMARK', object: { metadata } });
   }
 
-  /** Sends all open watches of a kind an event as it is. */
+  /** Sends an event to all open watches of a kind, ignoring their selectors. */
   #send(type: ResourceType, event: WatchEvent): void {
     for (const { kind, watch } of this.#watches) if (isSameType(kind, type)) watch.push(event);
   }
@@ -314,7 +320,7 @@ export class FakeApiServer implements KubernetesApi {
     this.endWatches(type);
   }
 
-  /** Ends all open watches of a kind; with an error they break. */
+  /** Ends all open watches of a kind, with `error` if given. */
   endWatches(type: ResourceType, error?: ApiError): void {
     for (const { kind, watch } of [...this.#watches]) {
       if (isSameType(kind, type)) watch.end(error);
@@ -325,7 +331,7 @@ export class FakeApiServer implements KubernetesApi {
     return this.#watches.size;
   }
 
-  /** Never rejects before its effect; never settles before the caller holds the promise. */
+  /** Records a request and runs its effect synchronously between the two fault hooks. */
   async #serve<V>(details: Omit<FakeRequest, 'number'>, effect: () => V): Promise<V> {
     const request = { number: ++this.#requests, ...details };
     this.requests.push(request);
@@ -353,7 +359,7 @@ export class FakeApiServer implements KubernetesApi {
     return stored;
   }
 
-  /** Stores a new state of an object, unless it is the present one. */
+  /** Stores an object. If it is unchanged, its version stays the same and no event is sent. */
   #store(
     kind: FakeKind,
     {
@@ -377,7 +383,7 @@ export class FakeApiServer implements KubernetesApi {
     return kept;
   }
 
-  /** What the server adds of its own. */
+  /** Adds the fields that the API server sets. */
   #completed(
     kind: FakeKind,
     object: KubernetesObject,
@@ -411,7 +417,7 @@ export class FakeApiServer implements KubernetesApi {
     this.#collect(object.metadata.uid);
   }
 
-  /** Deletes what only the owner `uid` kept alive. */
+  /** Garbage-collects the objects whose only owner was `uid`. */
   #collect(uid: string | undefined): void {
     for (const { kind, object, ownership } of [...this.#objects.values()]) {
       const { ownerReferences = [], ...metadata } = object.metadata;
@@ -426,7 +432,7 @@ export class FakeApiServer implements KubernetesApi {
     }
   }
 
-  /** Takes the owner `uid` off all that have it. */
+  /** Removes the owner `uid` from all its dependents. */
   #orphan(uid: string | undefined): void {
     for (const { kind, object, ownership } of [...this.#objects.values()]) {
       const { ownerReferences = [], ...metadata } = object.metadata;
@@ -469,7 +475,7 @@ function nameOf(type: ResourceType, { name }: ObjectKey): string {
   return `${type.plural} "${name}"`;
 }
 
-/** JSON as an object: it was one before. */
+/** Casts JSON that is known to be a Kubernetes object. */
 function asObject(value: JsonMap): KubernetesObject & JsonMap {
   return value as KubernetesObject & JsonMap;
 }
@@ -486,7 +492,7 @@ function specOf(object: KubernetesObject): unknown {
   return frozenCopy(without(object, 'metadata', 'status', 'apiVersion', 'kind'));
 }
 
-/** How a watch sees a change: an object may come into its selection or leave it. */
+/** Returns the event that a watch sees for a change. An object can enter or leave its selection. */
 function eventOf(
   { old, current, object }: Happening,
   options: ListOptions,

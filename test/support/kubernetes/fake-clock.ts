@@ -3,13 +3,13 @@ import { settled } from '../manual-clock.ts';
 
 type Timer = { readonly at: number; readonly callback: () => void };
 
-/** A clock that moves only when the test says so, from one due timer to the next. */
+/** A clock that advances only when the test calls `advance`. */
 export class FakeClock implements Clock {
   readonly #wallOffsetMs: number;
   readonly #timers = new Set<Timer>();
   #now = 0;
 
-  /** @param start the time of day at the beginning. */
+  /** @param start the initial wall-clock time. */
   constructor(start = '2026-01-01T00:00:00Z') {
     this.#wallOffsetMs = Date.parse(start);
   }
@@ -30,18 +30,18 @@ export class FakeClock implements Clock {
     };
   }
 
-  /** Timers that wait. */
+  /** Number of pending timers. */
   get pending(): number {
     return this.#timers.size;
   }
 
-  /** Milliseconds until the next timer is due; undefined when none waits. */
+  /** Returns the milliseconds until the next timer is due, or undefined if none is pending. */
   nextIn(): number | undefined {
     const next = this.#next();
     return next === undefined ? undefined : next.at - this.#now;
   }
 
-  /** Moves time on and fires what comes due, letting all that follows from each happen. */
+  /** Advances the time and fires due timers in order, letting promises settle after each. */
   async advance(durationMs: number): Promise<void> {
     const end = this.#now + durationMs;
     await settled();

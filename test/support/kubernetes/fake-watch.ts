@@ -3,7 +3,7 @@ import type { WatchEvent } from '../../../operator/controller/api-client.ts';
 
 type Waiter = (result: IteratorResult<WatchEvent>) => void;
 
-/** One open watch of the fake API server: a stream that its owner feeds, ends or breaks. */
+/** The event stream of one open watch on the fake API server. */
 export class FakeWatch implements AsyncIterable<WatchEvent> {
   readonly #events: WatchEvent[] = [];
   readonly #onClose: () => void;
@@ -20,7 +20,7 @@ export class FakeWatch implements AsyncIterable<WatchEvent> {
     this.#deliver();
   }
 
-  /** Ends the stream, with an error if there is one, after what was pushed. */
+  /** Ends the stream after the queued events, with `error` if given. */
   end(error?: ApiError): void {
     if (this.#end !== undefined) return;
     this.#end = error ?? 'ended';

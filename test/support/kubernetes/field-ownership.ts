@@ -5,11 +5,14 @@ import { isMap, leavesOf, mergePatched, without, withoutLeaf, type JsonMap } fro
 const IDENTITY = ['name', 'namespace', 'uid', 'resourceVersion'];
 const TYPE = ['apiVersion', 'kind'];
 
-/** Who owns which leaf of one object, after the rules of server-side apply, lists as one leaf. */
+/** Tracks the field managers of one object by the rules of server-side apply. Lists are atomic. */
 export class FieldOwnership {
   readonly #owners = new Map<string, Set<string>>();
 
-  /** `live` after `manager` applied `applied`, or the leaf that another manager would lose. */
+  /**
+   * Returns `live` after `manager` applies `applied`, or the field that conflicts with another
+   * manager.
+   */
   apply(
     live: JsonMap,
     applied: JsonMap,
@@ -34,7 +37,7 @@ export class FieldOwnership {
     return { object: mergePatched(object, configuration) as JsonMap };
   }
 
-  /** Gives what `manager` changed by other means to it alone. */
+  /** Makes `manager` the sole owner of the fields that it changed without apply. */
   changed(before: JsonMap, after: JsonMap, manager: string): void {
     const old = leavesOf(ownable(before));
     const current = leavesOf(ownable(after));

@@ -5,12 +5,12 @@ export function isMap(value: unknown): value is JsonMap {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** `map` without some of its fields. */
+/** Returns `map` without the named fields. */
 export function without(map: JsonMap, ...names: readonly string[]): JsonMap {
   return Object.fromEntries(Object.entries(map).filter(([name]) => !names.includes(name)));
 }
 
-/** What a JSON merge patch makes of `target` (RFC 7396). */
+/** Applies a JSON merge patch (RFC 7396) to `target`. */
 export function mergePatched(target: unknown, patch: unknown): unknown {
   if (!isMap(patch)) return patch;
   const result: Record<string, unknown> = isMap(target) ? { ...target } : {};
@@ -22,7 +22,7 @@ export function mergePatched(target: unknown, patch: unknown): unknown {
   return result;
 }
 
-/** Leaves of a value by their path; a list is a leaf, and so is a map without fields. */
+/** Returns the leaves of a value by path. Lists and empty maps are leaves. */
 export function leavesOf(value: unknown, path: readonly string[] = []): Map<string, unknown> {
   if (!isMap(value) || (Object.keys(value).length === 0 && path.length > 0)) {
     return new Map([[JSON.stringify(path), value]]);
@@ -31,7 +31,7 @@ export function leavesOf(value: unknown, path: readonly string[] = []): Map<stri
   return new Map(leaves.flatMap(([name, field]) => [...leavesOf(field, [...path, name])]));
 }
 
-/** `target` without the leaf at `path`, nor the maps that held nothing else. */
+/** Returns `target` without the leaf at `path` and without any maps that become empty. */
 export function withoutLeaf(target: JsonMap, path: readonly string[]): JsonMap {
   const [name, ...rest] = path;
   if (name === undefined || !(name in target)) return target;
@@ -41,7 +41,7 @@ export function withoutLeaf(target: JsonMap, path: readonly string[]): JsonMap {
   return Object.keys(remaining).length === 0 ? others : { ...others, [name]: remaining };
 }
 
-/** A copy nobody can change, without fields that are undefined. */
+/** Returns a deeply frozen copy without undefined fields. */
 export function frozenCopy<T>(value: T): T {
   return frozen(JSON.parse(JSON.stringify(value))) as T;
 }

@@ -3,7 +3,7 @@ import { LEASES } from '../../../operator/controller/leader-election.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import type { FakeKind } from './fake-api-server.ts';
 
-/** A kind without meaning, with a status subresource. */
+/** A dummy kind with a status subresource. */
 export const WIDGETS: FakeKind = {
   group: 'test.example.com',
   version: 'v1',
@@ -21,7 +21,7 @@ export const CONFIG_MAPS: FakeKind = {
 
 export const PODS: FakeKind = { group: '', version: 'v1', plural: 'pods', kind: 'Pod' };
 
-/** What the tests of the runtime need. */
+/** The kinds that the controller runtime tests need. */
 export const RUNTIME_KINDS: readonly FakeKind[] = [WIDGETS, CONFIG_MAPS, PODS, LEASES, EVENTS];
 
 export type Widget = KubernetesObject & {

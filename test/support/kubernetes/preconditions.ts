@@ -5,12 +5,14 @@ import type {
   ObjectMeta,
 } from '../../../operator/controller/kubernetes-object.ts';
 
-/** What an API server answers to a request that it does not carry out. */
+/** Returns the error with which an API server rejects a request. */
 export function refusal(code: number, reason: string, message: string): ApiError {
   return new ApiError(message, { code, reason });
 }
 
-/** @throws ApiError, a conflict, when an object is another one than was asked for. */
+/**
+ * @throws ApiError 409 if the object's uid or resource version does not match the preconditions.
+ */
 export function mustHold(
   { metadata }: KubernetesObject,
   { uid, resourceVersion }: Preconditions,
@@ -23,7 +25,7 @@ export function mustHold(
   }
 }
 
-/** The same for writes, in which a wrong uid is an attempt to change it. */
+/** Checks the preconditions of a write, where a wrong uid is an invalid attempt to change it. */
 export function mustBeNewest(
   object: KubernetesObject,
   { uid, resourceVersion }: Preconditions,
@@ -34,7 +36,7 @@ export function mustBeNewest(
   }
 }
 
-/** An apply makes what is not there, whatever version it names; but never with a uid. */
+/** Checks an apply that creates an object. Any resource version is accepted, but a uid is not. */
 export function mustNotExpect({ name, uid }: ObjectMeta): void {
   if (uid === undefined) return;
   throw refusal(409, 'Conflict', `uid mismatch: ${uid} is given, and there is no ${name}`);

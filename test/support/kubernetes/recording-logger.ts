@@ -6,7 +6,7 @@ export type LogLine = {
   readonly fields: LogFields;
 };
 
-/** Keeps what is logged. */
+/** Returns a logger that records its lines. */
 export function recordingLogger(): Logger & { readonly lines: readonly LogLine[] } {
   const lines: LogLine[] = [];
   const write =

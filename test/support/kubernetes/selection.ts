@@ -1,7 +1,7 @@
 import type { ListOptions } from '../../../operator/controller/api-client.ts';
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 
-/** Whether a list or watch with these options has `object`; of label selectors, `a=b,c=d`. */
+/** Returns whether a list or watch selects the object. Supports label selectors such as `a=b,c`. */
 export function isSelected({ metadata }: KubernetesObject, options: ListOptions): boolean {
   const { namespace, labelSelector = '' } = options;
   if (namespace !== undefined && metadata.namespace !== namespace) return false;

@@ -2,7 +2,10 @@ import type { KubernetesObject } from '../../../operator/controller/kubernetes-o
 import type { JsonMap } from './json-value.ts';
 import { refusal } from './preconditions.ts';
 
-/** What remains of a patch: the main resource cannot change the status, nor that the rest. */
+/**
+ * Returns the effective result of a patch. A status patch changes only the status; other patches
+ * cannot change it.
+ */
 export function effective(
   kind: { readonly plural: string; readonly hasStatus?: boolean | undefined },
   {

@@ -33,7 +33,7 @@ async function pack(name: string): Promise<string> {
   return archive;
 }
 
-it('gives an archive in which every blob is what its digest says', async () => {
+it('produces an archive in which every blob matches its digest', async () => {
   const unpacked = join(folder, 'unpacked');
   mkdirSync(unpacked);
   execFileSync('tar', ['-C', unpacked, '-xf', await pack('image')]);
@@ -56,7 +56,7 @@ it('gives an archive in which every blob is what its digest says', async () => {
   expect(names.split('\n')).toContain('./app/program');
 });
 
-it('gives the same bytes for the same contents, whenever they were written', async () => {
+it('produces identical bytes for identical contents, regardless of file times', async () => {
   const first = readFileSync(await pack('first'));
   utimesSync(join(folder, 'root/app/program'), 1, 1);
   expect(readFileSync(await pack('second')).equals(first)).toBe(true);

@@ -26,7 +26,7 @@ const rules = (
 const names = [...new Set(rules.map(({ alert }) => alert))];
 
 describe('each alert', () => {
-  it('has a severity, a time to wait and a sentence that says what is wrong', () => {
+  it('has a severity, a duration and a summary sentence', () => {
     expect(rules.length).toBeGreaterThan(10);
     for (const { alert, for: wait, labels, annotations } of rules) {
       expect(alert).toMatch(/^Atomic[A-Z]\w+$/);
@@ -36,7 +36,7 @@ describe('each alert', () => {
     }
   });
 
-  it('leads to a section of the runbook, which has none of others', () => {
+  it('links to its runbook section, and the runbook has no other alert sections', () => {
     const sections = [...read(RUNBOOK).matchAll(/^#+ (Atomic\w+)$/gm)].map(([, name]) => name);
     expect(sections).toEqual(names);
     for (const { alert, annotations } of rules) {
@@ -44,7 +44,7 @@ describe('each alert', () => {
     }
   });
 
-  it('has an example in which it fires', () => {
+  it('has a test case in which it fires', () => {
     const { tests } = parse(read(EXAMPLES)) as {
       readonly tests: readonly { readonly alert_rule_test?: readonly Example[] }[];
     };
@@ -54,7 +54,7 @@ describe('each alert', () => {
     expect([...new Set(fired.map(({ alertname }) => alertname))].sort()).toEqual([...names].sort());
   });
 
-  requires('promtool')('fires in its examples, and only when it should', async () => {
+  requires('promtool')('fires only in the expected test cases', async () => {
     const promtool = async (...args: readonly string[]): Promise<string> => {
       const { stdout } = await promisify(execFile)('promtool', args, { cwd: PROJECT });
       return stdout;

@@ -14,7 +14,7 @@ type Rule = {
   readonly verbs: readonly string[];
 };
 
-/** The rules that the operator has in every namespace that it looks after. */
+/** Returns the RBAC rules that the operator has in every watched namespace. */
 function operatorRules(): readonly Rule[] {
   const text = read('helm/atomic-operator/templates/_helpers.tpl');
   const [, rules = ''] = /define "operator\.rules" -}}\n([\s\S]*?){{- end }}/.exec(text) ?? [];
@@ -28,14 +28,14 @@ describe('the charts', () => {
     expect(found).toMatchObject({ version, appVersion: version });
   });
 
-  it('keep the definitions when the release is uninstalled', () => {
+  it('keep the CRDs when the release is uninstalled', () => {
     const text = read('helm/atomic-operator/templates/crd.yaml');
     const kept = text.match(/helm\.sh\/resource-policy: keep/g) ?? [];
     expect(kept).toHaveLength(text.match(/^kind: CustomResourceDefinition$/gm)?.length ?? 0);
     expect(kept).toHaveLength(2);
   });
 
-  it('set no value of a spec by themselves, least of all replicas', () => {
+  it('set no default for any spec field, including replicas', () => {
     const values = parse(read('helm/atomic-cluster/values.yaml')) as Record<string, unknown>;
     expect(Object.keys(values).sort()).toEqual(['annotations', 'nameOverride', 'test']);
   });
@@ -52,7 +52,7 @@ describe('the permissions of the operator', () => {
     expect(fields).not.toContain('*');
   });
 
-  it('let it make and read single secrets, and list none', () => {
+  it('allow creating and getting Secrets, but not listing them', () => {
     const verbs = operatorRules()
       .filter(({ resources }) => resources.includes('secrets'))
       .flatMap((rule) => rule.verbs);
@@ -60,7 +60,7 @@ describe('the permissions of the operator', () => {
   });
 
   it.each(['nodes', 'persistentvolumes', 'pods/exec', 'clusterroles'])(
-    'in a namespace do not reach %s',
+    'in a namespace do not include %s',
     (resource) => {
       expect(operatorRules().flatMap(({ resources }) => resources)).not.toContain(resource);
     },

@@ -16,25 +16,25 @@ const { version, bin } = JSON.parse(readFileSync(join(PROJECT, 'package.json'), 
 };
 
 describe('the Dockerfile', () => {
-  it('takes its base from the argument alone, which may carry a digest', () => {
+  it('takes its base image only from the build argument, which can pin a digest', () => {
     const bases = dockerfile.filter((line) => line.startsWith('FROM '));
     expect(bases.length).toBe(2);
     for (const base of bases) expect(base).toMatch(/^FROM \$\{NODE_IMAGE\}( AS \w+)?$/);
   });
 
-  it('runs as nobody, and has the version of the package', () => {
+  it('runs as a non-root user and has the version of the package', () => {
     expect(dockerfile.filter((line) => line.startsWith('USER '))).toEqual(['USER 65532:65532']);
     expect(dockerfile).toContain(`ARG VERSION=${version}`);
   });
 
-  it('keeps nothing of the build but what runs', () => {
+  it('copies only runtime files from the build stage', () => {
     const kept = dockerfile.flatMap(
       (line) => /^COPY --from=build \/app\/(\S+)/.exec(line)?.[1] ?? [],
     );
     expect(kept).toEqual(['package.json', 'node_modules', 'dist', 'deploy/entrypoint.mjs']);
   });
 
-  it('gets from this folder what it builds from, each of which exists', () => {
+  it('has a build context with all required paths, each of which exists', () => {
     const [everything, ...others] = lines('.dockerignore');
     expect(everything).toBe('*');
     const paths = others.map((line) => line.replace(/^!/, ''));
@@ -48,7 +48,7 @@ describe('the Dockerfile', () => {
   });
 });
 
-it('the entry point and the package lead to programs that the build makes', () => {
+it('the entry point and the package bins refer to programs that the build produces', () => {
   const text = readFileSync(join(PROJECT, 'deploy/entrypoint.mjs'), 'utf8');
   const programs = [...text.matchAll(/'\.\.\/(dist\/[^']+)'/g)].map(([, path]) => path);
   expect(programs).toEqual(programFiles());

@@ -22,7 +22,7 @@ type Manifest = {
   readonly spec?: object;
 };
 
-/** Objects of a file of manifests. */
+/** Returns the objects in a manifest file. */
 function manifests(path: string): readonly Manifest[] {
   return parseAllDocuments(read(path)).flatMap((document) => {
     expect(document.errors).toEqual([]);
@@ -31,7 +31,7 @@ function manifests(path: string): readonly Manifest[] {
   });
 }
 
-/** `group/resource` with its verbs, one a line. */
+/** Formats rules as sorted `group/resource: verbs` lines. */
 function rights(rules: readonly Rule[] = []): readonly string[] {
   return rules
     .flatMap(({ apiGroups, resources, resourceNames, verbs }) => {
@@ -44,10 +44,10 @@ function rights(rules: readonly Rule[] = []): readonly string[] {
     .sort();
 }
 
-/** Kubernetes' own, on every namespace. */
+/** Label that Kubernetes sets on every namespace. */
 const NAMESPACE_LABEL = 'kubernetes.io/metadata.name';
 const ALL_BUT_UPDATE = 'create delete get list patch watch';
-/** What the operator may do in a namespace. Whatever is added here must be needed. */
+/** Permissions of the operator in a namespace. Add only permissions that it needs. */
 const RIGHTS = [
   'apps/controllerrevisions: get',
   'apps/statefulsets: create delete get list patch watch',
@@ -70,7 +70,7 @@ const RIGHTS = [
   `policy/poddisruptionbudgets: ${ALL_BUT_UPDATE}`,
 ];
 
-/** To see whether approvals are guarded: two objects by their names, and no others. */
+/** Permissions to check that approvals are enforced, limited to two named objects. */
 const GUARD_RIGHTS = ['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].map(
   (plural) => `admissionregistration.k8s.io/${plural} (atomicraft-recovery-approvals): get`,
 );
@@ -81,20 +81,20 @@ const everything = manifests(`${GOLDEN}/operator-with-everything.yaml`);
 const rulesOf = (objects: readonly Manifest[], kind: string, name: string): readonly string[] =>
   rights(objects.find((one) => one.kind === kind && one.metadata.name === name)?.rules);
 
-describe('the rights of an operator', () => {
-  it('of all namespaces are these, and to see nodes and volumes', () => {
+describe("the operator's permissions", () => {
+  it('include reading nodes and volumes when it watches all namespaces', () => {
     const wide = ['core/nodes: get list watch', 'core/persistentvolumes: get list watch'];
     expect(rulesOf(everything, 'ClusterRole', 'space-release')).toEqual(
       [...RIGHTS, ...wide, ...GUARD_RIGHTS].sort(),
     );
   });
 
-  it('of one namespace whose release brings the guard policies are to see these beside', () => {
+  it('include reading the guard policies when a single-namespace release installs them', () => {
     expect(rulesOf(guarded, 'Role', 'release')).toEqual(RIGHTS);
     expect(rulesOf(guarded, 'ClusterRole', 'space-release-guard')).toEqual(GUARD_RIGHTS);
   });
 
-  it('never are to approve, which only people get by a role of its own', () => {
+  it('never include approve, which only the approver role grants', () => {
     for (const objects of [oneNamespace, guarded, everything]) {
       const approvers = objects.filter(({ rules }) =>
         rules?.some(({ verbs }) => verbs.some((verb) => verb === 'approve' || verb === '*')),
@@ -108,14 +108,14 @@ describe('the rights of an operator', () => {
     ]);
   });
 
-  it('of one namespace are these, and none outside of it', () => {
+  it('are all namespaced when it watches one namespace', () => {
     expect(rulesOf(oneNamespace, 'Role', 'release')).toEqual(RIGHTS);
     expect(oneNamespace.filter(({ kind }) => kind.startsWith('Cluster'))).toEqual([]);
     const places = new Set(oneNamespace.map(({ metadata }) => metadata.namespace));
     expect([...places].sort()).toEqual(['counters', 'space']);
   });
 
-  it('to Leases end at its own namespace', () => {
+  it('for Leases are limited to its own namespace', () => {
     for (const objects of [oneNamespace, everything]) {
       const roles = objects.filter(({ rules }) =>
         rules?.some(({ resources }) => resources.includes('leases')),
@@ -129,7 +129,7 @@ describe('the rights of an operator', () => {
     }
   });
 
-  it('are those that the templates give now', () => {
+  it('match the current templates', () => {
     const text = read('helm/atomic-operator/templates/_helpers.tpl');
     const [, rules = ''] = /define "operator\.rules" -}}\n([\s\S]*?){{- end }}/.exec(text) ?? [];
     expect(rights(parse(rules) as readonly Rule[])).toEqual(RIGHTS);
@@ -141,7 +141,7 @@ type PodSpec = {
   readonly containers: readonly { readonly securityContext?: object }[];
 };
 
-/** The pods that a manifest makes. */
+/** Returns the pod specs in a manifest. */
 function podSpecs({ kind, spec }: Manifest): readonly PodSpec[] {
   if (kind === 'Pod') return [spec as PodSpec];
   if (kind !== 'Deployment') return [];
@@ -151,7 +151,7 @@ function podSpecs({ kind, spec }: Manifest): readonly PodSpec[] {
 describe('the pods of the charts', () => {
   const files = globSync(`${GOLDEN}/*.yaml`, { cwd: PROJECT });
 
-  it.each(files)('are allowed where pods are restricted: %s', (file) => {
+  it.each(files)('meet the restricted Pod Security Standard: %s', (file) => {
     const pods = manifests(file).flatMap(podSpecs);
     expect(pods.length).toBeGreaterThan(0);
     for (const { securityContext, containers } of pods) {
@@ -170,7 +170,7 @@ describe('the pods of the charts', () => {
     }
   });
 
-  it('that test a release are none of the operator that its Service finds', () => {
+  it("that test a release are not selected by the operator's Service", () => {
     const labels = (kind: string): object | undefined =>
       oneNamespace
         .map((one) => ({ ...one.metadata, kind: one.kind }))
@@ -187,9 +187,9 @@ describe('the guard policies', () => {
   const OF_RECOVERIES = ['atomicraft-recovery-approvals', 'atomicraft-recovery-deletions'];
 
   it.each([
-    ['of all namespaces', everything],
-    ['of one namespace, where they are asked for', guarded],
-  ])('come with an operator %s, each with a binding that denies', (_, objects) => {
+    ['for all namespaces', everything],
+    ['for one namespace if enabled', guarded],
+  ])('are installed %s, each with a Deny binding', (_, objects) => {
     const names = [...OF_RECOVERIES, 'space-release-replicas', 'space-release-scale'];
     expect(named(objects, 'ValidatingAdmissionPolicy')).toEqual(names);
     const bindings = objects.filter(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding');
@@ -198,11 +198,11 @@ describe('the guard policies', () => {
     );
   });
 
-  it('do not come with an operator of one namespace by themselves', () => {
+  it('are not installed by default for one namespace', () => {
     expect(named(oneNamespace, 'ValidatingAdmissionPolicy')).toEqual([]);
   });
 
-  it('guard recoveries everywhere, and replicas where the operator looks', () => {
+  it('apply to recoveries in all namespaces and to replicas in the watched namespace', () => {
     const places = guarded
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicyBinding')
       .map(({ spec }) => (spec as { readonly matchResources?: object }).matchResources);
@@ -210,14 +210,14 @@ describe('the guard policies', () => {
     expect(places).toEqual([undefined, undefined, counters, counters]);
   });
 
-  it('refuse an approval that they cannot judge, and let other objects than ours pass', () => {
+  it('fail closed for approvals and fail open otherwise', () => {
     const failures = everything
       .filter(({ kind }) => kind === 'ValidatingAdmissionPolicy')
       .map(({ spec }) => (spec as { readonly failurePolicy: string }).failurePolicy);
     expect(failures).toEqual(['Fail', 'Ignore', 'Ignore', 'Ignore']);
   });
 
-  it('are the same for the plain manifests', () => {
+  it('are identical in the plain manifests', () => {
     const isGuard = ({ kind, metadata }: Manifest): boolean =>
       kind.startsWith('ValidatingAdmission') || metadata.name === 'atomicraft-recovery-approver';
     const byName = (objects: readonly Manifest[]): readonly Manifest[] =>
@@ -230,7 +230,7 @@ describe('the guard policies', () => {
   });
 });
 
-it('the plain manifests define the resources as they are now', () => {
+it('the plain manifests contain the current CRDs', () => {
   const definitions = (file: string): readonly (readonly [string, unknown])[] =>
     manifests(file)
       .filter(({ kind }) => kind === 'CustomResourceDefinition')
@@ -240,8 +240,8 @@ it('the plain manifests define the resources as they are now', () => {
   expect(definitions('deploy/operator.yaml')).toEqual(definitions('deploy/crd.yaml'));
 });
 
-describe('a budget', () => {
-  it('protects two operators, and does not hold up the drain of the node of one', () => {
+describe('a PodDisruptionBudget', () => {
+  it('exists for two operator replicas, but not for one, where it would block a drain', () => {
     const budgets = (objects: readonly Manifest[]): number =>
       objects.filter(({ kind }) => kind === 'PodDisruptionBudget').length;
     expect([budgets(oneNamespace), budgets(everything)]).toEqual([0, 1]);
@@ -258,7 +258,7 @@ describe('the manifests', () => {
     expect(manifests(file).length).toBeGreaterThan(0);
   });
 
-  it('that are generated are what their source says now', async () => {
+  it('that are generated are up to date', async () => {
     expect(await staleManifests()).toEqual([]);
   });
 

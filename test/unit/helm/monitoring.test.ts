@@ -35,10 +35,10 @@ const dashboard = (name: string): Dashboard =>
   JSON.parse(read(`dashboards/${name}.json`)) as Dashboard;
 const alerts = parse(read('alerts.yaml')) as Alerts;
 
-/** What Prometheus adds to the samples of a member. */
+/** Labels that Prometheus adds to the samples of a member. */
 const TARGET_LABELS = ['namespace', 'atomicraft_dev_cluster', 'pod'];
 
-/** What a leader exports that has something to say of everything. */
+/** Returns the metrics text of a leader that has a sample of every metric. */
 async function serverText(): Promise<string> {
   const groups = [{ name: 'Atomic', dataPath: tmpdir() }];
   const measured = { group: 'Atomic', appliedOperations: 1, counters: 1 };
@@ -52,7 +52,7 @@ async function serverText(): Promise<string> {
   return (await metrics.text()).body;
 }
 
-/** What an operator exports that works on a cluster and its recovery. */
+/** Returns the metrics text of an operator with one cluster and one recovery. */
 async function operatorText(): Promise<string> {
   const stores = new ClusterStores({ clusterWide: false });
   const metadata = { namespace: 'demo', name: 'counters' };
@@ -91,7 +91,7 @@ async function operatorText(): Promise<string> {
   return body;
 }
 
-/** The labels of each metric of which there is a sample. */
+/** Returns the label names of each metric that has a sample. */
 async function exported(): Promise<ReadonlyMap<string, readonly string[]>> {
   const text = `${await serverText()}\n${await operatorText()}`;
   const samples = [...text.matchAll(/^([a-z]\w*)(?:\{(.*)\})? /gm)];
@@ -105,14 +105,14 @@ async function exported(): Promise<ReadonlyMap<string, readonly string[]>> {
 
 type Selector = { readonly metric: string; readonly labels: readonly string[] };
 
-/** The metrics of an expression, with the labels that it asks each for. */
+/** Returns the metrics in a PromQL expression, each with the labels that it matches on. */
 function selectorsIn(expression: string): readonly Selector[] {
   const bare = expression
     .replaceAll(/"[^"]*"/g, '')
     .replaceAll(/\[[^\]]*\]/g, '')
     .replaceAll(/\b(by|without|on|ignoring) \([^)]*\)/g, '')
     .replaceAll(/\b(and|or|unless)\b/g, '');
-  // What a parenthesis follows is a function.
+  // A name followed by a parenthesis is a function.
   const found = [...bare.matchAll(/\b([a-z]\w*)(?!\w|\s*\()(?:\{([^}]*)\})?/g)];
   return found.map(([, metric = '', matchers = '']) => ({
     metric,
@@ -148,7 +148,7 @@ describe.each([
 });
 
 describe('alerts and dashboards', () => {
-  it('ask for metrics and labels only that servers and operators export', async () => {
+  it('query only metrics and labels that servers and operators export', async () => {
     const known = await exported();
     const unknown = expressions.flatMap(selectorsIn).flatMap(({ metric, labels }) => {
       const has = known.get(metric);
@@ -159,12 +159,12 @@ describe('alerts and dashboards', () => {
     expect(unknown).toEqual([]);
   });
 
-  it('each ask for a metric', () => {
+  it('query at least one metric per expression', () => {
     expect(expressions.length).toBeGreaterThan(40);
     expect(expressions.filter((one) => selectorsIn(one).length === 0)).toEqual([]);
   });
 
-  it('ask for conditions and reasons only that a cluster can have', () => {
+  it('query only conditions and reasons that a cluster can have', () => {
     const asked = expressions.flatMap((one) => [
       ...one.matchAll(/atomic_cluster_condition\{([^}]*)\}/g),
     ]);
@@ -182,14 +182,14 @@ describe('alerts and dashboards', () => {
 describe.each(DASHBOARDS)('the dashboard of the %s', (name) => {
   const { panels, templating } = dashboard(name);
 
-  it('has panels with a title, an explanation and an id each', () => {
+  it('has a title, a description and a unique id for each panel', () => {
     const shown = panels.filter(({ type }) => type !== 'row');
     expect(shown.length).toBeGreaterThan(10);
     expect(shown.filter(({ title, description = '' }) => !title || !description)).toEqual([]);
     expect(new Set(panels.map(({ id }) => id)).size).toBe(panels.length);
   });
 
-  it('finds its choices by a metric that is exported', async () => {
+  it('populates its variables from exported metrics', async () => {
     const known = await exported();
     const asked = [...JSON.stringify(templating).matchAll(/label_values\((\w+)/g)];
     expect(asked.map(([, metric = '']) => metric).filter((one) => !known.has(one))).toEqual([]);

@@ -9,7 +9,7 @@ const read = (path: string): string => readFileSync(join(CHARTS, path), 'utf8');
 
 type JsonSchema = Parameters<typeof z.fromJSONSchema>[0];
 
-/** Judges values as helm does, by the schema of the chart. */
+/** Returns a validator for the chart's values schema, which Helm also applies. */
 function judge(chart: string): z.ZodType {
   return z.fromJSONSchema(JSON.parse(read(`${chart}/values.schema.json`)) as JsonSchema);
 }
@@ -17,17 +17,17 @@ function judge(chart: string): z.ZodType {
 const defaults = (chart: string): Readonly<Record<string, unknown>> =>
   parse(read(`${chart}/values.yaml`)) as Record<string, unknown>;
 
-/** Values whose inside belongs to Kubernetes, not to the chart. */
+/** Values whose nested fields are defined by Kubernetes, not by the chart. */
 const FOREIGN = ['resources'];
 /** Values that only group others. */
 const GROUPS = ['crds', 'guardPolicies', 'monitoring', 'test'];
 
-/** Paths of values that no comment stands above. */
+/** Returns the paths of values that have no comment. */
 function unexplained(map: YAMLMap, prefix = ''): readonly string[] {
   return map.items.flatMap(({ key, value }, at) => {
     if (!isScalar(key)) return [];
     const path = `${prefix}${String(key.value)}`;
-    // The comment above the first value is that of the map.
+    // The parser attaches the comment above the first value to the map.
     const comment = key.commentBefore ?? (at === 0 ? map.commentBefore : undefined);
     const bare = (comment ?? '') === '' && !GROUPS.includes(path) ? [path] : [];
     const inside = isMap(value) && !FOREIGN.includes(path) ? value : undefined;
@@ -36,13 +36,13 @@ function unexplained(map: YAMLMap, prefix = ''): readonly string[] {
 }
 
 describe.each(['atomic-operator', 'atomic-cluster'])('the values of %s', (chart) => {
-  it('are what its schema asks for', () => {
+  it('match its schema', () => {
     expect(judge(chart).safeParse(defaults(chart)).error).toBeUndefined();
   });
 
-  it('are each explained', () => {
+  it('each have a comment', () => {
     const document = parseDocument(read(`${chart}/values.yaml`)).contents;
-    if (!isMap(document)) throw new Error(`values.yaml of ${chart} is no map`);
+    if (!isMap(document)) throw new Error(`values.yaml of ${chart} is not a map`);
     // A comment at the very top belongs to the document.
     const [first] = document.items;
     expect(unexplained(document).filter((path) => path !== String(first?.key))).toEqual([]);
@@ -50,7 +50,7 @@ describe.each(['atomic-operator', 'atomic-cluster'])('the values of %s', (chart)
 });
 
 describe('the values of the operator', () => {
-  it('are all of those that its schema knows', () => {
+  it('include every property of its schema', () => {
     const schema = JSON.parse(read('atomic-operator/values.schema.json')) as {
       readonly properties: object;
     };
@@ -60,16 +60,16 @@ describe('the values of the operator', () => {
 
   it.each([
     ['a misspelled value', { replica: 2 }],
-    ['a misspelled value inside', { image: { repo: 'a/b' } }],
-    ['a number in words', { replicas: 'many' }],
-    ['no operator at all', { replicas: 0 }],
+    ['a misspelled nested value', { image: { repo: 'a/b' } }],
+    ['a string instead of a number', { replicas: 'many' }],
+    ['zero replicas', { replicas: 0 }],
     ['a tag that YAML reads as a number', { image: { tag: 1.5 } }],
     ['an unknown log level', { logLevel: 'loud' }],
     ['an unknown pull policy', { image: { pullPolicy: 'Sometimes' } }],
     ['a secret without a name', { image: { pullSecrets: [{}] } }],
-    ['a choice that is none', { guardPolicies: { enabled: 'auto' } }],
-    ['a flag in words', { crds: { enabled: 'yes' } }],
-    ['a name where a list belongs', { tolerations: 'all' }],
+    ['an invalid enum value', { guardPolicies: { enabled: 'auto' } }],
+    ['a string instead of a boolean', { crds: { enabled: 'yes' } }],
+    ['a string instead of a list', { tolerations: 'all' }],
   ])('may not be %s', (_name, values) => {
     expect(judge('atomic-operator').safeParse(values).success).toBe(false);
   });
@@ -78,16 +78,16 @@ describe('the values of the operator', () => {
 describe('the values of a cluster', () => {
   it.each([
     ['an unknown field', { replica: 3 }],
-    ['an unknown field inside', { storage: { sice: '1Gi' } }],
+    ['an unknown nested field', { storage: { sice: '1Gi' } }],
     ['a field of the status', { leader: 'counters-0' }],
     ['too many members', { replicas: 10 }],
-    ['half a member', { replicas: 2.5 }],
-    ['a size that is none', { storage: { size: 'large' } }],
+    ['a fractional replica count', { replicas: 2.5 }],
+    ['an invalid size', { storage: { size: 'large' } }],
     ['a duration without a unit', { memberLossGracePeriod: '300' }],
-    ['a duration in parts', { memberLossGracePeriod: '1m30s' }],
-    ['a choice that is none', { storage: { onMemberDiskLoss: 'Ignore' } }],
-    ['a version that is no tag', { version: 'a b' }],
-    ['an unknown value of the test', { test: { images: 'a/b:1' } }],
+    ['a duration with several units', { memberLossGracePeriod: '1m30s' }],
+    ['an invalid enum value', { storage: { onMemberDiskLoss: 'Ignore' } }],
+    ['a version that is not a valid image tag', { version: 'a b' }],
+    ['an unknown test setting', { test: { images: 'a/b:1' } }],
   ])('may not have %s', (_name, values) => {
     expect(judge('atomic-cluster').safeParse(values).success).toBe(false);
   });

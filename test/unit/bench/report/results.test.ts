@@ -28,7 +28,7 @@ const slot = (part: Partial<Slot>): Slot => ({
   ...part,
 });
 
-it('takes the median of the slots of its own kind, and states lowest and highest', () => {
+it('reports the median, lowest and highest of the slots of one kind', () => {
   const slots = [
     slot({ opsPerSecond: 9_000, p50Us: 90 }),
     slot({ opsPerSecond: 1_000, p50Us: 10 }),
@@ -52,7 +52,7 @@ it('takes the mean of the two middle slots when their number is even', () => {
   expect(resultOf(CAS, slots).opsPerSecond).toBe(3);
 });
 
-it('adds up failures, and the CPU time of each slot before it takes the median', () => {
+it("sums failures, and sums each slot's CPU times before taking the median", () => {
   const slots = [
     slot({ failures: 2, clientCpuUs: 1, leaderCpuUs: 9, followersCpuUs: 0.04 }),
     slot({ failures: 0, clientCpuUs: 5, leaderCpuUs: 1, followersCpuUs: 2.06 }),
@@ -63,7 +63,7 @@ it('adds up failures, and the CPU time of each slot before it takes the median',
   expect(cpuUsPerOp).toEqual({ client: 5, leader: 5, followers: 2.1, all: 10 });
 });
 
-it('prints one aligned row a kind, for speed and for cost', () => {
+it('prints one aligned row per kind in the speed and cost tables', () => {
   const text = markdownOf([resultOf(CAS, [slot({ opsPerSecond: 12_345 })])]);
   const tables = text.split('\n\n').map((one) => one.split('\n'));
   expect(tables).toHaveLength(2);
@@ -76,12 +76,12 @@ it('prints one aligned row a kind, for speed and for cost', () => {
   );
 });
 
-it('compares each system with a peer that did the same in the same round', () => {
+it("compares each system with the peer's slot from the same round", () => {
   const slots = [
     slot({ opsPerSecond: 9_000, p50Us: 50 }),
     slot({ system: 'etcd' }),
     slot({ inFlight: 1 }),
-    // The machine has become slow for both.
+    // In this round the machine is slow for both systems.
     slot({ opsPerSecond: 800, p50Us: 500 }),
     slot({ system: 'etcd', opsPerSecond: 100, p50Us: 1_000 }),
     slot({ opsPerSecond: 7_000, p50Us: 60 }),
@@ -112,7 +112,7 @@ it('draws a line for each system, with a gap where it was not measured', () => {
   }
 });
 
-it('shows the median of each system that was measured, and how far the values spread', () => {
+it('shows the median and range of each measured system', () => {
   const lines = spreadTable('ms', [
     { system: 'atomicraft', values: [1_900, 1_100, 1_300] },
     { system: 'etcd', values: [] },

@@ -8,13 +8,13 @@ it.each([
   [{ atMost: 30, aim: 15, measured: 30.001 }, 'MISSED'],
   [{ atMost: 30, aim: 15, measured: 30 }, 'holds'],
   [{ atMost: 30, aim: 15, measured: 14 }, 'aim reached'],
-])('judges %j before it rounds: %s', (bounds, verdict) => {
+])('evaluates %j before rounding: %s', (bounds, verdict) => {
   const goal = { what: 'speed', ...bounds };
   expect(verdictTable([goal]).split('\n').at(-1)).toContain(verdict);
   expect(holds(goal)).toBe(verdict !== 'MISSED');
 });
 
-it('takes no ratio for good where the peer did nothing', () => {
+it('misses a goal whose measurement is infinite or NaN', () => {
   expect(holds({ what: 'speed', atLeast: 5, measured: Infinity })).toBe(false);
   expect(holds({ what: 'time', atMost: 1, measured: NaN })).toBe(false);
 });
