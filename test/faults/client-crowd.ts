@@ -10,26 +10,26 @@ const EXACTLY_ONCE_TIMEOUT_MS = 4_000;
  * Options of a client that stays with an unresponsive leader through most pauses and sends it
  * frequent reads.
  */
-const LOYAL = { stallMs: 10_000, timeoutMs: 300 };
+const STICKY = { stallMs: 10_000, timeoutMs: 300 };
 
 /**
  * Distributes operations round-robin over several clients, each with its own connections and cached
  * leader.
  */
-export class ClientCrowd implements LoadTarget, AsyncDisposable {
+export class ClientPool implements LoadTarget, AsyncDisposable {
   readonly #clients: readonly [AtomicClient, ...AtomicClient[]];
   /**
    * Read-only client. It gets a stale read if a deposed leader resumes and responds without
    * checking its leadership.
    */
-  readonly #loyal: AtomicClient;
+  readonly #sticky: AtomicClient;
   readonly #consistency: ReadConsistency;
   #turn = 0;
   #reads = 0;
 
   constructor(servers: string, consistency: ReadConsistency) {
     this.#consistency = consistency;
-    this.#loyal = connect({ servers, ...LOYAL });
+    this.#sticky = connect({ servers, ...STICKY });
     const others = Array.from({ length: CLIENTS - 1 }, () =>
       connect({ servers, timeoutMs: TIMEOUT_MS }),
     );
@@ -44,7 +44,7 @@ export class ClientCrowd implements LoadTarget, AsyncDisposable {
 
   get(id: bigint): Promise<bigint> {
     this.#reads++;
-    const reader = this.#reads % CLIENTS === 0 ? this.#loyal : this.#next();
+    const reader = this.#reads % CLIENTS === 0 ? this.#sticky : this.#next();
     return reader.get(id, { consistency: this.#consistency });
   }
 
@@ -59,7 +59,7 @@ export class ClientCrowd implements LoadTarget, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.#loyal, ...this.#clients].map((client) => client.close()));
+    await Promise.all([this.#sticky, ...this.#clients].map((client) => client.close()));
   }
 
   #next(): AtomicClient {

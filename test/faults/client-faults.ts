@@ -3,11 +3,11 @@ import { connect } from 'node:net';
 import { pauseFor } from '../../client/cli/terminal.ts';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
-import { chooseVictim, namesOf } from './process-faults.ts';
-import type { Scene } from './context.ts';
+import { chooseTarget, namesOf } from './process-faults.ts';
+import type { Scene } from './scene.ts';
 
-const CROWD = 1_000;
-const CROWD_TIMEOUT_MS = 1_000;
+const FLOOD_CONNECTIONS = 1_000;
+const FLOOD_TIMEOUT_MS = 1_000;
 const UNREAD_CALLS = 200;
 /** An empty gRPC message, which is a read of register 0. */
 const EMPTY_MESSAGE = Buffer.alloc(5);
@@ -21,19 +21,19 @@ export function storm(context: Scene, _random: SimulationRandom, forMs: number):
 }
 
 /** Opens a thousand connections to one server and resets each immediately. */
-export async function resettingCrowd(context: Scene, random: SimulationRandom): Promise<void> {
-  const server = chooseVictim(context, random, context.cluster.servers);
+export async function connectionFlood(context: Scene, random: SimulationRandom): Promise<void> {
+  const server = chooseTarget(context, random, context.cluster.servers);
   if (server === undefined) return;
   const port = random.pick([server.port, server.httpPort]) ?? server.port;
   context.journal(`connection flood on port ${String(port)} of ${namesOf([server])}`);
   const host = context.cluster.hostOf(server);
-  await Promise.all(Array.from({ length: CROWD }, () => connectAndReset(host, port)));
+  await Promise.all(Array.from({ length: FLOOD_CONNECTIONS }, () => connectAndReset(host, port)));
   context.tally.add('connection floods');
 }
 
 function connectAndReset(host: string, port: number): Promise<void> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: CROWD_TIMEOUT_MS });
+    const socket = connect({ host, port, timeout: FLOOD_TIMEOUT_MS });
     const reset = (): void => {
       socket.resetAndDestroy();
     };
@@ -53,7 +53,7 @@ export async function slowReader(
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const server = chooseVictim(context, random, context.cluster.servers);
+  const server = chooseTarget(context, random, context.cluster.servers);
   if (server === undefined) return;
   context.journal(`a client does not read the responses of ${namesOf([server])}`);
   const url = `http://${context.cluster.hostOf(server)}:${String(server.port)}`;

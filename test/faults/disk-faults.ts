@@ -3,17 +3,17 @@ import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
-import { chooseVictim, kill, namesOf } from './process-faults.ts';
-import type { Scene } from './context.ts';
+import { chooseTarget, kill, namesOf } from './process-faults.ts';
+import type { Scene } from './scene.ts';
 import type { Fault } from './tally.ts';
 
 /**
  * Time for a server to exit after a failed write. A server that had nothing to write is then
  * killed.
  */
-const PATIENCE_MS = 5_000;
+const EXIT_TIMEOUT_MS = 5_000;
 
-type Breakage = {
+type DiskFault = {
   readonly what: Fault;
   readonly begin: (disk: SmallDisk) => void;
   readonly end: (disk: SmallDisk) => void;
@@ -51,14 +51,14 @@ export async function stallingDisk(
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const { victims, tally, journal, stop } = context;
+  const { processes, tally, journal, stop } = context;
   const { server, disk } = chooseDisk(context, random);
   if (server === undefined || disk === undefined) return;
   journal(`the disk of ${namesOf([server])} stalls for ${forMs.toFixed(0)} ms`);
   // Hold the server, because a fault that removed its data now would also block.
-  victims.hold(server);
+  processes.hold(server);
   await disk.stall(() => pauseFor(forMs, stop));
-  victims.release(server);
+  processes.release(server);
   tally.add('stalling disks');
 }
 
@@ -68,11 +68,11 @@ export async function powerCut(
   _random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const { disks, victims, tally, journal } = context;
-  const chosen = victims.running();
+  const { disks, processes, tally, journal } = context;
+  const chosen = processes.running();
   if (chosen.length === 0) return;
   journal(`power loss on ${namesOf(chosen)}`);
-  for (const server of chosen) victims.hold(server);
+  for (const server of chosen) processes.hold(server);
   for (const { number } of chosen) disks[number]?.fail();
   tally.add('power cuts');
   await kill(context, chosen, forMs, ({ number }) => disks[number]?.repair());
@@ -82,25 +82,25 @@ function chooseDisk(
   context: Scene,
   random: SimulationRandom,
 ): { readonly server?: ServerProcess | undefined; readonly disk?: SmallDisk | undefined } {
-  const server = chooseVictim(context, random, context.victims.awake());
+  const server = chooseTarget(context, random, context.processes.awake());
   return { server, disk: server && context.disks[server.number] };
 }
 
 async function breakDisk(
   context: Scene,
   random: SimulationRandom,
-  { what, begin, end }: Breakage,
+  { what, begin, end }: DiskFault,
 ): Promise<void> {
-  const { victims, tally, journal, stop } = context;
+  const { processes, tally, journal, stop } = context;
   const { server, disk } = chooseDisk(context, random);
   if (server === undefined || disk === undefined) return;
   journal(`${what}: ${namesOf([server])}`);
   const ended = once(server.child, 'exit');
-  victims.hold(server);
+  processes.hold(server);
   begin(disk);
-  await Promise.race([ended, pauseFor(PATIENCE_MS, stop)]);
+  await Promise.race([ended, pauseFor(EXIT_TIMEOUT_MS, stop)]);
   if (server.child.exitCode !== null) tally.add(what);
-  await victims.end(server, 'SIGKILL');
+  await processes.end(server, 'SIGKILL');
   end(disk);
-  victims.start(server);
+  processes.start(server);
 }

@@ -4,12 +4,12 @@ import * as disks from './disk-faults.ts';
 import * as members from './member-faults.ts';
 import * as network from './network-faults.ts';
 import * as processes from './process-faults.ts';
-import type { Scene } from './context.ts';
+import type { Scene } from './scene.ts';
 
 type Inject = (context: Scene, random: SimulationRandom, durationMs: number) => Promise<void>;
 
 /** Faults that work on any machine, with their relative frequencies. */
-const ANYWHERE = {
+const PORTABLE_FAULTS = {
   killOne: { inject: processes.killOne, weight: 8 },
   killMost: { inject: processes.killMost, weight: 2 },
   killAll: { inject: processes.killAll, weight: 1 },
@@ -20,12 +20,12 @@ const ANYWHERE = {
   membership: { inject: members.changeMembers, weight: 3 },
   replacement: { inject: members.replace, weight: 2 },
   storm: { inject: clients.storm, weight: 2 },
-  resettingCrowd: { inject: clients.resettingCrowd, weight: 1 },
+  connectionFlood: { inject: clients.connectionFlood, weight: 1 },
   slowReader: { inject: clients.slowReader, weight: 1 },
 } satisfies Record<string, { inject: Inject; weight: number }>;
 
 /** Faults that require each server to have its own network namespace and disk. */
-const IN_PRIVATE = {
+const ISOLATED_FAULTS = {
   partition: { inject: network.partition, weight: 3 },
   oneWayCut: { inject: network.oneWayCut, weight: 2 },
   ring: { inject: network.ring, weight: 1 },
@@ -41,8 +41,8 @@ const IN_PRIVATE = {
 } satisfies Record<string, { inject: Inject; weight: number }>;
 
 const FAULTS = {
-  ...ANYWHERE,
-  ...IN_PRIVATE,
+  ...PORTABLE_FAULTS,
+  ...ISOLATED_FAULTS,
   /** Never chosen randomly; it is scheduled in fixed windows. */
   longPause: { inject: processes.pauseLong, weight: 0 },
 };
@@ -60,7 +60,7 @@ const SHORT = 0.4;
 
 /** Returns the fault kinds to choose from, each repeated according to its weight. */
 export function drawnKinds(isPrivate: boolean): readonly FaultKind[] {
-  const kinds = Object.keys(isPrivate ? FAULTS : ANYWHERE) as FaultKind[];
+  const kinds = Object.keys(isPrivate ? FAULTS : PORTABLE_FAULTS) as FaultKind[];
   return kinds.flatMap((kind) => Array.from({ length: FAULTS[kind].weight }, () => kind));
 }
 
@@ -71,5 +71,9 @@ export async function inject(
   random: SimulationRandom,
 ): Promise<void> {
   const durationMs = random.between(DURATION_MIN_MS, DURATION_MAX_MS);
-  await FAULTS[kind].inject(context, random, kind in ANYWHERE ? SHORT * durationMs : durationMs);
+  await FAULTS[kind].inject(
+    context,
+    random,
+    kind in PORTABLE_FAULTS ? SHORT * durationMs : durationMs,
+  );
 }

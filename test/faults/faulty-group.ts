@@ -11,14 +11,14 @@ import { eventually } from '../cluster/environment/wait.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
-import { ClientCrowd } from './client-crowd.ts';
+import { ClientPool } from './client-crowd.ts';
 import { drawnKinds, inject, type FaultKind } from './fault-kinds.ts';
-import { Judgement } from './judgement.ts';
+import { LoadChecker } from './judgement.ts';
 import { peersOf } from './member-faults.ts';
-import type { Scene } from './context.ts';
+import type { Scene } from './scene.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
-import { Victims } from './victims.ts';
+import { ServerProcesses } from './victims.ts';
 
 export type FaultyGroupOptions = {
   readonly cluster: ClusterProcess;
@@ -42,7 +42,7 @@ const FAULTS_AT_ONCE = 3;
 /** Mean delay between the end of a fault and the next fault from the same source. */
 const MEAN_REST_MS = 1_500;
 const WAITS_FOR_SERVICE = 0.7;
-const SERVICE_PATIENCE_MS = 10_000;
+const AVAILABILITY_TIMEOUT_MS = 10_000;
 const CHANGE_TIMEOUT_MS = 5_000;
 const JOURNAL_LINES_SHOWN = 30;
 /** Leak threshold: far above an idle server's open files, far below one leaked connection flood. */
@@ -60,9 +60,9 @@ export class FaultyGroup implements AsyncDisposable {
   readonly #tally = new Tally();
   readonly #sums = { operations: 0, failed: 0, unknown: 0 };
   readonly #options: FaultyGroupOptions;
-  readonly #crowd: ClientCrowd;
+  readonly #clients: ClientPool;
   readonly #reader: AtomicClient;
-  readonly #judgement: Judgement;
+  readonly #checker: LoadChecker;
   readonly #context: Scene;
   readonly #journal: string[] = [];
   /** Loads of the current window. */
@@ -75,9 +75,9 @@ export class FaultyGroup implements AsyncDisposable {
     this.#options = options;
     const { cluster, network, disks, consistency, stop } = options;
     const peers = peersOf(cluster.servers);
-    this.#crowd = new ClientCrowd(peers, consistency);
+    this.#clients = new ClientPool(peers, consistency);
     this.#reader = connect({ servers: peers });
-    this.#judgement = new Judgement(this.#reader);
+    this.#checker = new LoadChecker(this.#reader);
     this.#context = {
       cluster,
       network,
@@ -86,13 +86,13 @@ export class FaultyGroup implements AsyncDisposable {
       tally: this.#tally,
       slow: new Set(),
       changing: { now: false },
-      victims: new Victims(cluster),
+      victims: new ServerProcesses(cluster),
       admin: new MembershipClient({
         group: 'Atomic',
         conf: peers,
         timeoutMs: CHANGE_TIMEOUT_MS,
       }),
-      leader: () => cluster.servers.find(({ peer }) => peer === this.#crowd.leader),
+      leader: () => cluster.servers.find(({ peer }) => peer === this.#clients.leader),
       storm: (durationMs) => {
         this.#load({ ...STORM, durationMs });
       },
@@ -123,7 +123,7 @@ export class FaultyGroup implements AsyncDisposable {
     }
     const loads = await Promise.all(this.#loads);
     if (this.#options.stop.aborted) return;
-    await this.#judge(loads);
+    await this.#check(loads);
     const [usual] = loads;
     if (usual === undefined) return;
     const { operations, failures, longestGapMs, seconds } = usual.report;
@@ -148,7 +148,7 @@ export class FaultyGroup implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#context.admin.close();
     await this.#reader.close();
-    await this.#crowd[Symbol.asyncDispose]();
+    await this.#clients[Symbol.asyncDispose]();
   }
 
   /** Starts a load that runs for its duration or until the window ends. */
@@ -159,7 +159,7 @@ export class FaultyGroup implements AsyncDisposable {
     const stop = AbortSignal.any([this.#windowEnded.signal, this.#options.stop]);
     const mix = { get: 2, exchange: 1, cas: 2 };
     const options = { ...load, firstId, warmUpMs: 0, mix, record: true, stop };
-    this.#loads.push(runLoad(this.#crowd, options));
+    this.#loads.push(runLoad(this.#clients, options));
   }
 
   /** Runs several concurrent sequences of faults. Resolves when the last fault has ended. */
@@ -168,12 +168,12 @@ export class FaultyGroup implements AsyncDisposable {
     const sources = Array.from({ length: FAULTS_AT_ONCE }, (_, source) => {
       const random = new SimulationRandom(seed, `window ${String(number)}, ${String(source)}`);
       const first = source === 0 && number % LONG_PAUSE_EVERY === 0 ? 'longPause' : undefined;
-      return this.#disturbAgainAndAgain(random, first);
+      return this.#disturbRepeatedly(random, first);
     });
     await Promise.all(sources);
   }
 
-  async #disturbAgainAndAgain(random: SimulationRandom, first?: FaultKind): Promise<void> {
+  async #disturbRepeatedly(random: SimulationRandom, first?: FaultKind): Promise<void> {
     const { network, stop } = this.#options;
     const kinds = drawnKinds(network !== undefined);
     const end = performance.now() + WINDOW_MS;
@@ -181,16 +181,16 @@ export class FaultyGroup implements AsyncDisposable {
     while (performance.now() < end && !stop.aborted) {
       // Faults on an unavailable group test little, so usually wait for it. Sometimes do not, to
       // also disturb its recovery.
-      if (random.chance(WAITS_FOR_SERVICE)) await this.#untilItServes();
+      if (random.chance(WAITS_FOR_SERVICE)) await this.#waitUntilAvailable();
       await pauseFor(random.exponential(MEAN_REST_MS), stop);
       const kind = random.pick(kinds);
       if (kind !== undefined) await inject(this.#context, kind, random);
     }
   }
 
-  async #untilItServes(): Promise<void> {
+  async #waitUntilAvailable(): Promise<void> {
     try {
-      await this.#reader.get(0n, { timeoutMs: SERVICE_PATIENCE_MS });
+      await this.#reader.get(0n, { timeoutMs: AVAILABILITY_TIMEOUT_MS });
     } catch (error) {
       if (!(error instanceof AtomicError)) throw error;
     }
@@ -202,30 +202,30 @@ export class FaultyGroup implements AsyncDisposable {
    */
   async #heal(): Promise<void> {
     const { cluster, voters, stop } = this.#options;
-    const { admin, victims, journal } = this.#context;
+    const { admin, processes, journal } = this.#context;
     journal('all faults have ended');
     const members = cluster.servers.slice(0, voters);
-    const over = (): boolean => stop.aborted || victims.surprises.length > 0;
+    const over = (): boolean => stop.aborted || processes.surprises.length > 0;
     await eventually('the group has its initial members again', async () => {
       return over() || admin.changePeers(peersOf(members)).then(isDone, isNotDone);
     });
     await eventually('all members are ready', async () => {
-      const answers = members.map((server) => cluster.http(server, '/readyz'));
-      return over() || (await Promise.all(answers)).every((answer) => answer?.ok);
+      const responses = members.map((server) => cluster.http(server, '/readyz'));
+      return over() || (await Promise.all(responses)).every((response) => response?.ok);
     });
     await eventually('all servers have released closed connections', () =>
       Promise.resolve(over() || cluster.servers.every((one) => openFilesOf(one) <= OPEN_FILES_MAX)),
     );
-    const [surprise] = victims.surprises;
-    if (surprise !== undefined) throw new Error(surprise);
+    const [unexpectedExit] = processes.surprises;
+    if (unexpectedExit !== undefined) throw new Error(unexpectedExit);
   }
 
-  async #judge(loads: readonly Load[]): Promise<void> {
+  async #check(loads: readonly Load[]): Promise<void> {
     for (const { report, history } of loads) {
       this.#sums.operations += report.operations;
       this.#sums.failed += report.failures - report.unknown;
       this.#sums.unknown += report.unknown;
-      const broken = history === undefined ? undefined : await this.#judgement.judge(history);
+      const broken = history === undefined ? undefined : await this.#checker.check(history);
       if (broken === undefined) continue;
       const file = this.#file('history.json');
       writeFileSync(file, historyToJson(broken.history));

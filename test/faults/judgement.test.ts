@@ -4,7 +4,7 @@ import {
   type HistoryCall,
   type HistoryResult,
 } from '../../client/testing/history.ts';
-import { Judgement } from './judgement.ts';
+import { LoadChecker } from './judgement.ts';
 
 /** In-memory registers that record a history and can return wrong values. */
 class Registers {
@@ -18,12 +18,12 @@ class Registers {
   exchange(id: bigint, newValue: bigint, outcome: HistoryResult['outcome'] = 'ok'): void {
     const oldValue = this.values.get(id) ?? 0n;
     const call: HistoryCall = { kind: 'exchange', newValue };
-    this.#note(id, call, outcome === 'ok' ? { outcome, oldValue, exchanged: true } : { outcome });
+    this.#record(id, call, outcome === 'ok' ? { outcome, oldValue, exchanged: true } : { outcome });
     this.values.set(id, newValue);
   }
 
   read(id: bigint, oldValue = this.values.get(id) ?? 0n): void {
-    this.#note(id, { kind: 'get' }, { outcome: 'ok', oldValue, exchanged: true });
+    this.#record(id, { kind: 'get' }, { outcome: 'ok', oldValue, exchanged: true });
   }
 
   /** Returns the history recorded since the previous call. */
@@ -33,7 +33,7 @@ class Registers {
     return history;
   }
 
-  #note(id: bigint, call: HistoryCall, result: HistoryResult): void {
+  #record(id: bigint, call: HistoryCall, result: HistoryResult): void {
     this.#recorder.return(this.#recorder.invoke(1, id, call), result);
   }
 }
@@ -41,14 +41,14 @@ class Registers {
 describe('LoadChecker', () => {
   it('accepts a history in which a write with unknown outcome takes effect late', async () => {
     const registers = new Registers();
-    const judgement = new Judgement(registers);
+    const checker = new LoadChecker(registers);
     registers.exchange(1n, 1n);
     registers.exchange(1n, 2n, 'ambiguous');
     registers.values.set(1n, 1n);
-    expect(await judgement.judge(registers.takeHistory())).toBeUndefined();
+    expect(await checker.check(registers.takeHistory())).toBeUndefined();
     registers.exchange(2n, 3n);
     registers.values.set(1n, 2n);
-    expect(await judgement.judge(registers.takeHistory())).toBeUndefined();
+    expect(await checker.check(registers.takeHistory())).toBeUndefined();
   });
 
   it('detects an acknowledged write that is lost after the load', async () => {
@@ -56,43 +56,43 @@ describe('LoadChecker', () => {
     registers.exchange(1n, 1n);
     registers.exchange(1n, 2n);
     registers.values.set(1n, 1n);
-    const broken = await new Judgement(registers).judge(registers.takeHistory());
+    const broken = await new LoadChecker(registers).check(registers.takeHistory());
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1: notLinearizable')]);
   });
 
   it('detects an acknowledged write that is lost after a later load', async () => {
     const registers = new Registers();
-    const judgement = new Judgement(registers);
+    const checker = new LoadChecker(registers);
     registers.exchange(1n, 1n);
-    expect(await judgement.judge(registers.takeHistory())).toBeUndefined();
+    expect(await checker.check(registers.takeHistory())).toBeUndefined();
     registers.exchange(2n, 2n);
     registers.values.delete(1n);
-    const broken = await judgement.judge(registers.takeHistory());
+    const broken = await checker.check(registers.takeHistory());
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1')]);
   });
 
   it('detects a value with unknown outcome that reappears after being overwritten', async () => {
     const registers = new Registers();
-    const judgement = new Judgement(registers);
+    const checker = new LoadChecker(registers);
     registers.exchange(1n, 1n, 'ambiguous');
     registers.exchange(1n, 2n);
-    expect(await judgement.judge(registers.takeHistory())).toBeUndefined();
+    expect(await checker.check(registers.takeHistory())).toBeUndefined();
     registers.values.set(1n, 1n);
-    const broken = await judgement.judge(registers.takeHistory());
+    const broken = await checker.check(registers.takeHistory());
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1: inventedValue')]);
   });
 
   it('detects a write with unknown outcome that takes effect twice', async () => {
     const registers = new Registers();
-    const judgement = new Judgement(registers);
+    const checker = new LoadChecker(registers);
     registers.exchange(1n, 1n, 'ambiguous');
     registers.exchange(1n, 2n, 'ambiguous');
     for (const value of [1n, 2n]) {
       registers.values.set(1n, value);
-      expect(await judgement.judge(registers.takeHistory())).toBeUndefined();
+      expect(await checker.check(registers.takeHistory())).toBeUndefined();
     }
     registers.values.set(1n, 1n);
-    const broken = await judgement.judge(registers.takeHistory());
+    const broken = await checker.check(registers.takeHistory());
     expect(broken?.reasons).toEqual([expect.stringContaining('register 1: inventedValue')]);
   });
 
@@ -101,7 +101,7 @@ describe('LoadChecker', () => {
     registers.exchange(1n, 1n);
     registers.exchange(1n, 2n);
     registers.read(1n, 1n);
-    const broken = await new Judgement(registers).judge(registers.takeHistory());
+    const broken = await new LoadChecker(registers).check(registers.takeHistory());
     expect(broken?.reasons).toEqual([expect.stringContaining('get(1) -> 1')]);
   });
 });

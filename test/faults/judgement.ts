@@ -7,18 +7,18 @@ import {
 import { checkHistory } from '../../client/testing/verdict.ts';
 
 /** Time after which a read from a healthy group is considered hung. */
-const PATIENCE_MS = 60_000;
+const READ_TIMEOUT_MS = 60_000;
 /** Client ID of the final reads in the history. */
 const READER = -2;
 
-export type BrokenPromise = { readonly reasons: readonly string[]; readonly history: History };
+export type LoadViolation = { readonly reasons: readonly string[]; readonly history: History };
 
 /**
  * Checks the histories of consecutive loads for linearizability. Each load uses its own registers
  * and writes unique values. After each load, the checker reads all registers, including those of
  * earlier loads, to detect lost writes.
  */
-export class Judgement {
+export class LoadChecker {
   readonly #reader: Pick<AtomicClient, 'get'>;
   readonly #values = new Map<bigint, bigint>();
   /** Writes of earlier loads that may still take effect. */
@@ -33,7 +33,7 @@ export class Judgement {
    *
    * @throws AtomicError if the group does not respond.
    */
-  async judge({ initialValues, operations }: History): Promise<BrokenPromise | undefined> {
+  async check({ initialValues, operations }: History): Promise<LoadViolation | undefined> {
     const before = new Map([...this.#values, ...initialValues]);
     const reads = await this.#readAll([...before.keys(), ...operations.map(({ key }) => key)]);
     const history = {
@@ -59,7 +59,7 @@ export class Judgement {
     const recorder = new HistoryRecorder();
     const read = async (key: bigint): Promise<void> => {
       const open = recorder.invoke(READER, key, { kind: 'get' });
-      const oldValue = await this.#reader.get(key, { timeoutMs: PATIENCE_MS });
+      const oldValue = await this.#reader.get(key, { timeoutMs: READ_TIMEOUT_MS });
       recorder.return(open, { outcome: 'ok', oldValue, exchanged: true });
     };
     await Promise.all([...new Set(keys)].map(read));

@@ -5,7 +5,7 @@ import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { requireRealDisk } from '../bench/report/machine.ts';
 import { commit } from '../simulation/report/record.ts';
 import { writeJestReport } from './jest-report.ts';
-import { hasPrivateMachine, runStoppable, stopAsked } from './private-machine.ts';
+import { canUseNamespaces, runStoppable, stopSignal } from './private-machine.ts';
 import { record, reportText } from './report.ts';
 import { runGroup } from './run-group.ts';
 
@@ -51,7 +51,7 @@ function readFlags(): Flags {
 
 /** Runs this program again in a child process, in private namespaces if possible. */
 async function runOutside(args: readonly string[]): Promise<number> {
-  const isPrivate = await hasPrivateMachine();
+  const isPrivate = await canUseNamespaces();
   if (!isPrivate) {
     const left = 'partitions, loss, resets, slow links and broken disks';
     print(`Skipped: ${left}. They require Linux, root, iproute2, iptables and e2fsprogs.`);
@@ -75,7 +75,7 @@ async function main(): Promise<number> {
     throw new Error('cannot use --record with uncommitted changes; commit them first');
   }
   if (flags.inside === undefined) return runOutside(process.argv.slice(1));
-  const stop = stopAsked();
+  const stop = stopSignal();
   const report = await runGroup({ ...flags, isPrivate: flags.inside === 'private', stop, print });
   console.log(flags.json ? JSON.stringify(report) : reportText(report));
   if (flags.record) record(report);

@@ -3,49 +3,51 @@ import { MembershipError } from '../../client/errors/membership-error.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { namesOf } from './process-faults.ts';
-import type { Scene } from './context.ts';
+import type { Scene } from './scene.ts';
 import type { Fault } from './tally.ts';
 
 /** Time to wait for a server to listen before it is added. */
-const START_PATIENCE_MS = 10_000;
+const START_TIMEOUT_MS = 10_000;
 
 /** Transfers leadership to a random server. */
 export async function transfer(context: Scene, random: SimulationRandom): Promise<void> {
   const to = random.pick(context.cluster.servers);
   if (to === undefined) return;
   context.journal(`transferring leadership to ${namesOf([to])}`);
-  await ask(context, 'leadership transfers', () => context.admin.transferLeader(to.peer));
+  await attempt(context, 'leadership transfers', () => context.admin.transferLeader(to.peer));
 }
 
 /** Changes the voters to a random subset of the servers. */
 export async function changeMembers(context: Scene, random: SimulationRandom): Promise<void> {
-  await alone(context, async () => {
+  await exclusively(context, async () => {
     const { servers } = context.cluster;
     const size = random.integer(servers.length - 2, servers.length);
     const chosen = random.shuffle(servers).slice(0, size);
     context.journal(`changing the members to ${namesOf(chosen)}`);
-    await ask(context, 'membership changes', () => context.admin.changePeers(peersOf(chosen)));
+    await attempt(context, 'membership changes', () => context.admin.changePeers(peersOf(chosen)));
   });
 }
 
 /** Removes a member, erases its disk and adds it again. */
 export async function replace(context: Scene, random: SimulationRandom): Promise<void> {
-  const { admin, victims, journal } = context;
-  await alone(context, async () => {
-    const server = random.pick(victims.running());
+  const { admin, processes, journal } = context;
+  await exclusively(context, async () => {
+    const server = random.pick(processes.running());
     if (server === undefined) return;
     journal(`replacing ${namesOf([server])}`);
-    const removed = await ask(context, 'membership changes', () => admin.removePeer(server.peer));
+    const removed = await attempt(context, 'membership changes', () =>
+      admin.removePeer(server.peer),
+    );
     // Unless the removal is confirmed, the server may still be a voter and must keep its disk.
-    if (!removed || !victims.running().includes(server)) return;
-    await victims.end(server, 'SIGKILL');
+    if (!removed || !processes.running().includes(server)) return;
+    await processes.end(server, 'SIGKILL');
     rmSync(server.dataPath, { recursive: true });
     context.tally.add('removed members that lost their disk');
-    victims.start(server);
+    processes.start(server);
     journal(`${namesOf([server])} has an empty disk`);
-    await victims.settle(server, START_PATIENCE_MS, '/healthz');
+    await processes.settle(server, START_TIMEOUT_MS, '/healthz');
     // If this fails, the server is added again at the end of the window.
-    await ask(context, 'membership changes', () => admin.addPeer(server.peer));
+    await attempt(context, 'membership changes', () => admin.addPeer(server.peer));
   });
 }
 
@@ -54,7 +56,7 @@ export function peersOf(servers: readonly ServerProcess[]): string {
 }
 
 /** Runs a membership change unless one is in progress, in which case the leader would reject it. */
-async function alone(context: Scene, change: () => Promise<void>): Promise<void> {
+async function exclusively(context: Scene, change: () => Promise<void>): Promise<void> {
   if (context.changing.now) return;
   context.changing.now = true;
   await change().finally(() => {
@@ -65,7 +67,11 @@ async function alone(context: Scene, change: () => Promise<void>): Promise<void>
 /**
  * Runs an admin call that other faults may cause to fail. Counts it and returns true on success.
  */
-async function ask(context: Scene, what: Fault, call: () => Promise<unknown>): Promise<boolean> {
+async function attempt(
+  context: Scene,
+  what: Fault,
+  call: () => Promise<unknown>,
+): Promise<boolean> {
   try {
     await call();
     context.tally.add(what);

@@ -1,9 +1,9 @@
 import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
-import { chooseVictim, namesOf } from './process-faults.ts';
-import type { Scene } from './context.ts';
-import type { Disturbance, Place, ServerNetwork } from './server-network.ts';
+import { chooseTarget, namesOf } from './process-faults.ts';
+import type { Scene } from './scene.ts';
+import type { Disturbance, Endpoint, ServerNetwork } from './server-network.ts';
 import type { Fault } from './tally.ts';
 
 type Effect = Disturbance['effect'];
@@ -67,7 +67,7 @@ export async function flapping(
   const [one, other] = sides(context, random);
   const cuts = bothWays(one, other, 'drop');
   const end = performance.now() + forMs;
-  note(context, { cuts, forMs, what: 'flapping partitions' });
+  recordFault(context, { cuts, forMs, what: 'flapping partitions' });
   while (performance.now() < end && !context.stop.aborted) {
     await cut(context, cuts, random.between(FLAP_MIN_MS, FLAP_MAX_MS));
     await pauseFor(random.between(FLAP_MIN_MS, FLAP_MAX_MS), context.stop);
@@ -80,9 +80,9 @@ export async function cutClients(
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const server = chooseVictim(context, random, context.cluster.servers);
+  const server = chooseTarget(context, random, context.cluster.servers);
   if (server === undefined) return;
-  const [here, there] = random.shuffle<Place>([server.number, 'clients']);
+  const [here, there] = random.shuffle<Endpoint>([server.number, 'clients']);
   if (here === undefined || there === undefined) return;
   await disturb(context, {
     cuts: between([here], [there], 'drop'),
@@ -93,7 +93,7 @@ export async function cutClients(
 
 /** Drops 1 to 50 % of all packets. */
 export async function loss(context: Scene, random: SimulationRandom, forMs: number): Promise<void> {
-  const places: Place[] = [...numbersOf(context.cluster.servers), 'clients'];
+  const places: Endpoint[] = [...numbersOf(context.cluster.servers), 'clients'];
   const cuts = everyPair(places, { loss: random.between(0.01, 0.5) });
   await disturb(context, { cuts, forMs, what: 'lossy networks' });
 }
@@ -104,7 +104,7 @@ export async function resets(
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const server = chooseVictim(context, random, context.cluster.servers);
+  const server = chooseTarget(context, random, context.cluster.servers);
   if (server === undefined) return;
   const others = numbersOf(context.cluster.servers).filter((number) => number !== server.number);
   const cuts = bothWays([server.number], [...others, 'clients'], 'reset');
@@ -117,7 +117,7 @@ export async function slowLink(
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const server = chooseVictim(context, random, context.cluster.servers);
+  const server = chooseTarget(context, random, context.cluster.servers);
   if (server === undefined || context.slow.has(server)) return;
   context.slow.add(server);
   const kilobits = random.integer(100, 2_000);
@@ -133,11 +133,14 @@ export async function slowLink(
  * Chooses the two sides of a partition. The smaller side often has the leader, and is sometimes cut
  * off from clients.
  */
-function sides(context: Scene, random: SimulationRandom): [readonly Place[], readonly Place[]] {
+function sides(
+  context: Scene,
+  random: SimulationRandom,
+): [readonly Endpoint[], readonly Endpoint[]] {
   const all = random.shuffle(numbersOf(context.cluster.servers));
-  const victim = chooseVictim(context, random, context.cluster.servers)?.number;
+  const target = chooseTarget(context, random, context.cluster.servers)?.number;
   const size = random.integer(1, Math.floor(all.length / 2));
-  const few = [...new Set([...(victim === undefined ? [] : [victim]), ...all])].slice(0, size);
+  const few = [...new Set([...(target === undefined ? [] : [target]), ...all])].slice(0, size);
   const many = all.filter((number) => !few.includes(number));
   return random.chance(CLIENTS_TAKE_SIDES) ? [few, [...many, 'clients']] : [few, many];
 }
@@ -147,33 +150,37 @@ function numbersOf(servers: readonly ServerProcess[]): number[] {
 }
 
 function between(
-  senders: readonly Place[],
-  receivers: readonly Place[],
+  senders: readonly Endpoint[],
+  receivers: readonly Endpoint[],
   effect: Effect,
 ): Disturbance[] {
   return senders.flatMap((from) => receivers.map((to) => ({ from, to, effect })));
 }
 
-function bothWays(one: readonly Place[], other: readonly Place[], effect: Effect): Disturbance[] {
+function bothWays(
+  one: readonly Endpoint[],
+  other: readonly Endpoint[],
+  effect: Effect,
+): Disturbance[] {
   return [...between(one, other, effect), ...between(other, one, effect)];
 }
 
-function everyPair(places: readonly Place[], effect: Effect): Disturbance[] {
+function everyPair(places: readonly Endpoint[], effect: Effect): Disturbance[] {
   return places.flatMap((from, at) => bothWays([from], places.slice(at + 1), effect));
 }
 
-type Trouble = {
+type NetworkFault = {
   readonly what: Fault;
   readonly cuts: readonly Disturbance[];
   readonly forMs: number;
 };
 
-function disturb(context: Scene, trouble: Trouble): Promise<void> {
-  note(context, trouble);
-  return cut(context, trouble.cuts, trouble.forMs);
+function disturb(context: Scene, fault: NetworkFault): Promise<void> {
+  recordFault(context, fault);
+  return cut(context, fault.cuts, fault.forMs);
 }
 
-function note({ journal, tally }: Scene, { what, cuts, forMs }: Trouble): void {
+function recordFault({ journal, tally }: Scene, { what, cuts, forMs }: NetworkFault): void {
   const pairs = cuts.map(({ from, to }) => `${String(from)}>${String(to)}`).join(' ');
   journal(`${what} for ${forMs.toFixed(0)} ms: ${pairs}`);
   tally.add(what);

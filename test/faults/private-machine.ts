@@ -24,7 +24,7 @@ const PROBE = [
 ].join(' && ');
 
 /** Returns whether the current user can inject faults in private namespaces. */
-export function hasPrivateMachine(): Promise<boolean> {
+export function canUseNamespaces(): Promise<boolean> {
   const [program = '', ...args] = UNSHARE;
   return succeeds(program, [...args, 'sh', '-c', PROBE]);
 }
@@ -39,16 +39,16 @@ export async function runStoppable(
 ): Promise<number> {
   const [program = '', ...rest] = [...(isPrivate ? UNSHARE : []), process.execPath, ...args];
   const child = spawn(program, rest, { stdio: ['inherit', 'inherit', 'inherit', 'ipc'] });
-  const ask = (): void => {
+  const requestStop = (): void => {
     if (child.connected) child.send('stop');
   };
-  stop.addEventListener('abort', ask);
+  stop.addEventListener('abort', requestStop);
   const [code] = (await once(child, 'exit')) as [number | null];
   return code ?? 1;
 }
 
 /** Returns a signal that aborts when the parent's `runStoppable` requests a stop. */
-export function stopAsked(): AbortSignal {
+export function stopSignal(): AbortSignal {
   const stop = new AbortController();
   const abort = (): void => {
     stop.abort();

@@ -1,18 +1,18 @@
 import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
-import type { Scene } from './context.ts';
+import type { Scene } from './scene.ts';
 
 const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 10_000;
 const LONG_PAUSE_MS = 60_000;
 /** Maximum time that a rolling restart waits for each server to become ready. */
-const ROLL_PATIENCE_MS = 3_000;
+const ROLL_TIMEOUT_MS = 3_000;
 /** Probability of targeting the leader instead of a random server. */
 const AIM_AT_LEADER = 0.4;
 
 /** Chooses the server for a fault, with a bias towards the leader. */
-export function chooseVictim(
+export function chooseTarget(
   context: Scene,
   random: SimulationRandom,
   among: readonly ServerProcess[],
@@ -28,8 +28,8 @@ export async function killOne(
   random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
-  const victim = chooseVictim(context, random, context.victims.running());
-  if (victim !== undefined) await kill(context, [victim], downMs);
+  const target = chooseTarget(context, random, context.processes.running());
+  if (target !== undefined) await kill(context, [target], downMs);
 }
 
 /** Kills a majority of the servers at once with SIGKILL. */
@@ -38,7 +38,7 @@ export async function killMost(
   random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
-  const running = context.victims.running();
+  const running = context.processes.running();
   const most = Math.floor(context.cluster.servers.length / 2) + 1;
   await kill(context, random.shuffle(running).slice(0, most), downMs);
 }
@@ -49,7 +49,7 @@ export async function killAll(
   _random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
-  await kill(context, context.victims.running(), downMs);
+  await kill(context, context.processes.running(), downMs);
 }
 
 /**
@@ -61,44 +61,44 @@ export async function kill(
   downMs: number,
   prepare?: (server: ServerProcess) => void,
 ): Promise<void> {
-  const { victims, tally, journal, stop } = context;
+  const { processes, tally, journal, stop } = context;
   journal(`kill -9 of ${namesOf(chosen)} for ${downMs.toFixed(0)} ms`);
-  await Promise.all(chosen.map((server) => victims.end(server, 'SIGKILL')));
+  await Promise.all(chosen.map((server) => processes.end(server, 'SIGKILL')));
   tally.add('kills', chosen.length);
   await pauseFor(downMs, stop);
   for (const server of chosen) {
     prepare?.(server);
-    victims.start(server);
+    processes.start(server);
   }
 }
 
 /** Pauses one server for 0.1 to 10 s, with a log-uniform distribution. */
 export async function pauseOne(context: Scene, random: SimulationRandom): Promise<void> {
-  const { victims, tally, stop } = context;
-  const victim = chooseVictim(context, random, victims.awake());
-  if (victim === undefined) return;
+  const { processes, tally, stop } = context;
+  const target = chooseTarget(context, random, processes.awake());
+  if (target === undefined) return;
   const span = Math.log(PAUSE_MAX_MS / PAUSE_MIN_MS);
   const forMs = PAUSE_MIN_MS * Math.exp(random.fraction() * span);
-  context.journal(`pause of ${namesOf([victim])} for ${forMs.toFixed(0)} ms`);
-  const { child } = victim;
-  const resume = victims.pause(victim);
+  context.journal(`pause of ${namesOf([target])} for ${forMs.toFixed(0)} ms`);
+  const { child } = target;
+  const resume = processes.pause(target);
   await pauseFor(forMs, stop);
   resume();
   // Do not count the pause if the process was killed before it resumed.
-  if (victim.child === child && !stop.aborted) tally.add('pauses');
+  if (target.child === child && !stop.aborted) tally.add('pauses');
 }
 
 /** Pauses one server for a minute and protects it from other process faults. */
 export async function pauseLong(context: Scene, random: SimulationRandom): Promise<void> {
-  const { victims, tally, stop } = context;
-  const victim = chooseVictim(context, random, victims.awake());
-  if (victim === undefined) return;
-  context.journal(`pause of ${namesOf([victim])} for a minute`);
-  victims.hold(victim);
-  const resume = victims.pause(victim);
+  const { processes, tally, stop } = context;
+  const target = chooseTarget(context, random, processes.awake());
+  if (target === undefined) return;
+  context.journal(`pause of ${namesOf([target])} for a minute`);
+  processes.hold(target);
+  const resume = processes.pause(target);
   await pauseFor(LONG_PAUSE_MS, stop);
   resume();
-  victims.release(victim);
+  processes.release(target);
   if (!stop.aborted) tally.add('pauses of 60 s');
 }
 
@@ -111,13 +111,13 @@ export async function jumpClock(
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
-  const { cluster, victims, tally, journal, stop } = context;
-  const victim = chooseVictim(context, random, victims.awake());
-  if (victim === undefined) return;
-  const { child } = victim;
+  const { cluster, processes, tally, journal, stop } = context;
+  const target = chooseTarget(context, random, processes.awake());
+  if (target === undefined) return;
+  const { child } = target;
   // SIGUSR2 terminates a process that has not installed its handler yet.
-  if ((await cluster.http(victim, '/readyz'))?.ok !== true || victim.child !== child) return;
-  journal(`the clock of ${namesOf([victim])} jumps, and back in ${forMs.toFixed(0)} ms`);
+  if ((await cluster.http(target, '/readyz'))?.ok !== true || target.child !== child) return;
+  journal(`the clock of ${namesOf([target])} jumps, and back in ${forMs.toFixed(0)} ms`);
   child.kill('SIGUSR2');
   await pauseFor(forMs, stop);
   child.kill('SIGUSR2');
@@ -126,14 +126,14 @@ export async function jumpClock(
 
 /** Restarts the servers one at a time with SIGTERM. */
 export async function roll(context: Scene, random: SimulationRandom): Promise<void> {
-  const { victims, tally, journal, stop } = context;
+  const { processes, tally, journal, stop } = context;
   for (const server of random.shuffle(context.cluster.servers)) {
-    if (!victims.awake().includes(server) || stop.aborted) continue;
+    if (!processes.awake().includes(server) || stop.aborted) continue;
     journal(`SIGTERM to ${namesOf([server])}`);
-    await victims.end(server, 'SIGTERM');
+    await processes.end(server, 'SIGTERM');
     tally.add('restarts by SIGTERM');
-    victims.start(server);
-    await victims.settle(server, ROLL_PATIENCE_MS);
+    processes.start(server);
+    await processes.settle(server, ROLL_TIMEOUT_MS);
   }
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { emptinessOf, type Report } from './report.ts';
+import { missingCoverage, type Report } from './report.ts';
 
 describe('the fault run report', () => {
   const run: Omit<Report, 'violation'> = {
@@ -25,6 +25,6 @@ describe('the fault run report', () => {
     ['had no responses', { ...run, operations: 0 }, 'inconclusive: no responses'],
     ['had no faults', { ...run, faults: {} }, 'inconclusive: no kills, no pauses, no partitions'],
   ])('checks the coverage of a run that %s', (_what, given, expected) => {
-    expect(emptinessOf(given)).toBe(expected);
+    expect(missingCoverage(given)).toBe(expected);
   });
 });

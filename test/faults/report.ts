@@ -39,10 +39,10 @@ const COLUMNS: readonly Column[] = [
   { title: 'Violations', isNumber: true },
 ];
 /** Number of leading columns that identify the run. The other columns are summed. */
-const NAMING = 3;
+const ID_COLUMNS = 3;
 const SUM = 'All';
 /** Minimum run length in which each common fault is expected many times. */
-const TELLING_MINUTES = 3;
+const COVERAGE_MINUTES_MIN = 3;
 
 export function reportText(report: Report): string {
   const { seed, servers, consistency, minutes, operations, failed, unknown, faults, violation } =
@@ -65,9 +65,9 @@ export function reportText(report: Report): string {
  * Returns why a run without violations is inconclusive, or '' if it had enough coverage or was too
  * short to require it.
  */
-export function emptinessOf(run: Omit<Report, 'violation'>): string {
+export function missingCoverage(run: Omit<Report, 'violation'>): string {
   const { minutes, isPrivate, operations, faults } = run;
-  if (minutes < TELLING_MINUTES) return '';
+  if (minutes < COVERAGE_MINUTES_MIN) return '';
   const counts = {
     responses: operations,
     kills: faults.kills ?? 0,
@@ -111,8 +111,8 @@ export function record(report: Report): void {
 }
 
 function sumOf(runs: readonly (readonly string[])[]): readonly string[] {
-  const sums = COLUMNS.slice(NAMING).map((_, at) =>
-    sum(runs.map((row) => Number(row[NAMING + at]?.replaceAll(',', '')))),
+  const sums = COLUMNS.slice(ID_COLUMNS).map((_, at) =>
+    sum(runs.map((row) => Number(row[ID_COLUMNS + at]?.replaceAll(',', '')))),
   );
   return [SUM, '', '', ...sums.map(numberText)];
 }

@@ -3,7 +3,7 @@ import type { ReadConsistency } from '../../client/pipeline/operation.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { SmallDisk } from '../support/small-disk.ts';
 import { FaultyGroup, type FaultyGroupOptions } from './faulty-group.ts';
-import { emptinessOf, type Report } from './report.ts';
+import { missingCoverage, type Report } from './report.ts';
 import { ServerNetwork } from './server-network.ts';
 
 export type RunOptions = {
@@ -87,5 +87,5 @@ export async function runGroup(options: RunOptions): Promise<Report> {
   await cluster.stop({ keepFiles: violation !== '' });
   if (violation === '') for (const disk of disks) disk.remove();
   const run = { seed, servers, consistency, isPrivate, minutes: passed(), ...group.result() };
-  return { ...run, violation: violation === '' ? emptinessOf(run) : violation };
+  return { ...run, violation: violation === '' ? missingCoverage(run) : violation };
 }

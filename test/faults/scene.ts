@@ -3,12 +3,12 @@ import type { ClusterProcess, ServerProcess } from '../support/cluster-process.t
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerNetwork } from './server-network.ts';
 import type { Tally } from './tally.ts';
-import type { Victims } from './victims.ts';
+import type { ServerProcesses } from './victims.ts';
 
 /** The system under test and the state that all faults share. */
-export type Scene = {
+export type FaultContext = {
   readonly cluster: ClusterProcess;
-  readonly victims: Victims;
+  readonly processes: ServerProcesses;
   /** Undefined if the servers share the host network. */
   readonly network: ServerNetwork | undefined;
   /** Disks by server number. Empty if the servers share the host disk. */

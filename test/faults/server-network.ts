@@ -4,12 +4,12 @@ import { inNamespace } from '../cluster/environment/network.ts';
 import type { Hosts } from '../support/cluster-process.ts';
 
 /** A network endpoint: a server number, or the clients. */
-export type Place = number | 'clients';
+export type Endpoint = number | 'clients';
 
 /** A rule for the packets from one endpoint to another. */
 export type Disturbance = {
-  readonly from: Place;
-  readonly to: Place;
+  readonly from: Endpoint;
+  readonly to: Endpoint;
   /** Drop silently, respond with a TCP reset, or drop with probability `loss`. */
   readonly effect: 'drop' | 'reset' | { readonly loss: number };
 };
@@ -48,7 +48,7 @@ export class ServerNetwork implements Hosts {
     return `${SUBNET}.${String(number + 1)}`;
   }
 
-  commandOn(number: number, command: readonly string[]): readonly string[] {
+  commandOn(number, command: readonly string[]): readonly string[] {
     return inNamespace(namespaceOf(number), command);
   }
 
@@ -66,7 +66,7 @@ export class ServerNetwork implements Hosts {
    * Limits a server's outgoing bandwidth in kbit/s. Resolves with a function that removes the
    * limit.
    */
-  async slowDown(number: number, kilobits: number): Promise<() => Promise<void>> {
+  async slowDown(number, kilobits: number): Promise<() => Promise<void>> {
     const shape = ['rate', `${String(kilobits)}kbit`, 'burst', '16kb', 'latency', '200ms'];
     await this.#runAt(number, ['tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', ...shape]);
     return () => this.#runAt(number, ['tc', 'qdisc', 'del', 'dev', 'eth0', 'root']);
@@ -115,7 +115,7 @@ export class ServerNetwork implements Hosts {
     return `${match} -m statistic --mode random --probability ${chance} -j DROP`;
   }
 
-  async #runAt(number: number, command: readonly string[], input?: string): Promise<void> {
+  async #runAt(number, command: readonly string[], input?: string): Promise<void> {
     const [program = '', ...args] = this.commandOn(number, command);
     await run(program, args, input === undefined ? {} : { input });
   }

@@ -1,12 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';
 
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /** Tracks the server processes so that only one fault at a time stops and starts each of them. */
-export class Victims {
+export class ServerProcesses {
   /** Descriptions of server exits that no fault caused. */
-  readonly surprises: string[] = [];
+  readonly unexpectedExits: string[] = [];
   readonly #cluster: ClusterProcess;
   readonly #held = new Set<ServerProcess>();
   readonly #paused = new Set<ServerProcess>();
@@ -60,30 +60,30 @@ export class Victims {
   release(server: ServerProcess): void {
     this.#held.delete(server);
     const { exitCode, signalCode } = server.child;
-    if (exitCode !== null || signalCode !== null) this.#noteEnd(server);
+    if (exitCode !== null || signalCode !== null) this.#recordExit(server);
   }
 
   /** Waits until a server's readiness or liveness check passes, or until the timeout. */
   async settle(
     server: ServerProcess,
-    patienceMs: number,
+    timeoutMs: number,
     path: '/readyz' | '/healthz' = '/readyz',
   ): Promise<void> {
-    const end = performance.now() + patienceMs;
+    const end = performance.now() + timeoutMs;
     while (performance.now() < end) {
       if ((await this.#cluster.http(server, path))?.ok === true) return;
-      await pause(LOOK_EVERY_MS);
+      await pause(POLL_INTERVAL_MS);
     }
   }
 
   #watch(server: ServerProcess): void {
     server.child.once('exit', () => {
-      if (!this.#held.has(server)) this.#noteEnd(server);
+      if (!this.#held.has(server)) this.#recordExit(server);
     });
   }
 
-  #noteEnd({ number, child: { exitCode, signalCode } }: ServerProcess): void {
+  #recordExit({ number, child: { exitCode, signalCode } }: ServerProcess): void {
     const how = String(exitCode ?? signalCode);
-    this.surprises.push(`server ${String(number)} exited unexpectedly: ${how}`);
+    this.unexpectedExits.push(`server ${String(number)} exited unexpectedly: ${how}`);
   }
 }

@@ -37,7 +37,7 @@ export class Attacker implements Disposable {
   }
 
   #call({ port, path, metadata, body }: Extract<Attack, { type: 'call' }>): Promise<undefined> {
-    const answered = Promise.withResolvers<undefined>();
+    const closed = Promise.withResolvers<undefined>();
     const stream = this.#session(port).request({
       ':method': 'POST',
       ':path': path,
@@ -51,11 +51,11 @@ export class Attacker implements Disposable {
       stream.close();
     });
     stream.on('close', () => {
-      answered.resolve(undefined);
+      closed.resolve(undefined);
     });
     stream.resume();
     stream.end(body);
-    return answered.promise;
+    return closed.promise;
   }
 
   #session(port: number): ClientHttp2Session {

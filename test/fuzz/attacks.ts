@@ -4,7 +4,7 @@ import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import { METHODS } from './methods.ts';
 import { framesTo, sessionRequests } from './strangers.ts';
 import type { Ports, Recordings } from './victim.ts';
-import { mutated, wildMessage } from './wild-bytes.ts';
+import { mutated, randomMessage } from './wild-bytes.ts';
 
 /** Raw bytes on a new connection, or the body of one call on a shared HTTP/2 connection. */
 export type Attack =
@@ -43,7 +43,7 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     { weight: 12, arbitrary: calls(grpc) },
     call(grpc, ATOMIC_SERVICE.session.path, mutated(sessionRequests())),
     call(grpc, RAFT_SERVICE.streamFrames.path, mutated(framesTo(peer))),
-    fc.constantFrom(...HEALTH).chain((path) => call(health, path, wildMessage(['']))),
+    fc.constantFrom(...HEALTH).chain((path) => call(health, path, randomMessage(['']))),
   );
 }
 
@@ -91,7 +91,7 @@ function calls(port: number): fc.Arbitrary<Attack> {
   const paths = [...METHODS.map(({ path }) => path), '/unknown/Method'];
   return fc
     .constantFrom(...paths)
-    .chain((path) => call(port, path, wildMessage([HARMLESS.test(path) ? 'Atomic' : 'Other'])));
+    .chain((path) => call(port, path, randomMessage([HARMLESS.test(path) ? 'Atomic' : 'Other'])));
 }
 
 /** Generates a call whose gRPC messages sometimes have a wrong flag or length. */

@@ -48,15 +48,15 @@ export async function flipBits(oneIn: number): Promise<readonly FlipCounts[]> {
       .map((path) => ({ scene: undoing, path })),
   ];
   const counts = new Map<string, Partial<Record<Verdict, number>>>();
-  for (const { scene, path } of places) {
+  for (const { scene: fixture, path } of places) {
     const [kind] = Object.entries(KINDS).find(([, name]) => name.test(path)) ?? [];
     if (kind === undefined) throw new Error(`${path} is an unknown kind of file; add it to KINDS`);
     const ofKind = counts.get(kind) ?? {};
     counts.set(kind, ofKind);
-    const bits = scene.disk.contents(path).length * 8;
+    const bits = fixture.disk.contents(path).length * 8;
     const stride = bits <= FLIPS_MAX ? 1 : Math.ceil(bits / FLIPS_MAX) | 1;
     for (let bit = 0; bit < bits; bit += stride * oneIn) {
-      const verdict = await verdictOn(scene, path, bit);
+      const verdict = await verdictOn(fixture, path, bit);
       ofKind[verdict] = (ofKind[verdict] ?? 0) + 1;
     }
   }
@@ -64,12 +64,12 @@ export async function flipBits(oneIn: number): Promise<readonly FlipCounts[]> {
 }
 
 /** A disk and the state that a member must serve when started from it. */
-type Scene = { readonly disk: SimulatedDisk; readonly right: ServedState };
+type Fixture = { readonly disk: SimulatedDisk; readonly right: ServedState };
 
 /**
  * Returns the disk of a member that was restarted, wrote, idled for a few seconds and was killed.
  */
-async function killedMember(): Promise<Scene> {
+async function killedMember(): Promise<Fixture> {
   const disk = await usedDisk();
   const member = await CounterMember.start(disk, '/data');
   for (let value = 1n; value <= 6n; value++) await member.exchange(value, -value);
@@ -82,7 +82,7 @@ async function killedMember(): Promise<Scene> {
 /**
  * Returns the disk of a member whose next start rolls back a planned reset and all later writes.
  */
-async function undoingMember(): Promise<Scene> {
+async function undoingMember(): Promise<Fixture> {
   const disk = await usedDisk();
   await (await CounterMember.start(disk, '/data')).close();
   const { hash, lastIndex } = await servedFrom(disk);
@@ -111,13 +111,13 @@ async function servedFrom(disk: SimulatedDisk): Promise<ServedState> {
 }
 
 /** @throws Error unless the state is correct or startup fails with an error that names the file. */
-async function verdictOn({ disk, right }: Scene, path: string, bit: number): Promise<Verdict> {
+async function verdictOn({ disk, right }: Fixture, path: string, bit: number): Promise<Verdict> {
   const where = `bit ${String(bit)} of ${path}`;
-  const damaged = disk.durableCopy();
-  damaged.flipBit(path, bit);
+  const corrupted = disk.durableCopy();
+  corrupted.flipBit(path, bit);
   let served: ServedState;
   try {
-    served = await servedFrom(damaged);
+    served = await servedFrom(corrupted);
   } catch (error) {
     if (
       error instanceof RaftError &&

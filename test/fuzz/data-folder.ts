@@ -56,8 +56,8 @@ function braftFile(disk: SimulatedDisk, path: string): Decoder {
     decode: async (bytes) => {
       const length = Buffer.alloc(LENGTH_BYTES);
       length.writeUInt32BE(bytes.length);
-      const { corruption: damage } = await readWith(disk, path, Buffer.concat([length, bytes]));
-      if (damage !== '') throw new RaftError('EIO', damage);
+      const { corruption } = await readWith(disk, path, Buffer.concat([length, bytes]));
+      if (corruption !== '') throw new RaftError('EIO', corruption);
     },
     rejection: RaftError,
   };

@@ -23,7 +23,7 @@ import { METHODS } from './methods.ts';
 import { safetyCopyDecoder } from './safety-copy.ts';
 import { snapshotDecoders } from './snapshots.ts';
 import { framesTo, SAMPLES, sessionRequests } from './strangers.ts';
-import { mutated, wildMessage } from './wild-bytes.ts';
+import { mutated, randomMessage } from './wild-bytes.ts';
 
 const WRITE_ID = { sessionId: 7, sequence: 3, lowestPending: 2 };
 
@@ -55,7 +55,7 @@ function peerFrames(): Decoder {
 
 /** gRPC turns any deserialization error into a status, so the decoder only has to terminate. */
 function requests(): Decoder {
-  const messages = wildMessage(['Atomic', peer('a')]);
+  const messages = randomMessage(['Atomic', peer('a')]);
   return {
     name: 'requests of every method',
     inputs: fc.oneof(messages, mutated(sessionRequests())),
@@ -107,7 +107,7 @@ function configurations(): Decoder {
   const samples = fc.sample(configuration, SAMPLES).map(encodeConfiguration);
   return {
     name: 'configurations in the log',
-    inputs: fc.oneof(mutated(samples), wildMessage([peer('a'), peer('b')])),
+    inputs: fc.oneof(mutated(samples), randomMessage([peer('a'), peer('b')])),
     decode: decodeConfiguration,
     rejection: RaftError,
   };

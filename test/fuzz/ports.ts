@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { Attacker } from './attacker.ts';
 import { attacks, type Attack } from './attacks.ts';
-import { Victim, type Footprint } from './victim.ts';
+import { TargetServer, type Footprint } from './victim.ts';
 
 /** Number of inputs in flight at once. */
 const BATCH = 64;
@@ -26,8 +26,8 @@ export type PortsOptions = {
  */
 export async function fuzzPorts(options: PortsOptions): Promise<readonly Footprint[]> {
   const { inputs, seed, firstPort, onSent } = options;
-  const { victim, recordings } = await Victim.start(firstPort);
-  await using server = victim;
+  const { target, recordings } = await TargetServer.start(firstPort);
+  await using server = target;
   const arbitrary = attacks(server.ports, recordings);
   const held: Footprint[] = [];
   for (let round = 0; round < ROUNDS; round++) {
@@ -51,13 +51,13 @@ export async function fuzzPorts(options: PortsOptions): Promise<readonly Footpri
 
 async function sendAll(
   attacker: Attacker,
-  server: Victim,
+  server: TargetServer,
   batch: readonly Attack[],
   seed: number,
 ): Promise<void> {
   try {
-    await Promise.all([server.answerRight(), ...batch.map((attack) => attacker.send(attack))]);
-    server.live();
+    await Promise.all([server.checkCounters(), ...batch.map((attack) => attacker.send(attack))]);
+    server.assertAlive();
   } catch (cause) {
     throw new Error(
       `seed ${String(seed)}, failed on one of these inputs: ${batch.map(text).join('\n')}`,

@@ -33,11 +33,11 @@ export async function safetyCopyDecoder(): Promise<Decoder> {
     name: 'safety copy manifest',
     inputs: mutated([disk.contents(LIST)]),
     decode: async (bytes) => {
-      const damaged = disk.durableCopy();
-      damaged.plant(LIST, bytes);
-      const identify = (directory: string) => openIdentity(damaged, directory, OWNER);
-      await restoreSafetyCopy(damaged, DATA, { planHash: PLAN_HASH, identify });
-      const found = await readDisk(damaged, DATA);
+      const corrupted = disk.durableCopy();
+      corrupted.plant(LIST, bytes);
+      const identify = (directory: string) => openIdentity(corrupted, directory, OWNER);
+      await restoreSafetyCopy(corrupted, DATA, { planHash: PLAN_HASH, identify });
+      const found = await readDisk(corrupted, DATA);
       if (!isDeepStrictEqual(found, right)) throw new Error('the restored state is wrong');
     },
     rejection: RaftError,

@@ -49,8 +49,8 @@ function usedState(): AtomicState {
   state.sessions.register(5, { sessionsMax: 4, resultsMax: 8 });
   const session = state.sessions.use({ sessionId: 5, sequence: 1, lowestPending: 1 }, 6);
   if (session === undefined) throw new Error('a session that was just registered is unknown');
-  const answers = { statuses: Uint8Array.of(1, 0), oldValues: new Uint8Array(16) };
-  state.sessions.record(session, { firstSequence: 1, ...answers });
+  const results = { statuses: Uint8Array.of(1, 0), oldValues: new Uint8Array(16) };
+  state.sessions.record(session, { firstSequence: 1, ...results });
   return state;
 }
 
@@ -62,6 +62,6 @@ function unsealed(block: Uint8Array): Uint8Array {
 const budget = (): TurnBudget => new TurnBudget(systemClock);
 
 // eslint-disable-next-line @typescript-eslint/require-await -- a file arrives in chunks
-async function* only(piece: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield piece;
+async function* only(chunk: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield chunk;
 }

@@ -48,7 +48,7 @@ export type Footprint = { readonly descriptors: number; readonly heldMiB: number
  * A group of three real servers, of which the first receives the malformed input. Its peers and a
  * valid client reach it through a proxy that records their traffic.
  */
-export class Victim implements AsyncDisposable {
+export class TargetServer implements AsyncDisposable {
   readonly ports: Ports;
   readonly #cluster: ClusterProcess;
   readonly #proxy: TcpProxy;
@@ -69,7 +69,7 @@ export class Victim implements AsyncDisposable {
   /** Starts the servers on ports from `firstPort` upwards. */
   static async start(
     firstPort: number,
-  ): Promise<{ readonly victim: Victim; readonly recordings: Recordings }> {
+  ): Promise<{ readonly target: TargetServer; readonly recordings: Recordings }> {
     const peer = peerId(`127.0.0.1:${String(firstPort)}`);
     const ports = { peer, grpc: firstPort + 50, health: firstPort + 51, http: firstPort + 100 };
     const cluster: ClusterProcess = new ClusterProcess({
@@ -86,18 +86,18 @@ export class Victim implements AsyncDisposable {
       const before = sent.get(caller) ?? Buffer.alloc(0);
       if (before.length < RECORDED_BYTES_MAX) sent.set(caller, Buffer.concat([before, bytes]));
     };
-    const victim = new Victim(ports, cluster, proxy);
+    const target = new TargetServer(ports, cluster, proxy);
     await cluster.start();
     // Make the server a follower to record a leader's traffic. Until then it may have received
     // none.
-    await victim.lead(false);
+    await target.lead(false);
     const peers = new Set(sent.keys());
-    await victim.answerRight();
-    victim.#descriptorsAtFirst = victim.#descriptors();
-    const said = (isPeer: boolean): Buffer[] =>
+    await target.checkCounters();
+    target.#descriptorsAtFirst = target.#descriptors();
+    const recorded = (isPeer: boolean): Buffer[] =>
       [...sent].flatMap(([caller, bytes]) => (peers.has(caller) === isPeer ? [bytes] : []));
     const clientHello = await recordHello();
-    return { victim, recordings: { peers: said(true), client: said(false), clientHello } };
+    return { target, recordings: { peers: recorded(true), client: recorded(false), clientHello } };
   }
 
   /** Transfers leadership to the fuzzed server if `leads`, otherwise to another server. */
@@ -110,7 +110,7 @@ export class Victim implements AsyncDisposable {
   }
 
   /** Writes the next value to every known counter, and fails if a previous value was wrong. */
-  async answerRight(): Promise<void> {
+  async checkCounters(): Promise<void> {
     const next = this.#value + 1n;
     const before = await Promise.all(KNOWN.map((id) => this.#client.exchange(id, next)));
     const wrong = before.find((value) => value !== this.#value);
@@ -120,7 +120,7 @@ export class Victim implements AsyncDisposable {
   }
 
   /** @throws Error with the end of the server's log if the server has exited. */
-  live(): void {
+  assertAlive(): void {
     const { child, log } = this.#cluster.server(0);
     if (child.exitCode === null && child.signalCode === null) return;
     throw new Error(`the server has exited: ${readFileSync(log, 'utf8').slice(-2_000)}`);
@@ -151,8 +151,8 @@ export class Victim implements AsyncDisposable {
 }
 
 async function writeCertificate(tls: string): Promise<void> {
-  const authority = await TestAuthority.create('fuzz');
-  writeTlsFolder(tls, { ...(await authority.issue({ names: [SERVER_NAME] })), ca: authority.cert });
+  const ca = await TestAuthority.create('fuzz');
+  writeTlsFolder(tls, { ...(await ca.issue({ names: [SERVER_NAME] })), ca: ca.cert });
 }
 
 function flagsOfFirst(firstPort: number, ports: Ports, tls: string): readonly string[] {

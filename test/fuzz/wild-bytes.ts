@@ -4,11 +4,13 @@ import fc from 'fast-check';
 const SPLICE_MAX = 8;
 const ALL = 1e9;
 /** Boundary values for lengths, counts and indexes, as 32-bit integers in both byte orders. */
-const BORDERS = [0, 1, 0x7f, 0xff, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff].flatMap((number) => {
-  const bytes = Buffer.alloc(4);
-  bytes.writeUInt32BE(number);
-  return [Uint8Array.from(bytes), Uint8Array.from(bytes).reverse()];
-});
+const BOUNDARY_VALUES = [0, 1, 0x7f, 0xff, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff].flatMap(
+  (number) => {
+    const bytes = Buffer.alloc(4);
+    bytes.writeUInt32BE(number);
+    return [Uint8Array.from(bytes), Uint8Array.from(bytes).reverse()];
+  },
+);
 
 /** Replaces `cut` bytes at offset `at` with `bytes`. */
 type Splice = { readonly at: number; readonly cut: number; readonly bytes: Uint8Array };
@@ -16,7 +18,7 @@ type Splice = { readonly at: number; readonly cut: number; readonly bytes: Uint8
 const splice: fc.Arbitrary<Splice> = fc.record({
   at: fc.nat(),
   cut: fc.oneof({ weight: 20, arbitrary: fc.nat(SPLICE_MAX) }, fc.constant(ALL)),
-  bytes: fc.oneof(fc.uint8Array({ maxLength: SPLICE_MAX }), fc.constantFrom(...BORDERS)),
+  bytes: fc.oneof(fc.uint8Array({ maxLength: SPLICE_MAX }), fc.constantFrom(...BOUNDARY_VALUES)),
 });
 
 /** Generates a mutated sample or, less often, random bytes. */
@@ -37,7 +39,7 @@ const field = fc.oneof(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max:
 const number = fc.oneof(fc.nat(100).map(BigInt), fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }));
 
 /** Generates well-formed protobuf messages without a schema. Strings are from `texts` or random. */
-export function wildMessage(texts: readonly string[]): fc.Arbitrary<Uint8Array> {
+export function randomMessage(texts: readonly string[]): fc.Arbitrary<Uint8Array> {
   const text = fc.oneof(fc.constantFrom(...texts), fc.string({ maxLength: 20 }));
   const { message } = fc.letrec<{ message: Uint8Array; value: Value }>((tie) => ({
     value: fc.oneof(

@@ -43,16 +43,16 @@ describe('one flipped bit in the data directory of a member', () => {
     const counts = await flipBits(ONE_IN);
     const verdicts = counts.map(({ kind, ...ofKind }) => [kind, Object.keys(ofKind).sort()]);
     expect(Object.fromEntries(verdicts)).toEqual({
-      'closed segments': ['refused'],
-      'open segments': ['refused', 'right'],
+      'closed segments': ['rejected'],
+      'open segments': ['rejected', 'right'],
       'spare segments': ['right'],
       durable: ['right'],
-      log_meta: ['refused'],
-      raft_meta: ['refused'],
-      __raft_snapshot_meta: ['refused'],
-      'counters.bin': ['refused'],
-      'identity.json': ['refused'],
-      'complete.json': ['refused'],
+      log_meta: ['rejected'],
+      raft_meta: ['rejected'],
+      __raft_snapshot_meta: ['rejected'],
+      'counters.bin': ['rejected'],
+      'identity.json': ['rejected'],
+      'complete.json': ['rejected'],
     });
   });
 });

@@ -57,10 +57,10 @@ async function outageOf(
     await pause(QUIET_MS + Math.random() * SPREAD_MS);
     return servers.stopLeader(signal);
   };
-  const [{ longestGapMs }, bringBack] = await Promise.all([
+  const [{ longestGapMs }, restartLeader] = await Promise.all([
     load({ operation: 'cas', inFlight: 1, durationMs: WATCHED_MS, tryMs: TRY_MS }),
     stopLeader(),
   ]);
-  await bringBack();
+  await restartLeader();
   return longestGapMs;
 }

@@ -8,7 +8,7 @@ import { atomicraft, buildPeers } from '../systems/targets.ts';
 import { measureFailover } from './failover.ts';
 import { measureLoad } from './load.ts';
 import { measureLoopDelay } from './loop-delay.ts';
-import { fillAndWeigh } from './memory.ts';
+import { fillAndMeasureMemory } from './memory.ts';
 import { startPeers, type ModeOptions, type Outcome } from './mode.ts';
 import { measureOverload } from './overload.ts';
 import { restartBeside } from './restart.ts';
@@ -73,13 +73,13 @@ async function speed(options: ModeOptions): Promise<Part> {
   const unary: SlotKind = { ...cas(64), system: 'atomicraft-unary' };
   const get: SlotKind = { ...cas(64), operation: 'get' };
   const compared = [cas(1), cas(64), cas(256), unary, get];
-  const wanted = [...compared, ...compared.map(atEtcd), cas(512)];
+  const selected = [...compared, ...compared.map(atEtcd), cas(512)];
   const outcome = await measureLoad({
     ...options,
     sync: true,
     inFlight: [1, 64, 256, 512],
     operations: ['cas', 'get'],
-    isWanted: (kind) => wanted.some((one) => isSame(one, kind)),
+    isSelected: (kind) => selected.some((one) => isSame(one, kind)),
   });
   const { slots } = outcome.data;
   const ratio = (kind: SlotKind): number =>
@@ -114,22 +114,25 @@ async function memoryAndRestart(modeOptions: ModeOptions): Promise<Part> {
   const options = { ...modeOptions, counters: MILLION };
   await using running = new AsyncDisposableStack();
   const peers = await startPeers(running, options);
-  await using weighed = new AsyncDisposableStack();
-  const memory = await fillAndWeigh([await atomicraft(weighed, options), ...peers], options);
-  await weighed.disposeAsync();
+  await using memoryRun = new AsyncDisposableStack();
+  const memory = await fillAndMeasureMemory(
+    [await atomicraft(memoryRun, options), ...peers],
+    options,
+  );
+  await memoryRun.disposeAsync();
   const restart = await restartBeside(peers, { ...options, times: options.rounds });
   const most = (system: System): number =>
     Math.max(
       ...memory.data.memory.filter((use) => use.system === system).map((use) => use.resident),
     );
-  const absence = ratioOfMedians(restart.data.downtimesSeconds);
+  const downtime = ratioOfMedians(restart.data.downtimesSeconds);
   const goals = [
     {
       what: 'max memory, 1 M counters / etcd',
       atMost: 0.5,
       measured: most('atomicraft') / most('etcd'),
     },
-    { what: 'restart, 1 M entries / etcd', atMost: 0.5, measured: absence },
+    { what: 'restart, 1 M entries / etcd', atMost: 0.5, measured: downtime },
   ];
   return { outcomes: [memory, restart], goals };
 }
@@ -161,11 +164,11 @@ async function growth(options: ModeOptions): Promise<Part> {
 async function overload(options: ModeOptions): Promise<Part> {
   const outcome = await measureOverload({ ...options, times: 10 });
   const { goodput, memory, elections, overloads } = outcome.data;
-  const refusals = median(overloads.map(({ rejected }) => rejected));
+  const rejections = median(overloads.map(({ rejected }) => rejected));
   const goals = [
     { what: 'overload 10x, goodput / peak', atLeast: 0.7, measured: goodput },
     // Without rejections, the servers were not overloaded.
-    { what: 'overload 10x, rejected/s', atLeast: 1, measured: refusals },
+    { what: 'overload 10x, rejected/s', atLeast: 1, measured: rejections },
     { what: 'overload 10x, resident MiB', atMost: 512, measured: memory },
     { what: 'overload 10x, elections', atMost: 0, measured: elections },
   ];

@@ -24,7 +24,7 @@ export type LoadModeOptions = ModeOptions & {
   readonly inFlight: readonly number[];
   readonly operations: readonly LoadKind[];
   /** Selects the combinations of system, operation and concurrency to measure. Default: all. */
-  readonly isWanted?: (kind: SlotKind) => boolean;
+  readonly isSelected?: (kind: SlotKind) => boolean;
   readonly sync: boolean;
 };
 
@@ -66,14 +66,14 @@ async function startAll(
 
 function kindsOf(
   targets: readonly Target[],
-  { operations, inFlight, isWanted = () => true }: LoadModeOptions,
+  { operations, inFlight, isSelected = () => true }: LoadModeOptions,
 ): readonly (readonly [Target, SlotKind])[] {
   return operations.flatMap((operation) =>
     inFlight.flatMap((callers) =>
       targets
         .filter((target) => target.operations.includes(operation))
         .map((target) => [target, { system: target.system, operation, inFlight: callers }] as const)
-        .filter(([, kind]) => isWanted(kind)),
+        .filter(([, kind]) => isSelected(kind)),
     ),
   );
 }

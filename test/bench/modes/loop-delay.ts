@@ -70,8 +70,8 @@ export async function measureLoopDelay(
   await measure('noSnapshot', () => own.load({ ...LOAD, durationMs: length.durationMs }));
   await measure('snapshot', () => loadDuring(own.servers.saveSnapshot(), own, stop));
   if (!stop.aborted) {
-    const newcomer = await startNewcomer(own);
-    await measure('install', () => loadDuring(own.servers.addPeer(newcomer), own, stop));
+    const newMember = await startNewMember(own);
+    await measure('install', () => loadDuring(own.servers.addPeer(newMember), own, stop));
   }
   return { table: tableOf(phases), data: { counters, loopDelays: phases }, failures };
 }
@@ -92,7 +92,7 @@ async function loadDuring(
 }
 
 /** Starts an empty server that can catch up only by installing a snapshot. */
-async function startNewcomer({ servers, client }: AtomicraftTarget): Promise<ServerProcess> {
+async function startNewMember({ servers, client }: AtomicraftTarget): Promise<ServerProcess> {
   // The log is kept back to the previous snapshot, so a second snapshot is needed to compact it.
   await client.exchange(0n, 1n);
   await servers.saveSnapshot();

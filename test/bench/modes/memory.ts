@@ -14,17 +14,17 @@ type GroupMemory = MemoryUse & {
 /** Measures server memory when empty, after writing each counter once, and after a restart. */
 export async function measureMemory(options: MemoryOptions): Promise<Outcome> {
   await using running = new AsyncDisposableStack();
-  return await fillAndWeigh(await startTargets(running, options), options);
+  return await fillAndMeasureMemory(await startTargets(running, options), options);
 }
 
 /** Like `measureMemory`, for empty groups that are already running. */
-export async function fillAndWeigh(
+export async function fillAndMeasureMemory(
   targets: readonly FillableTarget[],
   { counters, stop, print }: MemoryOptions,
 ): Promise<Outcome<{ counters: number; memory: readonly GroupMemory[] }>> {
   const memory: GroupMemory[] = [];
   const take = async (target: Target, when: GroupMemory['when']): Promise<void> => {
-    memory.push({ system: target.system, when, ...(await mostOf(target)) });
+    memory.push({ system: target.system, when, ...(await maxMemoryOf(target)) });
   };
   for (const target of targets) {
     if (stop.aborted) break;
@@ -51,7 +51,7 @@ export async function fillAndWeigh(
   };
 }
 
-async function mostOf({ servers }: Target): Promise<MemoryUse> {
+async function maxMemoryOf({ servers }: Target): Promise<MemoryUse> {
   const { leader, followers } = await servers.pids();
   const all = [leader, ...followers].map(memoryOf);
   return {

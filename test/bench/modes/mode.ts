@@ -1,5 +1,5 @@
 import type { Chart } from '../report/chart.ts';
-import { fillBy, patientClient } from '../systems/atomicraft-client.ts';
+import { fillBy, benchClient } from '../systems/atomicraft-client.ts';
 import {
   atomicraft,
   buildPeers,
@@ -50,7 +50,7 @@ export async function startWithLog(
   const { stop, print } = options;
   const own = await atomicraft(running, { ...options, flags: [...NO_SNAPSHOTS, ENTRY_PER_BATCH] });
   print(`${own.system}: writing ${String(entries)} log entries`);
-  await using client = patientClient(own.servers.cluster.conf, { operationsPerBatchMax: 1 });
+  await using client = benchClient(own.servers.cluster.conf, { operationsPerBatchMax: 1 });
   await fillBy(client, { counters, writes: entries, inFlight: QUICK_FILL_IN_FLIGHT, stop });
   return own;
 }

@@ -1,7 +1,7 @@
 import type { LoadTarget } from '../../../client/testing/load.ts';
 import { ratioOf, resultOf, type Result } from '../report/results.ts';
 import { table } from '../report/table.ts';
-import { fillBy, loadBy, patientClient } from '../systems/atomicraft-client.ts';
+import { fillBy, loadBy, benchClient } from '../systems/atomicraft-client.ts';
 import { failuresOf, measureSlot, type Slot, type SlotKind } from '../systems/slot.ts';
 import { QUICK_FILL_IN_FLIGHT, type Target } from '../systems/target.ts';
 import { atomicraft } from '../systems/targets.ts';
@@ -122,7 +122,7 @@ async function startOfSize(
       const flags = [...NO_SNAPSHOTS, ENTRY_PER_BATCH];
       const own = await atomicraft(running, { ...options, flags });
       const { conf } = own.servers.cluster;
-      const client = running.use(patientClient(conf, { operationsPerBatchMax: size }));
+      const client = running.use(benchClient(conf, { operationsPerBatchMax: size }));
       return { ...own, load: (plan) => loadBy(client, plan, stop) };
     }
   }

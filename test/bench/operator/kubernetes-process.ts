@@ -84,7 +84,7 @@ process.on('disconnect', () => {
 });
 
 /** Returns a gRPC handler that dispatches to the fake member at the address that was called. */
-function answer<Q, R>(call: (replica: Replica, request: Q) => Promise<R>): handleUnaryCall<Q, R> {
+function handler<Q, R>(call: (replica: Replica, request: Q) => Promise<R>): handleUnaryCall<Q, R> {
   return (received, respond) => {
     const [ip = ''] = received.getHost().split(':');
     const replica = members.connect(ip, () => '');
@@ -101,18 +101,18 @@ function answer<Q, R>(call: (replica: Replica, request: Q) => Promise<R>): handl
 
 const server = new Server();
 server.addService(CliServiceService, {
-  getStatus: answer((replica, { linearizable }: GetStatusRequest) =>
+  getStatus: handler((replica, { linearizable }: GetStatusRequest) =>
     replica.status({ linearizable, timeoutMs: TIMEOUT_MS }),
   ),
-  bootstrap: answer(async (replica, { peerId, clusterId }: BootstrapRequest) => {
+  bootstrap: handler(async (replica, { peerId, clusterId }: BootstrapRequest) => {
     await replica.bootstrap(peerId, clusterId, TIMEOUT_MS);
     return {};
   }),
-  claimOperator: answer(async (replica, { guard = {} }: ClaimOperatorRequest) => {
+  claimOperator: handler(async (replica, { guard = {} }: ClaimOperatorRequest) => {
     await replica.claimOperator(guard, TIMEOUT_MS);
     return {};
   }),
-  changePeers: answer(async (replica, { newPeers, guard = {} }: ChangePeersRequest) => {
+  changePeers: handler(async (replica, { newPeers, guard = {} }: ChangePeersRequest) => {
     await replica.changePeers(newPeers, guard, TIMEOUT_MS);
     return { oldPeers: [], newPeers: [...newPeers] };
   }),

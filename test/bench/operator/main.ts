@@ -38,9 +38,9 @@ function memory(): { readonly heap: number; readonly resident: number } {
 /** Starts an operator and records the duration of its reconciliations. */
 async function startOperator(api: KubernetesClient): Promise<{
   readonly operator: RunningOperator;
-  readonly passes: Latencies;
+  readonly reconciliations: Latencies;
 }> {
-  const passes = new Latencies();
+  const reconciliations = new Latencies();
   const ours = `:${String(PORTS.grpc)}`;
   const theirs = `:${String(await api.port)}`;
   const operator = new RunningOperator({
@@ -53,35 +53,35 @@ async function startOperator(api: KubernetesClient): Promise<{
       controller: () => ({
         started: () => undefined,
         finished: (_, seconds) => {
-          passes.record(seconds * SECONDS);
+          reconciliations.record(seconds * SECONDS);
         },
       }),
     },
   });
-  return { operator, passes };
+  return { operator, reconciliations };
 }
 
 async function measure({ clusters, idleSeconds }: Flags): Promise<readonly Row[]> {
   using api = new KubernetesClient();
-  const { operator, passes } = await startOperator(api);
+  const { operator, reconciliations } = await startOperator(api);
   await sleep(SECONDS);
   const empty = memory();
   const startMs = performance.now();
   await api.applyClusters(clusters);
-  let made: Progress;
+  let created: Progress;
   do {
     await sleep(POLL_MS);
-    made = await api.progress();
-  } while (made.settled < clusters);
+    created = await api.progress();
+  } while (created.settled < clusters);
   const creationSeconds = (performance.now() - startMs) / SECONDS;
-  const creating = passes.summary();
+  const creating = reconciliations.summary();
   await sleep(QUIET_MS);
-  passes.reset();
+  reconciliations.reset();
   const before = { ...(await api.progress()), cpu: process.cpuUsage() };
   await sleep(idleSeconds * SECONDS);
   const { user, system } = process.cpuUsage(before.cpu);
   const after = await api.progress();
-  const idle = passes.summary();
+  const idle = reconciliations.summary();
   const full = memory();
   await operator.stop();
   const idleCalls = after.calls - after.watches - (before.calls - before.watches);
@@ -91,7 +91,7 @@ async function measure({ clusters, idleSeconds }: Flags): Promise<readonly Row[]
   return [
     ['clusters of three members', String(clusters)],
     ['all of them created within', `${creationSeconds.toFixed(1)} s`],
-    ['API calls to create one', `${each(made.calls)}, ${each(made.writes)} of them writes`],
+    ['API calls to create one', `${each(created.calls)}, ${each(created.writes)} of them writes`],
     ['reconciliation while creating, p50 / p99', times(creating)],
     ['API calls per minute per healthy cluster', each((idleCalls * 60) / idleSeconds)],
     ['reconciliations per second, all healthy', (idle.count / idleSeconds).toFixed(1)],

@@ -10,7 +10,7 @@ export type Goal = {
 
 /** Returns whether the measured value meets the required bound. */
 export function holds(goal: Goal): boolean {
-  return keeps(goal, 'atLeast' in goal ? goal.atLeast : goal.atMost);
+  return meets(goal, 'atLeast' in goal ? goal.atLeast : goal.atMost);
 }
 
 /** Returns a Markdown table of the goals and their results. */
@@ -24,10 +24,10 @@ export function verdictTable(goals: readonly Goal[]): string {
 
 function verdictOf(goal: Goal): string {
   if (!holds(goal)) return 'MISSED';
-  return goal.aim !== undefined && keeps(goal, goal.aim) ? 'aim reached' : 'holds';
+  return goal.aim !== undefined && meets(goal, goal.aim) ? 'aim reached' : 'holds';
 }
 
-function keeps(goal: Goal, bound: number): boolean {
+function meets(goal: Goal, bound: number): boolean {
   const { measured } = goal;
   return Number.isFinite(measured) && ('atLeast' in goal ? measured >= bound : measured <= bound);
 }

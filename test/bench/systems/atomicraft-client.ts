@@ -5,10 +5,7 @@ import { FILL_IN_FLIGHT, HANG_GUARD_MS, type LoadOutcome, type LoadPlan } from '
 export const CLIENT_TIMEOUT_MS = 10_000;
 
 /** Connects a client with the benchmark's long timeout. */
-export function patientClient(
-  servers: string,
-  options: Partial<ConnectOptions> = {},
-): AtomicClient {
+export function benchClient(servers: string, options: Partial<ConnectOptions> = {}): AtomicClient {
   return connect({ servers, timeoutMs: CLIENT_TIMEOUT_MS, ...options });
 }
 

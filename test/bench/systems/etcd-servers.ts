@@ -8,7 +8,7 @@ import { metricOf } from './metric.ts';
 import type { Progress, ServerPids, Servers } from './target.ts';
 
 const START_MS = 60_000;
-const ANSWER_MS = 2_000;
+const RESPONSE_TIMEOUT_MS = 2_000;
 /** Backend quota, larger than any run needs, because etcd rejects writes once it is exceeded. */
 const QUOTA_BYTES = 8 * 2 ** 30;
 
@@ -157,20 +157,20 @@ async function end({ child }: EtcdServer, signal: NodeJS.Signals): Promise<void>
 }
 
 async function isHealthy({ address }: EtcdServer): Promise<boolean> {
-  const signal = AbortSignal.timeout(ANSWER_MS);
-  const answer = await fetch(`http://${address}/health`, { signal }).catch(() => undefined);
-  return answer?.ok === true;
+  const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
+  const response = await fetch(`http://${address}/health`, { signal }).catch(() => undefined);
+  return response?.ok === true;
 }
 
 /** @throws Error with the server's log if the server has exited. */
 async function statusOf({ address, log, child }: EtcdServer): Promise<EtcdStatus> {
   if (child.exitCode !== null) throw new Error(`etcd has exited:\n${readFileSync(log, 'utf8')}`);
-  const answer = await fetch(`http://${address}/v3/maintenance/status`, {
+  const response = await fetch(`http://${address}/v3/maintenance/status`, {
     method: 'POST',
     body: '{}',
-    signal: AbortSignal.timeout(ANSWER_MS),
+    signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
   }).catch(() => undefined);
-  return answer?.ok === true ? ((await answer.json()) as EtcdStatus) : {};
+  return response?.ok === true ? ((await response.json()) as EtcdStatus) : {};
 }
 
 async function leads(server: EtcdServer): Promise<boolean> {

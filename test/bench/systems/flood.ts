@@ -125,8 +125,8 @@ class Writers implements Disposable {
 
   /** Sends the batches that are due over the connections that are not full. */
   #send(): void {
-    const room = this.#plan.inFlight / BATCH_OPERATIONS - this.#sentAt.size;
-    let left = Math.ceil(Math.min(room, this.#dueBatches));
+    const capacity = this.#plan.inFlight / BATCH_OPERATIONS - this.#sentAt.size;
+    let left = Math.ceil(Math.min(capacity, this.#dueBatches));
     const now = performance.now();
     for (const connection of this.#connections) {
       while (left > 0 && !connection.isFull) {

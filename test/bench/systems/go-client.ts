@@ -8,12 +8,12 @@ import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome, type LoadPlan } fr
 type LoadName = 'etcd-load' | 'atomic-load';
 
 /** One input line of the program; see test/bench/peers/main.go. */
-type Order = Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean };
+type Command = Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean };
 
 type Running = {
   readonly address: string;
   readonly child: ChildProcessByStdio<Writable, Readable, null>;
-  readonly answers: AsyncIterator<string>;
+  readonly responses: AsyncIterator<string>;
 };
 
 /** A standard Go client in a child process. */
@@ -29,17 +29,17 @@ export class GoClient implements AsyncDisposable {
 
   /** Runs a load against `address`, which is one server or a comma-separated list. */
   load(address: string, plan: LoadPlan): Promise<LoadOutcome> {
-    return this.#ask(address, plan);
+    return this.#send(address, plan);
   }
 
   /** Writes the keys 0 to `keys` - 1 once each. */
   async fill(address: string, keys: number): Promise<void> {
-    await this.#ask(address, { fill: keys, inFlight: FILL_IN_FLIGHT });
+    await this.#send(address, { fill: keys, inFlight: FILL_IN_FLIGHT });
   }
 
   /** Resolves when a new client has completed a linearizable read. */
   async firstRead(address: string): Promise<void> {
-    await this.#ask(address, { firstRead: true, tryMs: FIRST_READ_TRY_MS });
+    await this.#send(address, { firstRead: true, tryMs: FIRST_READ_TRY_MS });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -51,13 +51,13 @@ export class GoClient implements AsyncDisposable {
     await ended;
   }
 
-  async #ask(address: string, order: Order): Promise<LoadOutcome> {
-    const { child, answers } = await this.#connected(address);
-    child.stdin.write(`${JSON.stringify(order)}\n`);
-    const answer = await answers.next();
-    if (answer.done === true)
+  async #send(address: string, command: Command): Promise<LoadOutcome> {
+    const { child, responses } = await this.#connected(address);
+    child.stdin.write(`${JSON.stringify(command)}\n`);
+    const response = await responses.next();
+    if (response.done === true)
       throw new Error(`${this.#name} exited unexpectedly; see its output above`);
-    return JSON.parse(answer.value) as LoadOutcome;
+    return JSON.parse(response.value) as LoadOutcome;
   }
 
   async #connected(address: string): Promise<Running> {
@@ -70,8 +70,8 @@ export class GoClient implements AsyncDisposable {
       env: { ...process.env, ETCD_CLIENT_DEBUG: 'fatal' },
       stdio: ['pipe', 'pipe', 'inherit'],
     });
-    const answers = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-    this.#running = { address, child, answers };
+    const responses = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+    this.#running = { address, child, responses };
     return this.#running;
   }
 }

@@ -6,7 +6,7 @@ import { PROBE_FOLDER, type LoopDelay } from './loop-probe-server.ts';
 
 export type { LoopDelay };
 
-const ANSWER_MS = 60_000;
+const RESPONSE_TIMEOUT_MS = 60_000;
 
 /** Measures the event loop of server processes from inside. */
 export class LoopProbe implements Disposable {
@@ -25,7 +25,7 @@ export class LoopProbe implements Disposable {
     await eventually(
       'the server reports its delays',
       () => Promise.resolve(existsSync(file)),
-      ANSWER_MS,
+      RESPONSE_TIMEOUT_MS,
     );
     const delay = JSON.parse(readFileSync(file, 'utf8')) as LoopDelay;
     rmSync(file);

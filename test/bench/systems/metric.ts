@@ -1,9 +1,11 @@
-const ANSWER_MS = 2_000;
+const RESPONSE_TIMEOUT_MS = 2_000;
 
 /** Scrapes a Prometheus metric and returns the sum over its labels, or 0 if it has no samples. */
 export async function metricOf(address: string, name: string): Promise<number> {
   const url = `http://${address}/metrics`;
-  const text = await (await fetch(url, { signal: AbortSignal.timeout(ANSWER_MS) })).text();
+  const text = await (
+    await fetch(url, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) })
+  ).text();
   return text
     .split('\n')
     .filter((line) => line.startsWith(`${name} `) || line.startsWith(`${name}{`))

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import type { AtomicClient } from '../../../client/atomic-client.ts';
 import { buildGoProgram } from './go-program.ts';
-import { fillBy, firstReadOf, loadBy, patientClient } from './atomicraft-client.ts';
+import { fillBy, firstReadOf, loadBy, benchClient } from './atomicraft-client.ts';
 import { AtomicraftServers, type AtomicraftOptions } from './atomicraft-servers.ts';
 import { EtcdServers } from './etcd-servers.ts';
 import { GoClient } from './go-client.ts';
@@ -29,7 +29,7 @@ export async function atomicraft(
 ): Promise<AtomicraftTarget> {
   const servers = running.use(await AtomicraftServers.start({ size, ...options }));
   const { conf } = servers.cluster;
-  const client = running.use(patientClient(conf));
+  const client = running.use(benchClient(conf));
   return {
     system: 'atomicraft',
     operations: ['cas', 'get', 'exchange'],

@@ -19,7 +19,7 @@ import { timestamp } from '../../../operator/controller/kubernetes-time.ts';
 import { FakeWatch } from './fake-watch.ts';
 import { FieldOwnership } from './field-ownership.ts';
 import { frozenCopy, mergePatched, without, type JsonMap } from './json-value.ts';
-import { mustBeNewest, mustHold, mustNotExpect, refusal } from './preconditions.ts';
+import { mustBeNewest, mustHold, mustNotExpect, rejection } from './preconditions.ts';
 import { isSelected } from './selection.ts';
 import { effective } from './subresource.ts';
 
@@ -62,7 +62,7 @@ type Stored = {
   readonly ownership: FieldOwnership;
 };
 
-type Happening = {
+type Change = {
   readonly version: number;
   readonly kind: FakeKind;
   readonly old: KubernetesObject | undefined;
@@ -88,7 +88,7 @@ export class FakeApiServer implements KubernetesApi {
   readonly #options: FakeApiServerOptions;
   readonly #objects = new Map<string, Stored>();
   readonly #watches = new Set<OpenWatch>();
-  #history: Happening[] = [];
+  #changes: Change[] = [];
   /** Watches cannot start before this version. */
   #compactedAt = 0;
   /** Current resource version. Version 1 is the empty store, so no object has it. */
@@ -128,7 +128,7 @@ export class FakeApiServer implements KubernetesApi {
       const kind = this.#kindOf(type);
       const initial = asObject(kind.hasStatus === true ? without(object, 'status') : object);
       if (this.peek(type, object.metadata) !== undefined) {
-        throw refusal(409, 'AlreadyExists', `${nameOf(type, object.metadata)} already exists`);
+        throw rejection(409, 'AlreadyExists', `${nameOf(type, object.metadata)} already exists`);
       }
       const ownership = new FieldOwnership();
       ownership.changed({}, initial, 'create');
@@ -154,7 +154,7 @@ export class FakeApiServer implements KubernetesApi {
       const outcome = ownership.apply(live, applied, { manager, force });
       if ('conflict' in outcome) {
         const message = `conflict with ${outcome.owner} about ${outcome.conflict}`;
-        throw refusal(409, 'Conflict', message);
+        throw rejection(409, 'Conflict', message);
       }
       const result = outcome.object as KubernetesObject & JsonMap;
       if (dryRun) return frozenCopy(result) as unknown as T;
@@ -208,7 +208,7 @@ export class FakeApiServer implements KubernetesApi {
       const { object } = this.#mustFind(PODS, pod);
       mustHold(object, { uid });
       if (this.#options.mayEvict?.(object) === false) {
-        throw refusal(429, 'TooManyRequests', 'a disruption budget forbids the eviction');
+        throw rejection(429, 'TooManyRequests', 'a disruption budget forbids the eviction');
       }
       if (!dryRun) this.remove(PODS, pod);
     });
@@ -225,7 +225,7 @@ export class FakeApiServer implements KubernetesApi {
     const { resourceVersion, timeoutSeconds, signal } = options;
     const watch = await this.#serve({ verb: 'watch', type }, () => {
       if (Number(resourceVersion) < this.#compactedAt) {
-        throw refusal(410, 'Expired', `too old resource version: ${resourceVersion}`);
+        throw rejection(410, 'Expired', `too old resource version: ${resourceVersion}`);
       }
       return this.#open(this.#kindOf(type), options);
     });
@@ -297,7 +297,7 @@ export class FakeApiServer implements KubernetesApi {
   /** Discards past events. Watches that start from an earlier version fail with `Expired`. */
   compact(): void {
     this.#compactedAt = this.#version;
-    this.#history = [];
+    this.#changes = [];
   }
 
   /** Sends all open watches of a kind a bookmark. */
@@ -344,7 +344,7 @@ export class FakeApiServer implements KubernetesApi {
 
   #kindOf(type: ResourceType): FakeKind {
     const kind = this.#options.kinds.find((each) => isSameType(each, type));
-    if (kind === undefined) throw refusal(404, 'NotFound', `${type.plural} are not served`);
+    if (kind === undefined) throw rejection(404, 'NotFound', `${type.plural} are not served`);
     return kind;
   }
 
@@ -355,7 +355,7 @@ export class FakeApiServer implements KubernetesApi {
 
   #mustFind(type: ResourceType, key: ObjectKey): Stored {
     const stored = this.#find(type, key);
-    if (stored === undefined) throw refusal(404, 'NotFound', `${nameOf(type, key)} not found`);
+    if (stored === undefined) throw rejection(404, 'NotFound', `${nameOf(type, key)} not found`);
     return stored;
   }
 
@@ -375,7 +375,7 @@ export class FakeApiServer implements KubernetesApi {
     const kept = isSame ? old : this.#versioned(current);
     this.#objects.set(path, { kind, object: asObject(kept), ownership });
     if (isSame) return kept;
-    this.#happened({ kind, old, current: kept, object: kept });
+    this.#recordChange({ kind, old, current: kept, object: kept });
     const isFinal =
       kept.metadata.deletionTimestamp !== undefined &&
       (kept.metadata.finalizers ?? []).length === 0;
@@ -413,7 +413,7 @@ export class FakeApiServer implements KubernetesApi {
   #drop({ kind, object }: Stored): void {
     this.#objects.delete(pathOf(kind, object.metadata.namespace, object.metadata.name));
     const last = this.#versioned(object);
-    this.#happened({ kind, old: object, current: undefined, object: last });
+    this.#recordChange({ kind, old: object, current: undefined, object: last });
     this.#collect(object.metadata.uid);
   }
 
@@ -443,12 +443,12 @@ export class FakeApiServer implements KubernetesApi {
     }
   }
 
-  #happened(change: Omit<Happening, 'version'>): void {
-    const happening = { version: this.#version, ...change };
-    this.#history.push(happening);
+  #recordChange(change: Omit<Change, 'version'>): void {
+    const recorded = { version: this.#version, ...change };
+    this.#changes.push(recorded);
     for (const { kind, watch, options } of this.#watches) {
       if (!isSameType(kind, change.kind)) continue;
-      const event = eventOf(happening, options);
+      const event = eventOf(recorded, options);
       if (event !== undefined) watch.push(event);
     }
   }
@@ -457,10 +457,10 @@ export class FakeApiServer implements KubernetesApi {
     const watch = new FakeWatch(() => this.#watches.delete(open));
     const open = { watch, kind, options };
     this.#watches.add(open);
-    for (const happening of this.#history) {
-      if (happening.version <= Number(options.resourceVersion)) continue;
-      if (!isSameType(happening.kind, kind)) continue;
-      const event = eventOf(happening, options);
+    for (const recorded of this.#changes) {
+      if (recorded.version <= Number(options.resourceVersion)) continue;
+      if (!isSameType(recorded.kind, kind)) continue;
+      const event = eventOf(recorded, options);
       if (event !== undefined) watch.push(event);
     }
     return watch;
@@ -493,10 +493,7 @@ function specOf(object: KubernetesObject): unknown {
 }
 
 /** Returns the event that a watch sees for a change. An object can enter or leave its selection. */
-function eventOf(
-  { old, current, object }: Happening,
-  options: ListOptions,
-): WatchEvent | undefined {
+function eventOf({ old, current, object }: Change, options: ListOptions): WatchEvent | undefined {
   const wasIn = old !== undefined && isSelected(old, options);
   const isIn = current !== undefined && isSelected(current, options);
   if (!wasIn && !isIn) return undefined;

@@ -19,9 +19,9 @@ export class FieldOwnership {
     { manager, force }: { readonly manager: string; readonly force: boolean },
   ): { readonly object: JsonMap } | { readonly conflict: string; readonly owner: string } {
     const configuration = ownable(applied);
-    const wanted = leavesOf(configuration);
+    const desired = leavesOf(configuration);
     const present = leavesOf(live);
-    for (const [path, value] of wanted) {
+    for (const [path, value] of desired) {
       if (isDeepStrictEqual(present.get(path), value)) continue;
       const owner = [...this.#of(path)].find((other) => other !== manager);
       if (owner !== undefined && !force) return { conflict: path, owner };
@@ -29,11 +29,11 @@ export class FieldOwnership {
     }
     let object = live;
     for (const [path, owners] of this.#owners) {
-      if (!owners.has(manager) || wanted.has(path)) continue;
+      if (!owners.has(manager) || desired.has(path)) continue;
       owners.delete(manager);
       if (owners.size === 0) object = withoutLeaf(object, JSON.parse(path) as string[]);
     }
-    for (const path of wanted.keys()) this.#owners.set(path, this.#of(path).add(manager));
+    for (const path of desired.keys()) this.#owners.set(path, this.#of(path).add(manager));
     return { object: mergePatched(object, configuration) as JsonMap };
   }
 

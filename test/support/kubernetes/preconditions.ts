@@ -6,7 +6,7 @@ import type {
 } from '../../../operator/controller/kubernetes-object.ts';
 
 /** Returns the error with which an API server rejects a request. */
-export function refusal(code: number, reason: string, message: string): ApiError {
+export function rejection(code: number, reason: string, message: string): ApiError {
   return new ApiError(message, { code, reason });
 }
 
@@ -18,10 +18,10 @@ export function mustHold(
   { uid, resourceVersion }: Preconditions,
 ): void {
   if (uid !== undefined && uid !== metadata.uid) {
-    throw refusal(409, 'Conflict', `the uid of ${metadata.name} is ${metadata.uid ?? ''}`);
+    throw rejection(409, 'Conflict', `the uid of ${metadata.name} is ${metadata.uid ?? ''}`);
   }
   if (resourceVersion !== undefined && resourceVersion !== metadata.resourceVersion) {
-    throw refusal(409, 'Conflict', `${metadata.name} has been modified`);
+    throw rejection(409, 'Conflict', `${metadata.name} has been modified`);
   }
 }
 
@@ -32,12 +32,12 @@ export function mustBeNewest(
 ): void {
   if (resourceVersion !== undefined) mustHold(object, { resourceVersion });
   if (uid !== undefined && uid !== object.metadata.uid) {
-    throw refusal(422, 'Invalid', 'metadata.uid: field is immutable');
+    throw rejection(422, 'Invalid', 'metadata.uid: field is immutable');
   }
 }
 
 /** Checks an apply that creates an object. Any resource version is accepted, but a uid is not. */
 export function mustNotExpect({ name, uid }: ObjectMeta): void {
   if (uid === undefined) return;
-  throw refusal(409, 'Conflict', `uid mismatch: ${uid} is given, and there is no ${name}`);
+  throw rejection(409, 'Conflict', `uid mismatch: ${uid} is given, and there is no ${name}`);
 }

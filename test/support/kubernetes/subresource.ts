@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
 import type { JsonMap } from './json-value.ts';
-import { refusal } from './preconditions.ts';
+import { rejection } from './preconditions.ts';
 
 /**
  * Returns the effective result of a patch. A status patch changes only the status; other patches
@@ -20,10 +20,10 @@ export function effective(
 ): KubernetesObject & JsonMap {
   if (subresource === 'status') {
     if (kind.hasStatus === true) return { ...before, status: patched['status'] };
-    throw refusal(404, 'NotFound', `${kind.plural} have no status subresource`);
+    throw rejection(404, 'NotFound', `${kind.plural} have no status subresource`);
   }
   if (subresource !== undefined) {
-    throw refusal(404, 'NotFound', `${kind.plural} have no subresource ${subresource}`);
+    throw rejection(404, 'NotFound', `${kind.plural} have no subresource ${subresource}`);
   }
   return kind.hasStatus === true ? { ...patched, status: before['status'] } : patched;
 }

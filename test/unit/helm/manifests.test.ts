@@ -32,7 +32,7 @@ function manifests(path: string): readonly Manifest[] {
 }
 
 /** Formats rules as sorted `group/resource: verbs` lines. */
-function rights(rules: readonly Rule[] = []): readonly string[] {
+function permissions(rules: readonly Rule[] = []): readonly string[] {
   return rules
     .flatMap(({ apiGroups, resources, resourceNames, verbs }) => {
       const names = resourceNames === undefined ? '' : ` (${resourceNames.join(' ')})`;
@@ -48,7 +48,7 @@ function rights(rules: readonly Rule[] = []): readonly string[] {
 const NAMESPACE_LABEL = 'kubernetes.io/metadata.name';
 const ALL_BUT_UPDATE = 'create delete get list patch watch';
 /** Permissions of the operator in a namespace. Add only permissions that it needs. */
-const RIGHTS = [
+const PERMISSIONS = [
   'apps/controllerrevisions: get',
   'apps/statefulsets: create delete get list patch watch',
   'atomicraft.dev/atomicclusterrecoveries/status: patch',
@@ -71,7 +71,7 @@ const RIGHTS = [
 ];
 
 /** Permissions to check that approvals are enforced, limited to two named objects. */
-const GUARD_RIGHTS = ['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].map(
+const GUARD_PERMISSIONS = ['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].map(
   (plural) => `admissionregistration.k8s.io/${plural} (atomicraft-recovery-approvals): get`,
 );
 
@@ -79,19 +79,19 @@ const guarded = manifests(`${GOLDEN}/operator-of-one-guarded-namespace.yaml`);
 const oneNamespace = manifests(`${GOLDEN}/operator-of-one-namespace.yaml`);
 const everything = manifests(`${GOLDEN}/operator-with-everything.yaml`);
 const rulesOf = (objects: readonly Manifest[], kind: string, name: string): readonly string[] =>
-  rights(objects.find((one) => one.kind === kind && one.metadata.name === name)?.rules);
+  permissions(objects.find((one) => one.kind === kind && one.metadata.name === name)?.rules);
 
 describe("the operator's permissions", () => {
   it('include reading nodes and volumes when it watches all namespaces', () => {
     const wide = ['core/nodes: get list watch', 'core/persistentvolumes: get list watch'];
     expect(rulesOf(everything, 'ClusterRole', 'space-release')).toEqual(
-      [...RIGHTS, ...wide, ...GUARD_RIGHTS].sort(),
+      [...PERMISSIONS, ...wide, ...GUARD_PERMISSIONS].sort(),
     );
   });
 
   it('include reading the guard policies when a single-namespace release installs them', () => {
-    expect(rulesOf(guarded, 'Role', 'release')).toEqual(RIGHTS);
-    expect(rulesOf(guarded, 'ClusterRole', 'space-release-guard')).toEqual(GUARD_RIGHTS);
+    expect(rulesOf(guarded, 'Role', 'release')).toEqual(PERMISSIONS);
+    expect(rulesOf(guarded, 'ClusterRole', 'space-release-guard')).toEqual(GUARD_PERMISSIONS);
   });
 
   it('never include approve, which only the approver role grants', () => {
@@ -109,7 +109,7 @@ describe("the operator's permissions", () => {
   });
 
   it('are all namespaced when it watches one namespace', () => {
-    expect(rulesOf(oneNamespace, 'Role', 'release')).toEqual(RIGHTS);
+    expect(rulesOf(oneNamespace, 'Role', 'release')).toEqual(PERMISSIONS);
     expect(oneNamespace.filter(({ kind }) => kind.startsWith('Cluster'))).toEqual([]);
     const places = new Set(oneNamespace.map(({ metadata }) => metadata.namespace));
     expect([...places].sort()).toEqual(['counters', 'space']);
@@ -132,7 +132,7 @@ describe("the operator's permissions", () => {
   it('match the current templates', () => {
     const text = read('helm/atomic-operator/templates/_helpers.tpl');
     const [, rules = ''] = /define "operator\.rules" -}}\n([\s\S]*?){{- end }}/.exec(text) ?? [];
-    expect(rights(parse(rules) as readonly Rule[])).toEqual(RIGHTS);
+    expect(permissions(parse(rules) as readonly Rule[])).toEqual(PERMISSIONS);
   });
 });
 

@@ -10,7 +10,7 @@ const read = (path: string): string => readFileSync(join(CHARTS, path), 'utf8');
 type JsonSchema = Parameters<typeof z.fromJSONSchema>[0];
 
 /** Returns a validator for the chart's values schema, which Helm also applies. */
-function judge(chart: string): z.ZodType {
+function valuesSchema(chart: string): z.ZodType {
   return z.fromJSONSchema(JSON.parse(read(`${chart}/values.schema.json`)) as JsonSchema);
 }
 
@@ -23,7 +23,7 @@ const FOREIGN = ['resources'];
 const GROUPS = ['crds', 'guardPolicies', 'monitoring', 'test'];
 
 /** Returns the paths of values that have no comment. */
-function unexplained(map: YAMLMap, prefix = ''): readonly string[] {
+function uncommented(map: YAMLMap, prefix = ''): readonly string[] {
   return map.items.flatMap(({ key, value }, at) => {
     if (!isScalar(key)) return [];
     const path = `${prefix}${String(key.value)}`;
@@ -31,13 +31,13 @@ function unexplained(map: YAMLMap, prefix = ''): readonly string[] {
     const comment = key.commentBefore ?? (at === 0 ? map.commentBefore : undefined);
     const bare = (comment ?? '') === '' && !GROUPS.includes(path) ? [path] : [];
     const inside = isMap(value) && !FOREIGN.includes(path) ? value : undefined;
-    return [...bare, ...(inside === undefined ? [] : unexplained(inside, `${path}.`))];
+    return [...bare, ...(inside === undefined ? [] : uncommented(inside, `${path}.`))];
   });
 }
 
 describe.each(['atomic-operator', 'atomic-cluster'])('the values of %s', (chart) => {
   it('match its schema', () => {
-    expect(judge(chart).safeParse(defaults(chart)).error).toBeUndefined();
+    expect(valuesSchema(chart).safeParse(defaults(chart)).error).toBeUndefined();
   });
 
   it('each have a comment', () => {
@@ -45,7 +45,7 @@ describe.each(['atomic-operator', 'atomic-cluster'])('the values of %s', (chart)
     if (!isMap(document)) throw new Error(`values.yaml of ${chart} is not a map`);
     // A comment at the very top belongs to the document.
     const [first] = document.items;
-    expect(unexplained(document).filter((path) => path !== String(first?.key))).toEqual([]);
+    expect(uncommented(document).filter((path) => path !== String(first?.key))).toEqual([]);
   });
 });
 
@@ -71,7 +71,7 @@ describe('the values of the operator', () => {
     ['a string instead of a boolean', { crds: { enabled: 'yes' } }],
     ['a string instead of a list', { tolerations: 'all' }],
   ])('may not be %s', (_name, values) => {
-    expect(judge('atomic-operator').safeParse(values).success).toBe(false);
+    expect(valuesSchema('atomic-operator').safeParse(values).success).toBe(false);
   });
 });
 
@@ -89,14 +89,14 @@ describe('the values of a cluster', () => {
     ['a version that is not a valid image tag', { version: 'a b' }],
     ['an unknown test setting', { test: { images: 'a/b:1' } }],
   ])('may not have %s', (_name, values) => {
-    expect(judge('atomic-cluster').safeParse(values).success).toBe(false);
+    expect(valuesSchema('atomic-cluster').safeParse(values).success).toBe(false);
   });
 
   it('may be the spec of an example', () => {
     for (const name of ['minimal', 'production']) {
       const file = join(CHARTS, `../deploy/examples/${name}.yaml`);
       const { spec } = parse(readFileSync(file, 'utf8')) as { readonly spec: unknown };
-      expect(judge('atomic-cluster').safeParse(spec).error).toBeUndefined();
+      expect(valuesSchema('atomic-cluster').safeParse(spec).error).toBeUndefined();
     }
   });
 });
