@@ -4,7 +4,7 @@ import { pauseFor } from '../../client/cli/terminal.ts';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import { chooseTarget, namesOf } from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './fault-context.ts';
 
 const FLOOD_CONNECTIONS = 1_000;
 const FLOOD_TIMEOUT_MS = 1_000;

@@ -4,7 +4,7 @@ import type { SimulationRandom } from '../simulation/random.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { chooseTarget, kill, namesOf } from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './fault-context.ts';
 import type { Fault } from './tally.ts';
 
 /**

@@ -4,7 +4,7 @@ import * as disks from './disk-faults.ts';
 import * as members from './member-faults.ts';
 import * as network from './network-faults.ts';
 import * as processes from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './fault-context.ts';
 
 type Inject = (context: Scene, random: SimulationRandom, durationMs: number) => Promise<void>;
 

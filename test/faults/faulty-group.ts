@@ -11,14 +11,14 @@ import { eventually } from '../cluster/environment/wait.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
-import { ClientPool } from './client-crowd.ts';
+import { ClientPool } from './client-pool.ts';
 import { drawnKinds, inject, type FaultKind } from './fault-kinds.ts';
-import { LoadChecker } from './judgement.ts';
+import { LoadChecker } from './load-checker.ts';
 import { peersOf } from './member-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './fault-context.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
-import { ServerProcesses } from './victims.ts';
+import { ServerProcesses } from './server-processes.ts';
 
 export type FaultyGroupOptions = {
   readonly cluster: ClusterProcess;

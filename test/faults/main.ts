@@ -5,7 +5,7 @@ import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import { requireRealDisk } from '../bench/report/machine.ts';
 import { commit } from '../simulation/report/record.ts';
 import { writeJestReport } from './jest-report.ts';
-import { canUseNamespaces, runStoppable, stopSignal } from './private-machine.ts';
+import { canUseNamespaces, runStoppable, stopSignal } from './namespaces.ts';
 import { record, reportText } from './report.ts';
 import { runGroup } from './run-group.ts';
 

@@ -3,7 +3,7 @@ import { MembershipError } from '../../client/errors/membership-error.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { namesOf } from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './fault-context.ts';
 import type { Fault } from './tally.ts';
 
 /** Time to wait for a server to listen before it is added. */

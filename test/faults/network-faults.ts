@@ -2,7 +2,7 @@ import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { chooseTarget, namesOf } from './process-faults.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './fault-context.ts';
 import type { Disturbance, Endpoint, ServerNetwork } from './server-network.ts';
 import type { Fault } from './tally.ts';
 

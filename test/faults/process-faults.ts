@@ -1,7 +1,7 @@
 import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
-import type { Scene } from './scene.ts';
+import type { Scene } from './fault-context.ts';
 
 const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 10_000;

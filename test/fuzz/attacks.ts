@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { ATOMIC_SERVICE } from '../../server/atomic/service/session-request.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import { METHODS } from './methods.ts';
-import { framesTo, sessionRequests } from './strangers.ts';
-import type { Ports, Recordings } from './victim.ts';
-import { mutated, randomMessage } from './wild-bytes.ts';
+import { framesTo, sessionRequests } from './sample-messages.ts';
+import type { Ports, Recordings } from './target-server.ts';
+import { mutated, randomMessage } from './random-bytes.ts';
 
 /** Raw bytes on a new connection, or the body of one call on a shared HTTP/2 connection. */
 export type Attack =

@@ -5,7 +5,7 @@ import { readDisk } from '../../server/raft/storage/read-disk.ts';
 import type { SimulatedDisk } from '../support/simulated-disk.ts';
 import { usedDisk } from '../support/used-disk.ts';
 import type { Decoder } from './decoder.ts';
-import { mutated } from './wild-bytes.ts';
+import { mutated } from './random-bytes.ts';
 
 const DATA = '/data';
 /** Size of the checksum trailer in our files. braft's files do not have it. */

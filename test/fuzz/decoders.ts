@@ -22,8 +22,8 @@ import { dataFolderDecoders } from './data-folder.ts';
 import { METHODS } from './methods.ts';
 import { safetyCopyDecoder } from './safety-copy.ts';
 import { snapshotDecoders } from './snapshots.ts';
-import { framesTo, SAMPLES, sessionRequests } from './strangers.ts';
-import { mutated, randomMessage } from './wild-bytes.ts';
+import { framesTo, SAMPLES, sessionRequests } from './sample-messages.ts';
+import { mutated, randomMessage } from './random-bytes.ts';
 
 const WRITE_ID = { sessionId: 7, sequence: 3, lowestPending: 2 };
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { Attacker } from './attacker.ts';
 import { attacks, type Attack } from './attacks.ts';
-import { TargetServer, type Footprint } from './victim.ts';
+import { TargetServer, type Footprint } from './target-server.ts';
 
 /** Number of inputs in flight at once. */
 const BATCH = 64;

@@ -3,7 +3,7 @@ import type { Column } from '../support/markdown-table.ts';
 import { commit } from '../simulation/report/record.ts';
 import type { FlipCounts } from './bit-flips.ts';
 import type { Tally } from './decoder.ts';
-import type { Footprint } from './victim.ts';
+import type { Footprint } from './target-server.ts';
 
 /** Result of a run that found no bug. */
 export type Report = {

@@ -6,7 +6,7 @@ import { makeSafetyCopy, restoreSafetyCopy } from '../../server/raft/storage/saf
 import { peer } from '../support/core-cluster.ts';
 import { usedDisk } from '../support/used-disk.ts';
 import type { Decoder } from './decoder.ts';
-import { mutated } from './wild-bytes.ts';
+import { mutated } from './random-bytes.ts';
 
 const DATA = '/data';
 const PLAN_HASH = 'c0ffee03';

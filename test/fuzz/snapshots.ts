@@ -9,7 +9,7 @@ import { freezeState, snapshotBlocks } from '../../server/atomic/snapshot/save.t
 import { TurnBudget } from '../../server/atomic/turn-budget.ts';
 import { systemClock } from '../../server/raft/node/clock.ts';
 import type { Decoder } from './decoder.ts';
-import { mutated } from './wild-bytes.ts';
+import { mutated } from './random-bytes.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 

@@ -3,7 +3,7 @@ import type { ClusterProcess, ServerProcess } from '../support/cluster-process.t
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerNetwork } from './server-network.ts';
 import type { Tally } from './tally.ts';
-import type { ServerProcesses } from './victims.ts';
+import type { ServerProcesses } from './server-processes.ts';
 
 /** The system under test and the state that all faults share. */
 export type FaultContext = {

@@ -4,7 +4,7 @@ import {
   type HistoryCall,
   type HistoryResult,
 } from '../../client/testing/history.ts';
-import { LoadChecker } from './judgement.ts';
+import { LoadChecker } from './load-checker.ts';
 
 /** In-memory registers that record a history and can return wrong values. */
 class Registers {
