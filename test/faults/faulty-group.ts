@@ -86,7 +86,7 @@ export class FaultyGroup implements AsyncDisposable {
       tally: this.#tally,
       slow: new Set(),
       changing: { now: false },
-      victims: new ServerProcesses(cluster),
+      processes: new ServerProcesses(cluster),
       admin: new MembershipClient({
         group: 'Atomic',
         conf: peers,

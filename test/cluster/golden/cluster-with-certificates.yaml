@@ -17,7 +17,7 @@ spec:
     secretName: members
 ---
 # Source: atomic-cluster/templates/tests/round-trip.yaml
-# Through the Service that clients use: a write, a compare-exchange that fits, and one that does not.
+# Runs a write, a matching compare-exchange and a mismatching one through the client Service.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -52,7 +52,7 @@ spec:
           atomic exchange 9007199254740991 1 --timeout-ms=60000
           atomic cas 9007199254740991 1 2 --timeout-ms=60000
           test "$(atomic get 9007199254740991 --timeout-ms=60000)" = 2
-          # Refused, by its own exit code: any other failure is one.
+          # A mismatch has exit code 5. Any other exit code fails the test.
           code=0
           atomic cas 9007199254740991 1 3 --timeout-ms=60000 || code=$?
           test "$code" = 5

@@ -13,7 +13,6 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.1.0
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -42,7 +41,6 @@ rules:
       - update
       - patch
       - approve
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -62,7 +60,6 @@ rules:
     resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
     resourceNames: [atomicraft-recovery-approvals]
     verbs: [get]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -105,7 +102,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -128,22 +124,23 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/status]
     verbs: [patch]
-  # No approve: that is for people.
+  # The verb approve is reserved for administrators.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries]
     verbs: [get, list, watch, create]
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # Reads a volume whose own pod cannot run.
+  # Jobs inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [create, delete]
-  # Owner references that block deletion, where the cluster checks them.
+  # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]
     verbs: [update]
-  # Delete: without its pods, to create it again with another size of volumes.
+  # To change the volume size, the operator deletes the StatefulSet (keeping its pods) and recreates
+  # it.
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -171,14 +168,13 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Where the Prometheus operator is installed.
+  # Used only if the Prometheus operator is installed.
   - apiGroups: [monitoring.coreos.com]
     resources: [servicemonitors]
     verbs: [get, create, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -202,7 +198,6 @@ subjects:
   - kind: ServiceAccount
     name: release
     namespace: space
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -226,7 +221,6 @@ subjects:
   - kind: ServiceAccount
     name: release
     namespace: space
-
 ---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: v1
@@ -383,7 +377,6 @@ spec:
     - expression: "!variables.approves || authorizer.group('atomicraft.dev').resource('atomicclusterrecoveries').namespace(request.namespace).name(object.metadata.?name.orValue('')).check('approve').allowed()"
       message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -417,7 +410,6 @@ spec:
     - expression: "!(oldObject.?status.?state.orValue('') in ['SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'])"
       message: "cannot delete a recovery that is in progress: finish it first with kubectl atomic recover reopen, rollback or abort"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -448,7 +440,6 @@ spec:
     - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || request.userInfo.username == 'system:serviceaccount:space:release'
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -480,7 +471,6 @@ spec:
     - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || request.userInfo.username == 'system:serviceaccount:space:release'
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -493,7 +483,6 @@ spec:
   policyName: atomicraft-recovery-approvals
   validationActions:
     - Deny
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -506,7 +495,6 @@ spec:
   policyName: atomicraft-recovery-deletions
   validationActions:
     - Deny
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -523,7 +511,6 @@ spec:
     namespaceSelector:
       matchLabels:
         kubernetes.io/metadata.name: "counters"
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -542,8 +529,8 @@ spec:
         kubernetes.io/metadata.name: "counters"
 ---
 # Source: atomic-operator/templates/tests/operator-ready.yaml
-# Ready only when the definition of AtomicCluster is served and everything was listed once. Without the
-# labels of the operator: its Service and its disruption budget would take this pod for one.
+# The operator is ready once the AtomicCluster CRD is served and its caches have synced. This pod
+# omits the operator's labels so that the Service and the PodDisruptionBudget do not select it.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -573,25 +560,25 @@ spec:
         - /usr/bin/node
         - -e
         - |
-          // Nodes learn of a Service a moment after its pod is ready.
+          // A Service becomes reachable shortly after its pod is ready.
           const url = 'http://release-metrics:8081/readyz';
           const endsAt = Date.now() + 30_000;
           const isReady = async () => {
             try {
-              const answer = await fetch(url);
-              console.log(answer.status, await answer.text());
-              return answer.ok;
+              const response = await fetch(url);
+              console.log(response.status, await response.text());
+              return response.ok;
             } catch (error) {
               console.log(String(error.cause ?? error));
               return false;
             }
           };
-          const ask = async () => {
+          const poll = async () => {
             if (await isReady()) process.exit(0);
             if (Date.now() > endsAt) process.exit(1);
-            setTimeout(ask, 1_000);
+            setTimeout(poll, 1_000);
           };
-          ask();
+          poll();
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:

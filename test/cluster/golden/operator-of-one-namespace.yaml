@@ -13,7 +13,6 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.1.0
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -33,7 +32,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -56,22 +54,23 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/status]
     verbs: [patch]
-  # No approve: that is for people.
+  # The verb approve is reserved for administrators.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries]
     verbs: [get, list, watch, create]
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # Reads a volume whose own pod cannot run.
+  # Jobs inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [create, delete]
-  # Owner references that block deletion, where the cluster checks them.
+  # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]
     verbs: [update]
-  # Delete: without its pods, to create it again with another size of volumes.
+  # To change the volume size, the operator deletes the StatefulSet (keeping its pods) and recreates
+  # it.
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -99,14 +98,13 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Where the Prometheus operator is installed.
+  # Used only if the Prometheus operator is installed.
   - apiGroups: [monitoring.coreos.com]
     resources: [servicemonitors]
     verbs: [get, create, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -130,7 +128,6 @@ subjects:
   - kind: ServiceAccount
     name: release
     namespace: space
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -277,8 +274,8 @@ spec:
             readOnlyRootFilesystem: true
 ---
 # Source: atomic-operator/templates/tests/operator-ready.yaml
-# Ready only when the definition of AtomicCluster is served and everything was listed once. Without the
-# labels of the operator: its Service and its disruption budget would take this pod for one.
+# The operator is ready once the AtomicCluster CRD is served and its caches have synced. This pod
+# omits the operator's labels so that the Service and the PodDisruptionBudget do not select it.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -308,25 +305,25 @@ spec:
         - /usr/bin/node
         - -e
         - |
-          // Nodes learn of a Service a moment after its pod is ready.
+          // A Service becomes reachable shortly after its pod is ready.
           const url = 'http://release-metrics:8081/readyz';
           const endsAt = Date.now() + 30_000;
           const isReady = async () => {
             try {
-              const answer = await fetch(url);
-              console.log(answer.status, await answer.text());
-              return answer.ok;
+              const response = await fetch(url);
+              console.log(response.status, await response.text());
+              return response.ok;
             } catch (error) {
               console.log(String(error.cause ?? error));
               return false;
             }
           };
-          const ask = async () => {
+          const poll = async () => {
             if (await isReady()) process.exit(0);
             if (Date.now() > endsAt) process.exit(1);
-            setTimeout(ask, 1_000);
+            setTimeout(poll, 1_000);
           };
-          ask();
+          poll();
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:

@@ -35,7 +35,6 @@ metadata:
     app.kubernetes.io/part-of: atomicraft
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.1.0
-
 ---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: v1
@@ -125,7 +124,7 @@ data:
         {
           "id": 1,
           "title": "Leader",
-          "description": "The member that leads, by its own word. Without one, nothing is read or written. Two are leaders of two histories of the group.",
+          "description": "The member that reports being the leader. Without a leader, reads and writes fail. Two leaders indicate two lineages of the group.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -156,7 +155,7 @@ data:
               "color": {
                 "mode": "thresholds"
               },
-              "noValue": "no member answers"
+              "noValue": "no member responds"
             },
             "overrides": []
           },
@@ -174,7 +173,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "((max by (pod) (raft_is_leader{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) == 1) / scalar(sum(raft_is_leader{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}))) or label_replace(max(raft_is_leader{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) == 0, \"pod\", \"nobody\", \"\", \"\")",
+              "expr": "((max by (pod) (raft_is_leader{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) == 1) / scalar(sum(raft_is_leader{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}))) or label_replace(max(raft_is_leader{namespace=\"$namespace\",atomicraft_dev_cluster=\"$cluster\"}) == 0, \"pod\", \"none\", \"\", \"\")",
               "legendFormat": "{{pod}}",
               "instant": true,
               "range": false
@@ -183,8 +182,8 @@ data:
         },
         {
           "id": 2,
-          "title": "The operator says",
-          "description": "The reason of the condition Ready.",
+          "title": "Operator status",
+          "description": "Reason of the Ready condition.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -242,8 +241,8 @@ data:
         },
         {
           "id": 3,
-          "title": "Members missing",
-          "description": "Those that do not answer their leader; without one, voters that do not answer Prometheus.",
+          "title": "Unresponsive members",
+          "description": "Members that do not respond to the leader. Without a leader, voters that Prometheus cannot scrape.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -305,8 +304,8 @@ data:
         },
         {
           "id": 4,
-          "title": "More may fail",
-          "description": "Voters that may still fail without an outage. A group of one or two never stands any failure.",
+          "title": "Fault tolerance",
+          "description": "Number of additional voters that can fail without an outage. Always zero for a group of one or two.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -364,8 +363,8 @@ data:
         },
         {
           "id": 5,
-          "title": "Least free disk",
-          "description": "Of all members.",
+          "title": "Lowest free disk space",
+          "description": "Minimum over all members.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -429,7 +428,7 @@ data:
         {
           "id": 6,
           "title": "Writes",
-          "description": "Operations applied a second.",
+          "description": "Operations applied per second.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -485,7 +484,7 @@ data:
         {
           "id": 7,
           "title": "Write latency, p99",
-          "description": "From proposing a batch of writes to having applied it.",
+          "description": "Time from proposing a batch of writes until it is applied.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -551,7 +550,7 @@ data:
         },
         {
           "id": 8,
-          "title": "Work",
+          "title": "Traffic",
           "type": "row",
           "collapsed": false,
           "gridPos": {
@@ -565,7 +564,7 @@ data:
         {
           "id": 9,
           "title": "Writes",
-          "description": "Operations applied by each member; a member that comes back catches up at once.",
+          "description": "Operations applied by each member. A spike shows a member that is catching up.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -609,7 +608,7 @@ data:
         {
           "id": 10,
           "title": "Latency",
-          "description": "From proposing a batch of writes to having applied it; confirming a batch of reads.",
+          "description": "Writes: time from proposing a batch until it is applied. Reads: time to confirm a batch.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -675,8 +674,8 @@ data:
         },
         {
           "id": 12,
-          "title": "Who leads",
-          "description": "By its own word. A gap is a time without a leader; two at once lead two histories of the group.",
+          "title": "Leadership",
+          "description": "As reported by each member. A gap is a period without a leader. Two leaders at once indicate two lineages of the group.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -727,8 +726,8 @@ data:
         },
         {
           "id": 13,
-          "title": "Silence",
-          "description": "Time since a member last answered its leader.",
+          "title": "Time since last response",
+          "description": "Time since each member last responded to the leader.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -771,8 +770,8 @@ data:
         },
         {
           "id": 14,
-          "title": "Lag",
-          "description": "Entries that a member lacks, as the leader sees it.",
+          "title": "Replication lag",
+          "description": "Number of entries that each member is behind, according to the leader.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -829,7 +828,7 @@ data:
         {
           "id": 16,
           "title": "Log sync, p99",
-          "description": "How long the disk takes to make writes durable. Every write waits for a majority of them.",
+          "description": "Time to sync the log to disk. Every write waits for the syncs of a majority of the members.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -873,7 +872,7 @@ data:
         {
           "id": 17,
           "title": "Event loop lag, p99",
-          "description": "How long a process is held up. Near the election timeout, leaders change for no other reason.",
+          "description": "Event loop delay of each process. A delay near the election timeout causes unnecessary elections.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -917,7 +916,7 @@ data:
         {
           "id": 18,
           "title": "Free disk",
-          "description": "What is left for data.",
+          "description": "Free space on the data volume.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -960,8 +959,8 @@ data:
         },
         {
           "id": 19,
-          "title": "Processor",
-          "description": "Of one core.",
+          "title": "CPU",
+          "description": "CPU usage relative to one core.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -1005,7 +1004,7 @@ data:
         {
           "id": 20,
           "title": "Memory",
-          "description": "Of each process.",
+          "description": "Memory usage of each process.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -1049,7 +1048,7 @@ data:
         {
           "id": 21,
           "title": "Counters",
-          "description": "In the map.",
+          "description": "Number of stored counters.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -1107,7 +1106,7 @@ data:
         {
           "id": 23,
           "title": "Term",
-          "description": "Grows with every election.",
+          "description": "The Raft term, which increases with every election.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -1152,7 +1151,7 @@ data:
         {
           "id": 24,
           "title": "Log",
-          "description": "Entries that are kept. A snapshot takes the place of the older ones.",
+          "description": "Number of entries in the log. Older entries are compacted into a snapshot.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -1195,8 +1194,8 @@ data:
         },
         {
           "id": 25,
-          "title": "Refused messages a minute",
-          "description": "Of peers, by reason: another history, another disk, another cluster.",
+          "title": "Rejected messages per minute",
+          "description": "Rejected peer messages by reason, such as a lineage, incarnation or cluster ID mismatch.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -1239,8 +1238,6 @@ data:
         }
       ]
     }
-    
-
 ---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: v1
@@ -1295,8 +1292,8 @@ data:
       "panels": [
         {
           "id": 1,
-          "title": "Who works",
-          "description": "The operator that holds the Lease. Clusters go on without one, but nobody scales, rolls or heals them.",
+          "title": "Active operator",
+          "description": "The operator pod that holds the Lease. Without one, clusters keep serving but are not scaled, upgraded or repaired.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -1327,7 +1324,7 @@ data:
               "color": {
                 "mode": "thresholds"
               },
-              "noValue": "nobody"
+              "noValue": "none"
             },
             "overrides": []
           },
@@ -1345,7 +1342,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "(max by (pod) (leader_election_master_status) == 1) or label_replace(max(leader_election_master_status) == 0, \"pod\", \"nobody\", \"\", \"\")",
+              "expr": "(max by (pod) (leader_election_master_status) == 1) or label_replace(max(leader_election_master_status) == 0, \"pod\", \"none\", \"\", \"\")",
               "legendFormat": "{{pod}}",
               "instant": true,
               "range": false
@@ -1355,7 +1352,7 @@ data:
         {
           "id": 2,
           "title": "Clusters",
-          "description": "AtomicClusters that it looks after.",
+          "description": "Number of AtomicClusters that the operator manages.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -1410,7 +1407,7 @@ data:
         {
           "id": 3,
           "title": "Without a leader",
-          "description": "Clusters that answer neither reads nor writes.",
+          "description": "Clusters that cannot serve reads or writes.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -1472,8 +1469,8 @@ data:
         },
         {
           "id": 4,
-          "title": "Wait for a person",
-          "description": "The operator cannot go on with them by itself.",
+          "title": "Need intervention",
+          "description": "Clusters on which the operator cannot make progress without an administrator.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -1535,8 +1532,8 @@ data:
         },
         {
           "id": 5,
-          "title": "Members missing",
-          "description": "Clusters in which fewer members may fail than they are meant for.",
+          "title": "Degraded",
+          "description": "Clusters whose fault tolerance is lower than their size should provide.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -1598,8 +1595,8 @@ data:
         },
         {
           "id": 6,
-          "title": "Failures in 10 minutes",
-          "description": "Passes over a cluster that ended with an error.",
+          "title": "Errors in 10 minutes",
+          "description": "Reconciliations that ended with an error.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -1663,7 +1660,7 @@ data:
         {
           "id": 7,
           "title": "Approvals",
-          "description": "Whether only those can approve a recovery who may.",
+          "description": "Whether the permission to approve a recovery is enforced.",
           "type": "stat",
           "datasource": {
             "type": "prometheus",
@@ -1700,11 +1697,11 @@ data:
                   "type": "value",
                   "options": {
                     "0": {
-                      "text": "unguarded",
+                      "text": "not enforced",
                       "index": 0
                     },
                     "1": {
-                      "text": "guarded",
+                      "text": "enforced",
                       "index": 1
                     }
                   }
@@ -1737,7 +1734,7 @@ data:
         {
           "id": 8,
           "title": "Clusters that are not ready",
-          "description": "With the reason of the condition Ready. kubectl atomic explain NAME says more.",
+          "description": "Shows the reason of the Ready condition. Run kubectl atomic explain NAME for details.",
           "type": "table",
           "datasource": {
             "type": "prometheus",
@@ -1795,8 +1792,8 @@ data:
         },
         {
           "id": 9,
-          "title": "Recoveries that are not over",
-          "description": "kubectl atomic recover status NAME says what each waits for.",
+          "title": "Unfinished recoveries",
+          "description": "Run kubectl atomic recover status NAME to see what a recovery is waiting for.",
           "type": "table",
           "datasource": {
             "type": "prometheus",
@@ -1855,7 +1852,7 @@ data:
         {
           "id": 10,
           "title": "Clusters by state",
-          "description": "By the reason of the condition Ready.",
+          "description": "Number of clusters by the reason of the Ready condition.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -1952,7 +1949,7 @@ data:
         },
         {
           "id": 11,
-          "title": "Work",
+          "title": "Reconciliation",
           "type": "row",
           "collapsed": false,
           "gridPos": {
@@ -1965,8 +1962,8 @@ data:
         },
         {
           "id": 12,
-          "title": "Passes",
-          "description": "Over a cluster, by how they ended.",
+          "title": "Reconciliations",
+          "description": "Reconciliations by result.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -2009,8 +2006,8 @@ data:
         },
         {
           "id": 13,
-          "title": "Duration of a pass",
-          "description": "Most of it is waiting for the API server and the members.",
+          "title": "Reconciliation duration",
+          "description": "Most of this time is spent waiting for the API server and the members.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -2058,8 +2055,8 @@ data:
         },
         {
           "id": 14,
-          "title": "Wait in the queue, p99",
-          "description": "It grows when there are too few workers, or passes take long.",
+          "title": "Work queue latency, p99",
+          "description": "Increases when there are too few workers or reconciliations are slow.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -2116,7 +2113,7 @@ data:
         {
           "id": 16,
           "title": "Requests to the API server",
-          "description": "By method and answer.",
+          "description": "Requests by method and status code.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -2159,8 +2156,8 @@ data:
         },
         {
           "id": 17,
-          "title": "Trouble a minute",
-          "description": "Lists and watches that broke off and were begun anew; events that could not be sent, or that were more than one object may have.",
+          "title": "Errors per minute",
+          "description": "Lists and watches that failed and were restarted, and events that could not be sent or exceeded the per-object rate limit.",
           "type": "timeseries",
           "datasource": {
             "type": "prometheus",
@@ -2197,7 +2194,7 @@ data:
             {
               "refId": "A",
               "expr": "sum(60 * rate(reflector_failures_total[$__rate_interval]))",
-              "legendFormat": "broken lists and watches"
+              "legendFormat": "failed lists and watches"
             },
             {
               "refId": "B",
@@ -2243,7 +2240,6 @@ rules:
       - update
       - patch
       - approve
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2265,22 +2261,23 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/status]
     verbs: [patch]
-  # No approve: that is for people.
+  # The verb approve is reserved for administrators.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries]
     verbs: [get, list, watch, create]
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusterrecoveries/status]
     verbs: [patch]
-  # Reads a volume whose own pod cannot run.
+  # Jobs inspect the volume of a member whose pod cannot run.
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [create, delete]
-  # Owner references that block deletion, where the cluster checks them.
+  # Required to set blockOwnerDeletion if the API server enforces owner reference permissions.
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters/finalizers]
     verbs: [update]
-  # Delete: without its pods, to create it again with another size of volumes.
+  # To change the volume size, the operator deletes the StatefulSet (keeping its pods) and recreates
+  # it.
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -2308,14 +2305,14 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Where the Prometheus operator is installed.
+  # Used only if the Prometheus operator is installed.
   - apiGroups: [monitoring.coreos.com]
     resources: [servicemonitors]
     verbs: [get, create, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # Whether the node of a volume is gone for good.
+  # Used to detect that a volume's node no longer exists.
   - apiGroups: ['']
     resources: [nodes, persistentvolumes]
     verbs: [get, list, watch]
@@ -2323,10 +2320,9 @@ rules:
     resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
     resourceNames: [atomicraft-recovery-approvals]
     verbs: [get]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
-# For people: who may view or edit in a namespace may do so with AtomicClusters and plans of recoveries.
+# Adds AtomicClusters and AtomicClusterRecoveries to the built-in view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -2344,7 +2340,6 @@ rules:
   - apiGroups: [atomicraft.dev]
     resources: [atomicclusters, atomicclusterrecoveries]
     verbs: [get, list, watch]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2388,7 +2383,6 @@ subjects:
   - kind: ServiceAccount
     name: release
     namespace: space
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2408,7 +2402,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
-
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2432,7 +2425,6 @@ subjects:
   - kind: ServiceAccount
     name: release
     namespace: space
-
 ---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: v1
@@ -2456,7 +2448,6 @@ spec:
     - name: http
       port: 8081
       targetPort: http
-
 ---
 # Source: atomic-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -2565,7 +2556,6 @@ spec:
             capabilities:
               drop: [ALL]
             readOnlyRootFilesystem: true
-
 ---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -2582,13 +2572,13 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.1.0
 spec:
-  # Alerts about clusters and their operator; docs/operations.md says what each one means. The chart makes
-  # a PrometheusRule of this file (monitoring.prometheusRule). Without the Prometheus operator, name it in
-  # rule_files, and give the samples of each member the labels namespace, atomicraft_dev_cluster and pod.
+  # Alerts for clusters and the operator; docs/operations.md explains each one. The chart wraps this
+  # file in a PrometheusRule (monitoring.prometheusRule). Without the Prometheus operator, add it to
+  # rule_files and label the samples of each member with namespace, atomicraft_dev_cluster and pod.
   groups:
     - name: atomicraft-clusters
       rules:
-        # The members' own word; where nobody scrapes them or none is left, the operator's.
+        # Uses the members' metrics, or the operator's condition if no member is scraped.
         - alert: AtomicClusterWithoutLeader
           expr: |
             (
@@ -2600,7 +2590,7 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: No member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} leads, so it answers neither reads nor writes.
+            summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no leader and cannot serve reads or writes.
             runbook_url: docs/operations.md#atomicclusterwithoutleader
         - alert: AtomicClusterQuorumLost
           expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="QuorumLost", status="True"}) == 1
@@ -2608,7 +2598,7 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost the majority of its members, and nothing brings them back by itself.'
+            summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has lost its quorum and cannot recover automatically.'
             runbook_url: docs/operations.md#atomicclusterquorumlost
         - alert: AtomicRecoveryNeedsAction
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="RecoveryRequired", status="True", reason=~"Incomplete|PlanReady|ReadOnly"}) == 1
@@ -2616,19 +2606,19 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} waits for a person ({{ $labels.reason }}).
+            summary: The recovery of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} needs action from an administrator ({{ $labels.reason }}).
             runbook_url: docs/operations.md#atomicrecoveryneedsaction
         - alert: AtomicClusterToleranceZero
           expr: |
             max by (namespace, atomicraft_dev_cluster, group) (raft_fault_tolerance) == 0
             and
             max by (namespace, atomicraft_dev_cluster, group) (raft_voters) >= 3
-          # Longer than a restart, and than the operator waits before it replaces a member.
+          # Longer than a restart, and than the default grace period before a member is replaced.
           for: 10m
           labels:
             severity: critical
           annotations:
-            summary: The next member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} that fails stops it.
+            summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} becomes unavailable if one more member fails.
             runbook_url: docs/operations.md#atomicclustertolerancezero
         - alert: AtomicStateDiffers
           expr: sum by (namespace, atomicraft_dev_cluster, group) (increase(atomic_state_checks_total{result="differs"}[1h])) > 0
@@ -2636,7 +2626,7 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} held different counters at the same place of the log.
+            summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had different counter values at the same log index.
             runbook_url: docs/operations.md#atomicstatediffers
         - alert: AtomicDiskFillingUp
           expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.05
@@ -2654,7 +2644,7 @@ spec:
           annotations:
             summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
             runbook_url: docs/operations.md#atomicdiskfillingup
-        # Where no other member may fail, AtomicClusterToleranceZero tells.
+        # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
         - alert: AtomicMemberUnresponsive
           expr: |
             min by (namespace, atomicraft_dev_cluster, group, peer) (raft_peer_responsive) == 0
@@ -2664,7 +2654,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} does not answer its leader.'
+            summary: '{{ $labels.peer }} of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not responding to the leader.'
             runbook_url: docs/operations.md#atomicmemberunresponsive
         - alert: AtomicMemberLags
           expr: |
@@ -2685,14 +2675,14 @@ spec:
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has elected a leader {{ $value }} times in 15 minutes.'
             runbook_url: docs/operations.md#atomicclusterfrequentelections
-        # A change of leader is over much sooner.
+        # During a normal leader change, two leaders overlap for much less than two minutes.
         - alert: AtomicLineageMismatch
           expr: sum by (namespace, atomicraft_dev_cluster, group) (raft_is_leader) > 1
           for: 2m
           labels:
             severity: critical
           annotations:
-            summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lead, each in a history of its own.'
+            summary: '{{ $value }} members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are leaders, each in a different lineage.'
             runbook_url: docs/operations.md#atomiclineagemismatch
         - alert: AtomicLineageMismatch
           expr: |
@@ -2703,7 +2693,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: '{{ $labels.namespace }}/{{ $labels.pod }} meets a member of another history of its group.'
+            summary: '{{ $labels.namespace }}/{{ $labels.pod }} has contacted a member of a different lineage of its group.'
             runbook_url: docs/operations.md#atomiclineagemismatch
         - alert: AtomicDiskSyncsSlowly
           expr: histogram_quantile(0.99, sum by (namespace, atomicraft_dev_cluster, pod, le) (rate(raft_log_sync_seconds_bucket[5m]))) > 0.2
@@ -2711,7 +2701,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to make writes durable.
+            summary: The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to sync writes (p99).
             runbook_url: docs/operations.md#atomicdisksyncsslowly
         - alert: AtomicEventLoopLags
           expr: |
@@ -2722,7 +2712,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: '{{ $labels.namespace }}/{{ $labels.pod }} is held up for {{ $value | humanizeDuration }} at a time, near its election timeout.'
+            summary: The event loop of {{ $labels.namespace }}/{{ $labels.pod }} lags by {{ $value | humanizeDuration }} (p99), which risks an election timeout.
             runbook_url: docs/operations.md#atomiceventlooplags
     - name: atomicraft-operator
       rules:
@@ -2732,7 +2722,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: No operator of AtomicClusters works, so nobody scales, rolls or heals them.
+            summary: No Atomicraft operator is active, so clusters are not scaled, upgraded or repaired.
             runbook_url: docs/operations.md#atomicoperatordown
         - alert: AtomicOperatorReconcileErrors
           expr: sum by (namespace) (increase(controller_runtime_reconcile_errors_total{controller="atomiccluster"}[10m])) > 10
@@ -2740,18 +2730,18 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The operator of AtomicClusters has failed {{ $value | humanize }} times in 10 minutes.
+            summary: The Atomicraft operator had {{ $value | humanize }} reconciliation errors in 10 minutes.
             runbook_url: docs/operations.md#atomicoperatorreconcileerrors
-        # A lost quorum stalls it too, and has an alert of its own.
+        # Quorum loss also stalls the operator, but has its own alert.
         - alert: AtomicClusterStalled
           expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Stalled", status="True", reason!="QuorumLost"}) == 1
           for: 15m
           labels:
             severity: warning
           annotations:
-            summary: The operator cannot go on with {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} by itself ({{ $labels.reason }}).
+            summary: The operator cannot make progress on {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} without intervention ({{ $labels.reason }}).
             runbook_url: docs/operations.md#atomicclusterstalled
-        # Of a group that writes nothing the watermark stays as it is.
+        # The watermark of an idle group does not change, so the alert requires new commits.
         - alert: AtomicWatermarkStale
           expr: |
             time() - max by (namespace, atomicraft_dev_cluster) (atomic_cluster_watermark_timestamp_seconds) > 600
@@ -2762,7 +2752,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The operator has not noted for {{ $value | humanizeDuration }} how far {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has written.
+            summary: The operator has not recorded the commit index of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} for {{ $value | humanizeDuration }}.
             runbook_url: docs/operations.md#atomicwatermarkstale
         - alert: AtomicApprovalsUnguarded
           expr: max by (namespace) (atomic_recovery_approvals_guarded) == 0
@@ -2770,10 +2760,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Nothing makes sure that only those approve recoveries who may, so the operator would carry none out.
+            summary: Approval permissions are not enforced, so the operator will not run recoveries.
             runbook_url: docs/operations.md#atomicapprovalsunguarded
-  
-
 ---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -2796,9 +2784,8 @@ spec:
       app.kubernetes.io/instance: release
   endpoints:
     - port: http
-      # What is told of a cluster has the cluster's namespace.
+      # Keep the namespace label of per-cluster metrics, which is the cluster's namespace.
       honorLabels: true
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 # Generated by `npm run generate` from operator/api. Do not edit.
@@ -2834,7 +2821,6 @@ spec:
     - expression: "!variables.approves || authorizer.group('atomicraft.dev').resource('atomicclusterrecoveries').namespace(request.namespace).name(object.metadata.?name.orValue('')).check('approve').allowed()"
       message: "changing approvedPlanHash, acceptUnfenced, acceptMissing, reopen, resolution requires the verb approve on atomicclusterrecoveries; an administrator can grant it with: kubectl create rolebinding NAME -n NAMESPACE --clusterrole=atomicraft-recovery-approver --user=YOU"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2868,7 +2854,6 @@ spec:
     - expression: "!(oldObject.?status.?state.orValue('') in ['SafetyCopy', 'Resetting', 'Verifying', 'ReadOnly'])"
       message: "cannot delete a recovery that is in progress: finish it first with kubectl atomic recover reopen, rollback or abort"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2899,7 +2884,6 @@ spec:
     - expression: object.spec.?replicas.orValue(1) == oldObject.spec.?replicas.orValue(1) || request.userInfo.username == 'system:serviceaccount:space:release'
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2931,7 +2915,6 @@ spec:
     - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0) || request.userInfo.username == 'system:serviceaccount:space:release'
       message: "the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods"
       reason: Forbidden
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2944,7 +2927,6 @@ spec:
   policyName: atomicraft-recovery-approvals
   validationActions:
     - Deny
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2957,7 +2939,6 @@ spec:
   policyName: atomicraft-recovery-deletions
   validationActions:
     - Deny
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2970,7 +2951,6 @@ spec:
   policyName: "space-release-replicas"
   validationActions:
     - Deny
-
 ---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -2985,8 +2965,8 @@ spec:
     - Deny
 ---
 # Source: atomic-operator/templates/tests/operator-ready.yaml
-# Ready only when the definition of AtomicCluster is served and everything was listed once. Without the
-# labels of the operator: its Service and its disruption budget would take this pod for one.
+# The operator is ready once the AtomicCluster CRD is served and its caches have synced. This pod
+# omits the operator's labels so that the Service and the PodDisruptionBudget do not select it.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -3016,25 +2996,25 @@ spec:
         - /usr/bin/node
         - -e
         - |
-          // Nodes learn of a Service a moment after its pod is ready.
+          // A Service becomes reachable shortly after its pod is ready.
           const url = 'http://release-metrics:8081/readyz';
           const endsAt = Date.now() + 30_000;
           const isReady = async () => {
             try {
-              const answer = await fetch(url);
-              console.log(answer.status, await answer.text());
-              return answer.ok;
+              const response = await fetch(url);
+              console.log(response.status, await response.text());
+              return response.ok;
             } catch (error) {
               console.log(String(error.cause ?? error));
               return false;
             }
           };
-          const ask = async () => {
+          const poll = async () => {
             if (await isReady()) process.exit(0);
             if (Date.now() > endsAt) process.exit(1);
-            setTimeout(ask, 1_000);
+            setTimeout(poll, 1_000);
           };
-          ask();
+          poll();
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:
