@@ -43,7 +43,7 @@ type Flags = {
 
 const KINDS = ['cas', 'get', 'exchange'] as const;
 const IN_FLIGHT_MAX = 100_000;
-/** Default limit on the number of counters in a server. */
+/** Just below the default limit on the number of counters in a server. */
 const COUNTERS_MAX = 16_000_000;
 const MILLISECONDS = 1_000;
 

@@ -4,7 +4,7 @@ import { pauseFor } from '../../client/cli/terminal.ts';
 import { AtomicServiceService } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import { chooseTarget, namesOf } from './process-faults.ts';
-import type { Scene } from './fault-context.ts';
+import type { FaultContext } from './fault-context.ts';
 
 const FLOOD_CONNECTIONS = 1_000;
 const FLOOD_TIMEOUT_MS = 1_000;
@@ -13,7 +13,11 @@ const UNREAD_CALLS = 200;
 const EMPTY_MESSAGE = Buffer.alloc(5);
 
 /** Sends a burst of requests. Their history is checked like any other. */
-export function storm(context: Scene, _random: SimulationRandom, forMs: number): Promise<void> {
+export function storm(
+  context: FaultContext,
+  _random: SimulationRandom,
+  forMs: number,
+): Promise<void> {
   context.journal(`request storm for ${forMs.toFixed(0)} ms`);
   context.tally.add('request storms');
   context.storm(forMs);
@@ -21,7 +25,10 @@ export function storm(context: Scene, _random: SimulationRandom, forMs: number):
 }
 
 /** Opens a thousand connections to one server and resets each immediately. */
-export async function connectionFlood(context: Scene, random: SimulationRandom): Promise<void> {
+export async function connectionFlood(
+  context: FaultContext,
+  random: SimulationRandom,
+): Promise<void> {
   const server = chooseTarget(context, random, context.cluster.servers);
   if (server === undefined) return;
   const port = random.pick([server.port, server.httpPort]) ?? server.port;
@@ -49,7 +56,7 @@ function connectAndReset(host: string, port: number): Promise<void> {
  * Sends many requests with a flow-control window of zero, so the server cannot send its responses.
  */
 export async function slowReader(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {

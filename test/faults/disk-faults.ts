@@ -4,7 +4,7 @@ import type { SimulationRandom } from '../simulation/random.ts';
 import type { SmallDisk } from '../support/small-disk.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { chooseTarget, kill, namesOf } from './process-faults.ts';
-import type { Scene } from './fault-context.ts';
+import type { FaultContext } from './fault-context.ts';
 import type { Fault } from './tally.ts';
 
 /**
@@ -20,7 +20,7 @@ type DiskFault = {
 };
 
 /** Fills a server's disk, then frees the space and restarts the server. */
-export function fullDisk(context: Scene, random: SimulationRandom): Promise<void> {
+export function fullDisk(context: FaultContext, random: SimulationRandom): Promise<void> {
   return breakDisk(context, random, {
     what: 'full disks',
     begin: (disk) => {
@@ -33,7 +33,7 @@ export function fullDisk(context: Scene, random: SimulationRandom): Promise<void
 }
 
 /** Makes all writes and syncs on a disk fail until it is remounted. */
-export function failingDisk(context: Scene, random: SimulationRandom): Promise<void> {
+export function failingDisk(context: FaultContext, random: SimulationRandom): Promise<void> {
   return breakDisk(context, random, {
     what: 'failing disks',
     begin: (disk) => {
@@ -47,7 +47,7 @@ export function failingDisk(context: Scene, random: SimulationRandom): Promise<v
 
 /** Blocks writes to a disk for `forMs`, after which they succeed. */
 export async function stallingDisk(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -64,7 +64,7 @@ export async function stallingDisk(
 
 /** Simulates a power loss on all servers at once. Only synced data survives. */
 export async function powerCut(
-  context: Scene,
+  context: FaultContext,
   _random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -79,7 +79,7 @@ export async function powerCut(
 }
 
 function chooseDisk(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
 ): { readonly server?: ServerProcess | undefined; readonly disk?: SmallDisk | undefined } {
   const server = chooseTarget(context, random, context.processes.awake());
@@ -87,7 +87,7 @@ function chooseDisk(
 }
 
 async function breakDisk(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   { what, begin, end }: DiskFault,
 ): Promise<void> {

@@ -4,9 +4,13 @@ import * as disks from './disk-faults.ts';
 import * as members from './member-faults.ts';
 import * as network from './network-faults.ts';
 import * as processes from './process-faults.ts';
-import type { Scene } from './fault-context.ts';
+import type { FaultContext } from './fault-context.ts';
 
-type Inject = (context: Scene, random: SimulationRandom, durationMs: number) => Promise<void>;
+type Inject = (
+  context: FaultContext,
+  random: SimulationRandom,
+  durationMs: number,
+) => Promise<void>;
 
 /** Faults that work on any machine, with their relative frequencies. */
 const PORTABLE_FAULTS = {
@@ -66,7 +70,7 @@ export function drawnKinds(isPrivate: boolean): readonly FaultKind[] {
 
 /** Injects a fault and resolves when it has ended. */
 export async function inject(
-  context: Scene,
+  context: FaultContext,
   kind: FaultKind,
   random: SimulationRandom,
 ): Promise<void> {

@@ -15,7 +15,7 @@ import { ClientPool } from './client-pool.ts';
 import { drawnKinds, inject, type FaultKind } from './fault-kinds.ts';
 import { LoadChecker } from './load-checker.ts';
 import { peersOf } from './member-faults.ts';
-import type { Scene } from './fault-context.ts';
+import type { FaultContext } from './fault-context.ts';
 import type { ServerNetwork } from './server-network.ts';
 import { Tally } from './tally.ts';
 import { ServerProcesses } from './server-processes.ts';
@@ -63,7 +63,7 @@ export class FaultyGroup implements AsyncDisposable {
   readonly #clients: ClientPool;
   readonly #reader: AtomicClient;
   readonly #checker: LoadChecker;
-  readonly #context: Scene;
+  readonly #context: FaultContext;
   readonly #journal: string[] = [];
   /** Loads of the current window. */
   #loads: Promise<Load>[] = [];
@@ -205,7 +205,7 @@ export class FaultyGroup implements AsyncDisposable {
     const { admin, processes, journal } = this.#context;
     journal('all faults have ended');
     const members = cluster.servers.slice(0, voters);
-    const over = (): boolean => stop.aborted || processes.surprises.length > 0;
+    const over = (): boolean => stop.aborted || processes.unexpectedExits.length > 0;
     await eventually('the group has its initial members again', async () => {
       return over() || admin.changePeers(peersOf(members)).then(isDone, isNotDone);
     });
@@ -216,7 +216,7 @@ export class FaultyGroup implements AsyncDisposable {
     await eventually('all servers have released closed connections', () =>
       Promise.resolve(over() || cluster.servers.every((one) => openFilesOf(one) <= OPEN_FILES_MAX)),
     );
-    const [unexpectedExit] = processes.surprises;
+    const [unexpectedExit] = processes.unexpectedExits;
     if (unexpectedExit !== undefined) throw new Error(unexpectedExit);
   }
 

@@ -3,14 +3,14 @@ import { MembershipError } from '../../client/errors/membership-error.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { namesOf } from './process-faults.ts';
-import type { Scene } from './fault-context.ts';
+import type { FaultContext } from './fault-context.ts';
 import type { Fault } from './tally.ts';
 
 /** Time to wait for a server to listen before it is added. */
 const START_TIMEOUT_MS = 10_000;
 
 /** Transfers leadership to a random server. */
-export async function transfer(context: Scene, random: SimulationRandom): Promise<void> {
+export async function transfer(context: FaultContext, random: SimulationRandom): Promise<void> {
   const to = random.pick(context.cluster.servers);
   if (to === undefined) return;
   context.journal(`transferring leadership to ${namesOf([to])}`);
@@ -18,7 +18,10 @@ export async function transfer(context: Scene, random: SimulationRandom): Promis
 }
 
 /** Changes the voters to a random subset of the servers. */
-export async function changeMembers(context: Scene, random: SimulationRandom): Promise<void> {
+export async function changeMembers(
+  context: FaultContext,
+  random: SimulationRandom,
+): Promise<void> {
   await exclusively(context, async () => {
     const { servers } = context.cluster;
     const size = random.integer(servers.length - 2, servers.length);
@@ -29,7 +32,7 @@ export async function changeMembers(context: Scene, random: SimulationRandom): P
 }
 
 /** Removes a member, erases its disk and adds it again. */
-export async function replace(context: Scene, random: SimulationRandom): Promise<void> {
+export async function replace(context: FaultContext, random: SimulationRandom): Promise<void> {
   const { admin, processes, journal } = context;
   await exclusively(context, async () => {
     const server = random.pick(processes.running());
@@ -56,7 +59,7 @@ export function peersOf(servers: readonly ServerProcess[]): string {
 }
 
 /** Runs a membership change unless one is in progress, in which case the leader would reject it. */
-async function exclusively(context: Scene, change: () => Promise<void>): Promise<void> {
+async function exclusively(context: FaultContext, change: () => Promise<void>): Promise<void> {
   if (context.changing.now) return;
   context.changing.now = true;
   await change().finally(() => {
@@ -68,7 +71,7 @@ async function exclusively(context: Scene, change: () => Promise<void>): Promise
  * Runs an admin call that other faults may cause to fail. Counts it and returns true on success.
  */
 async function attempt(
-  context: Scene,
+  context: FaultContext,
   what: Fault,
   call: () => Promise<unknown>,
 ): Promise<boolean> {

@@ -2,7 +2,7 @@ import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
 import { chooseTarget, namesOf } from './process-faults.ts';
-import type { Scene } from './fault-context.ts';
+import type { FaultContext } from './fault-context.ts';
 import type { Disturbance, Endpoint, ServerNetwork } from './server-network.ts';
 import type { Fault } from './tally.ts';
 
@@ -20,7 +20,7 @@ const CLIENTS_TAKE_SIDES = 0.3;
  * Drops all packets between a subset of the servers, which often includes the leader, and the rest.
  */
 export async function partition(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -34,7 +34,7 @@ export async function partition(
 
 /** Drops packets between two sets of servers in one direction only. */
 export async function oneWayCut(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -47,7 +47,11 @@ export async function oneWayCut(
  * Lets each server reach only its two neighbours in a ring. With three servers, only one reaches
  * both others.
  */
-export async function ring(context: Scene, random: SimulationRandom, forMs: number): Promise<void> {
+export async function ring(
+  context: FaultContext,
+  random: SimulationRandom,
+  forMs: number,
+): Promise<void> {
   const order = random.shuffle(numbersOf(context.cluster.servers));
   const cuts = order.flatMap((from, at) =>
     order.slice(at + 2).flatMap((to, further) => {
@@ -60,7 +64,7 @@ export async function ring(context: Scene, random: SimulationRandom, forMs: numb
 
 /** Repeatedly creates and heals a partition. */
 export async function flapping(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -76,7 +80,7 @@ export async function flapping(
 
 /** Drops packets from the clients to one server, or from that server to the clients. */
 export async function cutClients(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -92,7 +96,11 @@ export async function cutClients(
 }
 
 /** Drops 1 to 50 % of all packets. */
-export async function loss(context: Scene, random: SimulationRandom, forMs: number): Promise<void> {
+export async function loss(
+  context: FaultContext,
+  random: SimulationRandom,
+  forMs: number,
+): Promise<void> {
   const places: Endpoint[] = [...numbersOf(context.cluster.servers), 'clients'];
   const cuts = everyPair(places, { loss: random.between(0.01, 0.5) });
   await disturb(context, { cuts, forMs, what: 'lossy networks' });
@@ -100,7 +108,7 @@ export async function loss(context: Scene, random: SimulationRandom, forMs: numb
 
 /** Resets one server's connections to peers and clients as soon as they carry data. */
 export async function resets(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -113,7 +121,7 @@ export async function resets(
 
 /** Limits the outgoing bandwidth of one server to between 100 and 2,000 kbit/s. */
 export async function slowLink(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -134,7 +142,7 @@ export async function slowLink(
  * off from clients.
  */
 function sides(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
 ): [readonly Endpoint[], readonly Endpoint[]] {
   const all = random.shuffle(numbersOf(context.cluster.servers));
@@ -175,24 +183,28 @@ type NetworkFault = {
   readonly forMs: number;
 };
 
-function disturb(context: Scene, fault: NetworkFault): Promise<void> {
+function disturb(context: FaultContext, fault: NetworkFault): Promise<void> {
   recordFault(context, fault);
   return cut(context, fault.cuts, fault.forMs);
 }
 
-function recordFault({ journal, tally }: Scene, { what, cuts, forMs }: NetworkFault): void {
+function recordFault({ journal, tally }: FaultContext, { what, cuts, forMs }: NetworkFault): void {
   const pairs = cuts.map(({ from, to }) => `${String(from)}>${String(to)}`).join(' ');
   journal(`${what} for ${forMs.toFixed(0)} ms: ${pairs}`);
   tally.add(what);
 }
 
-async function cut(context: Scene, cuts: readonly Disturbance[], forMs: number): Promise<void> {
+async function cut(
+  context: FaultContext,
+  cuts: readonly Disturbance[],
+  forMs: number,
+): Promise<void> {
   const end = await networkOf(context).disturb(cuts);
   await pauseFor(forMs, context.stop);
   await end();
 }
 
-function networkOf({ network }: Scene): ServerNetwork {
+function networkOf({ network }: FaultContext): ServerNetwork {
   if (network === undefined)
     throw new Error('cannot inject network faults: the servers share the host network');
   return network;

@@ -1,7 +1,7 @@
 import { pauseFor } from '../../client/cli/terminal.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import type { ServerProcess } from '../support/cluster-process.ts';
-import type { Scene } from './fault-context.ts';
+import type { FaultContext } from './fault-context.ts';
 
 const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 10_000;
@@ -13,7 +13,7 @@ const AIM_AT_LEADER = 0.4;
 
 /** Chooses the server for a fault, with a bias towards the leader. */
 export function chooseTarget(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   among: readonly ServerProcess[],
 ): ServerProcess | undefined {
@@ -24,7 +24,7 @@ export function chooseTarget(
 
 /** Kills one server with SIGKILL. */
 export async function killOne(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
@@ -34,7 +34,7 @@ export async function killOne(
 
 /** Kills a majority of the servers at once with SIGKILL. */
 export async function killMost(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
@@ -45,7 +45,7 @@ export async function killMost(
 
 /** Kills all servers at once with SIGKILL. */
 export async function killAll(
-  context: Scene,
+  context: FaultContext,
   _random: SimulationRandom,
   downMs: number,
 ): Promise<void> {
@@ -56,7 +56,7 @@ export async function killAll(
  * Kills the servers at once with SIGKILL. After `downMs`, calls `prepare` for each and restarts it.
  */
 export async function kill(
-  context: Scene,
+  context: FaultContext,
   chosen: readonly ServerProcess[],
   downMs: number,
   prepare?: (server: ServerProcess) => void,
@@ -73,7 +73,7 @@ export async function kill(
 }
 
 /** Pauses one server for 0.1 to 10 s, with a log-uniform distribution. */
-export async function pauseOne(context: Scene, random: SimulationRandom): Promise<void> {
+export async function pauseOne(context: FaultContext, random: SimulationRandom): Promise<void> {
   const { processes, tally, stop } = context;
   const target = chooseTarget(context, random, processes.awake());
   if (target === undefined) return;
@@ -89,7 +89,7 @@ export async function pauseOne(context: Scene, random: SimulationRandom): Promis
 }
 
 /** Pauses one server for a minute and protects it from other process faults. */
-export async function pauseLong(context: Scene, random: SimulationRandom): Promise<void> {
+export async function pauseLong(context: FaultContext, random: SimulationRandom): Promise<void> {
   const { processes, tally, stop } = context;
   const target = chooseTarget(context, random, processes.awake());
   if (target === undefined) return;
@@ -107,7 +107,7 @@ export async function pauseLong(context: Scene, random: SimulationRandom): Promi
  * clock.
  */
 export async function jumpClock(
-  context: Scene,
+  context: FaultContext,
   random: SimulationRandom,
   forMs: number,
 ): Promise<void> {
@@ -125,7 +125,7 @@ export async function jumpClock(
 }
 
 /** Restarts the servers one at a time with SIGTERM. */
-export async function roll(context: Scene, random: SimulationRandom): Promise<void> {
+export async function roll(context: FaultContext, random: SimulationRandom): Promise<void> {
   const { processes, tally, journal, stop } = context;
   for (const server of random.shuffle(context.cluster.servers)) {
     if (!processes.awake().includes(server) || stop.aborted) continue;

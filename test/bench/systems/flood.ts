@@ -14,7 +14,7 @@ import { HANG_GUARD_MS } from './target.ts';
 
 const CONNECTIONS = 16;
 const BATCH_OPERATIONS = 256;
-/** Maximum batches per message, equal to our client's limit on batches in flight. */
+/** Maximum number of batches per message. */
 const MESSAGE_BATCHES = 32;
 const BUSY: number = status.RESOURCE_EXHAUSTED;
 
