@@ -48,7 +48,7 @@ export class ServerNetwork implements Hosts {
     return `${SUBNET}.${String(number + 1)}`;
   }
 
-  commandOn(number, command: readonly string[]): readonly string[] {
+  commandOn(number: number, command: readonly string[]): readonly string[] {
     return inNamespace(namespaceOf(number), command);
   }
 
@@ -66,7 +66,7 @@ export class ServerNetwork implements Hosts {
    * Limits a server's outgoing bandwidth in kbit/s. Resolves with a function that removes the
    * limit.
    */
-  async slowDown(number, kilobits: number): Promise<() => Promise<void>> {
+  async slowDown(number: number, kilobits: number): Promise<() => Promise<void>> {
     const shape = ['rate', `${String(kilobits)}kbit`, 'burst', '16kb', 'latency', '200ms'];
     await this.#runAt(number, ['tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', ...shape]);
     return () => this.#runAt(number, ['tc', 'qdisc', 'del', 'dev', 'eth0', 'root']);
@@ -115,7 +115,7 @@ export class ServerNetwork implements Hosts {
     return `${match} -m statistic --mode random --probability ${chance} -j DROP`;
   }
 
-  async #runAt(number, command: readonly string[], input?: string): Promise<void> {
+  async #runAt(number: number, command: readonly string[], input?: string): Promise<void> {
     const [program = '', ...args] = this.commandOn(number, command);
     await run(program, args, input === undefined ? {} : { input });
   }
