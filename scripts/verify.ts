@@ -18,6 +18,7 @@ const CHECKS: readonly Check[] = [
   { name: 'format', command: ['prettier', '--check', '--log-level=warn', '.'] },
   { name: 'layers', command: ['depcruise', ...CODE] },
   { name: 'unused code', command: ['knip', '--no-progress'] },
+  { name: 'vocabulary', command: ['node', 'scripts/check-vocabulary.ts'] },
   { name: 'protocol files', command: ['buf', 'lint', 'proto'] },
   { name: 'generated code', command: ['node', 'scripts/generate.ts', '--check'] },
 ];
