@@ -161,7 +161,7 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, GENERATED],
+      allowed: [RAFT_API, GENERATED, MODEL],
       packages: GRPC_PACKAGES,
     }),
     forbid(

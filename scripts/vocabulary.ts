@@ -29,7 +29,8 @@ const REPLACEMENTS: readonly (readonly [pattern: string, replacement: string])[]
 ];
 
 /** Terms of other software, and a key in existing data directories. */
-const ALLOWED = /connections? (is |was )?refused|refused_stream|session tickets?|loyalMs/gi;
+const ALLOWED =
+  /connections? (is |was )?refused|refused_stream|session tickets?|SSL_OP_NO_TICKET|loyalMs/gi;
 
 const RULES = REPLACEMENTS.map(([pattern, replacement]) => ({
   pattern: new RegExp(`\\b(${pattern})\\b`, 'i'),

@@ -12,8 +12,9 @@ async function startMember(peer: string, index: number) {
   const map = new Map<string, string>();
   const stateMachine: StateMachine = {
     onApply(entries) {
-      for (; entries.valid(); entries.next()) {
+      while (entries.valid()) {
         map.set(...(JSON.parse(Buffer.from(entries.data()).toString()) as Entry));
+        entries.next();
       }
     },
     async onSnapshotSave(writer) {

@@ -1,5 +1,6 @@
 // The Raft library's public entry: all that a program built on it needs.
 export { RaftError, type RaftErrorCode } from '../../proto/model/error.ts';
+export { unreachable } from './core/assert.ts';
 export type { ReadConsistency } from './core/event.ts';
 export {
   Incarnation,

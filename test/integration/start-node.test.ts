@@ -29,9 +29,10 @@ async function start(peer: string, options: Partial<StartNodeOptions> = {}) {
   const stored: number[] = [];
   const stateMachine: StateMachine = {
     async onApply(entries) {
-      for (; entries.valid(); entries.next()) {
+      while (entries.valid()) {
         await setTimeout(entries.index() % 3);
         stored.push(...entries.data());
+        entries.next();
       }
     },
     async onSnapshotSave(writer) {

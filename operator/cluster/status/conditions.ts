@@ -271,7 +271,7 @@ function storageReady(observed: Observed, { operation }: Plan): ConditionState {
     }
     const message =
       `${undersized.join(', ')} are smaller than ${size}: ` +
-      `${operation?.message ?? 'they are expanded after all other operations'}`;
+      (operation?.message ?? 'they are expanded after all other operations');
     return { type, status: 'False', reason: 'Growing', message };
   }
   if (waiting === 0) {

@@ -23,12 +23,12 @@ function facts({ facts: seen, spec, name }: Observed): readonly string[] {
       case 'claimLost':
         return (
           `the node with the volume of ${pod} to be gone, ` +
-          `${wait(`memberLossGracePeriod ${spec.memberLossGracePeriod}`)}`
+          wait(`memberLossGracePeriod ${spec.memberLossGracePeriod}`)
         );
       case 'canary':
         return (
           'a pod with the new template to participate within canaryDeadline ' +
-          `${spec.updateStrategy.canaryDeadline}`
+          spec.updateStrategy.canaryDeadline
         );
       case 'noLeader':
         return (

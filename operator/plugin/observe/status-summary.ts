@@ -153,7 +153,7 @@ function unhealthyLines({ cluster, observed }: ClusterObservation): readonly str
       ({ ordinal, quarantinedAt = '' }) =>
         `volume ${claimName(name, ordinal)} has been quarantined since ` +
         `${quarantinedAt.slice(0, 19)}Z and is kept for ` +
-        `${spec.storage.retention.quarantineTTL}`,
+        spec.storage.retention.quarantineTTL,
     ),
   ];
 }

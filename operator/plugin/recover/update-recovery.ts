@@ -90,6 +90,6 @@ export async function requireApprover({ api, namespace }: PluginDependencies): P
     `cannot approve recoveries in namespace ${namespace}: permission denied; nothing was ` +
       'changed; an administrator can grant it with kubectl create rolebinding ' +
       `recovery-approver -n ${namespace} --clusterrole=${APPROVER_ROLE} --user=YOU; check with ` +
-      `${canI(permission)}`,
+      canI(permission),
   );
 }

@@ -122,7 +122,7 @@ function unreadMessage(
 ): string {
   return (
     `waiting for ${namesOf(unread)}, which may have committed the reset of plan ${hash}: ` +
-    `${howToBringBack(inventory, unread)}`
+    howToBringBack(inventory, unread)
   );
 }
 

@@ -1,5 +1,5 @@
 import { COMPARE_EXCHANGE, EXCHANGE } from '../../../proto/model/operation-kind.ts';
-import { unreachable } from '../../raft/core/assert.ts';
+import { unreachable } from '../../raft/index.ts';
 import { DONE, MISMATCH, Results } from './results.ts';
 import { writeKindAt, type Section } from './command.ts';
 import { CounterMap } from './counter-map.ts';

@@ -13,7 +13,7 @@ export const PREFETCH_COUNTERS = 32;
 const hashes = new Int32Array(PREFETCH_COUNTERS);
 
 /** Prefetches the first counter of each upcoming entry. Safe for malformed entries. */
-export function prefetchEntries(iterator: ApplyIterator<unknown>, counters: CounterMap): void {
+export function prefetchEntries(iterator: ApplyIterator, counters: CounterMap): void {
   for (let ahead = PREFETCH_COUNTERS; ahead > 0; ahead--) {
     const data = iterator.peek(ahead);
     if (data === undefined) return;

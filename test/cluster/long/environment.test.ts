@@ -88,7 +88,17 @@ const statefulSet = {
 
 /** Runs the product's client inside a pod. */
 const client = (pod: string, ...args: readonly string[]): Promise<string> =>
-  kubectl('exec', '-n', NAMESPACE, pod, '--', ...CLIENT, ...args, `--conf=${PEERS.join(',')}`, '--timeout-ms=60000');
+  kubectl(
+    'exec',
+    '-n',
+    NAMESPACE,
+    pod,
+    '--',
+    ...CLIENT,
+    ...args,
+    `--conf=${PEERS.join(',')}`,
+    '--timeout-ms=60000',
+  );
 
 const ready = (): Promise<string> =>
   kubectl('get', 'statefulset', 'counters', '-n', NAMESPACE, '-o=jsonpath={.status.readyReplicas}');

@@ -302,7 +302,10 @@ describe('asynchronous callbacks', () => {
   it('lets onApply await between entries', async () => {
     const fixture: Fixture = new Fixture([data(1), data(2)], {
       onApply: async (iterator) => {
-        for (; iterator.valid(); iterator.next()) await Promise.resolve();
+        while (iterator.valid()) {
+          await Promise.resolve();
+          iterator.next();
+        }
       },
     });
     fixture.fsm.commit(LogIndex(2));
