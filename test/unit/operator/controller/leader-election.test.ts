@@ -28,7 +28,7 @@ function setUp() {
   });
   const spec = (): Lease['spec'] => server.peek<Lease>(LEASES, KEY)?.spec;
   const put = (next: Lease['spec']): void => {
-    server.put(LEASES, { metadata: KEY, spec: next } as Lease);
+    server.put(LEASES, { metadata: KEY, spec: next });
   };
   return { clock, server, faults, spec, put };
 }

@@ -273,7 +273,10 @@ describe('asynchronous callbacks', () => {
     const releases: PromiseWithResolvers<void>[] = [];
     const fixture: Fixture = new Fixture(log, {
       onApply: async (iterator) => {
-        for (; iterator.valid(); iterator.next()) fixture.calls.push(`apply ${iterator.index()}`);
+        while (iterator.valid()) {
+          fixture.calls.push(`apply ${iterator.index()}`);
+          iterator.next();
+        }
         const release: PromiseWithResolvers<void> = Promise.withResolvers();
         releases.push(release);
         await release.promise;
