@@ -52,6 +52,8 @@ async function start(peer: string, options: Partial<StartNodeOptions> = {}) {
 async function startLeader(options: Partial<StartNodeOptions> = {}) {
   const member = await start(A, { voters: [A], ...options });
   while (!member.node.isLeader()) await setTimeout(10);
+  // A new leader rejects membership changes until its first entry is committed.
+  await member.node.readIndex();
   return member;
 }
 
