@@ -1,5 +1,6 @@
 // A replicated key-value store: three Raft nodes in one process, with snapshots.
 // Run it twice with `node main.ts`: the second run recovers the first run's data from ./data.
+import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -7,6 +8,7 @@ import { startNode, type StateMachine } from 'atomicraft/raft';
 
 type Entry = [key: string, value: string];
 const voters = ['127.0.0.1:7101', '127.0.0.1:7102', '127.0.0.1:7103'];
+const bootstrap = !existsSync('data'); // Only the first run may create the group.
 
 async function startMember(peer: string, index: number) {
   const map = new Map<string, string>();
@@ -28,7 +30,8 @@ async function startMember(peer: string, index: number) {
       for (const [key, value] of saved) map.set(key, value);
     },
   };
-  return { map, node: await startNode({ dataPath: `data/${index}`, peer, voters, stateMachine }) };
+  const dataPath = `data/${index}`;
+  return { map, node: await startNode({ dataPath, peer, voters, bootstrap, stateMachine }) };
 }
 
 const members = await Promise.all(voters.map(startMember));

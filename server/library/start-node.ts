@@ -57,11 +57,17 @@ export type StartNodeOptions<Context = unknown> = Pick<
   /** This member's address as the others reach it: `host:port`. */
   readonly peer: string;
   /**
-   * The voters of a new group, including `peer`; the same list on every member. Ignored once the
+   * The group's initial voters, including `peer`; the same list on every member. Ignored once the
    * data directory holds a configuration. Omit it for a member that joins an existing group: the
    * node then waits until the leader calls `addPeer`.
    */
   readonly voters?: readonly string[];
+  /**
+   * Allows creating the group from `voters` in an empty data directory. Set it only for the group's
+   * first start: members that lost their data and bootstrap again would form a second group whose
+   * writes conflict with the first one's.
+   */
+  readonly bootstrap?: boolean;
   /** Must start empty: the node loads the latest snapshot into it and replays the log. */
   readonly stateMachine: StateMachine<Context>;
   /** The name of the group, the same on every member. Default: `default`. */
@@ -87,9 +93,18 @@ export type StartNodeOptions<Context = unknown> = Pick<
 export async function startNode<Context = unknown>(
   options: StartNodeOptions<Context>,
 ): Promise<Node<Context>> {
-  const { dataPath, group = 'default', logger = silentLogger, stateMachine } = options;
+  const {
+    dataPath,
+    group = 'default',
+    logger = silentLogger,
+    stateMachine,
+    bootstrap = false,
+  } = options;
   const peer = parsePeer(options.peer);
   const initialVoters = parseVoters(options.voters ?? [], peer);
+  if (bootstrap && initialVoters.size === 0) {
+    throw new RaftError('EINVAL', 'bootstrap: a new group needs voters; list them in voters');
+  }
   checkStateMachine(stateMachine);
   const { host, port } = peerFields(peer);
   const { listenAddress = host } = options;
@@ -114,6 +129,10 @@ export async function startNode<Context = unknown>(
       generateIncarnation: randomUUID,
       lock: lockDirectory,
     });
+    if (initialVoters.size > 0 && !bootstrap && !storage.identity.current().joined) {
+      await storage.close();
+      throw emptyDirectoryError(dataPath);
+    }
     await node.init({
       ...options,
       storage,
@@ -122,7 +141,7 @@ export async function startNode<Context = unknown>(
       logger,
       seed: randomInt(2 ** 32),
       initialVoters,
-      initialState: initialVoters.size > 0 ? 'new' : 'existing',
+      initialState: bootstrap ? 'new' : 'existing',
       copySnapshot: fetchSnapshot,
       newCopyId,
     });
@@ -153,6 +172,14 @@ class ListeningNode<Context> extends Node<Context> {
     await super.join();
     await Promise.allSettled([this.#closed]);
   }
+}
+
+function emptyDirectoryError(dataPath: string): RaftError {
+  return new RaftError(
+    'EINVAL',
+    `${dataPath} holds no data of this group. For the group's first start, pass bootstrap: true. ` +
+      'If this member lost its data, omit voters, then call removePeer and addPeer on the leader',
+  );
 }
 
 function parsePeer(text: string): PeerId {

@@ -181,7 +181,9 @@ describe('servers managed through the admin API, as by the operator', () => {
     await expect(client.getStatus(peer(0))).rejects.toMatchObject({ code: 'EACCES' });
     expect(await health(2, 'readiness')).toBe('NOT_SERVING');
     expect((await admin.getStatus(peer(0))).term).toBe(term);
-    expect(countRejections(readFileSync(server.log, 'utf8'))).toBeLessThanOrEqual(4);
+    const rejections = countRejections(readFileSync(server.log, 'utf8'));
+    expect(rejections).toBeGreaterThan(0);
+    expect(rejections).toBeLessThanOrEqual(4);
   });
 });
 

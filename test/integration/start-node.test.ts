@@ -50,7 +50,7 @@ async function start(peer: string, options: Partial<StartNodeOptions> = {}) {
 }
 
 async function startLeader(options: Partial<StartNodeOptions> = {}) {
-  const member = await start(A, { voters: [A], ...options });
+  const member = await start(A, { voters: [A], bootstrap: true, ...options });
   while (!member.node.isLeader()) await setTimeout(10);
   // A new leader rejects membership changes until its first entry is committed.
   await member.node.readIndex();
@@ -96,7 +96,7 @@ describe('startNode', () => {
   });
 
   it('releases the data directory when the port is in use', async () => {
-    await start(A, { voters: [A] });
+    await start(A);
     const dataPath = join(folder, 'other');
     await expect(start(A, { dataPath })).rejects.toThrow(/25981/);
     await running[0]?.shutdown();
@@ -111,6 +111,8 @@ describe('startNode', () => {
 
   it.each<[string, Partial<StartNodeOptions>, RegExp]>([
     ['a peer without a port', { peer: 'localhost' }, /^peer: .*expected host:port/],
+    ['an empty directory without bootstrap', { voters: [A, B, C] }, /bootstrap: true/],
+    ['bootstrap without voters', { bootstrap: true }, /needs voters/],
     ['port 0', { peer: '127.0.0.1:0' }, /choose a fixed port/],
     ['voters that omit the peer', { voters: [B, C] }, /omit voters to join/],
     ['plaintext on an open address', { listenAddress: '0.0.0.0' }, /tls: 'off'/],

@@ -148,9 +148,13 @@ export class FsmCaller<Context> {
   fail(error: NodeError): void {
     if (this.#error !== undefined) return;
     this.#error = error;
-    const notify = (): CallbackResult => this.#deps.stateMachine.onError?.(error);
-    const running = this.#runningCallback;
-    this.#track(running === undefined ? notify() : running.then(notify));
+    const notify = (): void => {
+      // Not awaited, so that onError may wait for the node's shutdown. The node has already
+      // failed, so a rejection changes nothing.
+      Promise.resolve(this.#deps.stateMachine.onError?.(error)).catch(() => undefined);
+    };
+    if (this.#runningCallback === undefined) notify();
+    else this.#track(this.#runningCallback.then(notify));
   }
 
   /** Calls onShutdown after all queued work. */
@@ -158,7 +162,7 @@ export class FsmCaller<Context> {
     return new Promise((resolve) => {
       this.#push(async () => {
         try {
-          // onError is not queued, so it may still be running.
+          // onError is not queued, so it may still be waiting to be called.
           if (this.#runningCallback !== undefined) await this.#runningCallback;
           await this.#deps.stateMachine.onShutdown?.();
         } finally {

@@ -46,7 +46,10 @@ export type StateMachine<Context = unknown> = {
   onStartFollowing?(context: LeaderChangeContext): CallbackResult;
   /** This node stopped following a leader (braft on_stop_following). */
   onStopFollowing?(context: LeaderChangeContext): CallbackResult;
-  /** The node failed and applies no more entries. Called at most once (braft on_error). */
+  /**
+   * The node failed and applies no more entries. Called at most once (braft on_error). Its promise
+   * is not awaited, so it may call `shutdown`.
+   */
   onError?(error: NodeError): CallbackResult;
   /** The node is shutting down. No callback follows this one (braft on_shutdown). */
   onShutdown?(): CallbackResult;

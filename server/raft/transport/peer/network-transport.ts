@@ -190,15 +190,16 @@ export class NetworkTransport implements Transport, AsyncDisposable {
   }
 
   /** Ends all streams and timers. Messages that are waiting for a connection are dropped. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#closed = true;
     this.#probes.close();
-    for (const link of this.#links.values()) link.close();
+    const closing = [...this.#links.values()].map((link) => link.close());
     for (const stream of [...this.#incoming]) stream.close();
     for (const copy of [...this.#copies]) copy.close();
     this.#links.clear();
     this.#linkOf.clear();
-    return Promise.resolve();
+    // The process may exit next, and a leader's TimeoutNow must not be lost with it.
+    await Promise.all(closing);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -238,7 +239,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     const all = [...this.#links].sort(([, a], [, b]) => a.lastUsedAt - b.lastUsedAt);
     const [oldest] = all;
     if (oldest === undefined) return;
-    oldest[1].close();
+    void oldest[1].close();
     this.#links.delete(oldest[0]);
     this.#linkOf.clear();
   }

@@ -73,7 +73,8 @@ export class OutgoingLink {
     this.#stream?.sendHello();
   }
 
-  close(): void {
+  /** Resolves when the server has received the last frames, or after a short timeout. */
+  async close(): Promise<void> {
     this.#closed = true;
     this.#cancelRetry?.();
     // A leader that stops may have queued a TimeoutNow behind a pending write.
@@ -81,6 +82,7 @@ export class OutgoingLink {
       this.#stream.send({ messages: this.#queue.takeFrame() });
     }
     this.#stream?.close();
+    await this.#stream?.destroyed();
   }
 
   #connect(): void {

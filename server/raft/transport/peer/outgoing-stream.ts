@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js';
 import type { PeerId } from '../../../../proto/model/ids.ts';
@@ -133,6 +134,12 @@ export class OutgoingStream {
     this.#lastCheckAt = now;
     const { silenceMaxMs } = this.#context.limits;
     if (this.#silentMs > silenceMaxMs) this.#lose(`no response for more than ${silenceMaxMs} ms`);
+  }
+
+  /** Resolves when the connection has been closed, for any reason. */
+  async destroyed(): Promise<void> {
+    const { signal } = this.#socket;
+    if (!signal.aborted) await once(signal, 'abort');
   }
 
   /** Ends the stream after the frames that were already sent. */

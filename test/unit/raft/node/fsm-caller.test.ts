@@ -357,6 +357,16 @@ describe('asynchronous callbacks', () => {
     },
   );
 
+  it('lets onError wait for the shutdown', async () => {
+    const stopped = Promise.withResolvers<undefined>();
+    const { fsm } = new Fixture([], { onError: () => stopped.promise });
+    fsm.fail({ type: 'log', error: new RaftError('EIO', 'disk failed') });
+    void fsm.shutdown().then(() => stopped.resolve(undefined));
+    await expect(
+      Promise.race([stopped.promise, settled().then(() => 'hung')]),
+    ).resolves.toBeUndefined();
+  });
+
   it('completes a shutdown only after onShutdown resolves', async () => {
     const release = Promise.withResolvers<undefined>();
     const fixture = new Fixture([], { onShutdown: () => release.promise });

@@ -402,6 +402,18 @@ describe('NetworkTransport when the network fails', () => {
     await heartbeatUntil(a, nowhere, () => a.receiver.unreachablePeers.includes(nowhere));
   });
 
+  it('delivers the last messages before close resolves', async () => {
+    await using a = await TransportHost.start({ port: 21106 });
+    await using b = await TransportHost.start({ port: 21107 });
+    a.send(heartbeat(a.peer, b.peer));
+    await until(() => b.receiver.messages.length === 1, 'the stream is open');
+    // The second message waits behind the pending write of the first.
+    a.transport.send([addressed(heartbeat(a.peer, b.peer))], true);
+    a.transport.send([addressed(heartbeat(a.peer, b.peer))], true);
+    await a.transport.close();
+    expect(b.receiver.messages).toHaveLength(3);
+  });
+
   it('closes cleanly while connection attempts are in progress', async () => {
     const logger = new RecordingLogger();
     const transport = new NetworkTransport({ clock: systemClock, logger });
@@ -409,7 +421,10 @@ describe('NetworkTransport when the network fails', () => {
     const peer = peerId('127.0.0.1:21070');
     const announcement = { incarnation: 'x' as never, formatVersionMin: 1, formatVersionMax: 1 };
     transport.register({ group: 'g', peer, announcement }, receiver);
-    for (const target of ['127.0.0.1:21071', '10.255.255.1:21071', 'no-such-host.invalid:1']) {
+    // Accepts connections and never responds.
+    await using silent = createServer((socket) => socket.on('error', () => undefined).resume());
+    silent.listen(21072, '127.0.0.1');
+    for (const target of ['127.0.0.1:21071', '127.0.0.1:21072', 'no-such-host.invalid:1']) {
       transport.send([addressed(heartbeat(peer, peerId(target)))]);
     }
     await until(() => receiver.unreachablePeers.length > 0, 'one attempt failed');
