@@ -68,7 +68,7 @@ module.exports = {
     forbid(
       'scripts-are-not-imported',
       'scripts/ is development tooling.',
-      { pathNot: ['^scripts/', '^test/', '\\.config\\.js$'] },
+      { pathNot: ['^scripts/', '^test/', '\\.config\\.m?js$'] },
       { path: '^scripts/' },
     ),
     forbid(

@@ -4,7 +4,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { findNonstandardTerms } from './vocabulary.ts';
 
 const FILES = [
-  '*.{md,js}',
+  '*.{md,js,mjs}',
   '.*.cjs',
   '.ci/run',
   '{client,deploy,docs,examples,findings,helm,operator,proto,scripts,server,test}/**/*.' +

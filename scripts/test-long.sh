@@ -18,7 +18,7 @@ start_mutants() {
 }
 
 stage_jest() {
-  install_test_tools && run_tests long npm run --silent x -- jest --config jest.long.config.js
+  install_test_tools && run_tests long npm run --silent x -- jest --config jest.long.config.mjs
 }
 
 # The cluster tests mostly wait, so the searches that are limited by CPU time run at the same time.

@@ -24,7 +24,7 @@ function takeRepeats(args: string[]): number {
 }
 
 async function runJest(args: readonly string[]): Promise<number> {
-  const flags = ['--config', join(PROJECT, 'jest.cluster.config.js'), ...args];
+  const flags = ['--config', join(PROJECT, 'jest.cluster.config.mjs'), ...args];
   const child = spawn(process.execPath, [JEST, ...flags], {
     stdio: 'inherit',
     cwd: PROJECT,

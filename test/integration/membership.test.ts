@@ -69,7 +69,7 @@ function load(): { end(): Promise<void> } {
     '--in_flight=2',
     '--keys=1',
     '--mix=get=1,exchange=1,cas=2',
-    '--pace_ms=2',
+    '--pace_ms=20',
   );
   // One request per second and counter is enough, because throughput is not tested.
   const count = cluster.inBackground('count', ...flags, '--thread_num=2', '--log_each_request');

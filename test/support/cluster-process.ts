@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { programFile } from './programs.ts';
 
-const POLL_MS = 20;
+const POLL_MS = 100;
 const HANG_GUARD_MS = 120_000;
 /** Needed because a frozen server accepts connections but never responds. */
 const HTTP_TIMEOUT_MS = 2_000;

@@ -2,7 +2,7 @@ import { env } from 'node:process';
 
 /**
  * Returns the file to run for a program, given the path of its entry point from the project root.
- * Under Jest that is the bundle that scripts/jest-setup.ts built for this run, which starts with
+ * Under Jest that is the bundle that scripts/jest-setup.mjs built for this run, which starts with
  * half the CPU time. Elsewhere, and for programs without a bundle, it is the entry point itself.
  */
 export function programFile(entryPoint: string): string {

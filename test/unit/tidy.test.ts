@@ -7,7 +7,7 @@ const SOURCES_ONLY = { exclude: ['client/dist'] };
 const CODE = globSync('{client,operator,scripts,server,test}/**/*.{ts,mjs,js}', SOURCES_ONLY);
 const TEXT = globSync(
   [
-    '*.{md,json,js,cjs}',
+    '*.{md,json,js,cjs,mjs}',
     '{client,deploy,docs,helm,operator,scripts,server,test}/**/*.{ts,mjs,js,md,html,yaml}',
     'proto/**/*.{proto,yaml}',
   ],

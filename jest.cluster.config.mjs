@@ -1,5 +1,5 @@
 // Tests against real Kubernetes. They run one at a time because they share one test cluster.
-import base from './jest.config.js';
+import base from './jest.config.mjs';
 
 /** @type {import('jest').Config} */
 export default {

@@ -1,5 +1,5 @@
 // Tests that take too long for `npm test`. Run them with `npm run test:long -- jest`.
-import base from './jest.config.js';
+import base from './jest.config.mjs';
 
 /** @type {import('jest').Config} */
 export default {

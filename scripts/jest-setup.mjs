@@ -5,8 +5,7 @@ import { bundleProgram } from './bundle-programs.ts';
 const FOLDER = '.cache';
 
 /** Bundles the programs that tests start hundreds of times; see test/support/programs.ts. */
-// eslint-disable-next-line no-restricted-syntax -- Jest loads the default export.
-export default async function bundleProgramsForTests(): Promise<void> {
+export default async function bundleProgramsForTests() {
   env['TEST_BUNDLES'] = JSON.stringify({
     'server/main.ts': await bundleProgram('atomic-server', FOLDER),
     'server/cli/main.ts': await bundleProgram('atomic', FOLDER),

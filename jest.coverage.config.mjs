@@ -1,4 +1,4 @@
-import base from './jest.config.js';
+import base from './jest.config.mjs';
 
 /**
  * Measures the branch coverage of the Raft core and storage. Integration tests are excluded,

@@ -1,6 +1,6 @@
 // Tests that install the packed tarballs from scratch, and so need the npm registry. Run them with
 // `npm run test:packages`.
-import base from './jest.config.js';
+import base from './jest.config.mjs';
 
 /** @type {import('jest').Config} */
 export default {
