@@ -115,7 +115,7 @@ function writePem(name: string, { cert, key }: Pem): void {
 
 function writeKubeconfig(name: string): void {
   const base64 = (path: string): string => readFileSync(file(path)).toString('base64');
-  const cluster = { server: API_URL, 'certificate-ca-data': base64('ca.crt') };
+  const cluster = { server: API_URL, 'certificate-authority-data': base64('ca.crt') };
   const user = {
     'client-certificate-data': base64(`${name}.crt`),
     'client-key-data': base64(`${name}.key`),
