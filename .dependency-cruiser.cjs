@@ -214,7 +214,7 @@ module.exports = {
         '^operator/recovery/(plan/lossless-alternatives|recovery-object|phases/step-of)\\.ts$',
         '^operator/controller/(api-client|api-error|clock|event-recorder|kubernetes-object)\\.ts$',
       ],
-      packages: ['@kubernetes/client-node', 'commander', 'zod'],
+      packages: ['@kubernetes/client-node', 'commander', 'pretty-ms', 'wrap-ansi', 'zod'],
     }),
     forbid(
       'plugin-is-not-imported',

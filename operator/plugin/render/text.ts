@@ -1,23 +1,12 @@
-const SECOND_MS = 1_000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
+import prettyMilliseconds from 'pretty-ms';
+import wrapAnsi from 'wrap-ansi';
 
-/** Formats a duration with its two largest units, such as `2m10s`. */
+/** Formats a duration with its two largest units, in whole seconds, such as `2m10s`. */
 export function durationText(ms: number): string {
-  const whole = Math.max(0, ms);
-  if (whole >= DAY_MS) return twoUnits(whole, [DAY_MS, 'd'], [HOUR_MS, 'h']);
-  if (whole >= HOUR_MS) return twoUnits(whole, [HOUR_MS, 'h'], [MINUTE_MS, 'm']);
-  if (whole >= MINUTE_MS) return twoUnits(whole, [MINUTE_MS, 'm'], [SECOND_MS, 's']);
-  return `${String(Math.floor(whole / SECOND_MS))}s`;
-}
-
-type Unit = readonly [ms: number, name: string];
-
-function twoUnits(ms: number, [large, largeName]: Unit, [small, smallName]: Unit): string {
-  const rest = Math.floor((ms % large) / small);
-  const first = `${String(Math.floor(ms / large))}${largeName}`;
-  return rest === 0 ? first : `${first}${String(rest)}${smallName}`;
+  // Clock skew can make an age negative, and an invalid timestamp makes it NaN.
+  if (!(ms >= 1_000)) return '0s';
+  const options = { unitCount: 2, secondsDecimalDigits: 0, hideYear: true };
+  return prettyMilliseconds(ms, options).replace(' ', '');
 }
 
 export type Column<T> = {
@@ -60,11 +49,5 @@ export function pairsText(pairs: readonly (readonly [string, string])[]): readon
 
 /** Wraps a paragraph at spaces into lines of at most `length` characters. */
 export function wrapped(text: string, length: number = LINE_LENGTH): readonly string[] {
-  const lines: string[] = [];
-  for (const word of text.split(' ')) {
-    const last = lines.at(-1);
-    if (last === undefined || last.length + 1 + word.length > length) lines.push(word);
-    else lines[lines.length - 1] = `${last} ${word}`;
-  }
-  return lines;
+  return wrapAnsi(text, length).split('\n');
 }
