@@ -192,7 +192,7 @@ function parsePeer(text: string): PeerId {
 }
 
 function parseVoters(voters: readonly string[], peer: PeerId): ReadonlySet<PeerId> {
-  const parsed = parsePeers(voters.join(','));
+  const parsed = parsePeers([voters].flat().join(','));
   if (!parsed.ok) throw new RaftError('EINVAL', `voters: ${parsed.reason}`);
   if (parsed.peers.size > 0 && !parsed.peers.has(peer)) {
     throw new RaftError(
@@ -203,8 +203,13 @@ function parseVoters(voters: readonly string[], peer: PeerId): ReadonlySet<PeerI
   return parsed.peers;
 }
 
-/** A snapshot that cannot be loaded would replace the log and make the next start fail. */
-function checkStateMachine<Context>(stateMachine: StateMachine<Context>): void {
+function checkStateMachine<Context>(
+  stateMachine: Partial<StateMachine<Context>> | undefined,
+): void {
+  if (stateMachine?.onApply === undefined) {
+    throw new RaftError('EINVAL', 'stateMachine: pass an object with an onApply method');
+  }
+  // A snapshot that cannot be loaded would replace the log and make the next start fail.
   if ((stateMachine.onSnapshotSave === undefined) !== (stateMachine.onSnapshotLoad === undefined)) {
     throw new RaftError(
       'EINVAL',

@@ -95,6 +95,24 @@ describe('startNode', () => {
     await (await startLeader({ secretFile })).node.addPeer(member.node.peer);
   });
 
+  it('accepts plain addresses in membership changes', async () => {
+    const { node } = await startLeader();
+    const member = await start(B);
+    expect((await node.addPeer(B)).newVoters).toContain(member.node.peer);
+    expect((await node.removePeer(B)).newVoters).toEqual([node.peer]);
+    await expect(node.changePeers([A, 'no-port'])).rejects.toMatchObject({ code: 'EINVAL' });
+  });
+
+  it.each([['text'], [{ a: 1 }], [new Uint16Array(2)], [undefined]])(
+    'rejects the task data %p, which is not bytes',
+    async (data: unknown) => {
+      const { node } = await startLeader();
+      const task = { data: data as Uint8Array };
+      await expect(node.apply(task)).rejects.toMatchObject({ code: 'EINVAL' });
+      await node.apply({ data: Uint8Array.of(1) });
+    },
+  );
+
   it('releases the data directory when the port is in use', async () => {
     await start(A);
     const dataPath = join(folder, 'other');

@@ -178,7 +178,7 @@ function stateOf(
   if (pod?.report === undefined) return 'Unreachable';
   if (voter === undefined) {
     if (!pod.report.joined) return 'Joining';
-    // Only a leader knows which members were removed.
+    // `group` is set only when a leader responded; without it, removed members are unknown.
     return observed.group === undefined ? 'Lagging' : 'Removed';
   }
   return hasLostDisk(voter, pod) ? 'DiskLost' : 'Lagging';

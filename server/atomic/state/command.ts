@@ -250,7 +250,8 @@ function decodeSection(data: Uint8Array, start: number): Section {
   }
   const count = readWord(data, start) >>> 0;
   const flags = data[start + 4] ?? 0;
-  if (flags > HAS_WRITE_ID) throw new CommandError(`a section has unknown flags ${flags}`);
+  if (flags > HAS_WRITE_ID)
+    throw new CommandError(`a section of the log entry has unknown flags ${flags}`);
   const identified = flags === HAS_WRITE_ID;
   const kindsAt = start + SECTION_HEADER_BYTES + (identified ? WRITE_ID_BYTES : 0);
   if (kindsAt + count * COLUMNS_BYTES_PER_OPERATION > data.length) {

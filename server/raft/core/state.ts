@@ -131,7 +131,7 @@ export type RaftState = {
   now: MonotonicMs;
   /** The term never decreases, and the vote is set at most once per term. */
   hardState: HardState;
-  /** The hard state last reported by `persisted`. Its term is never above `hardState.term`. */
+  /** The term and vote that are known to be on disk, from the last `persisted` event. Its term is never above `hardState.term`. */
   durableHardState: HardState;
   /** The last log entry known to be durable. Decreases only when the log is truncated or reset. */
   durableIndex: LogIndex;

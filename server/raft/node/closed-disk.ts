@@ -46,5 +46,8 @@ export function readOnlyError({ reset }: Identity): RaftError | undefined {
   const { planHash, phase } = reset?.planned ?? {};
   if (planHash === undefined || phase !== 'committed') return undefined;
   const text = `the group is read-only after the recovery by plan ${planHash}`;
-  return new RaftError('EREADONLY', `${text}: reopen it or roll the recovery back`);
+  return new RaftError(
+    'EREADONLY',
+    `${text}: reopen it for writes or roll it back; see kubectl atomic recover --help`,
+  );
 }

@@ -73,15 +73,22 @@ export type NodeApi<Context> = {
    * @throws RaftError EPERM if this node is not the leader.
    */
   listPeers(): readonly PeerId[];
-  addPeer(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
-  removePeer(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
-  changePeers(voters: ReadonlySet<PeerId>, guard?: ChangeGuard): Promise<MembershipResult>;
-  addLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
-  removeLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
-  promoteLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult>;
+  /**
+   * Adds a voter after it has caught up. This and the other membership methods run on the leader,
+   * take addresses as `host:port[:index]`, and resolve when the change is committed.
+   *
+   * @throws RaftError EINVAL for an invalid address; EPERM if this node is not the leader; EBUSY
+   *   during another change or before a new leader's first commit; ECATCHUP.
+   */
+  addPeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult>;
+  removePeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult>;
+  changePeers(voters: Iterable<string>, guard?: ChangeGuard): Promise<MembershipResult>;
+  addLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult>;
+  removeLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult>;
+  promoteLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult>;
   claimOperator(guard: ChangeGuard): Promise<MembershipResult>;
   /** Sets this node's voters without consensus, to recover a group that lost its majority. */
-  resetPeers(voters: ReadonlySet<PeerId>): Promise<void>;
+  resetPeers(voters: Iterable<string>): Promise<void>;
   /** Phase one of a planned reset on this survivor. See planned-reset.ts for the errors. */
   prepareReset(plan: ResetPlan): Promise<void>;
   /**
@@ -116,7 +123,7 @@ export type NodeApi<Context> = {
   /** Sets the election timeout. Without `clockDriftMaxMs`, the sum of the two stays the same. */
   resetElectionTimeoutMs(electionTimeoutMs: number, clockDriftMaxMs?: number): Promise<void>;
   /** Resolves when the transfer has started. 'any' selects the most up-to-date follower. */
-  transferLeadershipTo(target: PeerId | 'any'): Promise<void>;
+  transferLeadershipTo(target: string): Promise<void>;
   /** Returns the first applied data entry at or after `index`. */
   readCommittedUserLog(index: number): Promise<{ index: LogIndex; data: Uint8Array }>;
   status(): NodeStatus;

@@ -1,8 +1,10 @@
+import { isUint8Array } from 'node:util/types';
 import { isLeaseValid, isReadonly } from '../core/observe.ts';
 import { LogIndex, Term, type LogId, type PeerId } from '../../../proto/model/ids.ts';
 import type { Origin } from '../../../proto/model/lineage-path.ts';
 import type { MembershipChange } from '../core/membership.ts';
 import type { Proposal, ReadConsistency } from '../core/event.ts';
+import { parsePeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
@@ -155,36 +157,36 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return [...engine.state.configurations.latest().configuration.voters];
   }
 
-  addPeer(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult> {
-    return this.#change({ ...guard, target: { type: 'addVoter', peer } });
+  async addPeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
+    return this.#change({ ...guard, target: { type: 'addVoter', peer: toPeerId(peer) } });
   }
 
-  removePeer(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult> {
-    return this.#change({ ...guard, target: { type: 'removeVoter', peer } });
+  async removePeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
+    return this.#change({ ...guard, target: { type: 'removeVoter', peer: toPeerId(peer) } });
   }
 
-  changePeers(voters: ReadonlySet<PeerId>, guard?: ChangeGuard): Promise<MembershipResult> {
-    return this.#change({ ...guard, target: { type: 'changeVoters', voters } });
+  async changePeers(voters: Iterable<string>, guard?: ChangeGuard): Promise<MembershipResult> {
+    return this.#change({ ...guard, target: { type: 'changeVoters', voters: toPeerIds(voters) } });
   }
 
-  addLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult> {
-    return this.#change({ ...guard, target: { type: 'addLearner', peer } });
+  async addLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
+    return this.#change({ ...guard, target: { type: 'addLearner', peer: toPeerId(peer) } });
   }
 
-  removeLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult> {
-    return this.#change({ ...guard, target: { type: 'removeLearner', peer } });
+  async removeLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
+    return this.#change({ ...guard, target: { type: 'removeLearner', peer: toPeerId(peer) } });
   }
 
-  promoteLearner(peer: PeerId, guard?: ChangeGuard): Promise<MembershipResult> {
-    return this.#change({ ...guard, target: { type: 'promoteLearner', peer } });
+  async promoteLearner(peer: string, guard?: ChangeGuard): Promise<MembershipResult> {
+    return this.#change({ ...guard, target: { type: 'promoteLearner', peer: toPeerId(peer) } });
   }
 
   claimOperator(guard: ChangeGuard): Promise<MembershipResult> {
     return this.#change({ ...guard, target: { type: 'claimOperator' } });
   }
 
-  async resetPeers(voters: ReadonlySet<PeerId>): Promise<void> {
-    await resetPeers(this.#healthyEngine(), this.#optionsOf().storage.identity, voters);
+  async resetPeers(voters: Iterable<string>): Promise<void> {
+    await resetPeers(this.#healthyEngine(), this.#optionsOf().storage.identity, toPeerIds(voters));
   }
 
   async prepareReset(plan: ResetPlan): Promise<void> {
@@ -252,10 +254,10 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     await Promise.resolve();
   }
 
-  async transferLeadershipTo(target: PeerId | 'any'): Promise<void> {
+  async transferLeadershipTo(target: string): Promise<void> {
     const engine = this.#servingEngine();
     const { requestId, promise } = engine.requests.open<unknown>();
-    const to = target === 'any' ? undefined : target;
+    const to = target === 'any' ? undefined : toPeerId(target);
     engine.driver.submit({
       type: 'transferLeadership',
       now: engine.now(),
@@ -415,6 +417,11 @@ export class Node<Context = unknown> implements NodeApi<Context> {
   }
 
   #rejectionFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
+    // JavaScript callers can pass anything, and a string would be replicated as zeros.
+    if (!isUint8Array(task.data)) {
+      const advice = 'call apply({ data }) with a Uint8Array, such as Buffer.from(text)';
+      return new RaftError('EINVAL', `the task's data is not bytes; ${advice}`);
+    }
     const closed =
       unavailableError(engine) ?? readOnlyError(this.#optionsOf().storage.identity.current());
     if (closed !== undefined) return closed;
@@ -480,6 +487,17 @@ async function loadNewest<Context>(
 function unavailableError<Context>(engine: NodeEngine<Context>): RaftError | undefined {
   const failure = engine.failure();
   return failure === undefined ? engine.closedError() : failedError(failure);
+}
+
+/** Converts an address such as `host:port` to the canonical form that configurations use. */
+function toPeerId(address: string): PeerId {
+  const parsed = parsePeerId(address);
+  if (!parsed.ok) throw new RaftError('EINVAL', parsed.reason);
+  return parsed.peer;
+}
+
+function toPeerIds(addresses: Iterable<string>): ReadonlySet<PeerId> {
+  return new Set([...addresses].map(toPeerId));
 }
 
 function rejectDown(): Promise<never> {

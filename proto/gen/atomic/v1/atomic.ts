@@ -185,7 +185,10 @@ export interface OutcomeDetail {
   message: string;
   /** The name of the Raft error, as in braft (EPERM, EBUSY, ...), or SESSION_EXPIRED. */
   reason: string;
-  /** The peer id of the leader, if it is known and is not the responding server. */
+  /**
+   * The peer ID of the leader, if it is known and is not the responding server. Its form is
+   * host:port:index:role; remove the last two fields to get the address to connect to.
+   */
   leader?: string | undefined;
 }
 
