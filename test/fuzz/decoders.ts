@@ -14,7 +14,7 @@ import {
 } from '../../server/raft/encoding/configuration-payload.ts';
 import { decodeRecords, recordOf } from '../../server/raft/encoding/record.ts';
 import { RaftError } from '../../proto/model/error.ts';
-import { FrameDecoder } from '../../server/raft/transport/codec/frame-decoder.ts';
+import { decodeFrame } from '../../server/raft/transport/codec/frame-decoder.ts';
 import { entryAt, peer } from '../support/core-cluster.ts';
 import { configuration } from '../support/message-arbitraries.ts';
 import type { Decoder } from './decoder.ts';
@@ -46,7 +46,7 @@ function peerFrames(): Decoder {
     name: 'peer frames',
     inputs: mutated(framesTo(peer('a'))),
     decode: (bytes) => {
-      const { malformed } = new FrameDecoder().decode(bytes);
+      const { malformed } = decodeFrame(bytes);
       if (malformed.length > 0) throw new RaftError('EINVAL', malformed.join('; '));
     },
     rejection: RaftError,

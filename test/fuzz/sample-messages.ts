@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { SessionRequest } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
-import { FrameEncoder } from '../../server/raft/transport/codec/frame-encoder.ts';
+import { encodeFrame } from '../../server/raft/transport/codec/frame-encoder.ts';
 import { anyAddressed } from '../support/message-arbitraries.ts';
 
 const GROUP = 'Atomic';
@@ -13,7 +13,6 @@ const OPERATIONS_MAX = 4;
  * Returns frames from non-members to `to`. None carries the correct incarnation of the receiver.
  */
 export function framesTo(to: PeerId): readonly Uint8Array[] {
-  const encoder = new FrameEncoder();
   const several = fc.array(anyAddressed, { minLength: 1, maxLength: 4 });
   return fc.sample(several, SAMPLES).map((all) => {
     const nodes = all.map(({ message: { from, fromIncarnation } }) => {
@@ -21,7 +20,7 @@ export function framesTo(to: PeerId): readonly Uint8Array[] {
     });
     const hello = { formatVersionMin: 0, formatVersionMax: 9, nodes };
     const messages = all.map((one) => ({ ...one, group: GROUP, message: { ...one.message, to } }));
-    return encoder.encode({ hello, messages });
+    return encodeFrame({ hello, messages });
   });
 }
 

@@ -6,8 +6,8 @@ import type {
   SnapshotCopyClient,
   Transport,
 } from '../../../server/raft/transport/transport.ts';
-import { FrameDecoder } from '../../../server/raft/transport/codec/frame-decoder.ts';
-import { FrameEncoder } from '../../../server/raft/transport/codec/frame-encoder.ts';
+import { decodeFrame } from '../../../server/raft/transport/codec/frame-decoder.ts';
+import { encodeFrame } from '../../../server/raft/transport/codec/frame-encoder.ts';
 import type { ProcessGate } from './process-gate.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -77,8 +77,6 @@ export class SimulatedNetwork {
     const endpoint: Endpoint = {
       peer,
       gate,
-      encoder: new FrameEncoder(),
-      decoder: new FrameDecoder(),
       announcement: undefined,
       receiver: undefined,
     };
@@ -191,7 +189,7 @@ export class SimulatedNetwork {
     const to = messages[0]?.message.to;
     if (to === undefined || !sender.gate.isAlive()) return;
     for (const message of messages) this.#onSend(sender.peer, message);
-    const bytes = sender.encoder.encode({ messages });
+    const bytes = encodeFrame({ messages });
     this.#trace.mixBytes(bytes);
     const copies = this.#random.chance(this.quality.duplicateChance) ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
@@ -206,7 +204,7 @@ export class SimulatedNetwork {
     if (target.receiver === undefined) return;
     this.#handshake(sender, target);
     this.#handshake(target, sender);
-    const { batches, malformed } = target.decoder.decode(bytes);
+    const { batches, malformed } = decodeFrame(bytes);
     check(malformed.length === 0, 'codec', () => `${sender.peer} sent: ${malformed.join('; ')}`);
     for (const { messages } of batches) {
       for (const message of messages) this.#receive(sender, target, message);

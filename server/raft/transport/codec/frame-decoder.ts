@@ -1,19 +1,14 @@
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import * as wire from '../../../../proto/gen/raft/v1/raft.ts';
 import { Incarnation, Lineage } from '../../../../proto/model/ids.ts';
-import { readPeerMessage } from './message-reader.ts';
 import type { AddressedMessage, RejectionReason } from '../transport.ts';
 import type { Hello, ReceivedBatch, ReceivedFrame, RejectionNotice } from './wire-frame.ts';
-import type { BatchEnvelope } from './wire.ts';
 import { WireError } from './wire-error.ts';
-import { WireReader } from './wire-reader.ts';
 import { envelopeFromWire, messageFromWire, name, peer } from './wire.ts';
 
 /** Further nodes in a Hello are ignored. No process runs this many. */
 const HELLO_NODES_MAX = 1024;
-const ENVELOPES_CACHED_MAX = 64;
-/** Longer envelopes are decoded but not cached. */
-const ENVELOPE_BYTES_MAX = 4_096;
+const EMPTY_FRAME = wire.PeerFrame.create();
 /**
  * The maximum number of fields in the first two levels of a frame. An empty field takes two bytes
  * on the wire but about a hundred times as much once decoded.
@@ -30,110 +25,36 @@ const REASONS: readonly string[] = [
   'superseded',
 ] satisfies readonly RejectionReason[];
 
-type KnownEnvelope = { readonly bytes: Uint8Array; readonly envelope: BatchEnvelope };
-
-/** Decodes the frames of one stream. */
-export class FrameDecoder {
-  /** Envelopes repeat in every frame, so decoded ones are cached. */
-  readonly #envelopes: KnownEnvelope[] = [];
-  /** The most recently used envelope. With a single group it is the only one. */
-  #latest: KnownEnvelope | undefined;
-
-  /**
-   * Decodes one frame. Never throws: invalid parts are dropped and described in `malformed`.
-   * Entries are views of `bytes`, which must not be modified afterwards.
-   */
-  decode(bytes: Uint8Array): ReceivedFrame {
-    const malformed: string[] = [];
-    const parts = attempt(() => partsOf(bytes), malformed) ?? noParts();
-    const { hello } = parts;
-    const batches: ReceivedBatch[] = [];
-    for (const batch of parts.batches) {
-      const read = attempt(() => this.#batchFrom(batch, malformed), malformed);
-      if (read !== undefined) batches.push(read);
-    }
-    const rejections: RejectionNotice[] = [];
-    for (const notice of parts.rejections) {
-      rejections.push(
-        ...(attempt(() => noticesFrom(wire.Rejection.decode(notice)), malformed) ?? []),
-      );
-    }
-    return {
-      hello: hello && attempt(() => helloFrom(wire.Hello.decode(hello)), malformed),
-      batches,
-      rejections,
-      malformed,
-    };
-  }
-
-  /** Decodes a batch and drops its invalid messages. Throws WireError if the framing is invalid. */
-  #batchFrom(reader: WireReader, malformed: string[]): ReceivedBatch {
-    const start = reader.position;
-    let end = start;
-    let field = reader.field();
-    for (; field !== 0 && field !== MESSAGES; field = reader.field()) {
-      reader.skip();
-      end = reader.position;
-    }
-    const envelope = this.#envelopeOf(reader, start, end);
-    const { group, clusterId, lineage } = envelope;
-    const messages: AddressedMessage[] = [];
-    for (; field !== 0; field = reader.field()) {
-      if (field !== MESSAGES) {
-        reader.skip();
-        continue;
-      }
-      const encoded = reader.nested();
-      const message = attempt(() => messageFromWire(envelope, readPeerMessage(encoded)), malformed);
-      if (message !== undefined) messages.push({ group, clusterId, lineage, message });
-    }
-    return { envelope, messages };
-  }
-
-  /** Decodes the envelope, which consists of the fields before a batch's messages. */
-  #envelopeOf(reader: WireReader, start: number, end: number): BatchEnvelope {
-    const latest = this.#latest;
-    if (latest !== undefined && reader.holds(latest.bytes, start, end)) return latest.envelope;
-    const bytes = reader.slice(start, end);
-    const known = this.#envelopes.find((one) => Buffer.compare(one.bytes, bytes) === 0);
-    if (known !== undefined) {
-      this.#latest = known;
-      return known.envelope;
-    }
-    const envelope = envelopeFromWire(wire.PeerBatch.decode(bytes));
-    if (bytes.length > ENVELOPE_BYTES_MAX) return envelope;
-    if (this.#envelopes.length >= ENVELOPES_CACHED_MAX) this.#envelopes.length = 0;
-    this.#envelopes.push({ bytes: Uint8Array.from(bytes), envelope });
-    return envelope;
-  }
+/**
+ * Decodes a `raft.v1.PeerFrame`. Never throws: invalid parts are dropped and described in
+ * `malformed`. Entries are views of `bytes`, which must not be modified afterwards.
+ */
+export function decodeFrame(bytes: Uint8Array): ReceivedFrame {
+  const malformed: string[] = [];
+  const { hello, batches, rejections } = attempt(() => parse(bytes), malformed) ?? EMPTY_FRAME;
+  return {
+    hello: hello && attempt(() => helloFrom(hello), malformed),
+    batches: batches.flatMap((it) => attempt(() => batchFrom(it, malformed), malformed) ?? []),
+    rejections: rejections.flatMap((it) => attempt(() => noticesFrom(it), malformed) ?? []),
+    malformed,
+  };
 }
 
-/** The field number of the messages in a PeerBatch. It is the last field. */
-const MESSAGES = 8;
-
-/** The fields of a frame before decoding. */
-type FrameParts = {
-  hello: Uint8Array | undefined;
-  readonly batches: WireReader[];
-  readonly rejections: Uint8Array[];
-};
-
-function noParts(): FrameParts {
-  return { hello: undefined, batches: [], rejections: [] };
-}
-
-/** @throws WireError if the frame has too many fields or invalid framing. */
-function partsOf(bytes: Uint8Array): FrameParts {
+function parse(bytes: Uint8Array): wire.PeerFrame {
   checkFields(bytes);
-  const parts = noParts();
-  const reader = new WireReader(bytes);
-  for (let field = reader.field(); field !== 0; field = reader.field()) {
-    if (field === 1) parts.hello = reader.bytes();
-    else if (field === 2) parts.batches.push(reader.nested());
-    else if (field === 3) parts.rejections.push(reader.bytes());
-    else reader.skip();
+  return wire.PeerFrame.decode(bytes);
+}
+
+/** Validates a batch and drops its invalid messages. Throws WireError for an invalid envelope. */
+function batchFrom(batch: wire.PeerBatch, malformed: string[]): ReceivedBatch {
+  const envelope = envelopeFromWire(batch);
+  const { group, clusterId, lineage } = envelope;
+  const messages: AddressedMessage[] = [];
+  for (const encoded of batch.messages) {
+    const message = attempt(() => messageFromWire(envelope, encoded), malformed);
+    if (message !== undefined) messages.push({ group, clusterId, lineage, message });
   }
-  return parts;
+  return { envelope, messages };
 }
 
 function helloFrom({ formatVersionMin, formatVersionMax, nodes }: wire.Hello): Hello {

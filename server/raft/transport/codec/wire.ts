@@ -18,15 +18,12 @@ import {
   snapshotMetaFromMessage,
   snapshotMetaToMessage,
 } from '../../encoding/configuration-payload.ts';
-import { decodeRecords, RECORD_HEADER_BYTES } from '../../encoding/record.ts';
+import { decodeRecords, RECORD_HEADER_BYTES, recordOf } from '../../encoding/record.ts';
 import type { AddressedMessage } from '../transport.ts';
 import { WireError } from './wire-error.ts';
 
 /** The message kinds that are sent on the stream of their request. */
 export type Response = Extract<Message, { readonly type: `${string}Response` }>;
-
-/** The message kinds that frame-encoder.ts encodes without the generated code. */
-type FrequentMessage = AppendRequest | AppendResponse | HeartbeatRequest | HeartbeatResponse;
 
 /** The fields that all messages of a batch share. */
 export type BatchEnvelope = Pick<AddressedMessage, 'group' | 'clusterId' | 'lineage'> &
@@ -56,41 +53,45 @@ export function isResponse(message: Message): message is Response {
   }
 }
 
-/** Converts an infrequent message to its generated protobuf type. */
-export function messageToWire(message: Exclude<Message, FrequentMessage>): wire.PeerMessage {
+/** Converts a message to its generated protobuf type. */
+export function messageToWire(message: Message): wire.PeerMessage {
   return { term: message.term, body: bodyToWire(message) };
 }
 
-function bodyToWire(message: Exclude<Message, FrequentMessage>): wire.PeerMessage['body'] {
+/** The generated encoders read only their own fields, so most messages are passed as they are. */
+function bodyToWire(message: Message): wire.PeerMessage['body'] {
   const { type } = message;
   switch (type) {
-    case 'voteRequest': {
-      const { preVote, lastLog, triggered, disrupted } = message;
-      return { $case: type, voteRequest: { preVote, lastLog, triggered, disrupted } };
+    case 'appendRequest': {
+      // An entry caches its record, so it is encoded once for the log and all followers.
+      const { previous, commitIndex, entries } = message;
+      const records = Buffer.concat(entries.map(recordOf));
+      return { $case: type, appendRequest: { previous, commitIndex, records } };
     }
-    case 'voteResponse': {
-      const { preVote, requestTerm, granted, rejectedByLease, disrupted } = message;
-      const voteResponse = { preVote, requestTerm, granted, rejectedByLease, disrupted };
-      return { $case: type, voteResponse };
+    case 'appendResponse':
+      return { $case: type, appendResponse: { ...message.outcome, readonly: message.readonly } };
+    case 'heartbeatRequest':
+      return { $case: type, heartbeatRequest: message };
+    case 'heartbeatResponse': {
+      const followerLeaseMs = Math.floor(message.followerLeaseMs);
+      return { $case: type, heartbeatResponse: { ...message, followerLeaseMs } };
     }
+    case 'voteRequest':
+      return { $case: type, voteRequest: message };
+    case 'voteResponse':
+      return { $case: type, voteResponse: message };
     case 'installSnapshotRequest': {
       const meta = snapshotMetaToMessage(message.meta);
       return { $case: type, installSnapshotRequest: { meta, copyId: message.copyId } };
     }
-    case 'installSnapshotResponse': {
-      const { accepted, matchIndex } = message;
-      return { $case: type, installSnapshotResponse: { accepted, matchIndex } };
-    }
+    case 'installSnapshotResponse':
+      return { $case: type, installSnapshotResponse: message };
     case 'timeoutNow':
       return { $case: type, timeoutNow: { transferId: message.transferId } };
-    case 'readIndexRequest': {
-      const { requestId, epoch } = message;
-      return { $case: type, readIndexRequest: { requestId, epoch } };
-    }
-    case 'readIndexResponse': {
-      const { requestId, epoch, index } = message;
-      return { $case: type, readIndexResponse: { requestId, epoch, index } };
-    }
+    case 'readIndexRequest':
+      return { $case: type, readIndexRequest: message };
+    case 'readIndexResponse':
+      return { $case: type, readIndexResponse: message };
     default:
       return unreachable(message);
   }

@@ -1,7 +1,7 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { RaftServiceService } from '../../../../proto/gen/raft/v1/raft.ts';
-import { FrameDecoder } from '../codec/frame-decoder.ts';
-import { FrameEncoder } from '../codec/frame-encoder.ts';
+import { decodeFrame } from '../codec/frame-decoder.ts';
+import { encodeFrame } from '../codec/frame-encoder.ts';
 import type { Frame, ReceivedFrame } from '../codec/wire-frame.ts';
 import type { TrafficLog } from './traffic-log.ts';
 
@@ -9,7 +9,7 @@ const unchanged = (bytes: Buffer): Buffer => bytes;
 
 /**
  * RaftService.StreamFrames with encoded `raft.v1.PeerFrame` messages. A FrameStream encodes and decodes
- * them, because the codec keeps a cache for each stream.
+ * them itself, to count their bytes and to drop a malformed frame without ending the stream.
  */
 export const STREAM_FRAMES: MethodDefinition<Buffer, Buffer> = {
   ...RaftServiceService.streamFrames,
@@ -38,8 +38,6 @@ export type FrameStreamOptions = {
 export class FrameStream {
   readonly #call: Duplex;
   readonly #options: FrameStreamOptions;
-  readonly #encoder = new FrameEncoder();
-  readonly #decoder = new FrameDecoder();
   #pendingWrites = 0;
   #framesReceived = 0;
   #stopped = false;
@@ -67,7 +65,7 @@ export class FrameStream {
 
   write(frame: Frame): void {
     if (this.#stopped) return;
-    const bytes = this.#encoder.encode(frame);
+    const bytes = encodeFrame(frame);
     const { traffic } = this.#options;
     traffic.count('framesSent');
     traffic.count('bytesSent', bytes.length);
@@ -92,7 +90,7 @@ export class FrameStream {
     traffic.count('framesReceived');
     traffic.count('bytesReceived', bytes.length);
     if (bytes.length === 0) return;
-    const frame = this.#decoder.decode(bytes);
+    const frame = decodeFrame(bytes);
     for (const reason of frame.malformed) {
       traffic.warn('malformed', 'dropped a malformed part of a frame', address, reason);
     }

@@ -5,8 +5,8 @@ import * as wire from '../../../../../proto/gen/raft/v1/raft.ts';
 import { Lineage } from '../../../../../proto/model/ids.ts';
 import type { Message } from '../../../../../server/raft/core/message.ts';
 import { recordOf } from '../../../../../server/raft/encoding/record.ts';
-import { FrameDecoder } from '../../../../../server/raft/transport/codec/frame-decoder.ts';
-import { FrameEncoder } from '../../../../../server/raft/transport/codec/frame-encoder.ts';
+import { decodeFrame } from '../../../../../server/raft/transport/codec/frame-decoder.ts';
+import { encodeFrame } from '../../../../../server/raft/transport/codec/frame-encoder.ts';
 import type { AddressedMessage } from '../../../../../server/raft/transport/transport.ts';
 import { anyAddressed, messagesByType } from '../../../../support/message-arbitraries.ts';
 import { addressed, append, heartbeat, peerId } from '../../../../support/transport-host.ts';
@@ -15,7 +15,7 @@ const A = peerId('127.0.0.1:21000');
 const B = peerId('127.0.0.1:21001');
 
 function received(bytes: Uint8Array) {
-  const frame = new FrameDecoder().decode(bytes);
+  const frame = decodeFrame(bytes);
   return { ...frame, messages: frame.batches.flatMap(({ messages }) => messages) };
 }
 
@@ -32,11 +32,10 @@ function plain({ message, ...address }: AddressedMessage): unknown {
 
 describe('a message on the wire', () => {
   it.each(Object.entries(messagesByType))('survives a round trip: %s', (_, arbitrary) => {
-    const encoder = new FrameEncoder();
     fc.assert(
       fc.property(arbitrary as fc.Arbitrary<Message>, (message) => {
         const sent = { group: 'g', clusterId: 'c', lineage: Lineage('l'), message };
-        const { messages, malformed } = received(encoder.encode({ messages: [sent] }));
+        const { messages, malformed } = received(encodeFrame({ messages: [sent] }));
         expect(malformed).toEqual([]);
         expect(messages.map(plain)).toEqual([plain(sent)]);
       }),
@@ -45,7 +44,6 @@ describe('a message on the wire', () => {
   });
 
   it('shares a frame with messages of any group, type and direction', () => {
-    const encoder = new FrameEncoder();
     const byPair = (list: readonly AddressedMessage[]): Map<string, unknown[]> => {
       const pairs = new Map<string, unknown[]>();
       for (const each of list) {
@@ -56,7 +54,7 @@ describe('a message on the wire', () => {
     };
     fc.assert(
       fc.property(fc.array(anyAddressed, { maxLength: 12 }), (sent) => {
-        const { messages, malformed } = received(encoder.encode({ messages: sent }));
+        const { messages, malformed } = received(encodeFrame({ messages: sent }));
         expect(malformed).toEqual([]);
         // The order between two nodes of one group is kept.
         expect(byPair(messages)).toEqual(byPair(sent));
@@ -65,20 +63,9 @@ describe('a message on the wire', () => {
     );
   });
 
-  it('is encoded to the same bytes as by the generated code', () => {
-    fc.assert(
-      fc.property(anyAddressed, (sent) => {
-        const bytes = new FrameEncoder().encode({ messages: [sent] });
-        const parsed = wire.PeerFrame.decode(bytes);
-        expect(Buffer.from(wire.PeerFrame.encode(parsed).finish())).toEqual(bytes);
-      }),
-      { numRuns: 300 },
-    );
-  });
-
   it('carries entries as their storage records', () => {
     const message = append(A, B, 7, 100);
-    const bytes = new FrameEncoder().encode({ messages: [addressed(message)] });
+    const bytes = encodeFrame({ messages: [addressed(message)] });
     const entry = message.type === 'appendRequest' ? message.entries[0] : undefined;
     expect(entry).toBeDefined();
     if (entry !== undefined) expect(bytes.includes(Buffer.from(recordOf(entry)))).toBe(true);
@@ -89,7 +76,7 @@ describe('a message on the wire', () => {
 
   it('shares one envelope with the other messages of its batch', () => {
     const encode = (count: number): number =>
-      new FrameEncoder().encode({
+      encodeFrame({
         messages: Array.from({ length: count }, (_, round) =>
           addressed(heartbeat(A, B, round + 1)),
         ),
@@ -264,19 +251,18 @@ describe('an invalid message', () => {
   });
 
   it('never makes the decoder throw', () => {
-    const good = new FrameEncoder().encode({ messages: [addressed(append(A, B, 7, 40))] });
-    const decoder = new FrameDecoder();
+    const good = encodeFrame({ messages: [addressed(append(A, B, 7, 40))] });
     fc.assert(
       fc.property(fc.nat(good.length - 1), fc.nat(255), fc.nat(good.length), (at, byte, length) => {
         const bytes = Buffer.from(good.subarray(0, length));
         if (at < bytes.length) bytes[at] = byte;
-        expect(() => decoder.decode(bytes)).not.toThrow();
+        expect(() => decodeFrame(bytes)).not.toThrow();
       }),
       { numRuns: 2_000 },
     );
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-        expect(() => decoder.decode(bytes)).not.toThrow();
+        expect(() => decodeFrame(bytes)).not.toThrow();
       }),
       { numRuns: 2_000 },
     );

@@ -4,7 +4,7 @@ import { connect, type ClientHttp2Session, type ClientHttp2Stream } from 'node:h
 import type { IncomingHttpHeaders } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import { PeerFrame } from '../../../../../proto/gen/raft/v1/raft.ts';
-import { FrameEncoder } from '../../../../../server/raft/transport/codec/frame-encoder.ts';
+import { encodeFrame } from '../../../../../server/raft/transport/codec/frame-encoder.ts';
 import type { Frame } from '../../../../../server/raft/transport/codec/wire-frame.ts';
 import {
   PEER_MESSAGE_BYTES_MAX,
@@ -31,7 +31,6 @@ class RawCaller implements Disposable {
   readonly session: ClientHttp2Session;
   readonly stream: ClientHttp2Stream;
   readonly ended: Promise<{ readonly code: number; readonly details: string }>;
-  readonly #encoder = new FrameEncoder();
 
   /** `to`: a port, or the connection of another caller. */
   constructor(to: number | ClientHttp2Session, path: string = RAFT_SERVICE.streamFrames.path) {
@@ -55,7 +54,7 @@ class RawCaller implements Disposable {
   }
 
   send(frame: Frame): void {
-    this.sendBytes(this.#encoder.encode(frame));
+    this.sendBytes(encodeFrame(frame));
   }
 
   /** Sends `bytes` as the start of a gRPC message of `length` bytes. */
