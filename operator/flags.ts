@@ -85,8 +85,6 @@ function wholeNumber(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,9}$/.test(text) ? Number(text) : NaN;
     if (value >= min && value <= max) return value;
-    throw new InvalidArgumentError(
-      `expected a whole number from ${String(min)} to ${String(max)}.`,
-    );
+    throw new InvalidArgumentError(`expected a whole number from ${min} to ${max}.`);
   };
 }

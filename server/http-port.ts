@@ -18,7 +18,7 @@ export async function openHttpPort(
     await http.listen(httpPort, httpAddress);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const where = `${httpAddress}:${String(httpPort)}`;
+    const where = `${httpAddress}:${httpPort}`;
     const advice = 'choose another port with --http_port, or 0 for none';
     throw new RaftError('EBUSY', `cannot listen at ${where}: ${reason}; ${advice}`, { cause });
   }

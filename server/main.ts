@@ -39,7 +39,7 @@ async function run(options: ServerOptions): Promise<void> {
     now: () => Date.now(),
   });
   const server = await start(options, logger);
-  if (options.pidFile !== '') writeFileSync(options.pidFile, `${String(process.pid)}\n`);
+  if (options.pidFile !== '') writeFileSync(options.pidFile, `${process.pid}\n`);
   const stop = stopper(server, options, logger);
   process.once('SIGTERM', () => {
     stop('SIGTERM', 0);

@@ -1,5 +1,4 @@
-import type { ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
-import { Metadata, status } from '@grpc/grpc-js';
+import { Metadata, status, type ClientUnaryCall, type ServiceError } from '@grpc/grpc-js';
 import type {
   ChangeGuard,
   CliServiceClient,

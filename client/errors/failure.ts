@@ -1,5 +1,4 @@
-import type { Metadata, ServiceError } from '@grpc/grpc-js';
-import { status } from '@grpc/grpc-js';
+import { status, type Metadata, type ServiceError } from '@grpc/grpc-js';
 import { OutcomeDetail, OutcomeDetail_Outcome } from '../../proto/gen/atomic/v1/atomic.ts';
 import type { Failure } from '../routing/retry.ts';
 

@@ -1,7 +1,6 @@
 import type { BatchResult, OperationBatch } from '../../proto/gen/atomic/v1/atomic.ts';
 import { Consistency } from '../../proto/gen/atomic/v1/atomic.ts';
-import type { Operation, ReadConsistency } from './operation.ts';
-import { complete } from './operation.ts';
+import { complete, type Operation, type ReadConsistency } from './operation.ts';
 
 /**
  * Operations that are sent together: reads of one consistency, or writes that form one log entry.

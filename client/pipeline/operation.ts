@@ -99,6 +99,6 @@ export function checkInt64(name: string, value: bigint): void {
     throw new AtomicError('invalidArgument', `${name}: expected a bigint, got ${typeof value}`);
   }
   if (value < INT64_MIN || value > INT64_MAX) {
-    throw new AtomicError('invalidArgument', `${name}: ${String(value)} is outside int64`);
+    throw new AtomicError('invalidArgument', `${name}: ${value} is outside int64`);
   }
 }

@@ -1,5 +1,4 @@
-import type { Metadata } from '@grpc/grpc-js';
-import { status } from '@grpc/grpc-js';
+import { status, type Metadata } from '@grpc/grpc-js';
 import type {
   BatchResult,
   OperationBatch,

@@ -1,6 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
-import { Metadata, status } from '@grpc/grpc-js';
+import { Metadata, status, type ClientUnaryCall, type ServiceError } from '@grpc/grpc-js';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { parsePeerId, peerAddress } from '../../proto/model/peer-id.ts';
 import type { GetLeaderResponse, ListPeersResponse } from '../../proto/gen/raft/v1/cli.ts';

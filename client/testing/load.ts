@@ -1,8 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { AtomicClient } from '../atomic-client.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-import type { History, HistoryCall, HistoryResult } from './history.ts';
-import { HistoryRecorder } from './history.ts';
+import { HistoryRecorder, type History, type HistoryCall, type HistoryResult } from './history.ts';
 import { Latencies, type LatencySummary } from './latencies.ts';
 import type { CompareExchangeResult } from '../pipeline/operation.ts';
 

@@ -31,8 +31,8 @@ const clusterRules = [
     message: `${RESERVED.join(' and ')} are names of built-in Kubernetes objects: choose another name`,
   },
   {
-    rule: `self.metadata.name.size() <= ${String(NAME_LENGTH_MAX)} && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')`,
-    message: `the name becomes part of host names: at most ${String(NAME_LENGTH_MAX)} lower-case letters, digits and "-", beginning with a letter`,
+    rule: `self.metadata.name.size() <= ${NAME_LENGTH_MAX} && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')`,
+    message: `the name becomes part of host names: at most ${NAME_LENGTH_MAX} lower-case letters, digits and "-", beginning with a letter`,
   },
 ];
 

@@ -117,7 +117,7 @@ export function deletionsGuard(): Guard {
     failurePolicy: 'Ignore',
     matchConstraints: { ...MATCH_DEFAULTS, resourceRules: [ruleOf(group, plural, ['DELETE'])] },
     matchConditions: GARBAGE_COLLECTORS.map((user, at) => ({
-      name: `is-no-cleaner-${String(at + 1)}`,
+      name: `is-no-cleaner-${at + 1}`,
       expression: `!request.userInfo.username.startsWith('${user}')`,
     })),
     validations: [
@@ -148,7 +148,7 @@ export function replicasGuards({
 }): readonly Guard[] {
   const unchanged = (absent: number): readonly object[] => [
     {
-      expression: `object.spec.?replicas.orValue(${String(absent)}) == oldObject.spec.?replicas.orValue(${String(absent)}) || request.userInfo.username == '${operator}'`,
+      expression: `object.spec.?replicas.orValue(${absent}) == oldObject.spec.?replicas.orValue(${absent}) || request.userInfo.username == '${operator}'`,
       message:
         'the operator sets the number of pods: scale the AtomicCluster instead, kubectl scale ac/NAME --replicas=N, or set its spec.hibernate to stop all pods',
       reason: 'Forbidden',

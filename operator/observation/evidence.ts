@@ -14,14 +14,13 @@ const GAP_MAX_MS = 15_000;
 
 /** Keys of facts that the planner acts on only after they have held for some time. */
 export const diskLostFact = (ordinal: number, incarnation: string): string =>
-  `diskLost:${String(ordinal)}:${incarnation}`;
+  `diskLost:${ordinal}:${incarnation}`;
 export const diskCorruptFact = (ordinal: number, { incarnation }: DiskCorruption): string =>
-  `diskCorrupt:${String(ordinal)}:${incarnation}`;
-export const absentFact = (ordinal: number): string => `absent:${String(ordinal)}`;
-export const claimLostFact = ({ ordinal, uid }: ClaimView): string =>
-  `claimLost:${String(ordinal)}:${uid}`;
+  `diskCorrupt:${ordinal}:${incarnation}`;
+export const absentFact = (ordinal: number): string => `absent:${ordinal}`;
+export const claimLostFact = ({ ordinal, uid }: ClaimView): string => `claimLost:${ordinal}:${uid}`;
 export const participatesFact = ({ ordinal, uid }: PodView): string =>
-  `participates:${String(ordinal)}:${uid}`;
+  `participates:${ordinal}:${uid}`;
 export const canaryFact = (revision: string): string => `canary:${revision}`;
 
 /** Returns the keys of the facts that hold in this observation. */

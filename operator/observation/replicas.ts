@@ -38,7 +38,7 @@ export function unusableDisk(corruption: string): MembershipError {
 
 /** Returns `host:port` of the server in the pod with this IP address. */
 export function addressOf(ip: string): string {
-  return `${ip.includes(':') ? `[${ip}]` : ip}:${String(PORTS.grpc)}`;
+  return `${ip.includes(':') ? `[${ip}]` : ip}:${PORTS.grpc}`;
 }
 
 /** Clients for the servers of one cluster, by pod IP address. Owns the connections. */

@@ -168,7 +168,7 @@ function switchCommand(which: SwitchName, programDeps: ProgramDependencies): Com
 function parseReplicas(text: string): number {
   const value = /^\d$/.test(text) ? Number(text) : 0;
   if (value >= 1 && value <= REPLICAS_MAX) return value;
-  throw new InvalidArgumentError(`expected 1 to ${String(REPLICAS_MAX)}.`);
+  throw new InvalidArgumentError(`expected 1 to ${REPLICAS_MAX}.`);
 }
 
 function parseVersion(text: string): string {

@@ -1,5 +1,4 @@
-import type { AtomicClusterStatus } from '../api/atomic-cluster.ts';
-import { ATOMIC_CLUSTER } from '../api/atomic-cluster.ts';
+import { ATOMIC_CLUSTER, type AtomicClusterStatus } from '../api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../api/atomic-cluster-recovery.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';

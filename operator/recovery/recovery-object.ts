@@ -60,7 +60,7 @@ export function nextName(cluster: string, all: readonly RecoveryObject[]): strin
   const prefix = `${cluster}-recovery-`;
   const numbers = all.map(({ metadata }) => Number(metadata.name.replace(prefix, '')));
   const highest = Math.max(0, ...numbers.filter((one) => Number.isInteger(one)));
-  return `${prefix}${String(highest + 1)}`;
+  return `${prefix}${highest + 1}`;
 }
 
 /** Summarizes a recovery for the rest of the operator and the status pages. */

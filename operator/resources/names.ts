@@ -54,9 +54,8 @@ export const leaderServiceName = (name: string): string => `${name}-leader`;
 export const readServiceName = (name: string): string => `${name}-read`;
 export const connectionName = (name: string): string => `${name}-connection`;
 export const authSecretName = (name: string): string => `${name}-auth`;
-export const podName = (name: string, ordinal: number): string => `${name}-${String(ordinal)}`;
-export const claimName = (name: string, ordinal: number): string =>
-  `data-${name}-${String(ordinal)}`;
+export const podName = (name: string, ordinal: number): string => `${name}-${ordinal}`;
+export const claimName = (name: string, ordinal: number): string => `data-${name}-${ordinal}`;
 
 /** Returns the labels that select the pods of a cluster. They must never change. */
 export function selectorLabels(name: string): Readonly<Record<string, string>> {
@@ -102,12 +101,12 @@ export function memberServiceName(name: string, ordinal: number): string {
  * resolving a pod's name to its previous IP address after a restart.
  */
 export function peerAddress({ namespace, name }: ClusterName, ordinal: number): string {
-  return `${memberServiceName(name, ordinal)}.${namespace}.svc:${String(PORTS.grpc)}`;
+  return `${memberServiceName(name, ordinal)}.${namespace}.svc:${PORTS.grpc}`;
 }
 
 /** Returns `host:port` of the cluster's client Service. */
 export function clientAddress({ namespace, name }: ClusterName): string {
-  return `${name}.${namespace}.svc:${String(PORTS.grpc)}`;
+  return `${name}.${namespace}.svc:${PORTS.grpc}`;
 }
 
 /** Returns the peer ID of an ordinal, in the form that servers report. */

@@ -249,22 +249,22 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
   // Each member's Service has the same name as its pod.
   const host = `$(POD_NAME).${namespace}.svc`;
   return [
-    `--port=${String(PORTS.grpc)}`,
-    `--http_port=${String(PORTS.http)}`,
-    `--health_port=${String(PORTS.health)}`,
+    `--port=${PORTS.grpc}`,
+    `--http_port=${PORTS.http}`,
+    `--health_port=${PORTS.health}`,
     '--listen_address=0.0.0.0',
-    `--peer=${host}:${String(PORTS.grpc)}`,
+    `--peer=${host}:${PORTS.grpc}`,
     `--group=${GROUP}`,
     '--data_path=/data/atomic',
     '--initial_state=existing',
     // A server with a corrupt disk stays up and reports the cause instead of crash-looping.
     '--inspect_on_corruption',
     '--auth_secret_file=/etc/atomicraft/auth/secret',
-    `--election_timeout_ms=${String(durationMs(raft.electionTimeout))}`,
-    `--catch_up_timeout_ms=${String(CATCH_UP_TIMEOUT_MS)}`,
-    `--snapshot_interval=${String(Math.ceil(durationMs(raft.snapshotInterval) / SECONDS))}`,
-    `--raft_enable_leader_lease=${String(raft.leaderLease)}`,
-    `--map_entries_max=${String(raft.mapEntriesMax)}`,
-    `--shutdown_timeout_ms=${String(Math.max(durationMs(lifecycle.drainTimeout), 100))}`,
+    `--election_timeout_ms=${durationMs(raft.electionTimeout)}`,
+    `--catch_up_timeout_ms=${CATCH_UP_TIMEOUT_MS}`,
+    `--snapshot_interval=${Math.ceil(durationMs(raft.snapshotInterval) / SECONDS)}`,
+    `--raft_enable_leader_lease=${raft.leaderLease}`,
+    `--map_entries_max=${raft.mapEntriesMax}`,
+    `--shutdown_timeout_ms=${Math.max(durationMs(lifecycle.drainTimeout), 100)}`,
   ];
 }

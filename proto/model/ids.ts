@@ -48,6 +48,6 @@ export function compareLogIds(a: LogId, b: LogId): number {
 function checked(n: number): number {
   // 2^53 entries last 285 years at a million appends per second, so a number is exact for every
   // reachable index. It is also much faster than a bigint on the hot path.
-  if (!Number.isSafeInteger(n) || n < 0) throw new RangeError(`not a term or index: ${String(n)}`);
+  if (!Number.isSafeInteger(n) || n < 0) throw new RangeError(`not a term or index: ${n}`);
   return n;
 }

@@ -31,7 +31,7 @@ export function parsePeerId(text: string): ParsedPeerId {
   const role = Number(match[4] ?? 0);
   if (role > 1) return invalid(text, 'the role must be 0 (replica) or 1 (witness)');
   const index = Number(match[3] ?? 0);
-  return { ok: true, peer: `${host}:${String(port)}:${String(index)}:${String(role)}` as PeerId };
+  return { ok: true, peer: `${host}:${port}:${index}:${role}` as PeerId };
 }
 
 /**

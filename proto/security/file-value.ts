@@ -79,7 +79,7 @@ function versionOf(paths: readonly string[]): string {
 function versionOfFile(path: string): string {
   try {
     const { mtimeMs, size, ino } = statSync(path);
-    return `${String(mtimeMs)} ${String(size)} ${String(ino)}`;
+    return `${mtimeMs} ${size} ${ino}`;
   } catch (error) {
     // The subsequent read reports the error.
     return String(error);

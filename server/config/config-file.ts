@@ -42,7 +42,7 @@ function contentOf(path: string): string {
     throw new UsageError(`--config: cannot read ${path} (${reason}); give a readable YAML file`);
   }
   if (bytes.length > CONFIG_BYTES_MAX) {
-    throw new UsageError(`--config: ${path} is larger than ${String(CONFIG_BYTES_MAX)} bytes`);
+    throw new UsageError(`--config: ${path} is larger than ${CONFIG_BYTES_MAX} bytes`);
   }
   return bytes.toString('utf8');
 }

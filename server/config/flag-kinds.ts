@@ -25,9 +25,7 @@ export function integer(
     .transform((text, context) => {
       const value = /^-?\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
       if (value >= min && value <= max) return value;
-      context.addIssue(
-        `expected a whole number from ${String(min)} to ${String(max)}, got "${shortened(text)}"`,
-      );
+      context.addIssue(`expected a whole number from ${min} to ${max}, got "${shortened(text)}"`);
       return z.NEVER;
     })
     .prefault(String(fallback));

@@ -92,7 +92,7 @@ function combined(flags: RawServerFlags): ServerOptions {
 }
 
 function peerOf(flags: RawServerFlags): PeerId {
-  const text = flags.peer === '' ? `127.0.0.1:${String(flags.port)}:0` : flags.peer;
+  const text = flags.peer === '' ? `127.0.0.1:${flags.port}:0` : flags.peer;
   const parsed = parsePeerId(text);
   if (!parsed.ok) throw new UsageError(`--peer: ${parsed.reason}`);
   const fields = peerFields(parsed.peer);
@@ -143,7 +143,7 @@ function httpPortOf(flags: RawServerFlags): number {
   const port = flags.httpPort === 'auto' ? flags.port + HTTP_PORT_OFFSET : Number(flags.httpPort);
   if (port > 65_535) {
     throw new UsageError(
-      `--http_port: --port + ${String(HTTP_PORT_OFFSET)} is above 65535; give a port, or 0 for none`,
+      `--http_port: --port + ${HTTP_PORT_OFFSET} is above 65535; give a port, or 0 for none`,
     );
   }
   if (port === flags.port) {

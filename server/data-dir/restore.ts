@@ -188,7 +188,7 @@ async function writeInitialState(
 
 function lineageOf(request: RestoreRequest, options: ServerOptions): Lineage {
   const content = request.files.map((file) => `${file.name} ${file.crc32c}`).join('\n');
-  const position = `${String(request.lastIncludedIndex)} ${String(request.lastIncludedTerm)}`;
+  const position = `${request.lastIncludedIndex} ${request.lastIncludedTerm}`;
   const text = `restore\n${request.group}\n${position}\n${content}\n${peersText(options.conf)}`;
   return Lineage(createHash('sha256').update(text).digest('hex').slice(0, 32));
 }

@@ -39,5 +39,5 @@ function followerReason(status: NodeStatus): string | undefined {
   if (!isMember(status)) return 'not a member of the group in its latest known configuration';
   if (status.leader === undefined) return 'no leader is known';
   const lag = status.committedIndex - status.knownAppliedIndex;
-  return lag > LAG_ENTRIES_MAX ? `catching up: ${String(lag)} entries to apply` : undefined;
+  return lag > LAG_ENTRIES_MAX ? `catching up: ${lag} entries to apply` : undefined;
 }

@@ -140,7 +140,7 @@ function activityOf(
     version,
     uptimeMs: Math.round(process.uptime() * 1_000),
     memoryBytes: process.memoryUsage.rss(),
-    httpAddress: httpPort === 0 ? '' : `${httpAddress}:${String(httpPort)}`,
+    httpAddress: httpPort === 0 ? '' : `${httpAddress}:${httpPort}`,
     appliedOperations: stateMachine.appliedOperations,
     counters: stateMachine.state.counters.size,
     samples: activity.samples(samplesMax),

@@ -263,7 +263,7 @@ async function callServer(
       const claim = {
         fence,
         expectedConfigurationIndex,
-        operationId: `claim-${instance}-${String(fence)}`,
+        operationId: `claim-${instance}-${fence}`,
       };
       await serverOf(observation.group?.leader).claimOperator(claim, CALL_TIMEOUT_MS);
       fenceClaimed(fence);

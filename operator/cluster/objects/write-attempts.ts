@@ -98,6 +98,6 @@ export function withWriteFailures(plan: Plan, failures: WriteFailures): Plan {
   const requeueAfterMs = Math.min(plan.requeueAfterMs, waiting ? REQUEUE_LATER_MS : Infinity);
   const reported = { ...(operation && { operation }), ...plan, requeueAfterMs };
   if (first === undefined || plan.stalled !== undefined) return reported;
-  const more = blocking.length > 1 ? ` (and ${String(blocking.length - 1)} more)` : '';
+  const more = blocking.length > 1 ? ` (and ${blocking.length - 1} more)` : '';
   return { ...reported, stalled: { reason: first.reason, message: `${first.message}${more}` } };
 }

@@ -23,10 +23,7 @@ export function planBootstrap(observed: Observed): Plan | undefined {
     const pod = podOf(observed, ordinal);
     const report = pod?.report;
     if (report === undefined)
-      return (
-        planTemplateFix(observed) ??
-        waiting('Bootstrap', `${observed.name}-${String(ordinal)}`, pod)
-      );
+      return planTemplateFix(observed) ?? waiting('Bootstrap', `${observed.name}-${ordinal}`, pod);
     if (!isEmpty(report, status.clusterID)) return foreignDisks(observed, report.clusterId);
   }
   return planFirstMember(observed);
@@ -41,7 +38,7 @@ function planFirstPods(observed: Observed): Plan {
   const replicas = podsOfClaims(observed);
   return {
     action: { type: 'createStatefulSet', replicas },
-    operation: { type: 'Bootstrap', message: `starting ${String(replicas)} pods` },
+    operation: { type: 'Bootstrap', message: `starting ${replicas} pods` },
     requeueAfterMs: REQUEUE_SOON_MS,
   };
 }

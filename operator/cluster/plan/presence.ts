@@ -32,7 +32,7 @@ export function planPods(observed: Observed): Plan | undefined {
   const needed = podsNeeded(observed);
   const operation = {
     type: 'Repair',
-    message: `the members need ${String(needed)} pods`,
+    message: `the members need ${needed} pods`,
   } as const;
   if (statefulSet === undefined) {
     // Pods of a deleted StatefulSet may still vote in a membership change that is in progress.
@@ -66,8 +66,7 @@ export function planLineage(observed: Observed): Plan | undefined {
   const groupMismatches =
     group !== undefined && (foreign(group.clusterId) || isUnknownLineage(group.lineage));
   if (mismatchedPod === undefined && !groupMismatches) return undefined;
-  const subject =
-    mismatchedPod === undefined ? 'the leader' : `${name}-${String(mismatchedPod.ordinal)}`;
+  const subject = mismatchedPod === undefined ? 'the leader' : `${name}-${mismatchedPod.ordinal}`;
   const message =
     `${subject} does not belong to cluster ${clusterId ?? ''} or to its lineage, so the operator ` +
     'makes no changes: inspect it with atomic admin status';

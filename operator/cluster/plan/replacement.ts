@@ -35,7 +35,7 @@ type Loss = { readonly fact: string; readonly afterMs: number; readonly text: st
 function lossOf(observed: Observed, voter: VoterView): Loss | undefined {
   const { ordinal } = voter;
   const pod = podOf(observed, ordinal);
-  const name = `${observed.name}-${String(ordinal)}`;
+  const name = `${observed.name}-${ordinal}`;
   if (hasLostDisk(voter, pod)) {
     const fact = diskLostFact(ordinal, pod?.report?.incarnation ?? '');
     return { fact, afterMs: CONFIRMATION_MS, text: `${name} has lost its disk` };
@@ -76,7 +76,7 @@ function planRemoval(
     action: { type: 'changePeers', voters, configurationIndex, fence },
     operation: {
       type: 'Replace',
-      message: `${why}: removing ${name}-${String(voter.ordinal)} from the group`,
+      message: `${why}: removing ${name}-${voter.ordinal} from the group`,
     },
     requeueAfterMs: REQUEUE_SOON_MS,
   };

@@ -77,7 +77,7 @@ export function planRoll(observed: Observed): Plan | undefined {
   if (terminating !== undefined) {
     const { ordinal, problem } = terminating;
     const why = problem === undefined ? '' : `: ${problem}`;
-    return gate('Roll', `waiting for ${observed.name}-${String(ordinal)} to terminate${why}`);
+    return gate('Roll', `waiting for ${observed.name}-${ordinal} to terminate${why}`);
   }
   return planNextPod(observed, group, { statefulSet, outdated, revision });
 }
@@ -106,7 +106,7 @@ function planTemplate(
       );
     const isOurs = updateRevision !== undefined && spec.updateStrategy.type !== 'OnDelete';
     if (outdated !== undefined && isOurs) return planRestart(observed, outdated, 'deletePod');
-    const names = missing.map(({ ordinal }) => `${observed.name}-${String(ordinal)}`).join(', ');
+    const names = missing.map(({ ordinal }) => `${observed.name}-${ordinal}`).join(', ');
     return gate('Roll', `waiting for ${names} to participate before rolling out a new template`);
   }
   return {
@@ -147,7 +147,7 @@ function planNextPod(
   const voters = group.voters.length;
   if (next === undefined) return planLeader(observed, group, revision);
   if (voters >= SPARE_VOTERS_MIN && !hasQuorumWithout(group, [next.ordinal], voters)) {
-    const name = `${observed.name}-${String(next.ordinal)}`;
+    const name = `${observed.name}-${next.ordinal}`;
     return gate('Roll', `${name} is needed for the quorum: waiting for another member`);
   }
   return planRestart(observed, next, voters >= SPARE_VOTERS_MIN ? 'evictPod' : 'deletePod');
@@ -168,8 +168,7 @@ function notSettled(observed: Observed, revision: string): Plan | undefined {
   const { group, name } = observed;
   for (const { ordinal } of group?.voters ?? []) {
     const state = unsettled(observed, ordinal, revision);
-    if (state !== undefined)
-      return gate('Roll', `waiting for ${name}-${String(ordinal)}: ${state}`);
+    if (state !== undefined) return gate('Roll', `waiting for ${name}-${ordinal}: ${state}`);
   }
   return undefined;
 }
@@ -198,7 +197,7 @@ function planLeader(observed: Observed, group: GroupView, revision: string): Pla
   if (transferee === undefined && leader !== undefined)
     return planRestart(observed, leader, 'deletePod');
   if (transferee === undefined) return gate('Roll', "waiting for the leader's pod");
-  const message = `transferring leadership to ${observed.name}-${String(transferee)}, which is up to date`;
+  const message = `transferring leadership to ${observed.name}-${transferee}, which is up to date`;
   return {
     action: { type: 'transferLeader', to: transferee },
     operation: { type: 'Roll', message },
@@ -212,6 +211,6 @@ function planRestart(
   type: 'evictPod' | 'deletePod',
 ): Plan {
   const action: Action = { type, ordinal, uid };
-  const message = `restarting ${name}-${String(ordinal)} with the new template`;
+  const message = `restarting ${name}-${ordinal} with the new template`;
   return { action, operation: { type: 'Roll', message }, requeueAfterMs: REQUEUE_LATER_MS };
 }

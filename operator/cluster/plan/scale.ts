@@ -43,8 +43,8 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
   // Count new members as down: the current voters must form a quorum of the larger group. Groups of
   // one or two tolerate no failure; there the new members catch up first in any case.
   if (next >= SPARE_VOTERS_MIN && present.length > 1 && healthy < quorumOf(next)) {
-    const text = `only ${String(healthy)} of ${String(present.length)} voters are participating`;
-    return gate('ScaleUp', `${text}: waiting for a quorum of ${String(next)}`);
+    const text = `only ${healthy} of ${present.length} voters are participating`;
+    return gate('ScaleUp', `${text}: waiting for a quorum of ${next}`);
   }
   const pods = afterLast([...present, ...newMembers]);
   const operation = { type: 'ScaleUp', message: `adding ${names(name, newMembers)}` } as const;
@@ -67,7 +67,7 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
  */
 function planNewMember(observed: Observed, ordinal: number): Plan | undefined {
   const pod = podOf(observed, ordinal);
-  const name = `${observed.name}-${String(ordinal)}`;
+  const name = `${observed.name}-${ordinal}`;
   const report = pod?.report;
   if (pod?.corruption !== undefined && !pod.deleting)
     return planCorruptNewMember(name, ordinal, pod.corruption);
@@ -116,7 +116,7 @@ function planClaimRelease({ claims, name }: Observed, ordinal: number): Plan | u
 
 /** Waits for a missing pod, or deletes its claim if a lost volume makes it unschedulable. */
 function planMissingNewMember(observed: Observed, ordinal: number, pod: PodView | undefined): Plan {
-  const name = `${observed.name}-${String(ordinal)}`;
+  const name = `${observed.name}-${ordinal}`;
   const claim = observed.claims.find((one) => one.ordinal === ordinal);
   if (claim?.lost !== true || claim.deleting || pod?.node !== undefined) {
     return waiting('ScaleUp', name, pod);
@@ -156,7 +156,7 @@ function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
     if (to === undefined) return gate('ScaleDown', 'waiting for a member that can become leader');
     return {
       action: { type: 'transferLeader', to },
-      operation: { ...operation, message: `transferring leadership to ${name}-${String(to)}` },
+      operation: { ...operation, message: `transferring leadership to ${name}-${to}` },
       requeueAfterMs: REQUEUE_SOON_MS,
     };
   }
@@ -204,7 +204,7 @@ function planSurplusPods({ statefulSet, name }: Observed, group: GroupView): Pla
   if (statefulSet === undefined || statefulSet.replicas <= needed) return undefined;
   return {
     action: { type: 'setReplicas', replicas: needed },
-    operation: { type: 'ScaleDown', message: `stopping ${name}-${String(needed)} and higher pods` },
+    operation: { type: 'ScaleDown', message: `stopping ${name}-${needed} and higher pods` },
     requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
@@ -219,5 +219,5 @@ function freeOrdinals(present: readonly number[], count: number): readonly numbe
 }
 
 function names(name: string, ordinals: readonly number[]): string {
-  return ordinals.map((ordinal) => `${name}-${String(ordinal)}`).join(', ');
+  return ordinals.map((ordinal) => `${name}-${ordinal}`).join(', ');
 }

@@ -82,7 +82,7 @@ function ready(observed: Observed, plan: Plan): ConditionState {
   if (group === undefined) return no(withoutLeader(observed), 'no leader is confirmed by a quorum');
   const shortfall = shortfallOf(group, spec);
   if (shortfall !== undefined) return no(...shortfall);
-  const message = `${String(group.voters.length)} members are participating`;
+  const message = `${group.voters.length} members are participating`;
   return { type: 'Ready', status: 'True', reason: spec.paused ? 'Paused' : 'Running', message };
 }
 
@@ -96,10 +96,10 @@ function shortfallOf(
   const voters = group.voters.length;
   const present = participating(group).length;
   if (present < voters) {
-    return ['MembersMissing', `${String(present)} of ${String(voters)} members are participating`];
+    return ['MembersMissing', `${present} of ${voters} members are participating`];
   }
   if (voters === replicas) return undefined;
-  const text = `${String(voters)} members are participating, ${String(replicas)} are desired`;
+  const text = `${voters} members are participating, ${replicas} are desired`;
   return [paused ? 'Paused' : 'Scaling', text];
 }
 
@@ -115,7 +115,7 @@ function withoutLeader({ status }: Observed): 'Creating' | 'NoLeader' {
 function available(observed: Observed): ConditionState {
   const { group, spec, name } = observed;
   if (group !== undefined) {
-    const message = `${name}-${String(group.leader ?? '?')} is the leader in term ${String(group.term)}`;
+    const message = `${name}-${group.leader ?? '?'} is the leader in term ${group.term}`;
     return { type: 'Available', status: 'True', reason: 'Leader', message };
   }
   const reason = spec.hibernate ? 'Hibernated' : withoutLeader(observed);
@@ -131,7 +131,7 @@ function degraded(observed: Observed): ConditionState {
     return { type: 'Degraded', status: spec.hibernate ? 'False' : 'True', reason, message };
   }
   const tolerance = faultTolerance(group);
-  const message = `${String(tolerance)} more members may fail`;
+  const message = `${tolerance} more members may fail`;
   const designed = spec.replicas - quorumOf(spec.replicas);
   if (tolerance < designed) {
     return { type: 'Degraded', status: 'True', reason: 'MembersMissing', message };
@@ -246,7 +246,7 @@ function membersUpToDate({ statefulSet, pods, status, templateHash }: Observed):
   }
   const outdated = pods.filter((pod) => pod.revision !== revision).length;
   if (outdated > 0 || statefulSet?.templateHash !== templateHash) {
-    const message = `${String(outdated)} of ${String(pods.length)} pods have an older template`;
+    const message = `${outdated} of ${pods.length} pods have an older template`;
     return { type, status: 'False', reason: 'Outdated', message };
   }
   return { type, status: 'True', reason: 'UpToDate', message: `revision ${revision}` };
@@ -275,12 +275,12 @@ function storageReady(observed: Observed, { operation }: Plan): ConditionState {
     return { type, status: 'False', reason: 'Growing', message };
   }
   if (waiting === 0) {
-    return { type, status: 'True', reason: 'Bound', message: `${String(used.length)} volumes` };
+    return { type, status: 'True', reason: 'Bound', message: `${used.length} volumes` };
   }
   const { storageClassName } = spec.storage;
   const storageClass = storageClassName === undefined ? '(default)' : `"${storageClassName}"`;
   const message =
-    `${String(waiting)} volumes of storage class ${storageClass} are not bound: check the ` +
+    `${waiting} volumes of storage class ${storageClass} are not bound: check the ` +
     'events of the claims';
   return { type, status: 'False', reason: 'Pending', message };
 }
@@ -352,7 +352,7 @@ function hibernated({ spec, pods }: Observed): ConditionState {
   if (!spec.hibernate)
     return { type, status: 'False', reason: 'Awake', message: 'the cluster is running' };
   if (pods.length > 0) {
-    const message = `${String(pods.length)} pods are terminating`;
+    const message = `${pods.length} pods are terminating`;
     return { type, status: 'False', reason: 'Hibernating', message };
   }
   return { type, status: 'True', reason: 'Hibernated', message: 'the pods are stopped' };

@@ -39,7 +39,7 @@ export function statusOf(observed: Observed, plan: Plan): ComputedStatus {
     selector: Object.entries(selectorLabels(name))
       .map(([label, value]) => `${label}=${value}`)
       .join(','),
-    endpoint: `${name}.${namespace}.svc:${String(PORTS.grpc)}`,
+    endpoint: `${name}.${namespace}.svc:${PORTS.grpc}`,
     ...watermarkOf(observed),
     ...revisionsOf(observed),
     members: membersOf(observed),

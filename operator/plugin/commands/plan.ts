@@ -86,7 +86,7 @@ function toleranceText({ tolerance, toleranceDuringStep }: Step): string | undef
   if (toleranceDuringStep === undefined || toleranceDuringStep === tolerance)
     return String(tolerance);
   const during = toleranceDuringStep < 0 ? 'outage' : String(toleranceDuringStep);
-  return `${during}, then ${String(tolerance)}`;
+  return `${during}, then ${tolerance}`;
 }
 
 function planText(
@@ -96,7 +96,7 @@ function planText(
 ): string {
   const version = spec.version ?? status.version;
   const of = version === undefined ? '' : ` of version ${version}`;
-  const members = spec.replicas === 1 ? '1 member' : `${String(spec.replicas)} members`;
+  const members = spec.replicas === 1 ? '1 member' : `${spec.replicas} members`;
   const head = `${namespace}/${name}: to ${members}${of}`;
   let actionCount = 0;
   const rows = steps.map((step) => ({
@@ -125,5 +125,5 @@ function endText(
 }
 
 function stepsText(count: number): string {
-  return count === 1 ? '1 step' : `${String(count)} steps`;
+  return count === 1 ? '1 step' : `${count} steps`;
 }

@@ -40,9 +40,7 @@ export async function transferLeader(
   const peer = peerId({ namespace, name }, transferee);
   await server.transferLeader(peer, CALL_TIMEOUT_MS);
   const { term } = await waitForLeader(server, peer, { deps, timeoutMs });
-  terminal.print(
-    `${to} is the leader in term ${String(term)}; the previous leader was ${pod.name}`,
-  );
+  terminal.print(`${to} is the leader in term ${term}; the previous leader was ${pod.name}`);
 }
 
 /** Returns the ordinal of pod `to`. @throws PluginError unless it is a participating voter. */
@@ -118,7 +116,7 @@ async function waitForLeader(
     await delay(deps.clock, POLL_INTERVAL_MS, never);
   }
   throw new PluginError(
-    `the transfer started, but ${peer} is not the leader after ${String(timeoutMs)} ms; see ` +
+    `the transfer started, but ${peer} is not the leader after ${timeoutMs} ms; see ` +
       'kubectl atomic status',
   );
 }

@@ -31,7 +31,7 @@ export function connectTo(flags: ConnectionFlags): PluginDependencies {
     namespace,
     targetFlags: targetFlagsText({ ...flags, namespace }),
     readPage: ({ namespace: where, name }) => {
-      const server = `${name}:${String(PORTS.http)}`;
+      const server = `${name}:${PORTS.http}`;
       const path = `${pathOf(PODS, where)}/${server}/proxy/status.json`;
       const query = { group: GROUP, samples: '0' };
       return api.request<unknown>({ method: 'GET', path, query }, PAGE_TIMEOUT_MS);

@@ -36,7 +36,7 @@ export async function forwardPort(
   const bound = server.address();
   const local = typeof bound === 'object' && bound !== null ? bound.port : 0;
   return {
-    address: `${LOOPBACK}:${String(local)}`,
+    address: `${LOOPBACK}:${local}`,
     [Symbol.asyncDispose]: async () => {
       const closed = once(server, 'close');
       server.close();
@@ -79,7 +79,7 @@ async function openTunnel(
   try {
     opened = await forward.portForward(namespace, name, [port], output, problems, input);
   } catch (cause) {
-    throw toApiError(cause, `port ${String(port)} of pod ${name}`);
+    throw toApiError(cause, `port ${port} of pod ${name}`);
   }
   if (!isTunnel(opened)) throw new TypeError('the port-forward returned no WebSocket');
   return opened;

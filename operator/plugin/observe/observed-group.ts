@@ -233,7 +233,7 @@ class ObservedGroup {
   }
 
   #incarnationOf(ordinal: number): string {
-    return this.#recorded(ordinal)?.incarnation ?? `disk-of-${String(ordinal)}`;
+    return this.#recorded(ordinal)?.incarnation ?? `disk-of-${ordinal}`;
   }
 
   #recordedVoters(): string[] {

@@ -107,7 +107,7 @@ function liveMember(
 ): PageMember | undefined {
   const own = pages.read.get(ordinal)?.members.find(({ self }) => self);
   const leader = observed.group?.leader;
-  const host = `${observed.name}-${String(ordinal)}.`;
+  const host = `${observed.name}-${ordinal}.`;
   const ofLeader = leader === undefined ? undefined : pages.read.get(leader);
   const leaderEntry = ofLeader?.members.find(({ peer }) => peer.startsWith(host));
   if (own === undefined) return leaderEntry;

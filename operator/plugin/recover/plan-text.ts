@@ -19,7 +19,7 @@ export function planRows(plan: RecoveryPlan, nowMs: number): readonly Row[] {
     ...rowIf(
       uncommitted > 0,
       'also kept',
-      `${String(uncommitted)} log entries that may never have been acknowledged`,
+      `${uncommitted} log entries that may never have been acknowledged`,
     ),
   ];
 }

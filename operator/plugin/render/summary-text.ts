@@ -48,12 +48,10 @@ function groupText(
   const { leader, term, voters, quorum, faultTolerance, committedIndex, version } = summary;
   const parts = [
     leader === undefined ? 'no leader' : `leader ${leader}`,
-    term === undefined ? undefined : `term ${String(term)}`,
-    quorum === undefined ? undefined : `quorum ${String(quorum)} of ${String(voters ?? '?')}`,
-    faultTolerance === undefined ? undefined : `fault tolerance ${String(faultTolerance)}`,
-    !withCommitIndex || committedIndex === undefined
-      ? undefined
-      : `committed ${String(committedIndex)}`,
+    term === undefined ? undefined : `term ${term}`,
+    quorum === undefined ? undefined : `quorum ${quorum} of ${voters ?? '?'}`,
+    faultTolerance === undefined ? undefined : `fault tolerance ${faultTolerance}`,
+    !withCommitIndex || committedIndex === undefined ? undefined : `committed ${committedIndex}`,
     version === undefined ? undefined : `version ${version}`,
   ];
   return parts.filter((part) => part !== undefined).join(', ');

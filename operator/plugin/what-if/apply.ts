@@ -113,7 +113,7 @@ function withReplicas(observed: Observed, replicas: number): Observed {
 function newPod(observed: Observed, ordinal: number): PodView {
   return {
     ordinal,
-    uid: `${PLANNED}-${String(ordinal)}`,
+    uid: `${PLANNED}-${ordinal}`,
     node: PLANNED,
     problem: undefined,
     ready: true,
@@ -128,7 +128,7 @@ function newClaim({ spec }: Observed, ordinal: number): ClaimView {
   const bytes = quantityBytes(spec.storage.size);
   return {
     ordinal,
-    uid: `${PLANNED}-${String(ordinal)}`,
+    uid: `${PLANNED}-${ordinal}`,
     bound: true,
     deleting: false,
     clusterId: undefined,
@@ -148,12 +148,12 @@ function reportOf({ group, claims }: Observed, ordinal: number): MemberReport {
   if (claim?.clusterId === undefined) return emptyReport(ordinal);
   const { clusterId } = claim;
   const former = { clusterId, lineage: group?.lineage ?? '', joined: true, lastIndex: 1 };
-  return { ...emptyReport(ordinal), ...former, incarnation: `former-${String(ordinal)}` };
+  return { ...emptyReport(ordinal), ...former, incarnation: `former-${ordinal}` };
 }
 
 function emptyReport(ordinal: number): MemberReport {
   return {
-    incarnation: `${PLANNED}-${String(ordinal)}`,
+    incarnation: `${PLANNED}-${ordinal}`,
     clusterId: '',
     lineage: '',
     joined: false,

@@ -60,7 +60,7 @@ export function whatIf(start: Observed): WhatIf {
   }
   return {
     steps,
-    blockedBy: `the simulation did not finish within ${String(STEPS_MAX)} steps`,
+    blockedBy: `the simulation did not finish within ${STEPS_MAX} steps`,
     end: state,
   };
 }
@@ -87,7 +87,7 @@ function waitOf(state: Observed, now: Plan): Step {
 
 function stepOf(state: Observed, { action, operation }: Plan, before = state): Step {
   const { group, name } = state;
-  const leader = group?.leader === undefined ? undefined : `${name}-${String(group.leader)}`;
+  const leader = group?.leader === undefined ? undefined : `${name}-${group.leader}`;
   return {
     type: 'act',
     operation: operation?.type,

@@ -58,7 +58,7 @@ function ofEnd(
   if (exitCode !== 0) {
     // The message is the tail of the log, and its last line gives the cause.
     const why = message.trim().split('\n').at(-1) ?? '';
-    return failed(why === '' ? `the reader exited with code ${String(exitCode)}` : why);
+    return failed(why === '' ? `the reader exited with code ${exitCode}` : why);
   }
   const replica = inspected(message);
   if (replica === undefined) return failed('the reader produced no valid report');

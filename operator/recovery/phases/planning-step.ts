@@ -100,5 +100,5 @@ function needs({ spec }: RecoveryObservation, plan: ProposedPlan): string {
 }
 
 function seconds(durationMs: number): string {
-  return `${String(Math.round(durationMs / 1_000))} s`;
+  return `${Math.round(durationMs / 1_000)} s`;
 }

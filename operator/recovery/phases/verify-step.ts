@@ -72,7 +72,7 @@ function pendingVerification(
   const { commitIndex } = group;
   const { index } = plan.lastLog;
   if (commitIndex < index) {
-    return `waiting for index ${String(index)} to be committed; the commit index is ${String(commitIndex)}`;
+    return `waiting for index ${index} to be committed; the commit index is ${commitIndex}`;
   }
   return stateHashMismatch(group, inventory.members, survivors);
 }
@@ -100,12 +100,12 @@ function stateHashMismatch(
     if (other.index !== first.index) {
       return (
         `waiting for ${first.name} and ${other.name} to apply the same entries: they are at ` +
-        `index ${String(first.index)} and ${String(other.index)}`
+        `index ${first.index} and ${other.index}`
       );
     }
     return (
       `${first.name} and ${other.name} hold different counters at index ` +
-      `${String(first.index)}; set resolution RollBack, then create a new recovery with only ` +
+      `${first.index}; set resolution RollBack, then create a new recovery with only ` +
       'one of them in survivors'
     );
   }
@@ -165,7 +165,7 @@ function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): Re
   const present = voters.filter(({ participating }) => participating);
   const isComplete = voters.length === replicas && present.length === replicas;
   if (group !== undefined && isComplete && areReopened(observation, plan)) {
-    const message = `${String(replicas)} members are participating in lineage ${plan.newLineage}${irreversibleText(observation)}`;
+    const message = `${replicas} members are participating in lineage ${plan.newLineage}${irreversibleText(observation)}`;
     return stepOf(observation, { state: 'Completed', message, plan });
   }
   if (isLostAgain(observation)) {
@@ -175,7 +175,7 @@ function rejoiningStep(observation: RecoveryObservation, plan: RecoveryPlan): Re
     return stepOf(observation, { state: 'Failed', message, plan });
   }
   const message =
-    `${String(present.length)} of ${String(replicas)} members are participating; the others ` +
+    `${present.length} of ${replicas} members are participating; the others ` +
     `rejoin one at a time${irreversibleText(observation)}`;
   return stepOf(observation, { state: 'Rejoining', message, plan });
 }

@@ -53,12 +53,12 @@ export function leftBehind(
 
 function logText({ name, report }: Readable, leader: Readable): string {
   const { term, index } = report.lastLog;
-  const end = `the log of ${name} ends at ${String(term)}/${String(index)}`;
+  const end = `the log of ${name} ends at ${term}/${index}`;
   const kept = leader.report.lastLog;
   const that = `that of ${leader.name}`;
   if (!isMoreUpToDate(report.lastLog, kept)) return `${end}, not ahead of ${that}`;
   const more = index - kept.index;
   return more > 0
-    ? `${end}, ${String(more)} entries ahead of ${that}`
+    ? `${end}, ${more} entries ahead of ${that}`
     : `${end}, in a later term than ${that}`;
 }

@@ -45,13 +45,13 @@ function boundOf(
       'acknowledged write';
     return { kept: { what: 'Everything', index: last.index }, sentence };
   }
-  const end = `the kept log ends at ${String(last.term)}/${String(last.index)}`;
+  const end = `the kept log ends at ${last.term}/${last.index}`;
   if (watermark === undefined) {
     const sentence = `${end}; data that only the missing members hold is lost, and its amount is unknown`;
     return { kept: { what: 'Unknown' }, sentence };
   }
   const { term, commitIndex, observedAt } = watermark;
-  const seen = `index ${String(commitIndex)} (observed at ${observedAt})`;
+  const seen = `index ${commitIndex} (observed at ${observedAt})`;
   if (coversWatermark) {
     const sentence =
       `${end}; it contains every write acknowledged up to ${seen}; later writes that reached ` +
@@ -60,8 +60,8 @@ function boundOf(
   }
   const missing =
     last.index < commitIndex
-      ? `at least ${String(commitIndex - last.index)} entries up to ${seen} are lost`
-      : `its last term is before ${String(term)}, so entries up to ${seen} may differ from the ` +
+      ? `at least ${commitIndex - last.index} entries up to ${seen} are lost`
+      : `its last term is before ${term}, so entries up to ${seen} may differ from the ` +
         'committed ones';
   const sentence = `${end}; ${missing}; look for another disk before you approve this plan`;
   return { kept: { what: 'Unknown' }, sentence };

@@ -78,7 +78,7 @@ export async function* braftText(
     let lines = '';
     for (const slot of chunk.sortedSlots()) {
       const [idLow = 0, idHigh = 0, low = 0, high = 0] = wordsAt(chunk, slot);
-      lines += `${String(fromHalves(idLow, idHigh))} ${String(fromHalves(low, high))}\n`;
+      lines += `${fromHalves(idLow, idHigh)} ${fromHalves(low, high)}\n`;
     }
     if (lines !== '') yield lines;
     if (budget.spent) await budget.pause();

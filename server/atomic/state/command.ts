@@ -150,7 +150,7 @@ export function decodeCommand(data: Uint8Array): Command {
       return decodeVerdict(data);
     default:
       throw new CommandError(
-        `the operation ${String(data[0] ?? 'of an empty entry')} is unknown: ` +
+        `the operation ${data[0] ?? 'of an empty entry'} is unknown: ` +
           'a newer version wrote it; run at least that version',
       );
   }

@@ -1,7 +1,6 @@
 import type { handleUnaryCall, Metadata } from '@grpc/grpc-js';
 import type * as wire from '../../../proto/gen/raft/v1/cli.ts';
-import { LogIndex } from '../../../proto/model/ids.ts';
-import type { Incarnation, PeerId } from '../../../proto/model/ids.ts';
+import { LogIndex, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { membersOf } from '../core/configuration.ts';
 import { ANY_PEER, parsePeerId, peerFields } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';

@@ -115,13 +115,13 @@ function checkRetry(
 function checkGuards(state: RaftState, change: MembershipChange): ChangeVerdict | undefined {
   const { fence: highest } = state.configurations.latest();
   if (change.fence !== undefined && change.fence < highest) {
-    const text = `fence ${String(change.fence)} is lower than the highest accepted fence ${String(highest)}`;
+    const text = `fence ${change.fence} is lower than the highest accepted fence ${highest}`;
     return reject('ESTALE', text);
   }
   const committed = state.configurations.committedStable(state.commitIndex).index;
   const expected = change.expectedConfigurationIndex;
   if (expected !== undefined && expected !== committed) {
-    const text = `the committed configuration has index ${String(committed)}, not ${String(expected)}`;
+    const text = `the committed configuration has index ${committed}, not ${expected}`;
     return reject('ESTALE', text);
   }
   return undefined;

@@ -179,7 +179,7 @@ function becomeCandidate(state: RaftState, out: Outbox, disrupted?: DisruptedLea
   // Voters respond immediately or not at all, so retry a split vote before a full timeout (§5.2).
   const share = CANDIDATE_TIMEOUT_MIN + state.prng.next() * CANDIDATE_TIMEOUT_SPREAD;
   state.electionDeadline = MonotonicMs(state.now + share * state.timing.electionTimeoutMs);
-  const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${String(term)}`);
+  const reason = reasonOf('ERAFTTIMEDOUT', `campaigning in term ${term}`);
   const role = { type: 'candidate' as const, tally: emptyTally() };
   setRole(state, out, { role, leader: undefined, reason });
   for (const peer of votersToAsk(state)) {
@@ -217,7 +217,7 @@ function becomeLeader(state: RaftState, out: Outbox, votes: Tally['granted']): v
     change: undefined,
     majorityReadonly: false,
   };
-  const reason = reasonOf('ENEWLEADER', `elected in term ${String(state.hardState.term)}`);
+  const reason = reasonOf('ENEWLEADER', `elected in term ${state.hardState.term}`);
   setRole(state, out, { role: leader, leader: id, reason });
   syncProgress(state, leader);
   for (const [peer, incarnation] of votes) {

@@ -165,7 +165,7 @@ function followLeader(
     return false;
   }
   if (!sameTerm || leader === undefined || state.role.type !== 'follower') {
-    const reason = reasonOf('ENEWLEADER', `following ${from} in term ${String(term)}`);
+    const reason = reasonOf('ENEWLEADER', `following ${from} in term ${term}`);
     becomeFollower(state, out, { term, leader: from, reason });
   }
   if (request.toIncarnation === state.options.incarnation) state.joined = true;

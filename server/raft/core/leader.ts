@@ -38,7 +38,7 @@ export function handlePropose(state: RaftState, out: Outbox, proposals: readonly
     if (rejection !== undefined) {
       out.reject(requestId, rejection);
     } else if (expectedTerm !== undefined && expectedTerm !== term) {
-      const text = `expected term ${String(expectedTerm)}, but the current term is ${String(term)}`;
+      const text = `expected term ${expectedTerm}, but the current term is ${term}`;
       out.reject(requestId, reasonOf('EPERM', text));
     } else {
       index = next(index);

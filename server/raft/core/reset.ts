@@ -29,7 +29,7 @@ function resetPeers(state: RaftState, out: Outbox, event: Reset): void {
     [...voters].every((peer) => configuration.voters.has(peer));
   if (!same) {
     if (term <= state.hardState.term) {
-      const text = `the term has advanced to ${String(state.hardState.term)}; retry the reset`;
+      const text = `the term has advanced to ${state.hardState.term}; retry the reset`;
       return out.reject(requestId, reasonOf('EBUSY', text));
     }
     const record = resetRecord(latest, voters, state.options);

@@ -14,7 +14,7 @@ import { roleName } from './step-down.ts';
  */
 
 /** Formats a log id: entry 3 of term 2 is `3@2`. */
-export const idText = ({ index, term }: LogId): string => `${String(index)}@${String(term)}`;
+export const idText = ({ index, term }: LogId): string => `${index}@${term}`;
 
 /**
  * Formats a configuration as `voters<-outgoing+learners[bound members]`. The outgoing voters appear
@@ -64,11 +64,11 @@ export function effectText(effect: Effect): readonly [what: string, details: str
     case 'install':
       return writeText(effect);
     case 'compact':
-      return ['compact', `the log starts at ${String(effect.firstKept)}`];
+      return ['compact', `the log starts at ${effect.firstKept}`];
     case 'commit':
-      return ['commit', `up to ${String(effect.index)}`];
+      return ['commit', `up to ${effect.index}`];
     case 'fetch': {
-      const range = `${String(effect.from)}..${String(effect.to)}`;
+      const range = `${effect.from}..${effect.to}`;
       return ['fetch', `${range} from disk for ${effect.peer}`];
     }
     case 'sendSnapshot':
@@ -90,10 +90,10 @@ export function statusText(state: RaftState): string {
   const leader = state.leader ?? '-';
   return [
     roleName(state.role).padEnd(12),
-    `term=${String(hardState.term)} vote=${vote} leader=${leader}`,
-    `log=${String(log.firstIndex())}..${idText(log.lastId())} durable=${String(durableIndex)}`,
-    `commit=${String(commitIndex)}`,
-    `config=${configurationText(configuration)} of ${String(index)}`,
+    `term=${hardState.term} vote=${vote} leader=${leader}`,
+    `log=${log.firstIndex()}..${idText(log.lastId())} durable=${durableIndex}`,
+    `commit=${commitIndex}`,
+    `config=${configurationText(configuration)} of ${index}`,
   ].join(' ');
 }
 
@@ -111,7 +111,7 @@ function dataText(data: Uint8Array): string {
 }
 
 function detailsOf(message: Message): string[] {
-  const term = `term=${String(message.term)}`;
+  const term = `term=${message.term}`;
   switch (message.type) {
     case 'voteRequest':
       return [
@@ -126,14 +126,14 @@ function detailsOf(message: Message): string[] {
     }
     case 'appendRequest': {
       const entries = message.entries.map(entryText).join(', ');
-      const commit = `commit=${String(message.commitIndex)}`;
+      const commit = `commit=${message.commitIndex}`;
       return [`${term} after=${idText(message.previous)} ${commit}`, `(${entries})`];
     }
     case 'appendResponse': {
       const { outcome } = message;
       const readonly = message.readonly ? ['read-only'] : [];
-      if (outcome.accepted) return [term, `match=${String(outcome.matchIndex)}`, ...readonly];
-      const rejected = `rejected after=${String(outcome.previousIndex)}`;
+      if (outcome.accepted) return [term, `match=${outcome.matchIndex}`, ...readonly];
+      const rejected = `rejected after=${outcome.previousIndex}`;
       return [term, rejected, `try=${idText(outcome.hint)}`, ...readonly];
     }
     default:
@@ -147,24 +147,24 @@ function otherDetailsOf(message: Exclude<Message, { type: VoteOrAppend }>): stri
   switch (message.type) {
     case 'heartbeatRequest': {
       const transfer = transferText(message.transferId);
-      return [`round=${String(message.round)} commit=${String(message.commitIndex)}`, ...transfer];
+      return [`round=${message.round} commit=${message.commitIndex}`, ...transfer];
     }
     case 'heartbeatResponse': {
       const { round, transferId } = message;
-      return [`round=${String(round)}`, ...transferText(transferId), ...followerFlagsOf(message)];
+      return [`round=${round}`, ...transferText(transferId), ...followerFlagsOf(message)];
     }
     case 'installSnapshotRequest': {
       const { lastIncluded, configuration } = message.meta;
       return [`${idText(lastIncluded)} ${configurationText(configuration.configuration)}`];
     }
     case 'installSnapshotResponse':
-      return [message.accepted ? `match=${String(message.matchIndex)}` : 'rejected'];
+      return [message.accepted ? `match=${message.matchIndex}` : 'rejected'];
     case 'timeoutNow':
       return transferText(message.transferId);
     case 'readIndexRequest':
       return [requestText(message.requestId)];
     case 'readIndexResponse':
-      return [requestText(message.requestId), `index=${String(message.index)}`];
+      return [requestText(message.requestId), `index=${message.index}`];
     default:
       return unreachable(message);
   }
@@ -172,7 +172,7 @@ function otherDetailsOf(message: Exclude<Message, { type: VoteOrAppend }>): stri
 
 function followerFlagsOf(response: HeartbeatResponse): string[] {
   return [
-    ...(response.followerLeaseMs > 0 ? [`lease=${String(response.followerLeaseMs)}`] : []),
+    ...(response.followerLeaseMs > 0 ? [`lease=${response.followerLeaseMs}`] : []),
     ...(response.hasSpace ? [] : ['full']),
     ...(response.readonly ? ['read-only'] : []),
     ...(response.installing ? ['installing'] : []),
@@ -180,12 +180,12 @@ function followerFlagsOf(response: HeartbeatResponse): string[] {
 }
 
 function transferText(id: number): string[] {
-  return id === 0 ? [] : [`transfer=${String(id)}`];
+  return id === 0 ? [] : [`transfer=${id}`];
 }
 
 function disruptedText(disrupted: DisruptedLeader | undefined): string[] {
   if (disrupted === undefined) return [];
-  return [`(${disrupted.leader} of term ${String(disrupted.term)} stepped down)`];
+  return [`(${disrupted.leader} of term ${disrupted.term} stepped down)`];
 }
 
 function writeText(
@@ -197,16 +197,16 @@ function writeText(
     parts.push(`snapshot ${idText(effect.meta.lastIncluded)} ${log}`);
   } else {
     const { truncateFrom, entries } = effect.write;
-    if (truncateFrom !== undefined) parts.push(`truncate from ${String(truncateFrom)}`);
+    if (truncateFrom !== undefined) parts.push(`truncate from ${truncateFrom}`);
     if (entries.length > 0) parts.push(entries.map(entryText).join(', '));
   }
   const held = effect.thenSend.length;
-  if (held > 0) parts.push(`then send ${String(held)}`);
+  if (held > 0) parts.push(`then send ${held}`);
   return [effect.type, parts.join('; ')];
 }
 
 function hardStateText({ term, votedFor }: HardState): string {
-  return `term=${String(term)} vote=${votedFor ?? '-'}`;
+  return `term=${term} vote=${votedFor ?? '-'}`;
 }
 
 type Notification = Exclude<
@@ -230,7 +230,7 @@ function notificationText(effect: Notification): readonly [what: string, details
       return ['proposed', `${requestText(effect.requestId)} as ${idText(effect.id)}`];
     case 'readReady': {
       const how = effect.byLease ? ' by lease' : '';
-      return ['read', `${requestText(effect.requestId)} ready at ${String(effect.index)}${how}`];
+      return ['read', `${requestText(effect.requestId)} ready at ${effect.index}${how}`];
     }
     case 'rejected':
       return ['rejected', `${requestText(effect.requestId)} ${rejectionText(effect.rejection)}`];
@@ -240,7 +240,7 @@ function notificationText(effect: Notification): readonly [what: string, details
       return ['role', roleText(effect)];
     case 'configurationChanged': {
       const { index, configuration } = effect.configuration;
-      return ['config', `${configurationText(configuration)} of ${String(index)}`];
+      return ['config', `${configurationText(configuration)} of ${index}`];
     }
     case 'note':
       return ['note', `${effect.level}: ${effect.message}`];
@@ -257,10 +257,10 @@ function doneText({ oldVoters, newVoters }: Extract<Effect, { type: 'done' }>): 
 function roleText(effect: RoleChanged): string {
   const { previousRole, role, term, leader, reason } = effect;
   const change = previousRole === role ? role : `${previousRole} -> ${role}`;
-  return `${change}, term ${String(term)}, leader ${leader ?? '-'} (${reason.text})`;
+  return `${change}, term ${term}, leader ${leader ?? '-'} (${reason.text})`;
 }
 
-const requestText = (requestId: number): string => `request ${String(requestId)}`;
+const requestText = (requestId: number): string => `request ${requestId}`;
 
 function rejectionText(rejection: Rejection): string {
   const outcome = rejection.outcome === 'unknown' ? ', outcome unknown' : '';

@@ -1,6 +1,5 @@
 import * as braft from '../../../proto/gen/braft/storage.ts';
-import { Incarnation, LogIndex, Term } from '../../../proto/model/ids.ts';
-import type { PeerId } from '../../../proto/model/ids.ts';
+import { Incarnation, LogIndex, Term, type PeerId } from '../../../proto/model/ids.ts';
 import type { ConfigurationOperation, ConfigurationRecord } from '../core/membership.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import { parsePeerId } from '../../../proto/model/peer-id.ts';

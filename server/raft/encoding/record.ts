@@ -1,7 +1,6 @@
 import { unreachable } from '../core/assert.ts';
 import type { LogEntry } from '../core/entry.ts';
-import type { LogId } from '../../../proto/model/ids.ts';
-import { LogIndex, Term } from '../../../proto/model/ids.ts';
+import { LogIndex, Term, type LogId } from '../../../proto/model/ids.ts';
 import type { ConfigurationRecord } from '../core/membership.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import { decodeConfiguration, encodeConfiguration } from './configuration-payload.ts';

@@ -321,7 +321,7 @@ export class FsmCaller<Context> {
     for (const { id } of run) if (id.index <= end) pending.applied(id);
     this.#applied = LogIndex(Math.max(this.#applied, end));
     if (rollback === undefined) return !this.#hasFailed();
-    const text = `the state machine failed at index ${String(rollback.first)}: ${rollback.reason}`;
+    const text = `the state machine failed at index ${rollback.first}: ${rollback.reason}`;
     const error = new RaftError('ESTATEMACHINE', text, { outcome: 'unknown' });
     for (const { id } of run) pending.failAt(id.index, error);
     this.#deps.onError({ type: 'stateMachine', error });

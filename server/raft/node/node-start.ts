@@ -70,8 +70,8 @@ function checkFormat({ log, snapshots }: StartStorage): void {
   const newest = log.recovered.configurations.at(-1) ?? snapshots?.recovered?.configuration;
   const active = newest?.formatVersion ?? 0;
   if (active <= FORMAT_VERSION_MAX) return;
-  const text = `the group writes format version ${String(active)}`;
-  const advice = `this program supports up to ${String(FORMAT_VERSION_MAX)}: upgrade it`;
+  const text = `the group writes format version ${active}`;
+  const advice = `this program supports up to ${FORMAT_VERSION_MAX}: upgrade it`;
   throw new RaftError('EINVAL', `${text}; ${advice}`);
 }
 
@@ -92,11 +92,11 @@ async function reconcileLog({ log, snapshots }: StartStorage): Promise<Recovered
   const last = snapshots?.recovered?.lastIncluded;
   if (last === undefined) {
     if (recovered.firstIndex === 1) return recovered;
-    const missing = `(0, ${String(recovered.firstIndex)})`;
+    const missing = `(0, ${recovered.firstIndex})`;
     throw new RaftError('EIO', `Missing logs in ${missing}: no snapshot covers them`);
   }
   if (recovered.firstIndex > last.index + 1) {
-    const gap = `(${String(last.index)}, ${String(recovered.firstIndex)})`;
+    const gap = `(${last.index}, ${recovered.firstIndex})`;
     throw new RaftError('EIO', `Missing logs in ${gap} between the snapshot and the log`);
   }
   const run = recovered.termRuns.findLast(({ first }) => first <= last.index);

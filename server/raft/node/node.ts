@@ -246,7 +246,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const sum = timing.electionTimeoutMs + timing.clockDriftMaxMs;
     const drift = clockDriftMaxMs ?? sum - electionTimeoutMs;
     if (electionTimeoutMs <= 0 || drift < 0) {
-      const text = `the election timeout must be between 1 and ${String(sum)} ms`;
+      const text = `the election timeout must be between 1 and ${sum} ms`;
       throw new RaftError('EINVAL', text);
     }
     const now = engine.now();
@@ -278,13 +278,13 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       const entries = await engine.entries(from, { to: end, bytesMax: SCAN_BYTES_MAX });
       const last = entries?.at(-1);
       if (entries === undefined || last === undefined) {
-        throw new RaftError('ELOGDELETED', `the log at index ${String(from)} was compacted`);
+        throw new RaftError('ELOGDELETED', `the log at index ${from} was compacted`);
       }
       const found = entries.find((entry) => entry.kind === 'data');
       if (found?.kind === 'data') return { index: found.id.index, data: found.data };
       from = LogIndex(last.id.index + 1);
     }
-    throw new RaftError('ENOMOREUSERLOG', `no user log from index ${String(index)} on`);
+    throw new RaftError('ENOMOREUSERLOG', `no user log from index ${index} on`);
   }
 
   status(): NodeStatus {

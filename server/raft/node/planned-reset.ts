@@ -134,7 +134,7 @@ async function undoCommitted<Context>(
   }
   if (phase === 'reopened' || !engine.state.configurations.isOverridden()) {
     const last = engine.state.log.lastId();
-    const entry = `${String(last.term)}/${String(last.index)}`;
+    const entry = `${last.term}/${last.index}`;
     const advice =
       phase === 'reopened' ? 'the reset was reopened and is final' : 'close the reset first';
     throw new RaftError(
@@ -211,7 +211,7 @@ function stalePlanError(
   { log, hardState }: RaftState,
 ): RaftError | undefined {
   const last = log.lastId();
-  const idText = ({ term: of, index }: LogId): string => `${String(of)}/${String(index)}`;
+  const idText = ({ term: of, index }: LogId): string => `${of}/${index}`;
   const facts: readonly (readonly [string, string, string])[] = [
     ['incarnation', incarnation, expected.incarnation],
     ['lineage', lineage ?? 'none', expected.lineage],
@@ -225,7 +225,7 @@ function stalePlanError(
     return stale(`the ${what} of this disk is ${found}, not ${planned}`);
   }
   if (term > hardState.term) return undefined;
-  return stale(`this disk is in term ${String(hardState.term)}, not below ${String(term)}`);
+  return stale(`this disk is in term ${hardState.term}, not below ${term}`);
 }
 
 function wrongStateError(disk: Identity, { leader, options, configurations }: RaftState) {

@@ -21,8 +21,8 @@ function identityLines(status: NodeStatus): string[] {
     `peer_id: ${status.peer}`,
     `state: ${status.state.toUpperCase()}`,
     `readonly: ${status.readonly ? '1' : '0'}`,
-    `term: ${String(status.term)}`,
-    `conf_index: ${String(status.configuration.index)}`,
+    `term: ${status.term}`,
+    `conf_index: ${status.configuration.index}`,
     `peers: ${joined(configuration.voters)}`,
     ...(leads ? [`changing_conf: ${changing ? 'YES' : 'NO'}    stage: ${stage(status)}`] : []),
     ...(configuration.outgoing === undefined
@@ -43,7 +43,7 @@ function followerLines({ leader, lastLeaderContactMs }: NodeStatus): string[] {
 
 function timerLines({ timers, electionTimeoutMs }: NodeStatus): string[] {
   const timer = (name: string, leftMs: number | undefined): string => {
-    const timeout = `timeout(${String(electionTimeoutMs)}ms)`;
+    const timeout = `timeout(${electionTimeoutMs}ms)`;
     const state = leftMs === undefined ? 'STOPPED' : `SCHEDULING(in ${whole(leftMs)}ms)`;
     return `${name}: ${timeout} ${state}`;
   };
@@ -57,22 +57,19 @@ function timerLines({ timers, electionTimeoutMs }: NodeStatus): string[] {
 
 function logLines(status: NodeStatus): string[] {
   const applying =
-    status.applyingIndex === 0 ? 'Idle' : `Applying log_index=${String(status.applyingIndex)}`;
+    status.applyingIndex === 0 ? 'Idle' : `Applying log_index=${status.applyingIndex}`;
   return [
-    `storage: [${String(status.firstIndex)}, ${String(status.lastIndex)}]`,
-    `disk_index: ${String(status.diskIndex)}`,
-    `known_applied_index: ${String(status.knownAppliedIndex)}`,
-    `last_log_id: (index=${String(status.lastIndex)},term=${String(status.lastTerm)})`,
+    `storage: [${status.firstIndex}, ${status.lastIndex}]`,
+    `disk_index: ${status.diskIndex}`,
+    `known_applied_index: ${status.knownAppliedIndex}`,
+    `last_log_id: (index=${status.lastIndex},term=${status.lastTerm})`,
     `state_machine: ${applying}`,
-    `last_committed_index: ${String(status.committedIndex)}`,
+    `last_committed_index: ${status.committedIndex}`,
     ...(status.pendingIndex === 0
       ? []
-      : [
-          `pending_index: ${String(status.pendingIndex)}`,
-          `pending_queue_size: ${String(status.pendingTasks)}`,
-        ]),
-    `last_snapshot_index: ${String(status.snapshotIndex)}`,
-    `last_snapshot_term: ${String(status.snapshotTerm)}`,
+      : [`pending_index: ${status.pendingIndex}`, `pending_queue_size: ${status.pendingTasks}`]),
+    `last_snapshot_index: ${status.snapshotIndex}`,
+    `last_snapshot_term: ${status.snapshotTerm}`,
     `snapshot_status: ${status.snapshotActivity.toUpperCase()}`,
   ];
 }
@@ -81,10 +78,10 @@ function replicatorLines(status: NodeStatus): string[] {
   const all = [...status.stableFollowers, ...status.unstableFollowers];
   return all.map(([peer, follower], position) => {
     const readonly =
-      follower.readonlyIndex === 0 ? '' : ` readonly_index=${String(follower.readonlyIndex)}`;
-    const next = `next_index=${String(follower.nextIndex)}`;
-    const flying = `flying_append_entries_size=${String(follower.inFlightEntries)}`;
-    return `replicator_${String(position + 1)}@${peer}: ${next}  ${flying}${readonly} ${activity(follower)}`;
+      follower.readonlyIndex === 0 ? '' : ` readonly_index=${follower.readonlyIndex}`;
+    const next = `next_index=${follower.nextIndex}`;
+    const flying = `flying_append_entries_size=${follower.inFlightEntries}`;
+    return `replicator_${position + 1}@${peer}: ${next}  ${flying}${readonly} ${activity(follower)}`;
   });
 }
 
@@ -92,7 +89,7 @@ function activity(follower: PeerStatus): string {
   const errors =
     follower.consecutiveErrors === 0
       ? ''
-      : ` consecutive_error_times=${String(follower.consecutiveErrors)}`;
+      : ` consecutive_error_times=${follower.consecutiveErrors}`;
   if (follower.installingSnapshot) return `installing snapshot${errors}`;
   if (follower.blocking) return `blocking${errors}`;
   return `${follower.inFlightEntries === 0 ? 'idle' : 'appending'}${errors}`;

@@ -58,7 +58,7 @@ async function verifyFile(reader: SnapshotReader, file: SnapshotFile): Promise<s
     sum = crc32c(chunk, sum);
     found += chunk.length;
   }
-  if (found !== size) return `${path}: its size is ${String(found)}, not ${String(size)}`;
+  if (found !== size) return `${path}: its size is ${found}, not ${size}`;
   return checksum === '' || checksumText(sum) === checksum
     ? ''
     : `${path}: its checksum does not match`;

@@ -1,8 +1,6 @@
-import { Metadata, status } from '@grpc/grpc-js';
-import type { ServiceError, StatusObject } from '@grpc/grpc-js';
+import { Metadata, status, type ServiceError, type StatusObject } from '@grpc/grpc-js';
 import { RAFT_ERROR_NUMBERS } from '../../../proto/model/rejection.ts';
-import { RaftError } from '../../../proto/model/error.ts';
-import type { RaftErrorCode } from '../../../proto/model/error.ts';
+import { RaftError, type RaftErrorCode } from '../../../proto/model/error.ts';
 
 /** Trailers that carry what a gRPC status cannot. */
 export const RAFT_ERROR_TRAILERS = {

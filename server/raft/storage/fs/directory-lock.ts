@@ -33,7 +33,7 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
     throw storageError(`cannot lock the data directory ${directory}`, reason);
   }
   // The PID only improves an error message, so a failed write (a full disk) is ignored.
-  await writeFile(pidPath, `${String(process.pid)}\n`).catch(() => undefined);
+  await writeFile(pidPath, `${process.pid}\n`).catch(() => undefined);
   return async () => {
     await rm(pidPath, { force: true });
     lock.close();

@@ -76,7 +76,7 @@ export function checkSequence(segments: readonly SegmentName[], firstIndex: LogI
   let expected: number | undefined;
   for (const { path, first, last } of segments) {
     if (expected === undefined ? first > firstIndex : first !== expected) {
-      const text = `${path} starts at ${String(first)}, expected ${String(expected ?? firstIndex)}`;
+      const text = `${path} starts at ${first}, expected ${expected ?? firstIndex}`;
       throw new RaftError('EIO', `${text}: a segment is missing or there are two open segments`);
     }
     expected = last === undefined ? Number.NaN : last + 1;

@@ -144,7 +144,7 @@ async function scanFile(
 /** @throws RaftError EIO if the log ends before an entry that was durable. */
 function checkDurable(directory: string, lastIndex: LogIndex, durableIndex: LogIndex): void {
   if (lastIndex >= durableIndex) return;
-  const text = `${directory} ends at entry ${String(lastIndex)}, but ${String(durableIndex)} was durable`;
+  const text = `${directory} ends at entry ${lastIndex}, but ${durableIndex} was durable`;
   throw new RaftError('EIO', `${text}; ${REPLACE_MEMBER}`);
 }
 

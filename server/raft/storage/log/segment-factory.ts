@@ -64,7 +64,7 @@ export class SegmentFactory {
   }
 
   async #allocate(): Promise<string> {
-    const path = `${this.#directory}/spare_${String(++this.#counter)}.tmp`;
+    const path = `${this.#directory}/spare_${++this.#counter}.tmp`;
     try {
       await this.#fill(path);
       return path;

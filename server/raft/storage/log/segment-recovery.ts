@@ -104,11 +104,11 @@ function checkEnd(
   if (cursor.isForeign) throw corruptSegment(source, end, cursor.problem);
   // Trailing zeros are allowed: a failed sync may have lost the truncation of the unused space.
   if (last !== undefined && !(found === last && isZeroFrom(bytes, end))) {
-    const expected = `it should end with entry ${String(last)}`;
+    const expected = `it should end with entry ${last}`;
     throw corruptSegment(source, end, cursor.problem === '' ? expected : cursor.problem);
   }
   if (last === undefined && found < durableIndex) {
-    const missing = `entry ${String(found + 1)} was durable but is missing`;
+    const missing = `entry ${found + 1} was durable but is missing`;
     throw corruptSegment(source, end, cursor.problem === '' ? missing : cursor.problem);
   }
 }
@@ -120,7 +120,7 @@ function addToScan(source: SegmentFile, cursor: RecordCursor, index: LogIndex, s
       throw corruptSegment(
         source,
         cursor.start,
-        `the term of entry ${String(index)} is lower than that of the previous entry`,
+        `the term of entry ${index} is lower than that of the previous entry`,
       );
     }
     scan.termRuns.push({ first: index, term: Term(cursor.term) });
@@ -156,6 +156,6 @@ function isZeroFrom(bytes: Uint8Array, start: number): boolean {
 }
 
 function corruptSegment({ path }: SegmentFile, offset: number, problem: string): RaftError {
-  const what = `${path} is corrupt at offset ${String(offset)}: ${problem}`;
+  const what = `${path} is corrupt at offset ${offset}: ${problem}`;
   return new RaftError('EIO', `${what}; nothing was changed; ${REPLACE_MEMBER}`);
 }

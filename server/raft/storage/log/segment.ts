@@ -82,7 +82,7 @@ export class Segment {
     const count = this.file.readNow(bytes, start);
     const entries = decodeRecords(bytes, from, dataOnly);
     if (count === bytes.length && entries.length === last - from + 1) return entries;
-    const text = `cannot read entries ${String(from)} to ${String(last)}: the segment changed after it was written`;
+    const text = `cannot read entries ${from} to ${last}: the segment changed after it was written`;
     throw new RaftError('EIO', text);
   }
 

@@ -142,7 +142,7 @@ export class SnapshotDirectory implements SnapshotStorage {
   }
 
   #intakePath({ lastIncluded }: SnapshotMeta): string {
-    return `${this.#directory}/incoming_${String(lastIncluded.index)}_${String(lastIncluded.term)}`;
+    return `${this.#directory}/incoming_${lastIncluded.index}_${lastIncluded.term}`;
   }
 
   async #sealFile(path: string, name: string): Promise<SnapshotFile> {
@@ -170,10 +170,7 @@ export class SnapshotDirectory implements SnapshotStorage {
     const { index } = meta.lastIncluded;
     if (index <= this.lastIndex()) {
       await this.#fileSystem.remove(from);
-      throw new RaftError(
-        'ESTALE',
-        `a snapshot at index ${String(this.lastIndex())} already exists`,
-      );
+      throw new RaftError('ESTALE', `a snapshot at index ${this.lastIndex()} already exists`);
     }
     await saveMeta(this.#fileSystem, from, { meta, files });
     const path = `${this.#directory}/snapshot_${String(index).padStart(20, '0')}`;

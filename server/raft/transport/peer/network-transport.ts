@@ -11,18 +11,15 @@ import { AddressBook } from './address-book.ts';
 import { IncomingStream, type IncomingCall } from './incoming-stream.ts';
 import { LeaderProbes } from './leader-probes.ts';
 import { OutgoingLink } from './outgoing-link.ts';
-import { PairMap } from './pair-map.ts';
-import type { Pair } from './pair-map.ts';
+import { PairMap, type Pair } from './pair-map.ts';
 import { Registry } from './registry.ts';
 import { missingSecret, type SharedSecret } from '../shared-secret.ts';
 import { GrpcSnapshotCopyClient } from '../snapshot/copy-client.ts';
 import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
-import { TrafficLog } from './traffic-log.ts';
-import type { TrafficEvent } from './traffic-log.ts';
+import { TrafficLog, type TrafficEvent } from './traffic-log.ts';
 import type { TransportContext } from './transport-context.ts';
-import { DEFAULT_TRANSPORT_LIMITS } from './transport-limits.ts';
-import type { TransportLimits } from './transport-limits.ts';
+import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from './transport-limits.ts';
 import type {
   AddressedMessage,
   PeerAnnouncement,

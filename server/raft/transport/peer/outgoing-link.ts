@@ -1,8 +1,6 @@
-import { MonotonicMs } from '../../../../proto/model/ids.ts';
-import type { PeerId } from '../../../../proto/model/ids.ts';
+import { MonotonicMs, type PeerId } from '../../../../proto/model/ids.ts';
 import { peerAddress } from '../../../../proto/model/peer-id.ts';
-import { PairMap } from './pair-map.ts';
-import type { Pair } from './pair-map.ts';
+import { PairMap, type Pair } from './pair-map.ts';
 import { OutgoingStream, type LossCause } from './outgoing-stream.ts';
 import { SendQueue } from './send-queue.ts';
 import type { TransportContext } from './transport-context.ts';

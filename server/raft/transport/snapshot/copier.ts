@@ -1,6 +1,5 @@
 import type { SnapshotMeta } from '../../core/message.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
-import type { RaftErrorCode } from '../../../../proto/model/error.ts';
+import { RaftError, type RaftErrorCode } from '../../../../proto/model/error.ts';
 import type { Clock } from '../../node/clock.ts';
 import { checkFileName } from '../../storage/snapshot/file-name.ts';
 import type {
