@@ -24,7 +24,7 @@ import type { Action } from '../plan/action.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
 import type { ClaimObject } from '../../observation/kubernetes-objects.ts';
 import type { Observation } from '../../observation/observe.ts';
-import { replacementPatch } from './merge-patch.ts';
+import { replacementPatch } from '../../controller/merge-patch.ts';
 import { operationId } from '../plan/operation-id.ts';
 import {
   ForeignObject,
