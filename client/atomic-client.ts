@@ -17,6 +17,7 @@ import {
 } from './pipeline/operation.ts';
 import { RouteTable } from './routing/route-table.ts';
 import { dialingFrom, type ClientTls } from './connection/tls.ts';
+import { messageOf } from '../proto/model/error.ts';
 
 export type ConnectOptions = {
   /**
@@ -243,8 +244,7 @@ function poolWith(tls: ClientTls | undefined): ConnectionPool {
   try {
     return new ConnectionPool(tls && dialingFrom(tls));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new AtomicError('invalidArgument', `tls: ${reason}`, { cause });
+    throw new AtomicError('invalidArgument', `tls: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -1,6 +1,7 @@
 import type { ServerOptions } from './config/server-options.ts';
 import { MonitoringHttpServer, type HttpRoutes } from './http/http-server.ts';
 import { RaftError, type Logger } from './raft/index.ts';
+import { messageOf } from '../proto/model/error.ts';
 
 /**
  * Opens the HTTP port unless it is disabled.
@@ -17,7 +18,7 @@ export async function openHttpPort(
   try {
     await http.listen(httpPort, httpAddress);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     const where = `${httpAddress}:${httpPort}`;
     const advice = 'choose another port with --http_port, or 0 for none';
     throw new RaftError('EBUSY', `cannot listen at ${where}: ${reason}; ${advice}`, { cause });

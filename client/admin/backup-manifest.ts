@@ -1,9 +1,10 @@
 import { createReadStream } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readFile, stat, open, rename, writeFile } from 'node:fs/promises';
+import { join, dirname } from 'node:path';
 import { z } from 'zod';
 import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 /** One file of a backup. */
 export type BackupFile = {
@@ -66,8 +67,7 @@ async function readManifest(path: string): Promise<BackupManifest> {
   try {
     manifest = unsealedJson(await readFile(path, 'utf8'));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    const text = `cannot read the backup manifest ${path}: ${reason}`;
+    const text = `cannot read the backup manifest ${path}: ${messageOf(cause)}`;
     throw new BackupError(`${text}; the directory is not a backup, or the backup is corrupt`, {
       cause,
     });
@@ -99,4 +99,18 @@ async function sizeOf(path: string): Promise<number> {
   } catch (cause) {
     throw new BackupError(`${path}: missing; the backup is corrupt`, { cause });
   }
+}
+
+/** Writes a manifest atomically and durably. */
+export async function writeManifest(path: string, manifest: BackupManifest): Promise<void> {
+  await writeFile(`${path}.tmp`, manifestBytes(manifest), { flush: true });
+  await rename(`${path}.tmp`, path);
+  await sync(dirname(path));
+}
+
+/** Flushes a file or directory to disk. */
+export async function sync(path: string): Promise<void> {
+  const handle = await open(path, 'r');
+  await handle.sync();
+  await handle.close();
 }

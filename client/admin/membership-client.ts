@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { ClientUnaryCall, Metadata as GrpcMetadata, ServiceError } from '@grpc/grpc-js';
+import type { ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
 import { Metadata, status } from '@grpc/grpc-js';
 import type {
   BootstrapResponse,
@@ -19,6 +19,7 @@ import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../routing/retry.ts';
 import { samePeer } from '../routing/route-table.ts';
 import { dialingFrom, type ClientTls } from '../connection/tls.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 export type MembershipClientOptions = {
   readonly group: string;
@@ -54,12 +55,11 @@ export type MemberStatus = GetStatusResponse;
 export type MemberList = ListPeersResponse;
 
 type Callback<T> = (error: ServiceError | null, response: T) => void;
-type Call<T> = (
-  cli: CliServiceClient,
-  metadata: GrpcMetadata,
-  options: { deadline?: number },
-  callback: Callback<T>,
-) => ClientUnaryCall;
+/** The arguments that follow the request in a call of the generated client. */
+type Rest<T> = [metadata: Metadata, options: { deadline?: number }, callback: Callback<T>];
+type Call<T> = (cli: CliServiceClient, ...rest: Rest<T>) => ClientUnaryCall;
+/** The fields that all requests to the leader share. */
+type ToLeader = { groupId: string; leaderId: string; guard: ChangeGuard | undefined };
 
 const ERRORS = {
   EAGAIN: 11,
@@ -123,64 +123,40 @@ export class MembershipClient implements AsyncDisposable {
 
   async addPeer(peer: string, guard?: Guard): Promise<MembershipChange> {
     const peerId = peerOf('peer', peer);
-    return this.#change(
-      (cli, leaderId) => (metadata, options, callback) =>
-        cli.addPeer({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
-    );
+    return this.#change(guard, (cli, to, ...rest) => cli.addPeer({ ...to, peerId }, ...rest));
   }
 
   async removePeer(peer: string, guard?: Guard): Promise<MembershipChange> {
     const peerId = peerOf('peer', peer);
-    return this.#change(
-      (cli, leaderId) => (metadata, options, callback) =>
-        cli.removePeer({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
-    );
+    return this.#change(guard, (cli, to, ...rest) => cli.removePeer({ ...to, peerId }, ...rest));
   }
 
   /** Replaces the voters with `newPeers` (comma-separated), using joint consensus. */
   async changePeers(newPeers: string, guard?: Guard): Promise<MembershipChange> {
     const peers = nonEmptyPeersOf('new_peers', newPeers);
-    return this.#change(
-      (cli, leaderId) => (metadata, options, callback) =>
-        cli.changePeers(
-          { ...this.#to(leaderId, guard), newPeers: peers },
-          metadata,
-          options,
-          callback,
-        ),
+    return this.#change(guard, (cli, to, ...rest) =>
+      cli.changePeers({ ...to, newPeers: peers }, ...rest),
     );
   }
 
   async addLearner(peer: string, guard?: Guard): Promise<void> {
     const peerId = peerOf('peer', peer);
-    await this.#change(
-      (cli, leaderId) => (metadata, options, callback) =>
-        cli.addLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
-    );
+    await this.#change(guard, (cli, to, ...rest) => cli.addLearner({ ...to, peerId }, ...rest));
   }
 
   async removeLearner(peer: string, guard?: Guard): Promise<void> {
     const peerId = peerOf('peer', peer);
-    await this.#change(
-      (cli, leaderId) => (metadata, options, callback) =>
-        cli.removeLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
-    );
+    await this.#change(guard, (cli, to, ...rest) => cli.removeLearner({ ...to, peerId }, ...rest));
   }
 
   async promoteLearner(peer: string, guard?: Guard): Promise<void> {
     const peerId = peerOf('peer', peer);
-    await this.#change(
-      (cli, leaderId) => (metadata, options, callback) =>
-        cli.promoteLearner({ ...this.#to(leaderId, guard), peerId }, metadata, options, callback),
-    );
+    await this.#change(guard, (cli, to, ...rest) => cli.promoteLearner({ ...to, peerId }, ...rest));
   }
 
   /** Commits a new fencing token. Later calls with a lower token are rejected. */
   async claimOperator(guard: Guard): Promise<void> {
-    await this.#change(
-      (cli, leaderId) => (metadata, options, callback) =>
-        cli.claimOperator(this.#to(leaderId, guard), metadata, options, callback),
-    );
+    await this.#change(guard, (cli, to, ...rest) => cli.claimOperator(to, ...rest));
   }
 
   /**
@@ -189,10 +165,9 @@ export class MembershipClient implements AsyncDisposable {
    */
   async transferLeader(peer: string = ANY_PEER): Promise<void> {
     const peerId = peerOf('peer', peer);
-    await this.#change((cli, leaderId) => (metadata, options, callback) => {
-      const request = { groupId: this.#group, leaderId, peerId };
-      return cli.transferLeader(request, metadata, options, callback);
-    });
+    await this.#change(undefined, (cli, { groupId, leaderId }, ...rest) =>
+      cli.transferLeader({ groupId, leaderId, peerId }, ...rest),
+    );
   }
 
   /**
@@ -202,33 +177,29 @@ export class MembershipClient implements AsyncDisposable {
   async resetPeer(peer: string, newPeers: string): Promise<void> {
     const peerId = peerOf('peer', peer);
     const peers = nonEmptyPeersOf('new_peers', newPeers);
-    await this.#callAt(peerId, (cli, metadata, options, callback) => {
+    await this.#callAt(peerId, (cli, ...rest) => {
       const request = { groupId: this.#group, peerId, oldPeers: [], newPeers: peers };
-      return cli.resetPeer(request, metadata, options, callback);
+      return cli.resetPeer(request, ...rest);
     });
   }
 
   /** Takes a snapshot on one member. Resolves when the snapshot is complete. */
   async snapshot(peer: string): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
-      cli.snapshot(at, metadata, options, callback),
-    );
+    await this.#callAt(at.peerId, (cli, ...rest) => cli.snapshot(at, ...rest));
   }
 
   /** Makes one member start an election now, even if the leader is healthy (braft vote). */
   async vote(peer: string, electionTimeoutMs = 0): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
-      cli.campaign({ ...at, electionTimeoutMs }, metadata, options, callback),
+    await this.#callAt(at.peerId, (cli, ...rest) =>
+      cli.campaign({ ...at, electionTimeoutMs }, ...rest),
     );
   }
 
   async setReadonly(peer: string, readonly: boolean): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
-      cli.setReadonly({ ...at, readonly }, metadata, options, callback),
-    );
+    await this.#callAt(at.peerId, (cli, ...rest) => cli.setReadonly({ ...at, readonly }, ...rest));
   }
 
   /**
@@ -240,16 +211,16 @@ export class MembershipClient implements AsyncDisposable {
     { linearizable = false }: { readonly linearizable?: boolean } = {},
   ): Promise<MemberStatus> {
     const at = this.#at(peer);
-    return this.#callAt(at.peerId, (cli, metadata, options, callback) =>
-      cli.getStatus({ ...at, linearizable }, metadata, options, callback),
+    return this.#callAt(at.peerId, (cli, ...rest) =>
+      cli.getStatus({ ...at, linearizable }, ...rest),
     );
   }
 
   /** Verifies the log and snapshot of a member in any state and returns a summary of its disk. */
   async getReplica(peer: string): Promise<GetReplicaResponse> {
     const at = this.#at(peer);
-    return this.#callAt(at.peerId, (cli, metadata, options, callback) =>
-      cli.getReplica({ ...at, verify: true }, metadata, options, callback),
+    return this.#callAt(at.peerId, (cli, ...rest) =>
+      cli.getReplica({ ...at, verify: true }, ...rest),
     );
   }
 
@@ -259,10 +230,8 @@ export class MembershipClient implements AsyncDisposable {
    */
   async bootstrap(peer: string, clusterId: string): Promise<string> {
     const at = this.#at(peer);
-    const { incarnation } = await this.#callAt<BootstrapResponse>(
-      at.peerId,
-      (cli, metadata, options, callback) =>
-        cli.bootstrap({ ...at, clusterId }, metadata, options, callback),
+    const { incarnation } = await this.#callAt<BootstrapResponse>(at.peerId, (cli, ...rest) =>
+      cli.bootstrap({ ...at, clusterId }, ...rest),
     );
     return incarnation;
   }
@@ -273,16 +242,16 @@ export class MembershipClient implements AsyncDisposable {
    */
   async joinFresh(peer: string, oldIncarnation: string): Promise<void> {
     const at = this.#at(peer);
-    await this.#callAt(at.peerId, (cli, metadata, options, callback) =>
-      cli.joinFresh({ ...at, oldIncarnation }, metadata, options, callback),
+    await this.#callAt(at.peerId, (cli, ...rest) =>
+      cli.joinFresh({ ...at, oldIncarnation }, ...rest),
     );
   }
 
   /** Returns the members according to the leader. */
   async listPeers(): Promise<MemberList> {
     const leader = await this.getLeader();
-    return this.#callAt(leader, (cli, metadata, options, callback) =>
-      cli.listPeers({ groupId: this.#group, peerId: leader }, metadata, options, callback),
+    return this.#callAt(leader, (cli, ...rest) =>
+      cli.listPeers({ groupId: this.#group, peerId: leader }, ...rest),
     );
   }
 
@@ -299,21 +268,6 @@ export class MembershipClient implements AsyncDisposable {
     return { groupId: this.#group, peerId: peerOf('peer', peer) };
   }
 
-  #to(
-    leaderId: PeerId,
-    guard: Guard | undefined,
-  ): {
-    groupId: string;
-    leaderId: string;
-    guard: ChangeGuard | undefined;
-  } {
-    return {
-      groupId: this.#group,
-      leaderId,
-      guard: guard === undefined ? undefined : { ...guard },
-    };
-  }
-
   async #leaderAt(peer: PeerId): Promise<PeerId> {
     const { leaderId } = await this.#callOnce<GetLeaderResponse>(
       peer,
@@ -325,20 +279,13 @@ export class MembershipClient implements AsyncDisposable {
 
   /** Calls the current leader. Retries only after failures that had no effect. */
   async #change<T>(
-    prepare: (
-      cli: CliServiceClient,
-      leader: PeerId,
-    ) => (
-      metadata: GrpcMetadata,
-      options: { deadline?: number },
-      callback: Callback<T>,
-    ) => ClientUnaryCall,
+    guard: Guard | undefined,
+    call: (cli: CliServiceClient, to: ToLeader, ...rest: Rest<T>) => ClientUnaryCall,
   ): Promise<T> {
     return this.#withRetries(async () => {
-      const leader = await this.getLeader();
-      return this.#callOnce<T>(leader, this.#timeoutMs, (cli, ...rest) =>
-        prepare(cli, leader)(...rest),
-      );
+      const leaderId = await this.getLeader();
+      const to = { groupId: this.#group, leaderId, guard };
+      return this.#callOnce<T>(leaderId, this.#timeoutMs, (cli, ...rest) => call(cli, to, ...rest));
     });
   }
 
@@ -419,10 +366,6 @@ function errorOf(error: ServiceError, peer: PeerId): MembershipError {
     outcome: 'unknown',
     cause: error,
   });
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 function peerOf(name: string, text: string): PeerId {

@@ -1,5 +1,6 @@
 import { AtomicError } from '../errors/atomic-error.ts';
 import { MembershipError } from '../errors/membership-error.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 /** Exit codes of the commands, as listed by `--help`. */
 export const EXIT = {
@@ -55,4 +56,13 @@ export function describeFailure(error: unknown): {
     return { message: `${message}; ${hint}`, exitCode: EXIT.unknownOutcome };
   }
   return { message, exitCode: EXIT.failed };
+}
+
+/** Runs the admin command `name` and reports a failure as braft_cli does. */
+export async function withCommandError<T>(name: string, run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (error) {
+    throw new CommandError(`Fail to ${name} : ${messageOf(error)}`, EXIT.braftFailure);
+  }
 }

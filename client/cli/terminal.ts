@@ -1,3 +1,5 @@
+import { setTimeout } from 'node:timers/promises';
+
 /** Output streams, stop signal and exit code of a command. */
 export type Terminal = {
   /** Writes one or more lines to stdout. */
@@ -20,18 +22,6 @@ export function jsonOf(value: unknown): string {
 }
 
 /** Resolves after `ms` milliseconds, or as soon as `stop` aborts. */
-export function pauseFor(ms: number, stop: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (stop.aborted) {
-      resolve();
-      return;
-    }
-    const end = (): void => {
-      clearTimeout(timer);
-      stop.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    stop.addEventListener('abort', end);
-  });
+export async function pauseFor(ms: number, stop: AbortSignal): Promise<void> {
+  await setTimeout(ms, undefined, { signal: stop }).catch(() => undefined);
 }

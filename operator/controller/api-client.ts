@@ -1,3 +1,4 @@
+import { buffer } from 'node:stream/consumers';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { Agent, request as requestHttps, type RequestOptions } from 'node:https';
@@ -34,6 +35,26 @@ export type ListOptions = {
   readonly labelSelector?: string | undefined;
 };
 
+type ApplyOptions = {
+  readonly fieldManager: string;
+  readonly force?: boolean;
+  readonly dryRun?: boolean;
+};
+type Patch = {
+  readonly body: unknown;
+  readonly subresource?: string;
+  readonly fieldManager?: string;
+};
+type DeleteOptions = {
+  readonly preconditions?: Preconditions;
+  readonly propagationPolicy?: 'Orphan' | 'Background' | 'Foreground';
+};
+type WatchOptions = ListOptions & {
+  readonly resourceVersion: string;
+  readonly timeoutSeconds: number;
+  readonly signal: AbortSignal;
+};
+
 /** The API server operations that controllers use. Tests have an in-memory implementation. */
 export type KubernetesApi = {
   /** Returns the object, or undefined if it does not exist. */
@@ -48,31 +69,12 @@ export type KubernetesApi = {
   apply<T extends KubernetesObject>(
     type: ResourceType,
     object: KubernetesObject,
-    options: {
-      readonly fieldManager: string;
-      readonly force?: boolean;
-      readonly dryRun?: boolean;
-    },
+    options: ApplyOptions,
   ): Promise<T>;
   /** Applies a JSON merge patch to an object or to a subresource such as `status`. */
-  patch<T extends KubernetesObject>(
-    type: ResourceType,
-    key: ObjectKey,
-    patch: {
-      readonly body: unknown;
-      readonly subresource?: string;
-      readonly fieldManager?: string;
-    },
-  ): Promise<T>;
+  patch<T extends KubernetesObject>(type: ResourceType, key: ObjectKey, patch: Patch): Promise<T>;
   /** Deletes an object; succeeds if it is already gone. A failed precondition is a conflict. */
-  delete(
-    type: ResourceType,
-    key: ObjectKey,
-    options?: {
-      readonly preconditions?: Preconditions;
-      readonly propagationPolicy?: 'Orphan' | 'Background' | 'Foreground';
-    },
-  ): Promise<void>;
+  delete(type: ResourceType, key: ObjectKey, options?: DeleteOptions): Promise<void>;
   /** Evicts a pod. Status 429 means that a disruption budget currently forbids the eviction. */
   evict(
     pod: ObjectKey,
@@ -83,14 +85,7 @@ export type KubernetesApi = {
    *
    * @throws ApiError if the watch cannot be opened or is interrupted.
    */
-  watch(
-    type: ResourceType,
-    options: ListOptions & {
-      readonly resourceVersion: string;
-      readonly timeoutSeconds: number;
-      readonly signal: AbortSignal;
-    },
-  ): AsyncIterable<WatchEvent>;
+  watch(type: ResourceType, options: WatchOptions): AsyncIterable<WatchEvent>;
 };
 
 export type WatchEvent = {
@@ -163,11 +158,7 @@ export class ApiClient implements KubernetesApi {
   apply<T extends KubernetesObject>(
     type: ResourceType,
     object: KubernetesObject,
-    {
-      fieldManager,
-      force = true,
-      dryRun = false,
-    }: { readonly fieldManager: string; readonly force?: boolean; readonly dryRun?: boolean },
+    { fieldManager, force = true, dryRun = false }: ApplyOptions,
   ): Promise<T> {
     const { namespace, name } = object.metadata;
     return this.request({
@@ -182,11 +173,7 @@ export class ApiClient implements KubernetesApi {
   patch<T extends KubernetesObject>(
     type: ResourceType,
     key: ObjectKey,
-    {
-      body,
-      subresource,
-      fieldManager,
-    }: { readonly body: unknown; readonly subresource?: string; readonly fieldManager?: string },
+    { body, subresource, fieldManager }: Patch,
   ): Promise<T> {
     const path = pathOf(type, key.namespace, key.name);
     return this.request({
@@ -198,14 +185,7 @@ export class ApiClient implements KubernetesApi {
     });
   }
 
-  async delete(
-    type: ResourceType,
-    key: ObjectKey,
-    options: {
-      readonly preconditions?: Preconditions;
-      readonly propagationPolicy?: 'Orphan' | 'Background' | 'Foreground';
-    } = {},
-  ): Promise<void> {
+  async delete(type: ResourceType, key: ObjectKey, options: DeleteOptions = {}): Promise<void> {
     try {
       await this.request({
         method: 'DELETE',
@@ -235,14 +215,7 @@ export class ApiClient implements KubernetesApi {
     });
   }
 
-  async *watch(
-    type: ResourceType,
-    options: ListOptions & {
-      readonly resourceVersion: string;
-      readonly timeoutSeconds: number;
-      readonly signal: AbortSignal;
-    },
-  ): AsyncIterable<WatchEvent> {
+  async *watch(type: ResourceType, options: WatchOptions): AsyncIterable<WatchEvent> {
     const { namespace, labelSelector, resourceVersion, timeoutSeconds, signal } = options;
     const query = {
       watch: 'true',
@@ -334,13 +307,11 @@ export class ApiClient implements KubernetesApi {
 }
 
 async function textOf(response: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = [];
   try {
-    for await (const part of response) parts.push(part as Buffer);
+    return (await buffer(response)).toString('utf8');
   } catch (cause) {
     throw new ApiError("the API server's response was interrupted", { code: 0, cause });
   }
-  return Buffer.concat(parts).toString('utf8');
 }
 
 /** Parses a stream of newline-delimited JSON. */

@@ -11,6 +11,7 @@ const INSTANCE_LENGTH_MAX = 128;
 const NAME_LENGTH_MAX = 253;
 const SERIES_MS = 10 * 60_000;
 const BURST = 25;
+/** Interval at which an object's budget grows by one event. */
 const REFILL_MS = 5 * 60_000;
 /** Maximum number of unsent events. Further events are dropped and counted. */
 const PENDING_MAX = 1_000;
@@ -73,8 +74,6 @@ export type EventRecorderOptions = {
   readonly newSuffix: () => string;
   /** Maximum burst of events per object. Default 25. */
   readonly burst?: number;
-  /** Interval at which an object's budget grows by one event. Default 5 minutes. */
-  readonly refillMs?: number;
   readonly metrics?: EventMetrics;
 };
 
@@ -128,15 +127,15 @@ export class EventRecorder {
 
   /** Takes a token from the object's bucket. Returns false if the bucket is empty. */
   #takeToken({ metadata }: KubernetesObject): boolean {
-    const { clock, burst = BURST, refillMs = REFILL_MS } = this.#options;
+    const { clock, burst = BURST } = this.#options;
     const now = clock.now();
     const key = metadata.uid ?? keyText(metadata);
     const bucket = this.#buckets.get(key) ?? { tokens: burst, at: now };
-    const refilled = Math.floor((now - bucket.at) / refillMs);
+    const refilled = Math.floor((now - bucket.at) / REFILL_MS);
     const tokens = Math.min(burst, bucket.tokens + refilled);
     const isAllowed = tokens > 0;
     // Keep the progress towards the next token.
-    const at = tokens === burst ? now : bucket.at + refilled * refillMs;
+    const at = tokens === burst ? now : bucket.at + refilled * REFILL_MS;
     remember(this.#buckets, key, { tokens: isAllowed ? tokens - 1 : 0, at });
     return isAllowed;
   }

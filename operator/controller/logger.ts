@@ -18,18 +18,8 @@ export const silentLogger: Logger = {
 
 /** Returns a logger that adds `fields` to every line. */
 export function loggerWith(logger: Logger, fields: LogFields): Logger {
-  return {
-    debug: (message, more) => {
-      logger.debug(message, { ...fields, ...more });
-    },
-    info: (message, more) => {
-      logger.info(message, { ...fields, ...more });
-    },
-    warn: (message, more) => {
-      logger.warn(message, { ...fields, ...more });
-    },
-    error: (message, more) => {
-      logger.error(message, { ...fields, ...more });
-    },
+  const at = (level: keyof Logger) => (message: string, more?: LogFields) => {
+    logger[level](message, { ...fields, ...more });
   };
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }

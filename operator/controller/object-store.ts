@@ -50,9 +50,7 @@ export class ObjectStore<T extends KubernetesObject> {
     this.#objects.set(key, current);
     for (const [name, values] of this.#keys) {
       for (const value of this.#indexes.get(name)?.(current) ?? []) {
-        const keys = values.get(value);
-        if (keys === undefined) values.set(value, new Set([key]));
-        else keys.add(key);
+        values.set(value, (values.get(value) ?? new Set<string>()).add(key));
       }
     }
     return { key, old, current };

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { KubernetesApi } from './api-client.ts';
 import type { KubernetesObject, ResourceType } from './kubernetes-object.ts';
+import { replacementPatch } from './merge-patch.ts';
 
 /** A condition as defined by the Kubernetes API conventions. */
 export type Condition = {
@@ -37,18 +38,14 @@ export function mergeConditions(
  */
 export async function writeStatus<T extends KubernetesObject & { readonly status?: unknown }>(
   api: Pick<KubernetesApi, 'patch'>,
-  {
-    type,
-    object,
-    status,
-    fieldManager,
-  }: {
+  options: {
     readonly type: ResourceType;
     readonly object: T;
     readonly status: NonNullable<T['status']>;
     readonly fieldManager: string;
   },
 ): Promise<T> {
+  const { type, object, status, fieldManager } = options;
   const desired = plain(status);
   const present = plain(object.status ?? {});
   if (isDeepStrictEqual(present, desired)) return object;
@@ -56,28 +53,9 @@ export async function writeStatus<T extends KubernetesObject & { readonly status
   const key = { name, ...(namespace !== undefined && { namespace }) };
   const body = {
     metadata: { uid, resourceVersion },
-    status: withNulls(present, desired),
+    status: replacementPatch(desired, present),
   };
   return api.patch<T>(type, key, { body, subresource: 'status', fieldManager });
-}
-
-/**
- * Returns `desired` with null for each field that only `present` has, so a merge patch deletes it.
- */
-function withNulls(present: unknown, desired: unknown): unknown {
-  if (!isMap(present) || !isMap(desired)) return desired;
-  const gone = Object.keys(present).filter((name) => !(name in desired));
-  return Object.fromEntries([
-    ...gone.map((name): [string, unknown] => [name, null]),
-    ...Object.entries(desired).map(([name, value]): [string, unknown] => [
-      name,
-      withNulls(present[name], value),
-    ]),
-  ]);
-}
-
-function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** Returns a value as the server receives it, without undefined fields. */

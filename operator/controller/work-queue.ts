@@ -13,8 +13,6 @@ export type QueueMetrics = {
 
 export type WorkQueueOptions = {
   readonly clock: Clock;
-  /** Delay of the first rate-limited add of a key; each further one doubles it. Default 5. */
-  readonly baseDelayMs?: number;
   /** Maximum delay of a rate-limited add. Default 300,000. */
   readonly maxDelayMs?: number;
   readonly metrics?: QueueMetrics;
@@ -29,7 +27,6 @@ type Pending = { readonly at: number; readonly cancel: () => void };
  */
 export class WorkQueue {
   readonly #clock: Clock;
-  readonly #baseDelayMs: number;
   readonly #maxDelayMs: number;
   readonly #metrics: QueueMetrics | undefined;
   /** Ready keys with the time at which they were added, oldest first. */
@@ -44,9 +41,8 @@ export class WorkQueue {
   readonly #drained = Promise.withResolvers<undefined>();
   #isShutDown = false;
 
-  constructor({ clock, baseDelayMs, maxDelayMs, metrics }: WorkQueueOptions) {
+  constructor({ clock, maxDelayMs, metrics }: WorkQueueOptions) {
     this.#clock = clock;
-    this.#baseDelayMs = baseDelayMs ?? BASE_DELAY_MS;
     this.#maxDelayMs = maxDelayMs ?? MAX_DELAY_MS;
     this.#metrics = metrics;
   }
@@ -92,7 +88,7 @@ export class WorkQueue {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
     this.#metrics?.retried();
-    this.addAfter(key, Math.min(this.#maxDelayMs, this.#baseDelayMs * 2 ** failures));
+    this.addAfter(key, Math.min(this.#maxDelayMs, BASE_DELAY_MS * 2 ** failures));
   }
 
   /** Resets the backoff of `key`. */

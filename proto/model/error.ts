@@ -42,6 +42,18 @@ export class RaftError extends Error {
 /** Returns `error` if it is a RaftError; otherwise wraps it in one with code EIO. */
 export function asRaftError(error: unknown): RaftError {
   if (error instanceof RaftError) return error;
-  const text = error instanceof Error ? error.message : String(error);
-  return new RaftError('EIO', text, { cause: error });
+  return new RaftError('EIO', messageOf(error), { cause: error });
+}
+
+/** Returns the message of a thrown value. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/**
+ * Returns the code of a Node error, such as ENOENT. Avoids `instanceof`, which fails under jest.
+ */
+export function systemErrorCode(error: unknown): string {
+  const isCoded = typeof error === 'object' && error !== null && 'code' in error;
+  return isCoded ? String(error.code) : '';
 }

@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from 'node:fs';
-import { systemErrorCode } from './system-error.ts';
+import { systemErrorCode, messageOf } from '../model/error.ts';
 
 /** Minimum interval between checks for changed files. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -50,7 +50,7 @@ export class FileValue<Value> {
       this.#version = version;
       this.#problem = '';
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       if (reason !== this.#problem) this.#options.onProblem?.(reason);
       this.#problem = reason;
     }

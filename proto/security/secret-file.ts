@@ -1,5 +1,5 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { RaftError } from '../model/error.ts';
+import { RaftError, messageOf } from '../model/error.ts';
 import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
 
 /** Metadata key in which a caller of raft.v1 sends the cluster's shared secret. */
@@ -44,7 +44,7 @@ function readSecrets(path: string): readonly string[] {
   try {
     text = textOf(path);
   } catch (error) {
-    throw unusable(path, error instanceof Error ? error.message : String(error), error);
+    throw unusable(path, messageOf(error), error);
   }
   const lines = text.split('\n').map((line) => line.trim());
   const secrets = lines.filter((line) => line !== '');

@@ -7,8 +7,8 @@ import {
   type PeerCertificate,
 } from 'node:tls';
 import { namesIn, type NameRule } from './name-rule.ts';
-import { systemErrorCode } from './system-error.ts';
 import type { TlsSource } from './tls-identity.ts';
+import { systemErrorCode } from '../model/error.ts';
 
 /** TLS settings for outgoing connections to the servers of a cluster. */
 export type DialingTls = {

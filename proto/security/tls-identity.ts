@@ -1,7 +1,7 @@
 import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { RaftError } from '../model/error.ts';
+import { RaftError, messageOf } from '../model/error.ts';
 import { FileValue, textOf, type FileValueOptions } from './file-value.ts';
 import { namesIn, type NameRule } from './name-rule.ts';
 
@@ -72,7 +72,7 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
     };
   } catch (cause) {
     // For example, the key is too short.
-    throw unusable(names.cert, cause instanceof Error ? cause.message : String(cause));
+    throw unusable(names.cert, messageOf(cause));
   }
 }
 
@@ -110,7 +110,7 @@ function pemIn(path: string): string {
   try {
     return textOf(path);
   } catch (error) {
-    throw unusable(path, error instanceof Error ? error.message : String(error));
+    throw unusable(path, messageOf(error));
   }
 }
 

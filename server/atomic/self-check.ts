@@ -2,6 +2,7 @@ import type { Clock, Logger, NodeApi, PeerId } from '../raft/index.ts';
 import { encodeCheckpoint, encodeVerdict } from './state/command.ts';
 import type { Proposal } from './proposal.ts';
 import type { AtomicStateMachine } from './state-machine.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 export type SelfCheckOptions = {
   readonly node: Pick<NodeApi<Proposal>, 'apply' | 'isLeader' | 'listPeers' | 'peer'>;
@@ -61,7 +62,7 @@ export class SelfCheck {
       this.run()
         .catch((error: unknown) => {
           // Losing leadership during a check is not an error: the next leader runs its own.
-          const reason = error instanceof Error ? error.message : String(error);
+          const reason = messageOf(error);
           logger.debug('the state check did not complete', { reason });
         })
         .finally(() => {
@@ -129,7 +130,7 @@ export class SelfCheck {
         const hash = await fetchHash(peer, index);
         if (hash !== undefined) return hash;
       } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = messageOf(error);
         logger.debug('cannot fetch the state hash of a member', { peer, reason });
       }
       if (attempt < attemptsMax) await pause(clock, retryMs);

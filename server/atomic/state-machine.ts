@@ -15,7 +15,6 @@ import { Results } from './state/results.ts';
 import { AtomicState } from './state/atomic-state.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
 import { CommandError, decodeCommand, type Command } from './state/command.ts';
-import type { FrozenCounters } from './state/counter-map.ts';
 import { logBatch, logSingle } from './service/operation-log.ts';
 import { PREFETCH_COUNTERS, prefetchEntries } from './state/prefetch.ts';
 import type { Proposal } from './proposal.ts';
@@ -159,11 +158,6 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   onShutdown(): void {
     this.#leaderTerm = undefined;
-  }
-
-  /** Returns a point-in-time view of the counters for export. Release it after use. */
-  freezeCounters(): FrozenCounters {
-    return this.#state.counters.freeze();
   }
 
   /** Applies the current entry. If it cannot be applied, changes nothing and returns the reason. */

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
 import type * as z from 'zod';
 import { camelCase, flagMeta, UsageError, type GivenFlags } from './command-line.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 const CONFIG_BYTES_MAX = 1 << 20;
 
@@ -38,7 +39,7 @@ function contentOf(path: string): string {
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new UsageError(`--config: cannot read ${path} (${reason}); give a readable YAML file`);
   }
   if (bytes.length > CONFIG_BYTES_MAX) {

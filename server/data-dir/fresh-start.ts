@@ -8,6 +8,7 @@ import { JOURNAL_ID_FILE } from '../raft/storage/legacy-journal.ts';
 import { replaceFile } from '../raft/storage/meta/meta-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 /**
  * Request file with which a removed server tells its next start to begin with an empty directory.
@@ -75,7 +76,7 @@ export async function quarantineIfRequested(
     await nodeFileSystem.syncDirectory(dataPath);
   } catch (cause) {
     if (cause instanceof RaftError) throw cause;
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     const advice = 'fix the cause and restart the server to resume';
     throw new RaftError('EIO', `cannot quarantine ${dataPath}: ${reason}; ${advice}`, { cause });
   } finally {

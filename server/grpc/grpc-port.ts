@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer, type Server as Listener, type Socket } from 'node:net';
 import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
-import { RaftError } from '../../proto/model/error.ts';
+import { RaftError, systemErrorCode, messageOf } from '../../proto/model/error.ts';
 import type { Clock } from '../raft/node/clock.ts';
 import { silentLogger, type Logger } from '../raft/node/logger.ts';
 import { peekFirstByte } from './first-byte.ts';
@@ -10,7 +10,6 @@ import { HeldBytes } from './held-bytes.ts';
 import { CALLER_ROLES, type RequiredRole, type CallerRole } from './caller-role.ts';
 import { DEFAULT_GRPC_PORT_LIMITS, RoleServer, type GrpcPortLimits } from './role-server.ts';
 import { PeerStreams } from './peer-streams.ts';
-import { systemErrorCode } from '../../proto/security/system-error.ts';
 import { TlsAcceptor, type ServerTls } from './tls-acceptor.ts';
 import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
 import type { UnaryHandlers } from './unary-calls.ts';
@@ -211,6 +210,6 @@ function listenError(error: unknown, address: string): RaftError {
     const advice = 'stop the program that uses it or choose another port';
     return new RaftError('EBUSY', `cannot listen at ${address}: the port is in use; ${advice}`);
   }
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new RaftError('EINVAL', `cannot listen at ${address}: ${reason}`, { cause: error });
 }

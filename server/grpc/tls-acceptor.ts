@@ -2,8 +2,8 @@ import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { namesIn } from '../../proto/security/name-rule.ts';
 import { roleOf, type CallerRole, type RoleRules } from './caller-role.ts';
-import { systemErrorCode } from '../../proto/security/system-error.ts';
 import type { TlsIdentity, TlsSource } from '../../proto/security/tls-identity.ts';
+import { systemErrorCode } from '../../proto/model/error.ts';
 
 /** A server's TLS settings for incoming and outgoing connections. */
 export type ServerTls = {

@@ -1,6 +1,7 @@
 import { HealthImplementation } from 'grpc-health-check';
 import { RaftError, systemClock } from '../raft/index.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 /**
  * Serves grpc.health.v1 for probes. The port opens before any data is read and is always plaintext,
@@ -28,9 +29,8 @@ export class HealthPort {
     try {
       await health.#port.listen(host, port);
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
       const advice = 'choose another --health_port, or 0 to disable it';
-      throw new RaftError('EBUSY', `${reason}; ${advice}`, { cause });
+      throw new RaftError('EBUSY', `${messageOf(cause)}; ${advice}`, { cause });
     }
     return health;
   }

@@ -13,6 +13,7 @@ import type { MemberResponse } from '../http/cluster-view.ts';
 import type { MemberActivityView, MemberStatusView } from '../http/view.ts';
 import { peerAddress, type PeerId } from '../raft/index.ts';
 import { metadataWith, type SharedSecret } from '../raft/transport/shared-secret.ts';
+import { messageOf } from '../../proto/model/error.ts';
 
 /** A member that takes longer to respond is shown as unreachable. */
 const RESPONSE_TIMEOUT_MS = 1_000;
@@ -57,7 +58,7 @@ export class PeerObserver {
       ).catch(() => undefined);
       return { status: statusFrom(status), activity: activityFrom(activity) };
     } catch (error) {
-      return { error: error instanceof Error ? error.message : String(error) };
+      return { error: messageOf(error) };
     }
   }
 

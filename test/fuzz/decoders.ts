@@ -3,7 +3,6 @@ import {
   CommandError,
   decodeCommand,
   encodeBatch,
-  encodeBraftCommand,
   encodeRegisterSession,
   encodeVerdict,
 } from '../../server/atomic/state/command.ts';
@@ -24,6 +23,7 @@ import { safetyCopyDecoder } from './safety-copy.ts';
 import { snapshotDecoders } from './snapshots.ts';
 import { framesTo, SAMPLES, sessionRequests } from './sample-messages.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
+import { encodeBraftCommand } from '../support/braft-command.ts';
 
 const WRITE_ID = { sessionId: 7, sequence: 3, lowestPending: 2 };
 

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { connect } from '../../client/index.ts';
-import { encodeBraftCommand } from '../../server/atomic/state/command.ts';
 import type { LogEntry } from '../../server/raft/core/entry.ts';
 import { LogIndex, Term } from '../../server/raft/index.ts';
 import { nodeFileSystem } from '../../server/raft/storage/fs/node-file-system.ts';
 import { openStorage } from '../../server/raft/storage/open-storage.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 import { budget } from '../support/budget.ts';
+import { encodeBraftCommand } from '../support/braft-command.ts';
 
 /** Only the long run writes more entries than fit into the server's heap. */
 const ENTRIES = budget({ short: 50_000, long: 1_000_000 });

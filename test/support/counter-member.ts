@@ -1,4 +1,4 @@
-import { encodeBraftCommand, encodeRegisterSession } from '../../server/atomic/state/command.ts';
+import { encodeRegisterSession } from '../../server/atomic/state/command.ts';
 import type { Proposal } from '../../server/atomic/proposal.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import type { HardState } from '../../server/raft/core/event.ts';
@@ -12,6 +12,7 @@ import { openStorage, type OpenStorage } from '../../server/raft/storage/open-st
 import { peer } from './core-cluster.ts';
 import { ManualClock } from './manual-clock.ts';
 import { MemoryNetwork } from './memory-transport.ts';
+import { encodeBraftCommand } from './braft-command.ts';
 
 const GROUP = 'Test';
 const SELF = peer('a');

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
 import { MembershipClient, type MembershipChange } from '../../admin/membership-client.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import {
@@ -43,7 +43,7 @@ type AdminCommand = {
 
 type Report = { readonly text?: string; readonly json: object };
 
-const SILENT: Report = { json: { done: true } };
+const silent = (): Report => ({ json: { done: true } });
 
 const changed = (group: string, change: MembershipChange): Report => ({
   text: `Configuration of replication group \`${group}' changed from ${change.oldPeers.join(',')} to ${change.newPeers.join(',')}`,
@@ -71,26 +71,17 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Force a new configuration on one member without consensus, after a loss of quorum. ' +
       'Acknowledged writes that the member has not received are lost.',
     needs: ['group', 'peer', 'newPeers'],
-    run: async (client, { peer, newPeers }) => {
-      await client.resetPeer(peer, newPeers);
-      return SILENT;
-    },
+    run: (client, { peer, newPeers }) => client.resetPeer(peer, newPeers).then(silent),
   },
   snapshot: {
     description: 'Take a snapshot on one member; waits until it is complete.',
     needs: ['group', 'peer'],
-    run: async (client, { peer }) => {
-      await client.snapshot(peer);
-      return SILENT;
-    },
+    run: (client, { peer }) => client.snapshot(peer).then(silent),
   },
   transfer_leader: {
     description: 'Transfer leadership to --peer; 0.0.0.0:0 lets the leader choose.',
     needs: ['group', 'peer', 'conf'],
-    run: async (client, { peer }) => {
-      await client.transferLeader(peer);
-      return SILENT;
-    },
+    run: (client, { peer }) => client.transferLeader(peer).then(silent),
   },
   get_leader: {
     description: 'Print the leader.',
@@ -132,26 +123,17 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   add_learner: {
     description: 'Add a learner, which receives the log but does not vote.',
     needs: ['group', 'peer', 'conf'],
-    run: async (client, { peer }) => {
-      await client.addLearner(peer);
-      return SILENT;
-    },
+    run: (client, { peer }) => client.addLearner(peer).then(silent),
   },
   remove_learner: {
     description: 'Remove a learner.',
     needs: ['group', 'peer', 'conf'],
-    run: async (client, { peer }) => {
-      await client.removeLearner(peer);
-      return SILENT;
-    },
+    run: (client, { peer }) => client.removeLearner(peer).then(silent),
   },
   promote_learner: {
     description: 'Promote a learner to voter.',
     needs: ['group', 'peer', 'conf'],
-    run: async (client, { peer }) => {
-      await client.promoteLearner(peer);
-      return SILENT;
-    },
+    run: (client, { peer }) => client.promoteLearner(peer).then(silent),
   },
   bootstrap: {
     description: 'Make a server with an empty disk the only voter of the new cluster --cluster_id.',
@@ -166,18 +148,12 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
       'Make a removed server move its data to the quarantine directory and exit. After a ' +
       'restart it has an empty disk and can be added again.',
     needs: ['group', 'peer', 'incarnation'],
-    run: async (client, { peer, incarnation }) => {
-      await client.joinFresh(peer, incarnation);
-      return SILENT;
-    },
+    run: (client, { peer, incarnation }) => client.joinFresh(peer, incarnation).then(silent),
   },
   vote: {
     description: 'Make one member start an election now, even if the leader is healthy.',
     needs: ['group', 'peer'],
-    run: async (client, { peer }) => {
-      await client.vote(peer);
-      return SILENT;
-    },
+    run: (client, { peer }) => client.vote(peer).then(silent),
   },
   readonly: {
     description: 'Make one member reject (--mode on) or accept (--mode off) new log entries.',
@@ -187,7 +163,7 @@ const COMMANDS: Readonly<Record<string, AdminCommand>> = {
         throw new CommandError('--mode: expected on or off', EXIT.braftFailure);
       }
       await client.setReadonly(peer, mode === 'on');
-      return SILENT;
+      return silent();
     },
   },
 };
@@ -243,15 +219,7 @@ function commandOf(name: string, { description, needs, run }: AdminCommand, term
   return command.action(async () => {
     const flags = command.opts<AdminFlags>();
     const required = requiredOf(name, needs, flags);
-    const { group, timeoutMs, maxRetry, authSecretFile } = { ...flags, ...required };
-    await using client = new MembershipClient({
-      group,
-      conf: required.conf,
-      timeoutMs,
-      maxRetry,
-      authSecretFile,
-      tls: tlsOf(flags),
-    });
+    await using client = new MembershipClient({ ...flags, ...required, tls: tlsOf(flags) });
     const report = await withCommandError(name, () => run(client, required));
     if (flags.json === true) terminal.print(jsonOf(report.json));
     else if (report.text !== undefined) terminal.print(report.text);
@@ -267,15 +235,6 @@ function requiredOf(name: string, needs: readonly FlagName[], flags: AdminFlags)
   const { group = '', conf = '', peer = '', newPeers = '', mode = '' } = flags;
   const { clusterId = '', incarnation = '' } = flags;
   return { group, conf, peer, newPeers, mode, clusterId, incarnation };
-}
-
-async function withCommandError(name: string, run: () => Promise<Report>): Promise<Report> {
-  try {
-    return await run();
-  } catch (error) {
-    if (!(error instanceof Error)) throw error;
-    throw new CommandError(`Fail to ${name} : ${error.message}`, EXIT.braftFailure);
-  }
 }
 
 function valueText(value: unknown): string {

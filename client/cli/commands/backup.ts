@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, rename, type FileHandle } from 'node:fs/promises';
+import { mkdir, open, readdir, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Metadata } from '@grpc/grpc-js';
 import { Command } from 'commander';
@@ -7,13 +7,13 @@ import { parsePeerId, peerAddress } from '../../../proto/model/peer-id.ts';
 import {
   isPlainName,
   MANIFEST_FILE,
-  manifestBytes,
   type BackupFile,
   type BackupManifest,
+  writeManifest,
 } from '../../admin/backup-manifest.ts';
 import { ConnectionPool } from '../../connection/connection-pool.ts';
 import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
 import { MembershipClient } from '../../admin/membership-client.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { dialingFrom } from '../../connection/tls.ts';
@@ -37,7 +37,7 @@ export function backupCommand(terminal: Terminal): Command {
     const stream = pool
       .to(address)
       .maintenance.backup({ group: flags.group }, new Metadata(), { deadline });
-    const manifest = await withCommandError(() => receive(stream, flags));
+    const manifest = await withCommandError('backup', () => receive(stream, flags));
     const bytes = manifest.files.reduce((sum, file) => sum + file.size, 0);
     terminal.print(
       flags.json === true
@@ -67,7 +67,8 @@ async function receive(
   await using incoming = new IncomingBackup(to);
   for await (const chunk of chunks) await incoming.accept(chunk);
   const manifest = await incoming.finish(group);
-  await writeManifest(to, manifest);
+  // Written last, so that an incomplete backup has no manifest.
+  await writeManifest(join(to, MANIFEST_FILE), manifest);
   return manifest;
 }
 
@@ -159,27 +160,5 @@ class IncomingFile implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#file.close();
-  }
-}
-
-/** Writes the manifest atomically and last, so that an incomplete backup has none. */
-async function writeManifest(folder: string, manifest: BackupManifest): Promise<void> {
-  const temporary = join(folder, `${MANIFEST_FILE}.tmp`);
-  const file = await open(temporary, 'w');
-  await file.writeFile(manifestBytes(manifest));
-  await file.sync();
-  await file.close();
-  await rename(temporary, join(folder, MANIFEST_FILE));
-  const directory = await open(folder, 'r');
-  await directory.sync();
-  await directory.close();
-}
-
-async function withCommandError<T>(run: () => Promise<T>): Promise<T> {
-  try {
-    return await run();
-  } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new CommandError(`Fail to backup : ${why}`, EXIT.braftFailure);
   }
 }

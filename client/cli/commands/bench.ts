@@ -9,6 +9,7 @@ import { jsonOf, type Terminal } from '../terminal.ts';
 import { checkHistory, operationText, type Verdict } from '../../testing/verdict.ts';
 import { int64, seconds, wholeNumber } from './arguments.ts';
 import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
+import { messageOf } from '../../../proto/model/error.ts';
 
 type Mix = Readonly<Record<LoadKind, number>>;
 
@@ -115,8 +116,7 @@ async function save(file: string | undefined, history: History): Promise<void> {
   try {
     await writeFile(file, historyToJson(history));
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw new CommandError(`cannot write the history: ${why}`, EXIT.failed);
+    throw new CommandError(`cannot write the history: ${messageOf(cause)}`, EXIT.failed);
   }
 }
 

@@ -1,13 +1,14 @@
-import { copyFile, mkdir, open, readdir, rename } from 'node:fs/promises';
+import { copyFile, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import {
   BackupError,
-  manifestBytes,
   readBackup,
   type BackupManifest,
+  writeManifest,
+  sync,
 } from '../../admin/backup-manifest.ts';
-import { CommandError, EXIT } from '../exit-code.ts';
+import { withCommandError } from '../exit-code.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 
 type RestoreFlags = {
@@ -37,7 +38,7 @@ export function restoreCommand(terminal: Terminal): Command {
     .option('--json', 'print JSON');
   return command.action(async () => {
     const flags = command.opts<RestoreFlags>();
-    const manifest = await withCommandError(() => restore(flags));
+    const manifest = await withCommandError('restore', () => restore(flags));
     terminal.print(
       flags.json === true
         ? jsonOf({ dataPath: flags.dataPath, ...manifest })
@@ -62,32 +63,7 @@ async function restore({ from, dataPath, group }: RestoreFlags): Promise<BackupM
     await sync(join(folder, name));
   }
   await sync(folder);
-  await writeMarker(dataPath, manifest);
+  // Written last: without the marker, the server rejects the incomplete directory.
+  await writeManifest(join(dataPath, RESTORE_FILE), manifest);
   return manifest;
-}
-
-/** Writes the marker last. Without it, the server rejects the incomplete directory. */
-async function writeMarker(dataPath: string, manifest: BackupManifest): Promise<void> {
-  const temporary = join(dataPath, `${RESTORE_FILE}.tmp`);
-  const file = await open(temporary, 'w');
-  await file.writeFile(manifestBytes(manifest));
-  await file.sync();
-  await file.close();
-  await rename(temporary, join(dataPath, RESTORE_FILE));
-  await sync(dataPath);
-}
-
-async function sync(path: string): Promise<void> {
-  const handle = await open(path, 'r');
-  await handle.sync();
-  await handle.close();
-}
-
-async function withCommandError<T>(run: () => Promise<T>): Promise<T> {
-  try {
-    return await run();
-  } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new CommandError(`Fail to restore : ${why}`, EXIT.braftFailure);
-  }
 }

@@ -17,6 +17,7 @@ import type {
 import { RaftError, type NodeApi, type SnapshotReader } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
+import { messageOf } from '../../../proto/model/error.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
@@ -140,7 +141,7 @@ function unknownGroup(group: string): StatusObject {
 }
 
 function backupFailed(error: unknown): StatusObject {
-  const details = error instanceof Error ? error.message : String(error);
+  const details = messageOf(error);
   return {
     code: status.UNAVAILABLE,
     details: `backup failed: ${details}`,

@@ -27,8 +27,6 @@ export type AtomicServiceOptions = {
   readonly checkTerm?: boolean; // true
   readonly limits?: Partial<ServiceLimits>;
   readonly sessionLimits?: SessionLimits;
-  /** Timeout for requests that have no deadline. */
-  readonly requestTimeoutMs?: number; // 5000
   /** Called with the time from proposing an entry of writes to applying it. */
   readonly onWriteLatency?: (durationMs: number, operations: number) => void;
   /** Called with the time that confirming a batch of reads took. */
@@ -109,7 +107,7 @@ export class AtomicServiceCore {
    * default timeout.
    */
   deadlineAfter(timeoutMs: number): number {
-    const fallback = this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
+    const fallback = REQUEST_TIMEOUT_MS;
     return this.#options.clock.now() + (timeoutMs > 0 ? timeoutMs : fallback);
   }
 

@@ -1,7 +1,6 @@
 import type { AtomicState } from '../state/atomic-state.ts';
 import type { CounterChunk } from '../state/counter-chunk.ts';
 import type { FrozenCounters } from '../state/counter-map.ts';
-import { fromHalves } from '../state/int64.ts';
 import {
   BLOCK_HEADER_BYTES,
   COUNTERS_BLOCK,
@@ -69,22 +68,6 @@ export async function* snapshotBlocks(
   yield encodeBlock(END_BLOCK, new Uint8Array(0));
 }
 
-/** Generates the counters in the snapshot format of braft's example: `<id> <value>` lines. */
-export async function* braftText(
-  frozen: FrozenCounters,
-  budget: TurnBudget,
-): AsyncGenerator<string> {
-  for (const chunk of frozen.chunks) {
-    let lines = '';
-    for (const slot of chunk.sortedSlots()) {
-      const [idLow = 0, idHigh = 0, low = 0, high = 0] = wordsAt(chunk, slot);
-      lines += `${fromHalves(idLow, idHigh)} ${fromHalves(low, high)}\n`;
-    }
-    if (lines !== '') yield lines;
-    if (budget.spent) await budget.pause();
-  }
-}
-
 function newCountersBlock(left: number): Uint8Array {
   return new Uint8Array(BLOCK_HEADER_BYTES + Math.min(left, COUNTERS_PER_BLOCK) * COUNTER_BYTES);
 }
@@ -96,8 +79,4 @@ function writeCounters(target: DataView, { words }: CounterChunk, slots: Int32Ar
       target.setInt32(at * COUNTER_BYTES + word * 4, words[first + word] ?? 0, true);
     }
   }
-}
-
-function wordsAt(chunk: CounterChunk, slot: number): Int32Array {
-  return chunk.words.subarray(slot * 4, slot * 4 + 4);
 }

@@ -14,6 +14,7 @@ import {
 import { INT64_BYTES, readSafeInteger, readWord, writeSafeInteger, writeWord } from './int64.ts';
 import type { SessionLimits } from '../limits.ts';
 import type { WriteId } from './write-id.ts';
+import { messageOf } from '../../../proto/model/error.ts';
 
 // Command types, the first byte of a log entry's data. An entry in braft's format starts with its
 // `OperationKind` (1 to 3) instead. Never reuse a number.
@@ -70,22 +71,6 @@ export type Command =
 /** The data is not a valid command: it is corrupt or was written by another program or version. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
-}
-
-/**
- * Encodes one operation as braft's example does, writing every required field even if it is zero.
- */
-export function encodeBraftCommand(
-  command: Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>,
-): Uint8Array {
-  switch (command.type) {
-    case 'get':
-      return prefixed(GET, GetRequest.encode(command).finish());
-    case 'exchange':
-      return prefixed(EXCHANGE, ExchangeRequest.encode(command).finish());
-    case 'compareExchange':
-      return prefixed(COMPARE_EXCHANGE, CompareExchangeRequest.encode(command).finish());
-  }
 }
 
 /** Returns the encoded size in bytes of a section with `operations` writes. */
@@ -172,13 +157,6 @@ export function writeKindAt({ data, kindsAt }: Section, at: number): WriteKind {
   return data[kindsAt + at] as WriteKind;
 }
 
-function prefixed(operation: number, message: Uint8Array): Uint8Array {
-  const data = new Uint8Array(1 + message.length);
-  data[0] = operation;
-  data.set(message, 1);
-  return data;
-}
-
 function encodeSection(data: Uint8Array, start: number, section: WriteColumns): number {
   const { kinds, ids, expectedValues, newValues, writeId } = section;
   writeWord(data, start, kinds.length);
@@ -218,8 +196,7 @@ function decodeBraftCommand(operation: OperationKind, message: Uint8Array): Comm
       }
     }
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new CommandError(`the request of operation ${operation} is corrupt: ${reason}`);
+    throw new CommandError(`the request of operation ${operation} is corrupt: ${messageOf(error)}`);
   }
 }
 

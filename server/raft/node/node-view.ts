@@ -40,7 +40,7 @@ export function nodeState(state: RaftState, lifecycle: NodeFacts['lifecycle']): 
 /** Builds the node's status from the core's state and `facts` (braft get_status). */
 export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
   const { members, catchingUp } = followersOf(state);
-  const { identity, lifecycle, now } = facts;
+  const { identity, lifecycle, now, snapshotTimerMs, ...reported } = facts;
   const { clusterId, incarnation, lineage, joined, supersededBy } = identity;
   const last = state.log.lastId();
   const isFollower = state.role.type === 'follower' && state.leader !== undefined;
@@ -51,6 +51,7 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     incarnation: one.incarnation ?? incarnations.get(one.peer),
   });
   return {
+    ...reported,
     state: nodeState(state, lifecycle),
     peer: state.options.id,
     leader: state.leader,
@@ -58,16 +59,11 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
     term: state.hardState.term,
     committedIndex: state.commitIndex,
     knownAppliedIndex: state.appliedIndex,
-    pendingIndex: facts.pendingIndex,
-    pendingTasks: facts.pendingTasks,
-    applyingIndex: facts.applyingIndex,
     firstIndex: state.log.firstIndex(),
     lastIndex: last.index,
     lastTerm: last.term,
-    diskIndex: facts.diskIndex,
     snapshotIndex: state.snapshot?.lastIncluded.index ?? LogIndex(0),
     snapshotTerm: state.snapshot?.lastIncluded.term ?? Term(0),
-    snapshotActivity: facts.snapshotActivity,
     configuration: state.configurations.latest(),
     committedConfigurationIndex: state.configurations.committedStable(state.commitIndex).index,
     changeStage: changeStage(state),
@@ -82,10 +78,9 @@ export function nodeStatus(state: RaftState, facts: NodeFacts): NodeStatus {
       reset: resetStatus(identity),
     },
     votedFor: state.hardState.votedFor,
-    timers: timersOf(state, facts),
+    timers: timersOf(state, now, snapshotTimerMs),
     electionTimeoutMs: state.timing.electionTimeoutMs,
     lastLeaderContactMs: isFollower ? Math.max(0, now - state.lastLeaderContact) : undefined,
-    rejectedMessages: facts.rejectedMessages,
   };
 }
 
@@ -103,7 +98,11 @@ export function leaseStatus(state: RaftState, now: RaftState['now']): LeaderLeas
   return { state: leaseState(state, now), term: state.hardState.term, leaseEpoch: epoch };
 }
 
-function timersOf(state: RaftState, { now, snapshotTimerMs }: NodeFacts): NodeStatus['timers'] {
+function timersOf(
+  state: RaftState,
+  now: number,
+  snapshotTimerMs: number | undefined,
+): NodeStatus['timers'] {
   const { election, vote } = deadlines(state);
   const until = (at: number | undefined): number | undefined =>
     at === undefined ? undefined : Math.max(0, at - now);

@@ -2,7 +2,7 @@ import type { Event } from '../core/event.ts';
 import type { LogIndex, PeerId } from '../../../proto/model/ids.ts';
 import type { ConfigurationRecord, IndexedConfiguration } from '../core/membership.ts';
 import type { InstallSnapshotRequest, SnapshotMeta } from '../core/message.ts';
-import { asRaftError, RaftError } from '../../../proto/model/error.ts';
+import { asRaftError, RaftError, messageOf } from '../../../proto/model/error.ts';
 import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
 import type { SnapshotCopySource, SnapshotCopyClient } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
@@ -262,7 +262,6 @@ function failedDownload({ meta, copyId }: SnapshotOffer): Event {
 /** Converts an error from onSnapshotSave to one that does not fail the node. */
 function stateMachineError(error: unknown): RaftError {
   if (error instanceof RaftError && error.code !== 'EIO') return error;
-  const text = error instanceof Error ? error.message : String(error);
-  const message = `the state machine could not write its snapshot: ${text}`;
+  const message = `the state machine could not write its snapshot: ${messageOf(error)}`;
   return new RaftError('ESTATEMACHINE', message, { cause: error });
 }

@@ -1,13 +1,10 @@
-import { RaftError } from '../../../proto/model/error.ts';
+import { RaftError, systemErrorCode, messageOf } from '../../../proto/model/error.ts';
 
 /** Converts a file system error to a RaftError. ENOSPC is preserved; other errors become EIO. */
 export function storageError(what: string, cause: unknown): RaftError {
   if (cause instanceof RaftError) return cause;
-  // Not `instanceof Error`: under Jest, file system errors come from another realm.
-  const coded = typeof cause === 'object' && cause !== null && 'code' in cause;
-  const code = coded ? String(cause.code) : '';
-  const text = cause instanceof Error ? cause.message : String(cause);
-  return new RaftError(code === 'ENOSPC' ? 'ENOSPC' : 'EIO', `${what}: ${text}`, { cause });
+  const code = systemErrorCode(cause) === 'ENOSPC' ? 'ENOSPC' : 'EIO';
+  return new RaftError(code, `${what}: ${messageOf(cause)}`, { cause });
 }
 
 /**

@@ -2,7 +2,6 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import {
   encodeBatch,
-  encodeBraftCommand,
   encodeRegisterSession,
   type Command,
 } from '../../../server/atomic/state/command.ts';
@@ -12,6 +11,7 @@ import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { silentLogger } from '../../../server/raft/index.ts';
 import { OneEntry, applyData } from '../../support/atomic-node.ts';
 import { int64Values, writes, type Write } from '../../support/atomic-writes.ts';
+import { encodeBraftCommand } from '../../support/braft-command.ts';
 
 type Single = Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>;
 

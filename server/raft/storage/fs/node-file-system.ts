@@ -3,6 +3,7 @@ import { read as readCallback } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { promisify } from 'node:util';
 import type { FileHandle, FileSystem } from './file-system.ts';
+import { systemErrorCode } from '../../../../proto/model/error.ts';
 
 const readAt = promisify(readCallback);
 const syncData = promisify(fdatasync);
@@ -26,7 +27,7 @@ export const nodeFileSystem: FileSystem = {
   async makeDirectory(path) {
     // Not `recursive`: that mode can loop forever where directories cannot be created.
     await fs.mkdir(path).catch((error: unknown) => {
-      if (!hasCode(error, 'EEXIST')) throw error;
+      if (systemErrorCode(error) !== 'EEXIST') throw error;
     });
   },
   async list(path) {
@@ -37,7 +38,7 @@ export const nodeFileSystem: FileSystem = {
       const found = await fs.stat(path);
       return { size: found.size, directory: found.isDirectory() };
     } catch (error) {
-      if (hasCode(error, 'ENOENT')) return undefined;
+      if (systemErrorCode(error) === 'ENOENT') return undefined;
       throw error;
     }
   },
@@ -105,9 +106,4 @@ class NodeFile implements FileHandle {
   async close(): Promise<void> {
     await this.#handle.close();
   }
-}
-
-function hasCode(error: unknown, code: string): boolean {
-  // Not `instanceof Error`: under Jest, file system errors come from another realm.
-  return typeof error === 'object' && error !== null && 'code' in error && error.code === code;
 }

@@ -3,14 +3,13 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { encodeBatch, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
 import { SnapshotFormatError } from '../../../../server/atomic/snapshot/format.ts';
-import { braftText } from '../../../../server/atomic/snapshot/save.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
-import { TurnBudget } from '../../../../server/atomic/turn-budget.ts';
 import { MonotonicMs } from '../../../../proto/model/ids.ts';
 import { systemClock, type Clock } from '../../../../server/raft/index.ts';
 import { applyData } from '../../../support/atomic-node.ts';
 import { writes, type Write } from '../../../support/atomic-writes.ts';
 import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
+import { encodeBraftCommand } from '../../../support/braft-command.ts';
 
 const LIMITS = { sessionsMax: 4, resultsMax: 50 };
 
@@ -164,13 +163,17 @@ describe('snapshots', () => {
 });
 
 describe("braft's text snapshot format", () => {
-  it('round-trips the counters', async () => {
+  it('is loaded with the same counters', async () => {
+    const counters = Array.from({ length: 2_000 }, (_, at) => ({
+      id: BigInt(at - 1_000) * 77_000_000_001n,
+      value: BigInt(500 - at) * 9_000_000_001n + 1n,
+    }));
     const machine = new AtomicStateMachine();
-    apply(machine, logEntries(40));
-    const frozen = machine.freezeCounters();
-    let text = '';
-    for await (const lines of braftText(frozen, new TurnBudget(systemClock))) text += lines;
-    frozen.release();
+    apply(
+      machine,
+      counters.map((counter) => encodeBraftCommand({ type: 'exchange', ...counter })),
+    );
+    const text = counters.map(({ id, value }) => `${id} ${value}\n`).join('');
     await using folder = await SnapshotFolder.create();
     await writeFile(join(folder.path, 'data'), text);
     const loaded = new AtomicStateMachine();

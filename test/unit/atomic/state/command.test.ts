@@ -5,13 +5,13 @@ import {
   CommandError,
   decodeCommand,
   encodeBatch,
-  encodeBraftCommand,
   encodeCheckpoint,
   encodeRegisterSession,
   encodeVerdict,
 } from '../../../../server/atomic/state/command.ts';
 import { AtomicResponse } from '../../../../proto/gen/example/atomic.ts';
 import { writes } from '../../../support/atomic-writes.ts';
+import { encodeBraftCommand } from '../../../support/braft-command.ts';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'hex'));

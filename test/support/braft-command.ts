@@ -1,0 +1,30 @@
+import {
+  CompareExchangeRequest,
+  ExchangeRequest,
+  GetRequest,
+} from '../../proto/gen/example/atomic.ts';
+import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../../proto/model/operation-kind.ts';
+import type { Command } from '../../server/atomic/state/command.ts';
+
+/**
+ * Encodes one operation as braft's example does, writing every required field even if it is zero.
+ */
+export function encodeBraftCommand(
+  command: Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>,
+): Uint8Array {
+  switch (command.type) {
+    case 'get':
+      return prefixed(GET, GetRequest.encode(command).finish());
+    case 'exchange':
+      return prefixed(EXCHANGE, ExchangeRequest.encode(command).finish());
+    case 'compareExchange':
+      return prefixed(COMPARE_EXCHANGE, CompareExchangeRequest.encode(command).finish());
+  }
+}
+
+function prefixed(operation: number, message: Uint8Array): Uint8Array {
+  const data = new Uint8Array(1 + message.length);
+  data[0] = operation;
+  data.set(message, 1);
+  return data;
+}
