@@ -16,7 +16,6 @@ export type OperatorOptions = {
   readonly approvalsGuardedElsewhere: boolean;
   readonly logLevel: string;
   readonly logFormat: 'human' | 'json';
-  /** The name of this pod. */
   readonly podName: string;
 };
 

@@ -18,6 +18,7 @@ import {
   monitoringService,
   monitoringSource,
   notReady,
+  failureOf,
 } from './observability/monitoring.ts';
 import { PeerObserver } from './observability/peer-observer.ts';
 import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
@@ -243,10 +244,8 @@ export class AtomicServer {
   #watch(): void {
     const ready = notReady(this.#monitored()).length === 0;
     this.#setReady(ready);
-    for (const { group, node } of this.#groups) {
-      const failure = node.failure();
-      if (failure !== undefined) this.#reportFailure(`group ${group}: ${failure.error.message}`);
-    }
+    const failure = failureOf(this.#monitored());
+    if (failure !== undefined) this.#reportFailure(failure);
   }
 
   #setReady(ready: boolean): void {

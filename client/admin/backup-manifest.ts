@@ -6,7 +6,6 @@ import { checksumText, crc32c } from '../../proto/model/crc32c.ts';
 import { sealedJson, unsealedJson } from '../../proto/model/sealed-json.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
-/** One file of a backup. */
 export type BackupFile = {
   readonly name: string;
   readonly size: number;
@@ -57,11 +56,6 @@ export function isPlainName(name: string): boolean {
   return /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,200}$/.test(name) && name !== MANIFEST_FILE;
 }
 
-/** Serializes a manifest with its checksum. */
-export function manifestBytes(manifest: BackupManifest): Uint8Array {
-  return sealedJson(manifest);
-}
-
 async function readManifest(path: string): Promise<BackupManifest> {
   let manifest: unknown;
   try {
@@ -101,9 +95,9 @@ async function sizeOf(path: string): Promise<number> {
   }
 }
 
-/** Writes a manifest atomically and durably. */
+/** Writes a manifest with its checksum, atomically and durably. */
 export async function writeManifest(path: string, manifest: BackupManifest): Promise<void> {
-  await writeFile(`${path}.tmp`, manifestBytes(manifest), { flush: true });
+  await writeFile(`${path}.tmp`, sealedJson(manifest), { flush: true });
   await rename(`${path}.tmp`, path);
   await sync(dirname(path));
 }

@@ -1,6 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
-import { Metadata, status } from '@grpc/grpc-js';
+import { Metadata, status, type ClientUnaryCall, type ServiceError } from '@grpc/grpc-js';
 import type {
   BootstrapResponse,
   ChangeGuard,
@@ -11,13 +10,18 @@ import type {
   ListPeersResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
-import { ANY_PEER, parsePeerId, parsePeers, peerAddress } from '../../proto/model/peer-id.ts';
+import {
+  ANY_PEER,
+  parsePeerId,
+  parsePeers,
+  peerAddress,
+  samePeer,
+} from '../../proto/model/peer-id.ts';
 import { SECRET_METADATA, SecretFile } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../routing/retry.ts';
-import { samePeer } from '../routing/route-table.ts';
 import { dialingFrom, type ClientTls } from '../connection/tls.ts';
 import { messageOf } from '../../proto/model/error.ts';
 

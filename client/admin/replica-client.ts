@@ -107,9 +107,7 @@ export class ReplicaClient implements Disposable {
     timeoutMs: number,
   ): Promise<void> {
     const request = { groupId: this.#groupId, ...target };
-    await this.#call<unknown>(timeoutMs, (metadata, options, callback) =>
-      this.#cli[`${step}Reset`](request, metadata, options, callback),
-    );
+    await this.#call<unknown>(timeoutMs, (...rest) => this.#cli[`${step}Reset`](request, ...rest));
   }
 
   /** Makes a server with an empty disk the only voter of a new group. */

@@ -30,3 +30,11 @@ export function processOutput(): ProcessOutput {
     unread: unread.signal,
   };
 }
+
+/** Exits once all output is written, even if open connections would keep the process alive. */
+export async function flushAndExit(): Promise<never> {
+  for (const stream of [process.stdout, process.stderr]) {
+    await new Promise((resolve) => stream.write('', resolve));
+  }
+  return process.exit();
+}

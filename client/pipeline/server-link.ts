@@ -1,12 +1,11 @@
 import { performance } from 'node:perf_hooks';
 import type { PeerId } from '../../proto/model/ids.ts';
-import { peerAddress } from '../../proto/model/peer-id.ts';
+import { peerAddress, samePeer } from '../../proto/model/peer-id.ts';
 import type { Batch } from './batch.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import { callMetadata } from '../connection/call-metadata.ts';
 import type { LineageGuard } from '../routing/lineage-guard.ts';
 import type { Failure } from '../routing/retry.ts';
-import { samePeer } from '../routing/route-table.ts';
 import type { ServerFinder } from '../routing/server-finder.ts';
 import { Session } from './session.ts';
 

@@ -1,13 +1,13 @@
 import { performance } from 'node:perf_hooks';
 import { Metadata, status, type ClientUnaryCall, type ServiceError } from '@grpc/grpc-js';
 import type { PeerId } from '../../proto/model/ids.ts';
-import { parsePeerId, peerAddress } from '../../proto/model/peer-id.ts';
+import { parsePeerId, peerAddress, samePeer } from '../../proto/model/peer-id.ts';
 import type { GetLeaderResponse, ListPeersResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import type { LineageGuard, LineageMismatch } from './lineage-guard.ts';
-import { samePeer, type RouteTable } from './route-table.ts';
+import { type RouteTable } from './route-table.ts';
 import type { ServerFinder } from './server-finder.ts';
 
 /** Number of members queried in each round. */

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../proto/model/ids.ts';
-import { parsePeerId, parsePeers } from '../../proto/model/peer-id.ts';
+import { parsePeerId, parsePeers, peerKey, samePeer } from '../../proto/model/peer-id.ts';
 
 /** Result of a route table update. `ignored` means that the group is not registered. */
 export type RouteUpdate =
@@ -108,7 +108,7 @@ export class RouteTable {
     if (route === undefined) return [];
     const plan = new Map<string, PeerId>();
     for (const peer of [...route.configured, ...route.advertised]) {
-      if (!plan.has(keyOf(peer))) plan.set(keyOf(peer), peer);
+      if (!plan.has(peerKey(peer))) plan.set(peerKey(peer), peer);
     }
     return [...plan.values()];
   }
@@ -123,18 +123,6 @@ export class RouteTable {
   }
 }
 
-/** Returns whether two IDs name the same member, ignoring the role (braft PeerId equality). */
-export function samePeer(one: PeerId, other: PeerId): boolean {
-  return keyOf(one) === keyOf(other);
-}
-
 function isMember(route: Route, peer: PeerId): boolean {
-  const key = keyOf(peer);
-  for (const known of route.configured) if (keyOf(known) === key) return true;
-  for (const known of route.advertised) if (keyOf(known) === key) return true;
-  return false;
-}
-
-function keyOf(peer: PeerId): string {
-  return peer.slice(0, peer.lastIndexOf(':'));
+  return [...route.configured, ...route.advertised].some((known) => samePeer(known, peer));
 }

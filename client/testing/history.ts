@@ -37,12 +37,7 @@ export type History = {
 };
 
 /** A call that was invoked and has not returned. */
-export type OpenCall = {
-  readonly process: number;
-  readonly key: bigint;
-  readonly call: HistoryCall;
-  readonly invokedAt: number;
-};
+export type OpenCall = Omit<HistoryOperation, 'returnedAt' | 'result'>;
 
 /** Minimum time between recorded events, which preserves their order despite clock resolution. */
 const TICK_MS = 1e-5;

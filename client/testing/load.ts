@@ -206,14 +206,9 @@ class Load {
     // A CAS-only mix skips `Math.random`, which costs more than the rest of this function.
     const roll = mix.cas === total ? total : Math.random() * total;
     if (roll < mix.get) return { kind: 'get' };
-    const newValue = this.#value();
+    const newValue = ++this.#nextValue;
     if (roll < mix.get + mix.exchange) return { kind: 'exchange', newValue };
     return { kind: 'compareExchange', expectedValue: this.#seen[register] ?? 0n, newValue };
-  }
-
-  #value(): bigint {
-    this.#nextValue += 1n;
-    return this.#nextValue;
   }
 
   #begin(id: bigint, call: HistoryCall): Promise<bigint | CompareExchangeResult> {

@@ -63,7 +63,6 @@ export function atomicClusterDefinition(): object {
   });
 }
 
-/** Returns the CustomResourceDefinition of AtomicClusterRecovery. */
 export function atomicClusterRecoveryDefinition(): object {
   return definitionOf({
     resource: ATOMIC_CLUSTER_RECOVERY,

@@ -33,3 +33,21 @@ export function delay(clock: Clock, delayMs: number, signal: AbortSignal): Promi
     signal.addEventListener('abort', finish);
   });
 }
+
+/** Resolves with the result of `promise`, or with undefined if `signal` is aborted first. */
+export async function unlessAborted<V>(
+  promise: Promise<V>,
+  signal: AbortSignal,
+): Promise<V | undefined> {
+  const aborted = Promise.withResolvers<undefined>();
+  const abort = (): void => {
+    aborted.resolve(undefined);
+  };
+  signal.addEventListener('abort', abort);
+  if (signal.aborted) abort();
+  try {
+    return await Promise.race([promise, aborted.promise]);
+  } finally {
+    signal.removeEventListener('abort', abort);
+  }
+}

@@ -1,5 +1,6 @@
 import type { LeaderElection } from './leader-election.ts';
 import type { Logger } from './logger.ts';
+import { unlessAborted } from './clock.ts';
 
 /** Fills stores from the API server until its signal is aborted. Implemented by Reflector. */
 export type Source = {
@@ -52,7 +53,7 @@ export class Manager {
     const stop = AbortSignal.any([signal, supervisor.failed]);
     const running = sources.map((source) => supervisor.run(source, reading.signal));
     try {
-      await settledOrAborted(Promise.all(sources.map(({ synced }) => synced)), stop);
+      await unlessAborted(Promise.all(sources.map(({ synced }) => synced)), stop);
       if (!stop.aborted) {
         this.#isSynced = true;
         logger.info('synced', { sources: sources.length });
@@ -107,16 +108,4 @@ class Supervisor {
       this.#failed.abort(error instanceof Error ? error : new Error(String(error)));
     }
   }
-}
-
-/** Resolves when `promise` resolves or `signal` is aborted. */
-async function settledOrAborted(promise: Promise<unknown>, signal: AbortSignal): Promise<void> {
-  const aborted = Promise.withResolvers<undefined>();
-  const abort = (): void => {
-    aborted.resolve(undefined);
-  };
-  signal.addEventListener('abort', abort);
-  if (signal.aborted) abort();
-  await Promise.race([promise, aborted.promise]);
-  signal.removeEventListener('abort', abort);
 }

@@ -41,21 +41,9 @@ export function createControllerMetrics(): ControllerMetrics {
   };
 }
 
-type Description<L extends string> = {
-  readonly name: string;
-  readonly help: string;
-  readonly labelNames: L[];
-  readonly registers: Registry[];
-};
-
 /** Returns a function that describes metrics with the labels `labelNames`. */
 function labelled<L extends string>(registry: Registry, labelNames: L[]) {
-  return (name: string, help: string): Description<L> => ({
-    name,
-    help,
-    labelNames,
-    registers: [registry],
-  });
+  return (name: string, help: string) => ({ name, help, labelNames, registers: [registry] });
 }
 
 function queueMetrics(registry: Registry): ControllerMetrics['queue'] {

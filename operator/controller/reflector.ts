@@ -1,8 +1,8 @@
 import type { KubernetesApi, ListOptions, WatchEvent } from './api-client.ts';
 import { ApiError } from './api-error.ts';
-import { delay, type Clock } from './clock.ts';
+import { delay, type Clock, unlessAborted } from './clock.ts';
 import { keyText, type KubernetesObject, type ResourceType } from './kubernetes-object.ts';
-import type { LogFields, Logger } from './logger.ts';
+import type { Logger } from './logger.ts';
 import type { Change, KeyedChange, ObjectStore } from './object-store.ts';
 
 const WATCH_SECONDS_MIN = 290;
@@ -169,10 +169,11 @@ export class Reflector<T extends KubernetesObject> {
         handler(key, { old, current });
       } catch (error) {
         metrics?.handlerFailed();
-        logger.error(
-          'a change handler failed',
-          this.#fields({ object: key, error: String(error) }),
-        );
+        logger.error('a change handler failed', {
+          resource: this.name,
+          object: key,
+          error: String(error),
+        });
       }
     }
   }
@@ -184,19 +185,19 @@ export class Reflector<T extends KubernetesObject> {
     if (isGone) this.#resourceVersion = undefined;
     const failures = this.#failures++;
     if (isGone && failures === 0) {
-      logger.debug('the resource version expired, listing again', this.#fields({}));
+      logger.debug('the resource version expired, listing again', { resource: this.name });
       return 0;
     }
     metrics?.failed();
     const backoffMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** failures * (1 + random()));
     const retryAfterMs = error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0;
     const pauseMs = Math.max(backoffMs, retryAfterMs);
-    logger.warn('list or watch failed, retrying', this.#fields({ error: String(error), pauseMs }));
+    logger.warn('list or watch failed, retrying', {
+      resource: this.name,
+      error: String(error),
+      pauseMs,
+    });
     return pauseMs;
-  }
-
-  #fields(fields: LogFields): LogFields {
-    return { resource: this.name, ...fields };
   }
 }
 
@@ -236,20 +237,5 @@ class StallTimer {
     return this.#clock.after(this.#durationMs, () => {
       this.#controller.abort();
     });
-  }
-}
-
-/** Resolves with the result of `promise`, or with undefined if `signal` is aborted first. */
-async function unlessAborted<V>(promise: Promise<V>, signal: AbortSignal): Promise<V | undefined> {
-  const aborted = Promise.withResolvers<undefined>();
-  const abort = (): void => {
-    aborted.resolve(undefined);
-  };
-  signal.addEventListener('abort', abort);
-  if (signal.aborted) abort();
-  try {
-    return await Promise.race([promise, aborted.promise]);
-  } finally {
-    signal.removeEventListener('abort', abort);
   }
 }

@@ -33,15 +33,19 @@ import type {
 const BY_CLUSTER = 'cluster';
 const BY_HOST = 'host';
 
+type TypedStore = { readonly type: ResourceType; readonly store: ObjectStore<KubernetesObject> };
+
 /** Returns `namespace/name` of the cluster in an object's label. */
 export function clusterKeyOf({ metadata }: KubernetesObject): string | undefined {
   const name = metadata.labels?.[LABELS.cluster];
   return name === undefined ? undefined : keyText({ ...metadata, name });
 }
 
-function byCluster<T extends KubernetesObject>(): ObjectStore<T> {
+function byCluster<T extends KubernetesObject>(
+  keyOf: (object: T) => string | undefined = clusterKeyOf,
+): ObjectStore<T> {
   const index = (object: T): readonly string[] => {
-    const key = clusterKeyOf(object);
+    const key = keyOf(object);
     return key === undefined ? [] : [key];
   };
   return new ObjectStore<T>({ [BY_CLUSTER]: index });
@@ -60,18 +64,10 @@ export function clusterKeyOfRecovery({ metadata, spec }: RecoveryObject): string
   return spec === undefined ? undefined : keyText({ ...metadata, name: spec.clusterName });
 }
 
-function recoveriesByCluster(): ObjectStore<RecoveryObject> {
-  const index = (object: RecoveryObject): readonly string[] => {
-    const key = clusterKeyOfRecovery(object);
-    return key === undefined ? [] : [key];
-  };
-  return new ObjectStore<RecoveryObject>({ [BY_CLUSTER]: index });
-}
-
 /** The operator's caches of Kubernetes objects. Reflectors keep them up to date. */
 export class ClusterStores {
   readonly clusters = new ObjectStore<AtomicClusterObject>();
-  readonly recoveries = recoveriesByCluster();
+  readonly recoveries = byCluster(clusterKeyOfRecovery);
   readonly statefulSets = byCluster<StatefulSetObject>();
   readonly pods = byCluster<PodObject>();
   readonly claims = byCluster<ClaimObject>();
@@ -88,10 +84,7 @@ export class ClusterStores {
   }
 
   /** Returns the namespaced kinds that belong to clusters, each with its store. */
-  owned(): readonly {
-    readonly type: ResourceType;
-    readonly store: ObjectStore<KubernetesObject>;
-  }[] {
+  owned(): readonly TypedStore[] {
     return [
       { type: STATEFUL_SETS, store: this.statefulSets },
       { type: PODS, store: this.pods },
@@ -104,10 +97,7 @@ export class ClusterStores {
   }
 
   /** Returns the cluster-scoped kinds that the operator may read, each with its store. */
-  clusterWide(): readonly {
-    readonly type: ResourceType;
-    readonly store: ObjectStore<KubernetesObject>;
-  }[] {
+  clusterWide(): readonly TypedStore[] {
     return [
       ...(this.nodes === undefined ? [] : [{ type: NODES, store: this.nodes }]),
       ...(this.volumes === undefined

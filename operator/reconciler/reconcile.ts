@@ -5,7 +5,13 @@ import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';
 import type { ReconcileContext, ReconcileResult } from '../controller/controller.ts';
 import type { EventRecorder, RecordedEvent } from '../controller/event-recorder.ts';
-import { apiVersionOf, keyText, type OwnerReference } from '../controller/kubernetes-object.ts';
+import {
+  apiVersionOf,
+  keyText,
+  type OwnerReference,
+  type KubernetesObject,
+  type ResourceType,
+} from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
 import { serverImage, type ImageName } from '../resources/image.ts';
@@ -197,8 +203,8 @@ export class ClusterReconciler {
       recoveries,
       api,
       unguarded: (recovery) => guard.unguarded(recovery),
-      reportState: (recovery, { state, message }) => {
-        this.#reportRecovery(recovery, { state, message }, context);
+      reportState: (recovery, step) => {
+        this.#reportRecovery(recovery, step, context);
       },
       images: {
         server: serverImage(observation.spec, observation.status, own),
@@ -215,17 +221,9 @@ export class ClusterReconciler {
     { logger }: ReconcileContext,
   ): void {
     logger.info('recovery', { recovery: recovery.metadata.name, state, message });
-    const kind = {
-      apiVersion: apiVersionOf(ATOMIC_CLUSTER_RECOVERY),
-      kind: ATOMIC_CLUSTER_RECOVERY.kind,
-    };
-    this.#options.recorder.event({
-      regarding: { ...kind, ...recovery },
-      reason: `Recovery${state}`,
-      action: 'Recover',
-      type: state === 'Failed' ? 'Warning' : 'Normal',
-      note: message.slice(0, NOTE_LENGTH_MAX),
-    });
+    const type = state === 'Failed' ? 'Warning' : 'Normal';
+    const event = { type, reason: `Recovery${state}`, action: 'Recover', note: message } as const;
+    this.#record(recovery, event, ATOMIC_CLUSTER_RECOVERY);
   }
 
   /** Reports write failures in the plan's status, and each new one in an event. */
@@ -350,10 +348,14 @@ export class ClusterReconciler {
     this.#record(cluster, { type, reason, action: name, note });
   }
 
-  #record(cluster: AtomicClusterObject, event: Omit<RecordedEvent, 'regarding'>): void {
-    const kind = { apiVersion: apiVersionOf(ATOMIC_CLUSTER), kind: ATOMIC_CLUSTER.kind };
+  #record(
+    object: KubernetesObject,
+    event: Omit<RecordedEvent, 'regarding'>,
+    type: ResourceType = ATOMIC_CLUSTER,
+  ): void {
+    const kind = { apiVersion: apiVersionOf(type), kind: type.kind };
     const note = event.note.slice(0, NOTE_LENGTH_MAX);
-    this.#options.recorder.event({ regarding: { ...kind, ...cluster }, ...event, note });
+    this.#options.recorder.event({ regarding: { ...kind, ...object }, ...event, note });
   }
 
   async #updateStatus(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {

@@ -61,7 +61,6 @@ export type RecoveryContext = {
    * Returns why approval permissions were not enforced for a recovery, or undefined if they were.
    */
   readonly unguarded: (recovery: RecoveryObject) => Promise<string | undefined>;
-  /** Reports a state change. */
   readonly reportState: (
     recovery: RecoveryObject,
     step: Pick<RecoveryStep, 'state' | 'message'>,
@@ -229,13 +228,7 @@ async function observeRecovery(
       noLeaderForMs: facts.get('noLeader')?.heldMs ?? 0,
       replicas: observation.spec.replicas,
     },
-    group: group && {
-      lineage: group.lineage,
-      leader: group.leader,
-      commitIndex: group.commitIndex,
-      term: group.term,
-      voters: group.voters,
-    },
+    group,
   };
 }
 

@@ -49,14 +49,13 @@ export function recoveryConditions(
   now: string,
 ): readonly Condition[] {
   const { message } = step;
-  const current = [planned(step), approved(step), completed(step)].map((one) => ({
+  const current = [planned(step), approved(step), completed(step)].map(({ holds, ...one }) => ({
     ...one,
-    status: one.holds ? ('True' as const) : ('False' as const),
+    status: holds ? ('True' as const) : ('False' as const),
     message,
     observedGeneration: generation,
   }));
-  const conditions = current.map(({ holds: _, ...condition }) => condition);
-  return mergeConditions(status?.conditions ?? [], conditions, now);
+  return mergeConditions(status?.conditions ?? [], current, now);
 }
 
 function planned({ state, plan, rejected }: RecoveryStep) {

@@ -1,4 +1,5 @@
 import type { PeerId } from './ids.ts';
+import { RaftError } from './error.ts';
 
 /** A parsed peer id, or the reason why the text is invalid. */
 export type ParsedPeerId =
@@ -129,4 +130,21 @@ function ipv6Groups(text: string): number[] | undefined {
   const groups = halves.flatMap((half, at) => (at === 0 ? half : [...zeros, ...half]));
   if (!groups.every((group) => /^[0-9a-f]{1,4}$/.test(group))) return undefined;
   return groups.map((group) => Number.parseInt(group, 16));
+}
+
+/** Parses a peer ID. @throws RaftError EINVAL if it is malformed. */
+export function toPeerId(text: string): PeerId {
+  const parsed = parsePeerId(text);
+  if (!parsed.ok) throw new RaftError('EINVAL', parsed.reason);
+  return parsed.peer;
+}
+
+/** Returns whether two IDs name the same member, ignoring the role (braft PeerId equality). */
+export function samePeer(one: PeerId, other: PeerId): boolean {
+  return peerKey(one) === peerKey(other);
+}
+
+/** Returns a peer ID without its role. */
+export function peerKey(peer: PeerId): string {
+  return peer.slice(0, peer.lastIndexOf(':'));
 }

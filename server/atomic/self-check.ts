@@ -28,7 +28,6 @@ export type SelfCheckOptions = {
  */
 export type StateCheckResult = 'agrees' | 'differs' | 'undecided';
 
-/** Outcome of one check. */
 export type SelfCheckOutcome =
   | { readonly type: 'skipped'; readonly reason: 'notLeader' | 'unchanged' }
   | { readonly type: 'noMajority'; readonly index: number }

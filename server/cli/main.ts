@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // The `atomic` program: the client's commands, plus `admin inspect`, which needs the server's storage.
-import { argv, exit, stderr, stdout, versions } from 'node:process';
+import { argv, exit, stderr, versions } from 'node:process';
 
 const [major = 0, minor = 0] = versions.node.split('.').map(Number);
 if (major < 22 || (major === 22 && minor < 19)) {
@@ -9,6 +9,7 @@ if (major < 22 || (major === 22 && minor < 19)) {
 }
 // Imported after the version check, because older versions of Node cannot load these modules.
 const { runCommandLine } = await import('../../client/cli/command-line.ts');
+const { flushAndExit } = await import('../../client/cli/process-output.ts');
 const { packageVersion } = await import('../version.ts');
 await runCommandLine(argv.slice(2), packageVersion(), {
   inspect: async (dataPath) =>
@@ -16,11 +17,4 @@ await runCommandLine(argv.slice(2), packageVersion(), {
 });
 
 // Flush and exit explicitly: a pending connection attempt could keep the process alive for minutes.
-for (const stream of [stdout, stderr]) {
-  await new Promise<void>((resolve) => {
-    stream.write('', () => {
-      resolve();
-    });
-  });
-}
-exit();
+await flushAndExit();

@@ -29,11 +29,12 @@ export function integer(
       return z.NEVER;
     })
     .prefault(String(fallback));
-  return withMeta(schema, about, {
+  return schema.meta({
     kind: 'integer',
     shownDefault: String(fallback),
     placeholder: 'number',
-  });
+    ...about,
+  } satisfies FlagMeta);
 }
 
 /** Defines a boolean flag. Also accepts gflags' other spellings (1, 0, yes, no, t, f, y, n). */
@@ -47,11 +48,12 @@ export function boolean(fallback: boolean, about: About) {
       return z.NEVER;
     })
     .prefault(String(fallback));
-  return withMeta(schema, about, {
+  return schema.meta({
     kind: 'boolean',
     shownDefault: String(fallback),
     placeholder: 'true|false',
-  });
+    ...about,
+  } satisfies FlagMeta);
 }
 
 /** Defines a string flag. `check` returns an error message for an invalid value. */
@@ -73,7 +75,7 @@ export function text(
     })
     .prefault(fallback);
   const shownDefault = options.shownDefault ?? fallback;
-  return withMeta(schema, about, { kind: 'text', shownDefault, placeholder });
+  return schema.meta({ kind: 'text', shownDefault, placeholder, ...about } satisfies FlagMeta);
 }
 
 /** Defines a flag whose value is one of `choices`. */
@@ -88,11 +90,12 @@ export function choice<const Choice extends string>(
         `expected one of ${choices.join(', ')}, got "${shortened(String(issue.input))}"`,
     })
     .prefault(() => fallback);
-  return withMeta(schema, about, {
+  return schema.meta({
     kind: 'choice',
     shownDefault: fallback,
     placeholder: choices.join('|'),
-  });
+    ...about,
+  } satisfies FlagMeta);
 }
 
 /** Defines a flag that may be repeated. */
@@ -112,15 +115,12 @@ export function list(
       if (wrong !== undefined) context.addIssue(wrong);
     })
     .prefault([...fallback]);
-  return withMeta(schema, about, { kind: 'list', shownDefault: fallback.join(','), placeholder });
-}
-
-function withMeta<Schema extends z.ZodType>(
-  schema: Schema,
-  about: About,
-  meta: Omit<FlagMeta, 'section' | 'help'>,
-): Schema {
-  return schema.meta({ ...meta, ...about });
+  return schema.meta({
+    kind: 'list',
+    shownDefault: fallback.join(','),
+    placeholder,
+    ...about,
+  } satisfies FlagMeta);
 }
 
 function shortened(value: string): string {

@@ -124,19 +124,12 @@ export class RoleServer {
   }
 }
 
-/** Returns the maximum message size in bytes for a caller role. */
-function messageBytesMaxFor(
-  { receiveBytesMax, clientBytesMax }: GrpcPortLimits,
-  role: CallerRole,
-): number {
-  return role === 'peer' ? receiveBytesMax : clientBytesMax;
-}
-
 function createGrpcServer(limits: GrpcPortLimits, role: CallerRole): Server {
   // grpc-js prints to standard error by itself what reaches us as errors anyway.
   setLogVerbosity(logVerbosity.NONE);
   const server = new Server({
-    'grpc.max_receive_message_length': messageBytesMaxFor(limits, role),
+    'grpc.max_receive_message_length':
+      role === 'peer' ? limits.receiveBytesMax : limits.clientBytesMax,
     'grpc.max_send_message_length': limits.sendBytesMax,
     'grpc.max_concurrent_streams': limits.concurrentStreamsMax,
     'grpc.keepalive_time_ms': limits.keepaliveTimeMs,

@@ -39,23 +39,6 @@ export function clusterView(facts: ClusterFacts): ClusterView {
   };
 }
 
-/** Converts a node's status for the status page. */
-export function statusView(status: NodeStatus): MemberStatusView {
-  return {
-    state: status.state,
-    leader: status.leader ?? null,
-    term: status.term,
-    readonly: status.readonly,
-    joined: status.identity.joined,
-    committedIndex: status.committedIndex,
-    appliedIndex: status.knownAppliedIndex,
-    firstIndex: status.firstIndex,
-    lastIndex: status.lastIndex,
-    diskIndex: status.diskIndex,
-    snapshotIndex: status.snapshotIndex,
-  };
-}
-
 function membersOf(status: NodeStatus): ReadonlySet<PeerId> {
   const { voters, outgoing = [], learners } = status.configuration.configuration;
   return new Set([...voters, ...outgoing, ...learners]);

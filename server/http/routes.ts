@@ -28,7 +28,6 @@ export type MonitoringSource = {
 const SAMPLES_MAX = 600;
 const SAMPLES_DEFAULT = 60;
 
-/** Creates the routes of a server's HTTP port. */
 export function monitoringRoutes(source: MonitoringSource): HttpRoutes {
   const assets = loadAssets();
   return (request) => {

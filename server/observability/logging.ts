@@ -71,35 +71,24 @@ function streamTo(sink: LogSink): Writable {
  */
 function limited(winston: WinstonLogger, now: () => number): Logger {
   const seen = new Map<string, { since: number; count: number }>();
-  const log = (level: LogLevel, message: string, fields: LogFields = {}): void => {
-    if (!winston.isLevelEnabled(level)) return;
-    const key = `${level} ${message}`;
-    const at = now();
-    const line = seen.get(key);
-    if (line !== undefined && at - line.since < WINDOW_MS) {
-      line.count++;
-      if (line.count <= SAME_LINES_MAX) winston.log(level, message, { fields });
-      return;
-    }
-    const omitted = Math.max(0, (line?.count ?? 0) - SAME_LINES_MAX);
-    if (seen.size >= MESSAGES_WATCHED_MAX) seen.clear();
-    seen.set(key, { since: at, count: 1 });
-    winston.log(level, message, { fields: omitted === 0 ? fields : { ...fields, omitted } });
-  };
-  return {
-    debug: (message, fields) => {
-      log('debug', message, fields);
-    },
-    info: (message, fields) => {
-      log('info', message, fields);
-    },
-    warn: (message, fields) => {
-      log('warn', message, fields);
-    },
-    error: (message, fields) => {
-      log('error', message, fields);
-    },
-  };
+  const logAt =
+    (level: LogLevel) =>
+    (message: string, fields: LogFields = {}): void => {
+      if (!winston.isLevelEnabled(level)) return;
+      const key = `${level} ${message}`;
+      const at = now();
+      const line = seen.get(key);
+      if (line !== undefined && at - line.since < WINDOW_MS) {
+        line.count++;
+        if (line.count <= SAME_LINES_MAX) winston.log(level, message, { fields });
+        return;
+      }
+      const omitted = Math.max(0, (line?.count ?? 0) - SAME_LINES_MAX);
+      if (seen.size >= MESSAGES_WATCHED_MAX) seen.clear();
+      seen.set(key, { since: at, count: 1 });
+      winston.log(level, message, { fields: omitted === 0 ? fields : { ...fields, omitted } });
+    };
+  return { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') };
 }
 
 function jsonLine(now: () => number) {

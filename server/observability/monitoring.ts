@@ -1,20 +1,16 @@
 import type { MonitoringServiceServer } from '../../proto/gen/atomic/v1/monitoring.ts';
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
-import {
-  clusterView,
-  otherMembers,
-  statusView,
-  type MemberResponse,
-} from '../http/cluster-view.ts';
+import { clusterView, otherMembers, type MemberResponse } from '../http/cluster-view.ts';
 import type { ServerMetrics } from '../http/metrics.ts';
 import type { GroupMeasurements } from '../http/status-metrics.ts';
 import { notReadyReason } from '../http/readiness.ts';
 import type { MonitoringSource } from '../http/routes.ts';
 import type { ClusterView, MemberActivityView } from '../http/view.ts';
-import type { PeerObserver } from './peer-observer.ts';
+import { statusFrom, type PeerObserver } from './peer-observer.ts';
 import { raftStat, type PeerId } from '../raft/index.ts';
 import { status as grpcStatus } from '@grpc/grpc-js';
+import { statusToWire } from '../raft/admin/node-status.ts';
 
 /** The part of the running server that monitoring uses. */
 export type Monitored = {
@@ -78,7 +74,8 @@ function groupNamed({ groups }: Monitored, name: string): GroupServer | undefine
   return groups.find(({ group }) => group === name);
 }
 
-function failureOf({ groups }: Monitored): string | undefined {
+/** Describes the first failed node, if there is one. */
+export function failureOf({ groups }: Monitored): string | undefined {
   for (const { group, node } of groups) {
     const failure = node.failure();
     if (failure !== undefined) return `group ${group}: ${failure.error.message}`;
@@ -111,7 +108,7 @@ async function viewOf(
     ]),
   );
   const self: MemberResponse = {
-    status: statusView(status),
+    status: statusFrom(statusToWire(status, server.version)),
     activity: activityOf(server, own, samplesMax),
   };
   const reasons = notReady(server);

@@ -97,7 +97,8 @@ function call<Response>(
   });
 }
 
-function statusFrom(status: GetStatusResponse): MemberStatusView {
+/** Converts a GetStatus response for the status page. */
+export function statusFrom(status: GetStatusResponse): MemberStatusView {
   return {
     state: status.state.toLowerCase(),
     leader: status.leaderId === '' ? null : status.leaderId,

@@ -66,7 +66,7 @@ async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   const { report, history } = await runLoad(client, {
     ...flags,
     keys: flags.keys ?? flags.inFlight,
-    durationMs: measuredMs(flags),
+    durationMs: flags.duration === 0 ? Infinity : flags.duration * 1_000,
     warmUpMs: flags.warmUp * 1_000,
     record: verify || flags.history !== undefined,
     stop: terminal.stopSignal(),
@@ -80,11 +80,6 @@ async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   else if (report.operations === 0) {
     throw new CommandError('no operation succeeded', EXIT.failed);
   }
-}
-
-/** Returns the measurement time in milliseconds. A duration of 0 runs until Ctrl-C. */
-function measuredMs({ duration }: BenchFlags): number {
-  return duration === 0 ? Infinity : duration * 1_000;
 }
 
 function reportText(inFlight: number, report: LoadReport): string {

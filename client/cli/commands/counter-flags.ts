@@ -21,7 +21,6 @@ export function withCounterFlags(command: Command, timeoutMs: number): Command {
     .addOption(cluster.env('ATOMIC_CLUSTER_ID').default('', 'any'));
 }
 
-/** Converts the flags to options for `connect`. */
 export function connectOptionsOf(flags: CounterFlags): ConnectOptions {
   const { conf: servers, group, timeoutMs, lineage, clusterId, exactlyOnce = false } = flags;
   const tls = tlsOf(flags);

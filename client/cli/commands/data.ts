@@ -67,14 +67,13 @@ function addCommand(
     const flags = command.opts<CounterFlags>();
     await using client = connect(connectOptionsOf(flags));
     const values: unknown[] = command.processedArgs;
-    const result = await data.run(client, values.filter(isBigint));
+    const result = await data.run(
+      client,
+      values.filter((value) => typeof value === 'bigint'),
+    );
     terminal.print(flags.json === true ? jsonOf(result.json) : result.text.toString());
     if (result.mismatch === undefined) return;
     terminal.warn(`atomic: ${result.mismatch}`);
     terminal.setExitCode(EXIT.mismatch);
   });
-}
-
-function isBigint(value: unknown): value is bigint {
-  return typeof value === 'bigint';
 }

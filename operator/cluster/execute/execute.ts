@@ -43,7 +43,6 @@ const CALL_TIMEOUT_MS = 5_000;
 /** A membership change waits for new members to catch up. It is retried after this timeout. */
 const CHANGE_TIMEOUT_MS = 10_000;
 
-/** Dependencies of `execute`. */
 export type ExecutionDependencies = {
   readonly api: KubernetesApi;
   readonly replicas: Replicas;

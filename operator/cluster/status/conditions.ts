@@ -64,12 +64,7 @@ const READY_DURING: Readonly<Record<Exclude<OperationType, 'Grow'>, ReasonOf<'Re
 
 function ready(observed: Observed, plan: Plan): ConditionState {
   const { group, spec } = observed;
-  const no = (reason: ReasonOf<'Ready'>, message: string): ConditionState => ({
-    type: 'Ready',
-    status: 'False',
-    reason,
-    message,
-  });
+  const no = falseCondition('Ready');
   if (isHibernated(observed)) {
     return no('Hibernated', 'the pods are stopped: to start them, set spec.hibernate: false');
   }
@@ -141,12 +136,7 @@ function degraded(observed: Observed): ConditionState {
 }
 
 function reconciling({ spec }: Observed, { operation, stalled, action }: Plan): ConditionState {
-  const no = (reason: ReasonOf<'Reconciling'>, message: string): ConditionState => ({
-    type: 'Reconciling',
-    status: 'False',
-    reason,
-    message,
-  });
+  const no = falseCondition('Reconciling');
   if (spec.paused) return no('Paused', 'spec.paused is set');
   if (stalled !== undefined) return no('Stalled', stalled.message);
   if (operation === undefined) return no('Converged', 'the cluster matches its spec');
@@ -165,12 +155,7 @@ function stalled({ stalled: why }: Plan): ConditionState {
 
 function quorumLost(observed: Observed, plan: Plan): ConditionState {
   const { group, spec, status } = observed;
-  const no = (reason: ReasonOf<'QuorumLost'>, message: string): ConditionState => ({
-    type: 'QuorumLost',
-    status: 'False',
-    reason,
-    message,
-  });
+  const no = falseCondition('QuorumLost');
   if (group !== undefined) return no('QuorumPresent', 'a quorum is participating');
   if (spec.hibernate) return no('Hibernated', 'the pods are stopped');
   if (status.lineage === undefined) return no('Creating', 'the group does not exist yet');
@@ -337,14 +322,9 @@ function monitored({ spec, monitored: known }: Observed): ConditionState {
 }
 
 function paused({ spec }: Observed): ConditionState {
-  return spec.paused
-    ? { type: 'Paused', status: 'True', reason: 'Paused', message: 'spec.paused is set' }
-    : {
-        type: 'Paused',
-        status: 'False',
-        reason: 'Active',
-        message: 'the operator is reconciling the cluster',
-      };
+  if (!spec.paused)
+    return falseCondition('Paused')('Active', 'the operator is reconciling the cluster');
+  return { type: 'Paused', status: 'True', reason: 'Paused', message: 'spec.paused is set' };
 }
 
 function hibernated({ spec, pods }: Observed): ConditionState {
@@ -356,4 +336,10 @@ function hibernated({ spec, pods }: Observed): ConditionState {
     return { type, status: 'False', reason: 'Hibernating', message };
   }
   return { type, status: 'True', reason: 'Hibernated', message: 'the pods are stopped' };
+}
+
+/** Returns a function that builds the condition `type` with the status False. */
+function falseCondition<T extends ConditionType>(type: T) {
+  return (reason: ReasonOf<T>, message: string) =>
+    ({ type, status: 'False', reason, message }) as const;
 }

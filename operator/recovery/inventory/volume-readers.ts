@@ -54,7 +54,6 @@ export class VolumeReaders {
     this.#instance = instance;
   }
 
-  /** Deletes all reader Jobs. */
   async deleteAll(context: ReadersContext): Promise<void> {
     await this.#deleteOthers(new Map(), context);
   }

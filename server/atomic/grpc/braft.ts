@@ -6,8 +6,8 @@ import type {
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
-import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import { grpcErrorOf, invalid, type Failure } from './failure.ts';
+import { deadlineOf, type Respond, type UnaryCall, rejectInvalid } from './call.ts';
+import { grpcErrorOf, type Failure } from './failure.ts';
 import type { ServedGroups } from './groups.ts';
 import { UnaryOperations, type UnaryResult } from './unary.ts';
 
@@ -24,7 +24,7 @@ export function createBraftService(groups: ServedGroups) {
     get: (call: UnaryCall<GetRequest>, done: Respond<AtomicResponse>) => {
       const { id } = call.request;
       if (id === undefined) {
-        rejectMissing(done, 'id');
+        rejectInvalid(done, 'id: required');
         return;
       }
       groups.serve(call, done, (core, reply) => {
@@ -37,7 +37,7 @@ export function createBraftService(groups: ServedGroups) {
     exchange: (call: UnaryCall<ExchangeRequest>, done: Respond<AtomicResponse>) => {
       const { id, value } = call.request;
       if (id === undefined || value === undefined) {
-        rejectMissing(done, 'id and value');
+        rejectInvalid(done, 'id and value: required');
         return;
       }
       groups.serve(call, done, (core, reply) => {
@@ -54,7 +54,7 @@ export function createBraftService(groups: ServedGroups) {
     compareExchange: (call: UnaryCall<CompareExchangeRequest>, done: Respond<AtomicResponse>) => {
       const { id, expectedValue, newValue } = call.request;
       if (id === undefined || expectedValue === undefined || newValue === undefined) {
-        rejectMissing(done, 'id, expected_value and new_value');
+        rejectInvalid(done, 'id, expected_value and new_value: required');
         return;
       }
       groups.serve(call, done, (core, reply) => {
@@ -87,8 +87,4 @@ function isRedirect({ outcome, status: code }: Failure): boolean {
 
 function redirectTo(leader: string | undefined): AtomicResponse {
   return leader === undefined ? { success: false } : { success: false, redirect: leader };
-}
-
-function rejectMissing(done: Respond<AtomicResponse>, fields: string): void {
-  done(grpcErrorOf(invalid(`${fields}: required`)));
 }

@@ -10,8 +10,8 @@ import type {
   RegisterSessionResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
 import type { ServedGroups, ServedStream } from './groups.ts';
-import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
-import { grpcErrorOf, invalid } from './failure.ts';
+import { deadlineOf, type Respond, type UnaryCall, rejectInvalid } from './call.ts';
+import { grpcErrorOf } from './failure.ts';
 import { SessionStream, consistencyOf, type SessionCall } from './session.ts';
 import { UnaryOperations, type UnaryResult } from './unary.ts';
 
@@ -94,8 +94,4 @@ function respondWith<Response>(
     if (result.ok) done(null, responseOf(result));
     else done(grpcErrorOf(result.failure));
   });
-}
-
-function rejectInvalid(done: Respond<never>, message: string): void {
-  done(grpcErrorOf(invalid(message)));
 }

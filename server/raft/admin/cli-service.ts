@@ -2,12 +2,12 @@ import type { handleUnaryCall, Metadata } from '@grpc/grpc-js';
 import type * as wire from '../../../proto/gen/raft/v1/cli.ts';
 import { LogIndex, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { membersOf } from '../core/configuration.ts';
-import { ANY_PEER, parsePeerId, peerFields } from '../../../proto/model/peer-id.ts';
+import { ANY_PEER, peerFields, samePeer, toPeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { ChangeGuard, MembershipResult, NodeApi } from '../node/node-api.ts';
 import type { NodeStatus } from '../node/node-status.ts';
 import { replicaToWire, type StateHashAt } from './replica-status.ts';
-import { resetHandlers } from './reset-service.ts';
+import { resetHandlers, type Guarded } from './reset-service.ts';
 import { statusToWire } from './node-status.ts';
 import { unaryHandler } from '../transport/raft-service.ts';
 import type { SharedSecret } from '../transport/shared-secret.ts';
@@ -27,7 +27,6 @@ export type CliServiceOptions = {
    * Required for every call except GetLeader and ListPeers. If absent, calls are not authenticated.
    */
   readonly secret?: SharedSecret | undefined;
-  /** The server's version. */
   readonly version: string;
   /**
    * Quarantines the data of a node that is not a member and stops the server. If absent, JoinFresh
@@ -72,9 +71,6 @@ export function cliService(options: CliServiceOptions) {
   };
 }
 
-type Guarded = <Request, Response>(
-  serve: (request: Request) => Promise<Response>,
-) => handleUnaryCall<Request, Response>;
 type Find = (group: string, id: string | undefined) => AdministeredNode;
 
 /**
@@ -252,7 +248,7 @@ function findNode(
 ): AdministeredNode {
   const nodes = findNodes(group);
   if (id !== undefined && id !== '') {
-    const peer = required(id);
+    const peer = toPeerId(id);
     const node = nodes.find((candidate) => samePeer(candidate.peer, peer));
     if (node !== undefined) return node;
     throw new RaftError('ENOENT', `no node ${peer} of group "${group}" on this server`);
@@ -305,18 +301,12 @@ function listedPeers(node: AdministeredNode): wire.ListPeersResponse {
 
 function transferTarget(peerId: string | undefined): PeerId | 'any' {
   if (peerId === undefined || peerId === '') return 'any';
-  return required(peerId) === ANY_PEER ? 'any' : member(peerId);
-}
-
-function required(text: string): PeerId {
-  const parsed = parsePeerId(text);
-  if (!parsed.ok) throw new RaftError('EINVAL', parsed.reason);
-  return parsed.peer;
+  return toPeerId(peerId) === ANY_PEER ? 'any' : member(peerId);
 }
 
 /** Parses a peer ID and checks that it is valid for a member. */
 function member(text: string): PeerId {
-  const peer = required(text);
+  const peer = toPeerId(text);
   const { port, role } = peerFields(peer);
   if (port === 0) throw new RaftError('EINVAL', `${peer}: the port must not be 0`);
   if (role === 'replica') return peer;
@@ -358,9 +348,4 @@ function guardFrom(guard: wire.ChangeGuard | undefined): ChangeGuard {
 
 function changed({ oldVoters, newVoters }: MembershipResult): wire.AddPeerResponse {
   return { oldPeers: [...oldVoters], newPeers: [...newVoters] };
-}
-
-/** Compares peer IDs, ignoring the role (braft PeerId::operator==). */
-function samePeer(a: PeerId, b: PeerId): boolean {
-  return a.slice(0, a.lastIndexOf(':')) === b.slice(0, b.lastIndexOf(':'));
 }

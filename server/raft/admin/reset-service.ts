@@ -11,7 +11,7 @@ import {
 import { RaftError } from '../../../proto/model/error.ts';
 import type { NodeApi, ResetPlan } from '../node/node-api.ts';
 
-type Guarded = <Request, Response>(
+export type Guarded = <Request, Response>(
   serve: (request: Request) => Promise<Response>,
 ) => handleUnaryCall<Request, Response>;
 

@@ -28,6 +28,11 @@ import { SnapshotExecutor } from './snapshot-executor.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
 import type { NodeError } from './state-machine.ts';
 
+/** An event that the core responds to, without its time and request ID. */
+type RequestEvent<E = Event> = E extends { requestId: RequestId }
+  ? Omit<E, 'now' | 'requestId'>
+  : never;
+
 /**
  * Connects the components of a running node: core, driver, storage, state machine, reads and
  * snapshots. `Node` is the public API on top of it.
@@ -143,6 +148,13 @@ export class NodeEngine<Context> {
 
   newRequestId(): RequestId {
     return ++this.#lastRequestId;
+  }
+
+  /** Submits a request to the core. The promise settles with the core's response. */
+  request<Result>(event: RequestEvent): Promise<Result> {
+    const { requestId, promise } = this.requests.open<Result>();
+    this.driver.submit({ ...event, now: this.now(), requestId });
+    return promise;
   }
 
   failure(): NodeError | undefined {

@@ -4,7 +4,7 @@ import { LogIndex, Term, type LogId, type PeerId } from '../../../proto/model/id
 import type { Origin } from '../../../proto/model/lineage-path.ts';
 import type { MembershipChange } from '../core/membership.ts';
 import type { Proposal, ReadConsistency } from '../core/event.ts';
-import { parsePeerId } from '../../../proto/model/peer-id.ts';
+import { toPeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
@@ -230,14 +230,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
 
   async vote(electionTimeoutMs: number): Promise<void> {
     const engine = this.#servingEngine();
-    const { requestId, promise } = engine.requests.open<unknown>();
-    engine.driver.submit({
-      type: 'campaign',
-      now: engine.now(),
-      requestId,
-      electionTimeoutMs,
-    });
-    await promise;
+    await engine.request({ type: 'campaign', electionTimeoutMs });
   }
 
   async resetElectionTimeoutMs(electionTimeoutMs: number, clockDriftMaxMs?: number): Promise<void> {
@@ -256,15 +249,8 @@ export class Node<Context = unknown> implements NodeApi<Context> {
 
   async transferLeadershipTo(target: string): Promise<void> {
     const engine = this.#servingEngine();
-    const { requestId, promise } = engine.requests.open<unknown>();
     const to = target === 'any' ? undefined : toPeerId(target);
-    engine.driver.submit({
-      type: 'transferLeadership',
-      now: engine.now(),
-      requestId,
-      target: to,
-    });
-    await promise;
+    await engine.request({ type: 'transferLeadership', target: to });
   }
 
   async readCommittedUserLog(index: number): Promise<{ index: LogIndex; data: Uint8Array }> {
@@ -367,14 +353,10 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const engine = this.#servingEngine();
     const readOnly = readOnlyError(this.#optionsOf().storage.identity.current());
     if (readOnly !== undefined) throw readOnly;
-    const { requestId, promise } = engine.requests.open<Partial<MembershipResult>>();
-    engine.driver.submit({
+    const { oldVoters = [], newVoters = [] } = await engine.request<Partial<MembershipResult>>({
       type: 'changeMembership',
-      now: engine.now(),
-      requestId,
       change,
     });
-    const { oldVoters = [], newVoters = [] } = await promise;
     return { oldVoters, newVoters };
   }
 
@@ -487,13 +469,6 @@ async function loadNewest<Context>(
 function unavailableError<Context>(engine: NodeEngine<Context>): RaftError | undefined {
   const failure = engine.failure();
   return failure === undefined ? engine.closedError() : failedError(failure);
-}
-
-/** Converts an address such as `host:port` to the canonical form that configurations use. */
-function toPeerId(address: string): PeerId {
-  const parsed = parsePeerId(address);
-  if (!parsed.ok) throw new RaftError('EINVAL', parsed.reason);
-  return parsed.peer;
 }
 
 function toPeerIds(addresses: Iterable<string>): ReadonlySet<PeerId> {

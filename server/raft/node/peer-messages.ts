@@ -87,7 +87,6 @@ export class PeerMessages {
     if (supersedes(lineage, own.lineage)) this.#supersede(lineage);
   }
 
-  /** Records a peer's incarnation. */
   recordIncarnation(peer: PeerId, incarnation: Incarnation): void {
     if (this.mayRemember(this.#incarnations, peer)) this.#incarnations.set(peer, incarnation);
   }
@@ -118,17 +117,12 @@ export class PeerMessages {
    *
    * @throws RaftError EBUSY during another change; EIO, which also fails the node.
    */
-  async changeIdentity(change: IdentityChange, then: () => void): Promise<void> {
-    if (this.#held !== undefined) {
-      throw new RaftError(
-        'EBUSY',
-        "another change to this disk's identity is in progress; try again",
-      );
-    }
+  async changeIdentity(change: IdentityChange, then?: () => void): Promise<void> {
+    this.checkNoIdentityChange();
     this.#held = [];
     try {
       await this.#deps.identity.update(change);
-      then();
+      then?.();
       this.#releaseHeld();
     } catch (error) {
       this.#deps.onFailure(error);
@@ -136,9 +130,14 @@ export class PeerMessages {
     }
   }
 
-  /** Whether an identity change is being synced. */
-  isChangingIdentity(): boolean {
-    return this.#held !== undefined;
+  /** @throws RaftError EBUSY while an identity change is being synced. */
+  checkNoIdentityChange(): void {
+    if (this.#held !== undefined) {
+      throw new RaftError(
+        'EBUSY',
+        "another change to this disk's identity is in progress; try again",
+      );
+    }
   }
 
   /** Durably marks the disk as superseded, so that it cannot rejoin its old group after a crash. */

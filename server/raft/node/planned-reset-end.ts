@@ -45,25 +45,17 @@ export async function closeReset<Context>(
   });
 }
 
-/** Durably records that the next start must restore the previous lineage (safety-copy.ts). */
-export async function undoAtRestart<Context>(
-  engine: NodeEngine<Context>,
-  identity: IdentityStorage,
-): Promise<void> {
-  await setPhase(engine, identity, 'undoing');
-}
-
 function phaseOf({ reset }: Identity, planHash: string): ResetPhase {
   const planned = reset?.planned;
   if (planned?.planHash === planHash) return planned.phase;
   throw new RaftError('ENOENT', `no reset of plan ${planHash} is committed on this member`);
 }
 
-async function setPhase<Context>(
+export async function setPhase<Context>(
   engine: NodeEngine<Context>,
   identity: IdentityStorage,
   phase: ResetPhase,
-  then: () => void = () => undefined,
+  then?: () => void,
 ): Promise<void> {
   const { reset } = identity.current();
   if (reset?.planned === undefined) return;

@@ -12,7 +12,7 @@ import { closedError, closedReasonOf } from './closed-disk.ts';
 import type { ResetPlan } from './node-api.ts';
 import type { NodeEngine } from './node-engine.ts';
 import type { NodeStorage } from './node-options.ts';
-import { undoAtRestart } from './planned-reset-end.ts';
+import { setPhase } from './planned-reset-end.ts';
 import { verifyDisk } from './verify-disk.ts';
 
 /**
@@ -43,7 +43,7 @@ export async function prepareReset<Context>(
     // Check again: the state may have changed during the awaits above.
     checkPreconditions(plan, identity.current(), engine.state);
     const prepared = { planHash, lineage, voters: [...voters], term, lastLog };
-    await engine.messages.changeIdentity({ prepared }, () => undefined);
+    await engine.messages.changeIdentity({ prepared });
   }
   await engine.persist.drain();
   await engine.snapshots.settled();
@@ -77,11 +77,7 @@ export async function commitReset<Context>(
   await engine.messages.changeIdentity(
     { lineage, joined: true, reset, prepared: undefined },
     () => {
-      const { requestId, promise } = engine.requests.open<unknown>();
-      completed = promise;
-      const now = engine.now();
-      const goal = { voters: new Set(voters), term, lastLog };
-      engine.driver.submit({ type: 'resetPeers', now, requestId, ...goal });
+      completed = engine.request({ type: 'resetPeers', voters: new Set(voters), term, lastLog });
     },
   );
   await completed;
@@ -104,13 +100,13 @@ export async function undoReset<Context>(
   if (disk.prepared?.planHash === planHash) {
     // Remove the copy even if a crash left it incomplete, because it takes disk space.
     await dropSafetyCopy?.(planHash);
-    await engine.messages.changeIdentity({ prepared: undefined }, () => undefined);
+    await engine.messages.changeIdentity({ prepared: undefined });
     return 'undone';
   }
   const { supersededBy, lineage } = disk;
   if (supersededBy !== undefined && lineage !== undefined) {
     if (supersededBy !== afterPlan(lineage, planHash)) throw otherPlanError(supersededBy, planHash);
-    await engine.messages.changeIdentity({ supersededBy: undefined }, () => undefined);
+    await engine.messages.changeIdentity({ supersededBy: undefined });
     return 'atRestart';
   }
   if (!isCommitted(disk, planHash)) {
@@ -124,14 +120,10 @@ async function undoCommitted<Context>(
   identity: IdentityStorage,
   { phase, from }: Partial<NonNullable<NonNullable<Identity['reset']>['planned']>> = {},
 ): Promise<'undone' | 'atRestart'> {
-  if (phase === 'closed') await undoAtRestart(engine, identity);
+  // Durably records that the next start must restore the previous lineage (safety-copy.ts).
+  if (phase === 'closed') await setPhase(engine, identity, 'undoing');
   if (phase === 'closed' || phase === 'undoing') return 'atRestart';
-  if (engine.messages.isChangingIdentity()) {
-    throw new RaftError(
-      'EBUSY',
-      "another change to this disk's identity is in progress; try again",
-    );
-  }
+  engine.messages.checkNoIdentityChange();
   if (phase === 'reopened' || !engine.state.configurations.isOverridden()) {
     const last = engine.state.log.lastId();
     const entry = `${last.term}/${last.index}`;
@@ -144,13 +136,9 @@ async function undoCommitted<Context>(
   }
   // Update the core first, so that it cannot win an election in the abandoned lineage. A crash
   // before the identity is saved leaves a committed reset, which can be undone again.
-  const { requestId, promise } = engine.requests.open<unknown>();
-  engine.driver.submit({ type: 'undoReset', now: engine.now(), requestId });
-  const saved = engine.messages.changeIdentity(
-    { lineage: from, reset: undefined },
-    () => undefined,
-  );
-  await Promise.all([promise, saved]);
+  const undone = engine.request({ type: 'undoReset' });
+  const saved = engine.messages.changeIdentity({ lineage: from, reset: undefined });
+  await Promise.all([undone, saved]);
   return 'undone';
 }
 

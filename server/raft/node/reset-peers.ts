@@ -18,7 +18,7 @@ export async function resetPeers<Context>(
   identity: IdentityStorage,
   voters: ReadonlySet<PeerId>,
 ): Promise<void> {
-  const { state, requests, driver } = engine;
+  const { state } = engine;
   const disk = identity.current();
   const closedReason = closedReasonOf(disk);
   if (closedReason !== undefined) throw closedError(closedReason);
@@ -30,9 +30,7 @@ export async function resetPeers<Context>(
   const term = firstTermAfter(state.hardState.term, lineage);
   let completed: Promise<unknown> = Promise.resolve();
   const submit = (): void => {
-    const { requestId, promise } = requests.open<unknown>();
-    completed = promise;
-    driver.submit({ type: 'resetPeers', now: engine.now(), requestId, voters, term });
+    completed = engine.request({ type: 'resetPeers', voters, term });
   };
   const resets = willReset(state, voters);
   if (resets) {
@@ -51,7 +49,7 @@ export async function resetPeers<Context>(
   } catch (error) {
     // The core rejected the reset, so restore the previous identity.
     if (resets && engine.failure() === undefined) {
-      await engine.messages.changeIdentity({ lineage, joined, reset }, () => undefined);
+      await engine.messages.changeIdentity({ lineage, joined, reset });
     }
     throw error;
   }

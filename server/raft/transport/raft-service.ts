@@ -1,12 +1,12 @@
 import type { handleUnaryCall } from '@grpc/grpc-js';
-import type {
-  ListSnapshotFilesRequest,
-  ListSnapshotFilesResponse,
-  ReadSnapshotFileRequest,
-  ReadSnapshotFileResponse,
+import {
+  RaftServiceService,
+  type ListSnapshotFilesRequest,
+  type ListSnapshotFilesResponse,
+  type ReadSnapshotFileRequest,
+  type ReadSnapshotFileResponse,
 } from '../../../proto/gen/raft/v1/raft.ts';
-import { RaftServiceService } from '../../../proto/gen/raft/v1/raft.ts';
-import { parsePeerId } from '../../../proto/model/peer-id.ts';
+import { toPeerId } from '../../../proto/model/peer-id.ts';
 import { crc32c } from '../../../proto/model/crc32c.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import { callerAddress } from './caller-address.ts';
@@ -89,10 +89,8 @@ function offeredCopy(
   request: { readonly group: string; readonly peer: string; readonly copyId: string },
   reader: string,
 ): SnapshotCopySource {
-  const parsed = parsePeerId(request.peer);
-  if (!parsed.ok) throw new RaftError('EINVAL', parsed.reason);
   const { group, copyId } = request;
-  const source = transport.findCopy({ group, peer: parsed.peer, copyId, reader });
+  const source = transport.findCopy({ group, peer: toPeerId(request.peer), copyId, reader });
   if (source === undefined) {
     throw new RaftError('ENOENT', 'this snapshot is not offered, or the offer has expired');
   }

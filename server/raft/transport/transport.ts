@@ -70,17 +70,23 @@ export type SnapshotCopyClient = {
   close(): void;
 };
 
+export type LocalNode = {
+  readonly group: string;
+  readonly peer: PeerId;
+  readonly announcement: PeerAnnouncement;
+};
+
+export type CopyRequest = {
+  readonly group: string;
+  readonly local: PeerId;
+  readonly peer: PeerId;
+  readonly copyId: string;
+};
+
 /** Carries messages between the nodes of a group. Several groups share one transport and port. */
 export type Transport = {
   /** Registers a node and returns the function that unregisters it. */
-  register(
-    local: {
-      readonly group: string;
-      readonly peer: PeerId;
-      readonly announcement: PeerAnnouncement;
-    },
-    receiver: Receiver,
-  ): () => void;
+  register(local: LocalNode, receiver: Receiver): () => void;
   /**
    * Queues messages without blocking or throwing. Requests use a stream that this side opens, and
    * responses use the stream of their request. Undeliverable messages are dropped, because Raft
@@ -90,10 +96,5 @@ export type Transport = {
    */
   send(messages: readonly AddressedMessage[], immediately?: boolean): void;
   /** Opens a separate channel for downloading a snapshot. */
-  openCopy(from: {
-    readonly group: string;
-    readonly local: PeerId;
-    readonly peer: PeerId;
-    readonly copyId: string;
-  }): SnapshotCopyClient;
+  openCopy(from: CopyRequest): SnapshotCopyClient;
 };

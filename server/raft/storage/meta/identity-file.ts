@@ -11,7 +11,6 @@ export type FreshIdentity = {
   readonly peer: string;
   /** If empty, the cluster ID is adopted from the first leader. */
   readonly clusterId: string;
-  /** Generates a random incarnation. */
   readonly generateIncarnation: () => string;
   /** The directory already holds data, written by braft or by a build without identity files. */
   readonly hasData: boolean;

@@ -21,8 +21,9 @@ import { TrafficLog, type TrafficEvent } from './traffic-log.ts';
 import type { TransportContext } from './transport-context.ts';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from './transport-limits.ts';
 import type {
+  LocalNode,
+  CopyRequest,
   AddressedMessage,
-  PeerAnnouncement,
   MessageRejection,
   Receiver,
   SnapshotCopyClient,
@@ -99,14 +100,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     return this.#context.traffic.counts();
   }
 
-  register(
-    local: {
-      readonly group: string;
-      readonly peer: PeerId;
-      readonly announcement: PeerAnnouncement;
-    },
-    receiver: Receiver,
-  ): () => void {
+  register(local: LocalNode, receiver: Receiver): () => void {
     return this.#context.registry.add({ ...local, receiver });
   }
 
@@ -127,13 +121,7 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     else this.#scheduleFlush();
   }
 
-  openCopy(from: {
-    readonly group: string;
-    readonly local: PeerId;
-    readonly peer: PeerId;
-    readonly copyId: string;
-  }): SnapshotCopyClient {
-    const { group, peer, copyId } = from;
+  openCopy({ group, peer, copyId }: CopyRequest): SnapshotCopyClient {
     const client = new GrpcSnapshotCopyClient({
       group,
       peer,

@@ -1,13 +1,8 @@
 import type { PeerId } from '../../../../proto/model/ids.ts';
-import type { PeerAnnouncement, Receiver } from '../transport.ts';
+import type { LocalNode, Receiver } from '../transport.ts';
 import type { Hello } from '../codec/wire-frame.ts';
 
-type Registration = {
-  readonly group: string;
-  readonly peer: PeerId;
-  readonly announcement: PeerAnnouncement;
-  readonly receiver: Receiver;
-};
+type Registration = LocalNode & { readonly receiver: Receiver };
 
 /** The local nodes that use a transport, by group and peer ID. */
 export class Registry {
