@@ -18,6 +18,7 @@ import {
 import { RouteTable } from './routing/route-table.ts';
 import { dialingFrom, type ClientTls } from './connection/tls.ts';
 import { messageOf } from '../proto/model/error.ts';
+import { percentEncoded } from '../proto/model/lineage-path.ts';
 
 export type ConnectOptions = {
   /**
@@ -114,7 +115,10 @@ export class AtomicClient implements AsyncDisposable {
     if (registered.type === 'invalid') {
       throw new AtomicError('invalidArgument', `servers: ${registered.reason}`);
     }
-    const guard = new LineageGuard({ lineage: encoded(lineage), clusterId: encoded(clusterId) });
+    const guard = new LineageGuard({
+      lineage: percentEncoded(lineage),
+      clusterId: percentEncoded(clusterId),
+    });
     const pool = poolWith(tls);
     this.#pool = pool;
     const shared = { group, table, guard, pool };
@@ -233,11 +237,6 @@ const LIMITS = [
 function checkLimit(name: string, value: number): void {
   if (Number.isInteger(value) && value >= 1 && value <= TIMEOUT_MAX_MS) return;
   throw new AtomicError('invalidArgument', `${name}: expected a positive integer, got ${value}`);
-}
-
-/** Percent-encodes text for gRPC metadata. Lone surrogates become U+FFFD instead of throwing. */
-function encoded(text: string): string {
-  return encodeURIComponent(Buffer.from(text).toString());
 }
 
 function poolWith(tls: ClientTls | undefined): ConnectionPool {

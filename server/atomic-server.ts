@@ -1,4 +1,3 @@
-import type { ChannelCredentials } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
@@ -62,7 +61,6 @@ export class AtomicServer {
   readonly #port: GrpcPort;
   readonly #observer: PeerObserver;
   readonly #secret: SharedSecret | undefined;
-  readonly #credentials: ChannelCredentials;
   readonly #health = new HealthImplementation({ '': 'NOT_SERVING' });
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 10 });
   readonly #timers: NodeJS.Timeout[] = [];
@@ -85,7 +83,6 @@ export class AtomicServer {
     const dialing = dialingTls(tls);
     this.#transport = new NetworkTransport({ clock: systemClock, logger, secret, tls: dialing });
     const { credentials } = this.#transport;
-    this.#credentials = credentials;
     this.#observer = new PeerObserver({ secret, credentials });
     const limits = {
       receiveBytesMax: Math.max(options.messageBytesMax, PEER_MESSAGE_BYTES_MAX),
@@ -166,7 +163,7 @@ export class AtomicServer {
       const deps = {
         transport: this.#transport,
         logger: this.#logger,
-        credentials: this.#credentials,
+        credentials: this.#transport.credentials,
         loopDelayMaxMs: () => this.#takeLoopDelay(),
         recorder: this.#metrics,
       };

@@ -41,17 +41,13 @@ type Callback<T> = (error: ServiceError | null, response: T) => void;
  */
 export class ReplicaClient implements Disposable {
   readonly #pool: ConnectionPool;
-  readonly #tls: ReplicaTls | undefined;
-  readonly #address: string;
+  readonly #options: ReplicaClientOptions;
   readonly #groupId: string;
-  readonly #authSecret: () => string;
 
-  constructor({ address, group, authSecret, tls }: ReplicaClientOptions) {
-    this.#pool = new ConnectionPool(tls && dialingWith(tls));
-    this.#tls = tls;
-    this.#address = address;
-    this.#groupId = group;
-    this.#authSecret = authSecret;
+  constructor(options: ReplicaClientOptions) {
+    this.#pool = new ConnectionPool(options.tls && dialingWith(options.tls));
+    this.#options = options;
+    this.#groupId = options.group;
   }
 
   /**
@@ -72,8 +68,8 @@ export class ReplicaClient implements Disposable {
    * connection, or undefined if this client does not use TLS or no certificate is received in time.
    */
   async shownCertificate(timeoutMs: number): Promise<string | undefined> {
-    if (this.#tls === undefined) return undefined;
-    return presentedFingerprint(this.#address, this.#tls.identity.current(), timeoutMs);
+    const { address, tls } = this.#options;
+    return tls && presentedFingerprint(address, tls.identity.current(), timeoutMs);
   }
 
   /**
@@ -149,7 +145,7 @@ export class ReplicaClient implements Disposable {
   }
 
   get #cli(): CliServiceClient {
-    return this.#pool.to(this.#address).cli;
+    return this.#pool.to(this.#options.address).cli;
   }
 
   #call<T>(
@@ -157,7 +153,7 @@ export class ReplicaClient implements Disposable {
     start: (metadata: Metadata, options: Options, callback: Callback<T>) => ClientUnaryCall,
   ): Promise<T> {
     const metadata = new Metadata();
-    metadata.set(SECRET_METADATA, this.#authSecret());
+    metadata.set(SECRET_METADATA, this.#options.authSecret());
     return new Promise((resolve, reject) => {
       start(metadata, { deadline: Date.now() + timeoutMs }, (error, response) => {
         if (error === null) resolve(response);

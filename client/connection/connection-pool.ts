@@ -36,7 +36,6 @@ const PENDING_STATES: ReadonlySet<connectivityState> = new Set([
 
 /** Service clients for one server, which share one connection. */
 export type Connection = {
-  readonly address: string;
   readonly atomic: AtomicServiceClient;
   readonly cli: CliServiceClient;
   readonly maintenance: MaintenanceServiceClient;
@@ -110,7 +109,6 @@ function open(address: string, channelCredentials: ChannelCredentials): Connecti
   const atomic = new AtomicServiceClient(address, channelCredentials, CHANNEL_OPTIONS);
   const shared = { channelOverride: atomic.getChannel() };
   return {
-    address,
     atomic,
     cli: new CliServiceClient(address, channelCredentials, shared),
     maintenance: new MaintenanceServiceClient(address, channelCredentials, shared),

@@ -39,8 +39,7 @@ export type ReplicaTls = Pick<ClientTls, 'mode'> & {
  */
 export function identityFrom(parts: TlsParts, names: string): TlsIdentity {
   const identity = identityOf(parts);
-  const isPast = (date: string): boolean => Date.parse(date) < Date.now();
-  validateCertificate(identity.certificate, new NameRule(names), { isPast });
+  validateCertificate(identity.certificate, new NameRule(names));
   return identity;
 }
 

@@ -10,7 +10,6 @@ export type ReconcileContext = {
   readonly signal: AbortSignal;
   /** Adds the object and the reconcile id to every line. */
   readonly logger: Logger;
-  readonly reconcileId: string;
 };
 
 /** `requeueAfterMs` schedules another reconciliation even if the object does not change. */
@@ -88,11 +87,10 @@ export class Controller {
 
   async #reconcile(key: string, lost: AbortSignal): Promise<void> {
     const { clock, metrics, newReconcileId } = this.#options;
-    const reconcileId = newReconcileId();
     const logger = loggerWith(this.#options.logger, {
       controller: this.name,
       object: key,
-      reconcileId,
+      reconcileId: newReconcileId(),
     });
     const deadline = this.#deadline(logger);
     const signal = AbortSignal.any([deadline.signal, lost]);
@@ -100,7 +98,7 @@ export class Controller {
     metrics?.started();
     let outcome: ReconcileOutcome = 'success';
     try {
-      const result = await this.#options.reconcile(key, { signal, logger, reconcileId });
+      const result = await this.#options.reconcile(key, { signal, logger });
       if (result.requeueAfterMs !== undefined) outcome = 'requeue_after';
       this.#queue.forget(key);
       if (result.requeueAfterMs !== undefined) this.#queue.addAfter(key, result.requeueAfterMs);

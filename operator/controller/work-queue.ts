@@ -38,7 +38,6 @@ export class WorkQueue {
   readonly #delayed = new Map<string, Pending>();
   readonly #failures = new Map<string, number>();
   readonly #takers: ((key: string | undefined) => void)[] = [];
-  readonly #drained = Promise.withResolvers<undefined>();
   #isShutDown = false;
 
   constructor({ clock, maxDelayMs, metrics }: WorkQueueOptions) {
@@ -117,7 +116,6 @@ export class WorkQueue {
     this.#processing.delete(key);
     this.#metrics?.finished(this.#secondsSince(since));
     if (this.#dirty.delete(key)) this.add(key);
-    this.#resolveIfDrained();
   }
 
   /** Stops handing out keys. Queued keys are dropped; keys being processed are unaffected. */
@@ -128,12 +126,6 @@ export class WorkQueue {
     this.#ready.clear();
     this.#dirty.clear();
     for (const taker of this.#takers.splice(0)) taker(undefined);
-    this.#resolveIfDrained();
-  }
-
-  /** Resolves when the queue is shut down and no key is being processed. */
-  drained(): Promise<void> {
-    return this.#drained.promise;
   }
 
   #take(): string | undefined {
@@ -144,10 +136,6 @@ export class WorkQueue {
       return key;
     }
     return undefined;
-  }
-
-  #resolveIfDrained(): void {
-    if (this.#isShutDown && this.#processing.size === 0) this.#drained.resolve(undefined);
   }
 
   #secondsSince(then: number): number {

@@ -100,7 +100,6 @@ export function isReady(object: PodObject | NodeObject | undefined): boolean {
 /** The hostname labels of the existing nodes, by which volumes refer to them. */
 export type HostNames = Pick<ReadonlySet<string>, 'has'>;
 
-/** The Kubernetes objects of one cluster. */
 export type ClusterObjects = {
   readonly cluster: AtomicClusterObject;
   readonly statefulSet: StatefulSetObject | undefined;

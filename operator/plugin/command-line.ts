@@ -1,6 +1,5 @@
-import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
+import { Command, CommanderError, InvalidArgumentError } from 'commander';
 import { REPLICAS_MAX } from '../api/atomic-cluster.ts';
-import { durationMs } from '../api/duration.ts';
 import type { ConnectionFlags } from './kube/connection.ts';
 import { explain, type ExplainFlags } from './commands/explain.ts';
 import { describeFailure, UsageError } from './io/failure.ts';
@@ -11,6 +10,7 @@ import { showStatus, type StatusFlags } from './commands/status.ts';
 import { setSwitch, SWITCHES, type SwitchName } from './commands/switches.ts';
 import type { Terminal } from './io/terminal.ts';
 import { transferLeader } from './commands/transfer.ts';
+import { outputOption, timeoutOption } from './options.ts';
 
 /** Dependencies of the whole program, supplied by `run` or by a test. */
 export type ProgramDependencies = {
@@ -66,13 +66,7 @@ function createProgram(programDeps: ProgramDependencies): Command {
   for (const name of Object.keys(SWITCHES) as SwitchName[]) {
     program.addCommand(switchCommand(name, programDeps));
   }
-  program.addCommand(
-    recoverCommand({
-      contextOf: (command) => commandContext(command, programDeps),
-      outputOption,
-      timeoutOption,
-    }),
-  );
+  program.addCommand(recoverCommand((command) => commandContext(command, programDeps)));
   program.addCommand(
     new Command('version').description('Print the plugin version.').action(() => {
       terminal.print(version);
@@ -94,18 +88,6 @@ function createProgram(programDeps: ProgramDependencies): Command {
 /** Builds a command's dependencies from its parsed flags. */
 function commandContext(command: Command, { terminal, connect }: ProgramDependencies) {
   return { terminal, deps: connect(command.optsWithGlobals<ConnectionFlags>()) };
-}
-
-function outputOption(): Option {
-  return new Option('-o, --output <format>', 'output format')
-    .choices(['text', 'json'])
-    .default('text');
-}
-
-function timeoutOption(description: string, value: string): Option {
-  return new Option('--timeout <duration>', description)
-    .argParser(parseTimeout)
-    .default(durationMs(value), value);
 }
 
 function statusCommand(programDeps: ProgramDependencies): Command {
@@ -174,12 +156,4 @@ function parseReplicas(text: string): number {
 function parseVersion(text: string): string {
   if (/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(text)) return text;
   throw new InvalidArgumentError('expected an image tag.');
-}
-
-function parseTimeout(text: string): number {
-  try {
-    return durationMs(text);
-  } catch {
-    throw new InvalidArgumentError('expected a duration such as 30s.');
-  }
 }

@@ -57,7 +57,6 @@ const RETRY_MS = 1_000;
 const EXPANSION_RETRY_MS = 300_000;
 const NOTE_LENGTH_MAX = 500;
 
-/** Dependencies and settings of a `ClusterReconciler`. */
 export type ReconcilerOptions = {
   readonly api: KubernetesApi;
   readonly stores: ClusterStores;
@@ -145,7 +144,7 @@ export class ClusterReconciler {
     const { api, stores, clock } = this.#options;
     const objects = withoutFormerPods(stores.objectsOf(cluster));
     const attempts = new WriteAttempts(memory.writeFailures, clock.now());
-    const owner = controllerFor(cluster);
+    const owner = { ...ownerOf(cluster), controller: true, blockOwnerDeletion: true };
     const { statefulSet } = objects;
     // Wait for garbage collection: a new cluster may inherit only retained objects of a deleted
     // one.
@@ -439,10 +438,6 @@ function withoutFormerPods(objects: ClusterObjects): ClusterObjects {
   return isNew
     ? { ...objects, pods: pods.filter((pod) => controllerOf(pod) === undefined) }
     : objects;
-}
-
-function controllerFor(cluster: AtomicClusterObject): OwnerReference {
-  return { ...ownerOf(cluster), controller: true, blockOwnerDeletion: true };
 }
 
 /** Returns the plan after a failed action: stalled if the rejection is permanent, else retrying. */

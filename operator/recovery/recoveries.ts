@@ -22,13 +22,7 @@ import { DiskReader } from './inventory/disk-reader.ts';
 import type { DiskReport, Inventory } from './inventory/inventory.ts';
 import { executeCall } from './recovery-actions.ts';
 import { recoveryConditions } from './recovery-conditions.ts';
-import type {
-  CallFailure,
-  LastCall,
-  RecoveryObservation,
-  RecoveryStep,
-  ResetCall,
-} from './recovery-observation.ts';
+import type { LastCall, RecoveryObservation, RecoveryStep } from './recovery-observation.ts';
 import {
   byAge,
   isFinished,
@@ -166,7 +160,7 @@ export class Recoveries {
     await requireUnchanged(written, context);
     signal.throwIfAborted();
     const failure = await executeCall(step.call, { observation, replicas });
-    this.#last = { of: name, call: lastCallOf(step.call, failure) };
+    this.#last = { of: name, call: { ...step.call, failure } };
     if (failure?.rejected === true) this.#reader.clearCache();
     return { ...outcome, requeueAfterMs: REQUEUE_SOON_MS };
   }
@@ -217,26 +211,17 @@ async function observeRecovery(
     now,
     assessment: assess(inventory, spec),
     name: recovery.metadata.name,
-    generation: recovery.metadata.generation ?? 0,
     approvalRejection: await rejectionOf(recovery, spec, context),
     cluster: {
       deleting,
       paused: observation.spec.paused,
       hibernate: observation.spec.hibernate,
-      mode: observation.spec.disasterRecovery.mode,
       graceMs: durationMs(observation.spec.disasterRecovery.quorumLossGracePeriod),
       noLeaderForMs: facts.get('noLeader')?.heldMs ?? 0,
       replicas: observation.spec.replicas,
     },
     group,
   };
-}
-
-function lastCallOf(
-  { type, planHash, members }: ResetCall,
-  failure: CallFailure | undefined,
-): LastCall {
-  return { type, planHash, members, failure };
 }
 
 async function rejectionOf(

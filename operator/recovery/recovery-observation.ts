@@ -13,7 +13,6 @@ import type { Inventory, LogPosition } from './inventory/inventory.ts';
  */
 export type RecoveryObservation = {
   readonly name: string;
-  readonly generation: number;
   readonly spec: RecoverySpec;
   /** May be stale or missing. The disks are authoritative. */
   readonly status: RecoveryStatus;
@@ -39,7 +38,6 @@ export type ObservedCluster = {
   readonly paused: boolean;
   readonly hibernate: boolean;
   readonly deleting: boolean;
-  readonly mode: 'PlanOnly' | 'Disabled';
   readonly graceMs: number;
   readonly noLeaderForMs: number;
   /** Desired number of members. */

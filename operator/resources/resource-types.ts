@@ -1,11 +1,12 @@
 import type { ResourceType } from '../controller/kubernetes-object.ts';
 
-const core = (plural: string, kind: string): ResourceType => ({
-  group: '',
-  version: 'v1',
-  plural,
-  kind,
-});
+/** Returns a function that describes the v1 resources of an API group. */
+const inGroup =
+  (group: string) =>
+  (plural: string, kind: string): ResourceType => ({ group, version: 'v1', plural, kind });
+
+const core = inGroup('');
+const admission = inGroup('admissionregistration.k8s.io');
 
 export const PODS = core('pods', 'Pod');
 export const CLAIMS = core('persistentvolumeclaims', 'PersistentVolumeClaim');
@@ -16,42 +17,15 @@ export const SERVICE_ACCOUNTS = core('serviceaccounts', 'ServiceAccount');
 export const CONFIG_MAPS = core('configmaps', 'ConfigMap');
 export const SECRETS = core('secrets', 'Secret');
 
-export const STATEFUL_SETS: ResourceType = {
-  group: 'apps',
-  version: 'v1',
-  plural: 'statefulsets',
-  kind: 'StatefulSet',
-};
+export const STATEFUL_SETS = inGroup('apps')('statefulsets', 'StatefulSet');
 
-export const CONTROLLER_REVISIONS: ResourceType = {
-  group: 'apps',
-  version: 'v1',
-  plural: 'controllerrevisions',
-  kind: 'ControllerRevision',
-};
+export const CONTROLLER_REVISIONS = inGroup('apps')('controllerrevisions', 'ControllerRevision');
 
-export const JOBS: ResourceType = { group: 'batch', version: 'v1', plural: 'jobs', kind: 'Job' };
+export const JOBS = inGroup('batch')('jobs', 'Job');
 
-export const DISRUPTION_BUDGETS: ResourceType = {
-  group: 'policy',
-  version: 'v1',
-  plural: 'poddisruptionbudgets',
-  kind: 'PodDisruptionBudget',
-};
+export const DISRUPTION_BUDGETS = inGroup('policy')('poddisruptionbudgets', 'PodDisruptionBudget');
 
-export const NETWORK_POLICIES: ResourceType = {
-  group: 'networking.k8s.io',
-  version: 'v1',
-  plural: 'networkpolicies',
-  kind: 'NetworkPolicy',
-};
-
-const admission = (plural: string, kind: string): ResourceType => ({
-  group: 'admissionregistration.k8s.io',
-  version: 'v1',
-  plural,
-  kind,
-});
+export const NETWORK_POLICIES = inGroup('networking.k8s.io')('networkpolicies', 'NetworkPolicy');
 
 export const ADMISSION_POLICIES = admission(
   'validatingadmissionpolicies',
@@ -64,17 +38,13 @@ export const ADMISSION_POLICY_BINDINGS = admission(
 );
 
 /** Checks the caller's own permissions. */
-export const SUBJECT_ACCESS_REVIEWS: ResourceType = {
-  group: 'authorization.k8s.io',
-  version: 'v1',
-  plural: 'selfsubjectaccessreviews',
-  kind: 'SelfSubjectAccessReview',
-};
+export const SUBJECT_ACCESS_REVIEWS = inGroup('authorization.k8s.io')(
+  'selfsubjectaccessreviews',
+  'SelfSubjectAccessReview',
+);
 
 /** Defined by the Prometheus operator, which may not be installed. */
-export const SERVICE_MONITORS: ResourceType = {
-  group: 'monitoring.coreos.com',
-  version: 'v1',
-  plural: 'servicemonitors',
-  kind: 'ServiceMonitor',
-};
+export const SERVICE_MONITORS = inGroup('monitoring.coreos.com')(
+  'servicemonitors',
+  'ServiceMonitor',
+);

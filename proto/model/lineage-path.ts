@@ -65,3 +65,8 @@ function isSegment(later: string, earlier: string): boolean {
   const next = later[earlier.length];
   return earlier !== '' && (next === PLANNED || next === PLAIN);
 }
+
+/** Percent-encodes text for gRPC metadata. Lone surrogates become U+FFFD instead of throwing. */
+export function percentEncoded(text: string): string {
+  return encodeURIComponent(text.replaceAll(/\p{Surrogate}/gu, '\uFFFD'));
+}

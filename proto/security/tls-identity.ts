@@ -80,22 +80,15 @@ export function identityOf({ cert, key, ca }: TlsParts, names = FILE_NAMES): Tls
  * Checks the expiry and names of the local certificate. Otherwise these errors would appear only in
  * the logs of the peers that reject it.
  *
+ * @param source - text that precedes the name rule in the error message, such as a flag name.
  * @throws RaftError EINVAL if the certificate has expired or matches none of `names`.
  */
 export function validateCertificate(
   { subjectAltName, validTo }: X509Certificate,
   names: NameRule,
-  {
-    isPast,
-    source = '',
-  }: {
-    /** Returns whether a date is in the past by the wall clock. */
-    readonly isPast: (date: string) => boolean;
-    /** Text that precedes the name rule in the error message, such as a flag name. */
-    readonly source?: string;
-  },
+  source = '',
 ): void {
-  if (isPast(validTo)) {
+  if (Date.parse(validTo) < Date.now()) {
     throw new RaftError('EINVAL', `the certificate expired on ${validTo}; renew it`);
   }
   if (names.matches(namesIn(subjectAltName))) return;

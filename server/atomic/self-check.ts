@@ -132,7 +132,7 @@ export class SelfCheck {
         const reason = messageOf(error);
         logger.debug('cannot fetch the state hash of a member', { peer, reason });
       }
-      if (attempt < attemptsMax) await pause(clock, retryMs);
+      if (attempt < attemptsMax) await new Promise<void>((done) => clock.after(retryMs, done));
     }
     return undefined;
   }
@@ -155,10 +155,4 @@ function majorityHash(hashes: ReadonlyMap<PeerId, bigint>, voters: number): bigi
     counts.set(hash, count);
   }
   return undefined;
-}
-
-function pause(clock: Clock, durationMs: number): Promise<void> {
-  return new Promise((resolve) => {
-    clock.after(durationMs, resolve);
-  });
 }

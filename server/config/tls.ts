@@ -78,7 +78,7 @@ export function serverTls(options: TlsOptions | undefined, logger: Logger): Serv
     const identity = tlsFromFolder(folder, {
       now: () => systemClock.now(),
       accept: (certificate) => {
-        validateCertificate(certificate, rules.peers, { isPast, source: '--tls_peer_names=' });
+        validateCertificate(certificate, rules.peers, '--tls_peer_names=');
         const { subjectAltName: names, validTo: until } = certificate;
         logger.info('loaded a TLS certificate', { names, until });
       },
@@ -98,8 +98,4 @@ export function serverTls(options: TlsOptions | undefined, logger: Logger): Serv
 /** Returns the TLS settings for outgoing connections to other servers. */
 export function dialingTls(tls: ServerTls | undefined): DialingTls | undefined {
   return tls && { identity: tls.identity, mode: tls.mode, serverNames: tls.rules.peers };
-}
-
-function isPast(date: string): boolean {
-  return Date.parse(date) < Date.now();
 }

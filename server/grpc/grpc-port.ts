@@ -189,14 +189,10 @@ export class GrpcPort {
       return;
     }
     const max = this.#clientsMax;
-    this.#reject(
-      socket,
+    this.#warn(
+      socket.remoteAddress,
       `the limit of ${max} client connections is reached; the rest is reserved for servers`,
     );
-  }
-
-  #reject(socket: Socket, reason: string): void {
-    this.#warn(socket.remoteAddress, reason);
     socket.destroy();
   }
 

@@ -237,8 +237,7 @@ function openTls(
   const identity = tlsFromFolder(tls.path, {
     now: () => systemClock.now(),
     accept: (certificate) => {
-      const isPast = (date: string): boolean => Date.parse(date) < Date.now();
-      validateCertificate(certificate, peers, { isPast, source: 'tls.peerNames ' });
+      validateCertificate(certificate, peers, 'tls.peerNames ');
     },
     onProblem: (reason) => {
       logger.error('cannot reload the certificate; the previous one stays active', { reason });

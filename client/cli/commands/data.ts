@@ -49,15 +49,11 @@ const COMMANDS: Readonly<Record<string, DataCommand>> = {
 /** Adds `atomic get`, `exchange` and `cas`, which run one operation each. */
 export function addDataCommands(program: Command, terminal: Terminal): void {
   for (const [name, command] of Object.entries(COMMANDS))
-    addCommand(program, terminal, { name, ...command });
+    defineCommand(program.command(name), command, terminal);
 }
 
-function addCommand(
-  program: Command,
-  terminal: Terminal,
-  data: DataCommand & { readonly name: string },
-): void {
-  const command = withCounterFlags(program.command(data.name), 1_000)
+function defineCommand(command: Command, data: DataCommand, terminal: Terminal): void {
+  withCounterFlags(command, 1_000)
     .description(data.description)
     .option('--exactly-once', 'retry a write safely if its outcome is unknown');
   for (const name of data.arguments) {

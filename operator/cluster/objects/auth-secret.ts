@@ -38,7 +38,8 @@ export class AuthSecret {
     if (this.#text !== '' && !this.#isSuspect) return;
     if (nowMs - this.#readAtMs < READ_INTERVAL_MS) return;
     this.#readAtMs = nowMs;
-    const secret = await api.get<SecretObject>(SECRETS, this.#key);
+    const { namespace, name } = this.#cluster;
+    const secret = await api.get<SecretObject>(SECRETS, { namespace, name: authSecretName(name) });
     this.#isMissing = secret === undefined;
     const text = secretToSend(secret);
     if (text !== '') this.#text = text;
@@ -59,23 +60,17 @@ export class AuthSecret {
    * @returns whether the recreated Secret has the same or another value; undefined if none was
    * created.
    */
-  async recreateIfMissing(deps: OwnerDependencies): Promise<'same' | 'another' | undefined> {
+  async recreateIfMissing({
+    api,
+    owner,
+  }: OwnerDependencies): Promise<'same' | 'another' | undefined> {
     if (!this.#isMissing) return undefined;
     this.#isMissing = false;
-    return this.#recreate(deps);
-  }
-
-  async #recreate({ api, owner }: OwnerDependencies): Promise<'same' | 'another' | undefined> {
     const outcome = this.#text === '' ? 'another' : 'same';
     const text = this.#text === '' ? freshSecret() : this.#text;
     const isNew = await createSecret(api, secretObject(this.#cluster, owner, text));
     if (isNew) this.#text = text;
     return isNew ? outcome : undefined;
-  }
-
-  get #key(): { readonly namespace: string; readonly name: string } {
-    const { namespace, name } = this.#cluster;
-    return { namespace, name: authSecretName(name) };
   }
 }
 

@@ -4,31 +4,27 @@ import type { CommandContext } from './follow.ts';
 import { planRecovery, type PlanRecoveryFlags } from './plan-recovery.ts';
 import { showRecovery } from './recovery-status.ts';
 import { RESOLUTIONS, resolveRecovery, type ResolutionName } from './resolve-recovery.ts';
+import { outputOption, timeoutOption } from '../options.ts';
 
 const TIMEOUT = '10m';
 
-/** Helpers that the main program shares with the `recover` subcommands. */
-export type Shared = {
-  readonly contextOf: (command: Command) => CommandContext;
-  readonly outputOption: () => Option;
-  readonly timeoutOption: (description: string, value: string) => Option;
-};
+type ContextOf = (command: Command) => CommandContext;
 
 /** Builds `kubectl atomic recover` and its subcommands. */
-export function recoverCommand(shared: Shared): Command {
+export function recoverCommand(contextOf: ContextOf): Command {
   const command = new Command('recover').description(
     'Recover a cluster that has lost its majority: plan, approve, then reopen or rollback.',
   );
-  command.addCommand(planCommand(shared));
-  command.addCommand(approveCommand(shared));
+  command.addCommand(planCommand(contextOf));
+  command.addCommand(approveCommand(contextOf));
   for (const name of Object.keys(RESOLUTIONS) as ResolutionName[]) {
-    command.addCommand(resolveCommand(name, shared));
+    command.addCommand(resolveCommand(name, contextOf));
   }
-  command.addCommand(statusCommand(shared));
+  command.addCommand(statusCommand(contextOf));
   return command;
 }
 
-function planCommand({ contextOf, outputOption, timeoutOption }: Shared): Command {
+function planCommand(contextOf: ContextOf): Command {
   const command = new Command('plan')
     .argument('<NAME>')
     .option(
@@ -45,7 +41,7 @@ function planCommand({ contextOf, outputOption, timeoutOption }: Shared): Comman
   );
 }
 
-function approveCommand({ contextOf, timeoutOption }: Shared): Command {
+function approveCommand(contextOf: ContextOf): Command {
   const command = new Command('approve')
     .argument('<NAME>')
     .requiredOption('--plan <hash>', 'hash of the plan that you reviewed')
@@ -69,7 +65,7 @@ function approveCommand({ contextOf, timeoutOption }: Shared): Command {
   );
 }
 
-function resolveCommand(which: ResolutionName, { contextOf, timeoutOption }: Shared): Command {
+function resolveCommand(which: ResolutionName, contextOf: ContextOf): Command {
   const command = new Command(which)
     .argument('<NAME>')
     .option('--no-wait', 'exit as soon as the request is saved')
@@ -81,7 +77,7 @@ function resolveCommand(which: ResolutionName, { contextOf, timeoutOption }: Sha
   });
 }
 
-function statusCommand({ contextOf, outputOption }: Shared): Command {
+function statusCommand(contextOf: ContextOf): Command {
   const command = new Command('status')
     .argument('<NAME>')
     .option('-w, --watch', 'keep watching; without a terminal, print only changes')

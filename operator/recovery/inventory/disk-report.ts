@@ -16,21 +16,17 @@ export function diskReport(cluster: ClusterName, replica: GetReplicaResponse): D
     joined: replica.joined,
     supersededBy: replica.supersededBy,
     term: replica.term,
-    votedFor: replica.votedFor,
     lastLog: lastLog ?? none,
     snapshot: snapshot ?? none,
     commitIndex: replica.committedIndex,
     voters: ordinals(cluster, replica.peers),
     outgoing: ordinals(cluster, replica.outgoingPeers),
     configurationIndex: replica.configurationIndex,
-    fence: replica.fence,
     reset: observedReset(replica),
     corruption: replica.corruption,
     verified: replica.verified,
     // A prepared member serves no clients, whatever its Raft state.
     serving: SERVING.has(state) && replica.reset?.phase !== 'PREPARED',
-    leader: state === 'LEADER',
-    version: replica.version,
     stateHash: stateHash === '' ? undefined : { hash: stateHash, index: replica.knownAppliedIndex },
   };
 }

@@ -75,7 +75,6 @@ export type DiskReport = {
   /** A newer lineage that this member has encountered; empty if none. */
   readonly supersededBy: string;
   readonly term: number;
-  readonly votedFor: string;
   readonly lastLog: LogPosition;
   readonly snapshot: LogPosition;
   readonly commitIndex: number;
@@ -83,7 +82,6 @@ export type DiskReport = {
   readonly voters: readonly number[];
   readonly outgoing: readonly number[];
   readonly configurationIndex: number;
-  readonly fence: number;
   readonly reset: ObservedReset | undefined;
   /** Description of the corruption; empty if none was found. */
   readonly corruption: string;
@@ -91,8 +89,6 @@ export type DiskReport = {
   readonly verified: boolean;
   /** The server is running its Raft node; false while it only serves this report. */
   readonly serving: boolean;
-  readonly leader: boolean;
-  readonly version: string;
   /** Hash of the counters and the applied index it was computed at; undefined if not known yet. */
   readonly stateHash: { readonly hash: string; readonly index: number } | undefined;
 };

@@ -42,13 +42,10 @@ export function createBraftService(groups: ServedGroups) {
       }
       groups.serve(call, done, (core, reply) => {
         const options = { deadline: deadlineOf(call, core) };
-        respondWith(
-          new UnaryOperations(core).exchange(id, value, options),
-          reply,
-          ({ oldValue }) => {
-            return { success: true, id, oldValue, newValue: value };
-          },
-        );
+        const writing = new UnaryOperations(core).exchange(id, value, options);
+        respondWith(writing, reply, ({ oldValue }) => {
+          return { success: true, id, oldValue, newValue: value };
+        });
       });
     },
     compareExchange: (call: UnaryCall<CompareExchangeRequest>, done: Respond<AtomicResponse>) => {

@@ -1,6 +1,7 @@
 import { Metadata, status } from '@grpc/grpc-js';
 import { continues, type NodeApi, type Origin } from '../../raft/index.ts';
 import { notProposed, type Failure } from './failure.ts';
+import { percentEncoded } from '../../../proto/model/lineage-path.ts';
 
 /**
  * Metadata keys for the origin of a response, sent in its initial metadata. Clients send the
@@ -61,7 +62,7 @@ export class OriginMetadata {
     this.#metadata = new Metadata();
     for (const name of ['lineage', 'clusterId', 'incarnation', 'superseded'] as const) {
       const value = origin[name] ?? '';
-      if (value !== '') this.#metadata.set(KEYS[name], encoded(value));
+      if (value !== '') this.#metadata.set(KEYS[name], percentEncoded(value));
     }
     return this.#metadata;
   }
@@ -84,14 +85,6 @@ export class OriginMetadata {
     const message = `${text}, and the caller has seen ${originText(seen)}`;
     return notProposed({ status: status.FAILED_PRECONDITION, reason: 'ESTALE', message });
   }
-}
-
-/**
- * Percent-encodes `text`. The round trip through UTF-8 replaces lone surrogates, which cannot be
- * encoded.
- */
-function encoded(text: string): string {
-  return encodeURIComponent(Buffer.from(text).toString());
 }
 
 function originOf(metadata: CallMetadata): Origin {

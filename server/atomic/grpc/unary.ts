@@ -1,10 +1,11 @@
 import { COMPARE_EXCHANGE, EXCHANGE, type WriteKind } from '../../../proto/model/operation-kind.ts';
 import type { ReadConsistency } from '../../raft/index.ts';
-import { DONE, type ResultColumns } from '../state/results.ts';
+import { DONE } from '../state/results.ts';
 import { INT64_BYTES } from '../state/int64.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import type { Failure } from './failure.ts';
 import type { WriteId } from '../state/write-id.ts';
+import type { BatchRequest } from '../service/batching.ts';
 
 /** Result of a single operation. */
 export type UnaryResult =
@@ -65,10 +66,7 @@ export class UnaryOperations {
   }
 }
 
-function callbacks(resolve: (result: UnaryResult) => void): {
-  readonly succeeded: (results: ResultColumns) => void;
-  readonly failed: (failure: Failure) => void;
-} {
+function callbacks(resolve: (result: UnaryResult) => void): Omit<BatchRequest, 'deadline'> {
   return {
     succeeded: ({ statuses, oldValues }) => {
       const view = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);

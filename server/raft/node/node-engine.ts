@@ -166,10 +166,8 @@ export class NodeEngine<Context> {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: false });
     this.snapshotSchedule.stop();
     this.#space.stop();
-    const closedReason = closedReasonOf(this.#options.storage.identity.current());
-    if (closedReason === undefined) return;
-    const { code, message } = closedError(closedReason);
-    this.#failPending(message, code);
+    const error = this.closedError();
+    if (error !== undefined) this.#failPending(error.message, error.code);
   }
 
   /** The error for requests while the disk is closed, or undefined if it is open. */

@@ -49,38 +49,38 @@ export type NodeOptions<Context> = {
   /** Replaces the core's `step`, for tests that inject bugs. */
   readonly step?: typeof step;
   /** Time without a leader before an election, plus up to 50 % jitter. Default: 1000. */
-  readonly electionTimeoutMs?: number; // 1000
+  readonly electionTimeoutMs?: number;
   /** The maximum clock drift during one lease. Used only with `leaderLease`. Default: 1000. */
-  readonly clockDriftMaxMs?: number; // 1000
+  readonly clockDriftMaxMs?: number;
   /** Allows reads under the leader lease (braft raft_enable_leader_lease). Default: false. */
-  readonly leaderLease?: boolean; // false
+  readonly leaderLease?: boolean;
   /**
    * How long a new peer may be unresponsive while it catches up. Default: 0, the election timeout.
    */
-  readonly catchUpTimeoutMs?: number; // 0
+  readonly catchUpTimeoutMs?: number;
   /** The total time that a new peer has to catch up. Default: 10 minutes. */
-  readonly catchUpTotalTimeoutMs?: number; // 600_000
+  readonly catchUpTotalTimeoutMs?: number;
   /** A peer is caught up when it lags by at most this many entries. Default: 1000. */
-  readonly catchUpMarginEntries?: number; // 1000
+  readonly catchUpMarginEntries?: number;
   /** The interval between snapshots; 0 disables periodic snapshots. Default: 1 hour. */
-  readonly snapshotIntervalMs?: number; // 3_600_000
+  readonly snapshotIntervalMs?: number;
   /**
    * Saves a snapshot when the log has grown by this many bytes and by the state machine's
    * `snapshotBytes`; 0 disables this trigger. Default: 64 MiB.
    */
-  readonly snapshotLogBytes?: number; // 64 MiB
+  readonly snapshotLogBytes?: number;
   /** `apply` fails with EBUSY above this many unapplied tasks. Default: 100,000. */
-  readonly pendingTasksMax?: number; // 100_000
+  readonly pendingTasksMax?: number;
   /** `apply` fails with EBUSY above this many unapplied payload bytes. Default: 64 MiB. */
-  readonly pendingBytesMax?: number; // 64 MiB
+  readonly pendingBytesMax?: number;
   /** The maximum size of an append request (braft raft_max_body_size). Default: 512 KiB. */
-  readonly appendBytesMax?: number; // 512 KiB
+  readonly appendBytesMax?: number;
   /** The maximum number of unacknowledged entries per peer. Default: 4096. */
-  readonly inFlightEntriesMax?: number; // 4096
+  readonly inFlightEntriesMax?: number;
   /** The maximum number of unacknowledged bytes per peer. Default: 8 MiB. */
-  readonly inFlightBytesMax?: number; // 8 MiB
+  readonly inFlightBytesMax?: number;
   /** The size of the in-memory cache of recent entries. Default: 2 MiB. */
-  readonly recentBytesMax?: number; // 2 MiB
+  readonly recentBytesMax?: number;
 };
 
 /** One task to replicate (braft Task). Do not modify `data` after passing it to `apply`. */

@@ -3,7 +3,7 @@ import { peersText } from '../../../proto/model/peer-id.ts';
 import type { RaftState } from '../core/state.ts';
 import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import { beganWithReset, lineageAfterReset } from './lineage.ts';
-import { closedError, closedReasonOf, readOnlyError } from './closed-disk.ts';
+import { readOnlyError } from './closed-disk.ts';
 import type { NodeEngine } from './node-engine.ts';
 
 /**
@@ -20,10 +20,8 @@ export async function resetPeers<Context>(
 ): Promise<void> {
   const { state } = engine;
   const disk = identity.current();
-  const closedReason = closedReasonOf(disk);
-  if (closedReason !== undefined) throw closedError(closedReason);
-  const readOnly = readOnlyError(disk);
-  if (readOnly !== undefined) throw readOnly;
+  const rejection = engine.closedError() ?? readOnlyError(disk);
+  if (rejection !== undefined) throw rejection;
   const { lineage, joined, reset } = disk;
   // The other survivors were reset first, and their leader has already adopted this empty disk.
   if (isEmpty(state) && lineage !== undefined && beganWithReset(lineage, voters)) return;

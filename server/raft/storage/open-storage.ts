@@ -4,12 +4,12 @@ import { rejectJournaledLog } from './legacy-journal.ts';
 import { openIdentity } from './meta/identity-file.ts';
 import type { IdentityStorage } from './meta/identity-storage.ts';
 import type { LogStorage } from './log/log-storage.ts';
-import type { MetaStorage } from './meta/meta-storage.ts';
 import { openRaftMeta } from './meta/raft-meta-file.ts';
 import { makeSafetyCopy, removeSafetyCopy, restoreSafetyCopy } from './safety-copy.ts';
 import { SegmentedLog } from './log/segmented-log.ts';
 import { SnapshotDirectory } from './snapshot/snapshot-directory.ts';
 import type { SnapshotStorage } from './snapshot/snapshot-storage.ts';
+import type { NodeStorage } from '../node/node-options.ts';
 
 export type StorageOptions = {
   /** Holds log/, raft_meta/, snapshot/ (as braft's example lays them out) and identity.json. */
@@ -30,17 +30,7 @@ export type StorageOptions = {
 };
 
 /** The open log, term and vote, snapshots and identity of one node. */
-export type OpenStorage = {
-  readonly log: LogStorage;
-  readonly meta: MetaStorage;
-  readonly snapshots: SnapshotStorage;
-  readonly identity: IdentityStorage;
-  /** Copies the member's data so that a planned reset can be rolled back. */
-  readonly safetyCopy: (planHash: string) => Promise<void>;
-  /** Removes the copy from an earlier attempt at the same plan. */
-  readonly dropSafetyCopy: (planHash: string) => Promise<void>;
-  close(): Promise<void>;
-};
+export type OpenStorage = Required<NodeStorage>;
 
 /**
  * Opens a data directory, which may be new, written by this program or written by braft.
@@ -55,7 +45,6 @@ export async function openStorage(
   const { dataPath, acceptLostVote = false } = options;
   await makeDurableDirectory(fileSystem, dataPath);
   const unlock = await options.lock?.(dataPath);
-  const identify = identifier(fileSystem, options);
   let opened: LogStorage | undefined;
   try {
     await rejectJournaledLog(fileSystem, dataPath);
@@ -70,7 +59,7 @@ export async function openStorage(
     const { lastLogTerm, hasData } = entriesOf(log, snapshots);
     const evidence = { lastLogTerm, mayHaveVoted: isMember || hasData, acceptLostVote };
     const meta = await openRaftMeta(fileSystem, `${dataPath}/raft_meta`, evidence);
-    const identity = known ?? (await identify(hasData));
+    const identity = known ?? (await identityIn(fileSystem, options, hasData));
     const close = async (): Promise<void> => {
       await log.close();
       // Finish pending writes before unlocking: another server may take the directory next.
@@ -101,7 +90,7 @@ async function identifyRestored(
 ): Promise<IdentityStorage> {
   const { dataPath } = options;
   const identify = (directory: string): Promise<IdentityStorage> =>
-    identifier(fileSystem, { ...options, dataPath: directory })(true);
+    identityIn(fileSystem, { ...options, dataPath: directory }, true);
   const identity = await identify(dataPath);
   const planned = identity.current().reset?.planned;
   if (planned?.phase !== 'undoing') return identity;
@@ -110,14 +99,10 @@ async function identifyRestored(
   return identify(dataPath);
 }
 
-/** Returns a function that opens or creates the directory's identity. */
-function identifier(
-  fileSystem: FileSystem,
-  options: StorageOptions,
-): (hasData: boolean) => Promise<IdentityStorage> {
-  const { dataPath, group, peer, clusterId = '', generateIncarnation } = options;
-  return (hasData) =>
-    openIdentity(fileSystem, dataPath, { group, peer, clusterId, generateIncarnation, hasData });
+/** Opens or creates the directory's identity. */
+function identityIn(fileSystem: FileSystem, options: StorageOptions, hasData: boolean) {
+  const { dataPath, clusterId = '' } = options;
+  return openIdentity(fileSystem, dataPath, { ...options, clusterId, hasData });
 }
 
 function openLog(

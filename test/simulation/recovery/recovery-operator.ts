@@ -218,7 +218,6 @@ export class RecoveryOperator {
     const isAsked = spec.approvedPlanHash !== '' && plan !== undefined;
     return {
       name,
-      generation: 1,
       spec,
       status,
       inventory,
@@ -233,7 +232,6 @@ export class RecoveryOperator {
         deleting: false,
         paused: false,
         hibernate: false,
-        mode: 'PlanOnly',
         graceMs: GRACE_MS,
         noLeaderForMs: this.#noLeaderForMs(),
         replicas: this.#parts.servers.length,

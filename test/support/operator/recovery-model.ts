@@ -208,7 +208,6 @@ export function observeModel(
   const replicas = ordinals(count).map((ordinal) => replica(ordinal, 'Read'));
   return {
     name: 'c-recovery-1',
-    generation: 1,
     now: NOW,
     olderUnfinished: undefined,
     spec: spec({ resolution, approvedPlanHash: approved ? HASH : '' }),

@@ -121,15 +121,11 @@ export class NetworkTransport implements Transport, AsyncDisposable {
     else this.#scheduleFlush();
   }
 
-  openCopy({ group, peer, copyId }: CopyRequest): SnapshotCopyClient {
+  openCopy(request: CopyRequest): SnapshotCopyClient {
     const client = new GrpcSnapshotCopyClient({
-      group,
-      peer,
-      copyId,
+      ...this.#context,
+      ...request,
       timeoutMs: this.#context.limits.copyTimeoutMs,
-      clock: this.#context.clock,
-      secret: this.#context.secret,
-      credentials: this.#context.credentials,
       closed: () => {
         this.#copies.delete(client);
       },

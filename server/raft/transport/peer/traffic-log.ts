@@ -49,24 +49,11 @@ export class TrafficLog {
     return Object.fromEntries(this.#counts);
   }
 
-  /** Counts an event and logs a warning about the peer `about`. Remote text is escaped. */
+  /** Counts an event and logs a rate-limited warning about the peer `about`. Remote text is escaped. */
   warn(event: TrafficEvent, message: string, about: string, why: string): void {
     this.count(event);
-    this.#logWithRateLimit(event, { message, about, why });
-  }
-
-  /** Counts an event and logs it without a rate limit. */
-  info(event: TrafficEvent, message: string, about: string): void {
-    this.count(event);
-    this.#logger.info(message, { peer: printable(about) });
-  }
-
-  #logWithRateLimit(
-    event: TrafficEvent,
-    line: { readonly message: string; readonly about: string; readonly why: string },
-  ): void {
     const now = this.#clock.now();
-    const key = `${event} ${line.about} ${line.why}`;
+    const key = `${event} ${about} ${why}`;
     const known = this.#warnings.get(key);
     if (known !== undefined && now - known.loggedAt < REPEAT_AFTER_MS) {
       known.suppressed++;
@@ -76,11 +63,17 @@ export class TrafficLog {
       if (!this.#evictExpired(now)) return;
     }
     this.#warnings.set(key, { loggedAt: now, suppressed: 0 });
-    this.#logger.warn(line.message, {
-      peer: printable(line.about),
-      reason: printable(line.why),
+    this.#logger.warn(message, {
+      peer: printable(about),
+      reason: printable(why),
       ...(known !== undefined && known.suppressed > 0 && { suppressed: known.suppressed }),
     });
+  }
+
+  /** Counts an event and logs it without a rate limit. */
+  info(event: TrafficEvent, message: string, about: string): void {
+    this.count(event);
+    this.#logger.info(message, { peer: printable(about) });
   }
 
   /** Evicts expired warnings. Returns false if there is still no space for a new one. */

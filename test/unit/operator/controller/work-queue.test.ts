@@ -123,19 +123,13 @@ describe('WorkQueue, after shutdown,', () => {
     expect([queue.length, clock.pending]).toEqual([0, 0]);
   });
 
-  it('is drained when the last key is done, and does not requeue it', async () => {
+  it('does not requeue a key that is done after shutdown', async () => {
     const { queue } = setUp();
     queue.add('a');
     await queue.get();
-    let isDrained = false;
-    void queue.drained().then(() => (isDrained = true));
     queue.add('a');
     queue.shutDown();
-    await settled();
-    expect(isDrained).toBe(false);
     queue.done('a');
-    await settled();
-    expect(isDrained).toBe(true);
     expect(await queue.get()).toBeUndefined();
   });
 });

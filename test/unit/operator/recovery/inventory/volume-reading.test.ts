@@ -20,7 +20,6 @@ describe('the report of a reader', () => {
       type: 'read',
       report: {
         serving: false,
-        leader: false,
         verified: true,
         corruption: '',
         voters: [0, 1],
