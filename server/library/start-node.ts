@@ -101,10 +101,7 @@ export async function startNode<Context = unknown>(
     bootstrap = false,
   } = options;
   const peer = parsePeer(options.peer);
-  const initialVoters = parseVoters(options.voters ?? [], peer);
-  if (bootstrap && initialVoters.size === 0) {
-    throw new RaftError('EINVAL', 'bootstrap: a new group needs voters; list them in voters');
-  }
+  const initialVoters = parseVoters(options, peer);
   checkStateMachine(stateMachine);
   const { host, port } = peerFields(peer);
   const { listenAddress = host } = options;
@@ -191,7 +188,13 @@ function parsePeer(text: string): PeerId {
   return parsed.peer;
 }
 
-function parseVoters(voters: readonly string[], peer: PeerId): ReadonlySet<PeerId> {
+function parseVoters(
+  { voters = [], bootstrap = false }: Pick<StartNodeOptions, 'voters' | 'bootstrap'>,
+  peer: PeerId,
+): ReadonlySet<PeerId> {
+  if (bootstrap && voters.length === 0) {
+    throw new RaftError('EINVAL', 'bootstrap: a new group needs voters; list them in voters');
+  }
   const parsed = parsePeers([voters].flat().join(','));
   if (!parsed.ok) throw new RaftError('EINVAL', `voters: ${parsed.reason}`);
   if (parsed.peers.size > 0 && !parsed.peers.has(peer)) {

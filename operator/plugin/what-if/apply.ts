@@ -26,10 +26,7 @@ export function apply(action: Action, observed: Observed): Observed {
 function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observed): Observed {
   switch (action.type) {
     case 'recordClusterId':
-      return {
-        ...observed,
-        status: { ...observed.status, clusterID: action.clusterId ?? PLANNED },
-      };
+      return withClusterId(observed, action.clusterId);
     case 'createStatefulSet':
       return withReplicas(withStatefulSet(observed), action.replicas);
     case 'setReplicas':
@@ -47,7 +44,7 @@ function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observe
     case 'changePeers':
       return withVoters(observed, action.voters);
     case 'transferLeader':
-      return withGroup(observed, { leader: action.to, term: (observed.group?.term ?? 0) + 1 });
+      return withLeader(observed, action.to);
     case 'applyTemplate':
       return withTemplate(observed, PLANNED, observed.templateHash);
     case 'rollBack': {
@@ -268,6 +265,14 @@ function withoutClaim(observed: Observed, ordinal: number): Observed {
   if (!observed.pods.some((pod) => pod.ordinal === ordinal)) return { ...observed, claims };
   const renewed = { ...observed, claims: [...claims, newClaim(observed, ordinal)] };
   return withPod(renewed, ordinal, newPod(renewed, ordinal));
+}
+
+function withClusterId(observed: Observed, clusterID = PLANNED): Observed {
+  return { ...observed, status: { ...observed.status, clusterID } };
+}
+
+function withLeader(observed: Observed, leader: number): Observed {
+  return withGroup(observed, { leader, term: (observed.group?.term ?? 0) + 1 });
 }
 
 function withGroup(observed: Observed, change: Partial<GroupView>): Observed {
