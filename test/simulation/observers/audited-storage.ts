@@ -12,6 +12,8 @@ type Owner = {
   readonly peer: PeerId;
   readonly tracker: DiskTracker;
   readonly verifier: Verifier;
+  /** Checks the disk after a log truncation has become durable. */
+  readonly checkTruncation: () => void;
 };
 
 /** Wraps a node's storage and records everything that it reports as durable. */
@@ -49,13 +51,15 @@ function auditedIdentity(identity: IdentityStorage, { tracker, verifier }: Owner
   };
 }
 
-function auditedLog(log: LogStorage, { peer, tracker, verifier }: Owner): LogStorage {
+function auditedLog(log: LogStorage, owner: Owner): LogStorage {
+  const { peer, tracker, verifier, checkTruncation } = owner;
   return {
     recovered: log.recovered,
     write: async (write) => {
       tracker.durable.writeStarted(write);
       await log.write(write);
       tracker.durable.writeDurable(write);
+      if (write.truncateFrom !== undefined) verifier.verify(checkTruncation);
     },
     read: async (range) => {
       const entries = await log.read(range);

@@ -31,6 +31,7 @@ import type {
 } from '../clients/counter-service.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { Settings } from '../settings.ts';
+import { checkErasedTail } from '../checkers/erased-tail.ts';
 import type { SimulatedClock } from '../runtime/simulated-clock.ts';
 import type { DiskTracker } from '../observers/disk-tracker.ts';
 import type { SimulatedDisk } from '../../support/simulated-disk.ts';
@@ -182,10 +183,11 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const node = new Node<Proposal>(GROUP, peer);
   const stateHash = (): string => machine.state.hash().toString(16);
   const audit = { peer, tracker, verifier, stateHash, onError: parts.onError };
+  const checkTruncation = (): void => checkErasedTail(server.disk, settings.faultKinds);
   await node.init({
     ...timingOf(settings, server.starts),
     stateMachine: auditedStateMachine(bug.machine?.(machine) ?? machine, audit),
-    storage: auditedStorage(storage, { peer, tracker, verifier }),
+    storage: auditedStorage(storage, { peer, tracker, verifier, checkTruncation }),
     transport: transportOf(parts, () => identity().lineage),
     clock,
     logger: silentLogger,
