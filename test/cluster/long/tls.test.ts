@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { X509Certificate } from 'node:crypto';
 import { TestAuthority } from '../../support/certificates.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
@@ -14,16 +15,17 @@ const authority = await TestAuthority.create('test cluster CA');
 const cluster = new ClusterUnderTest(NAMESPACE);
 const operator = new OperatorProcess('tls');
 
-/** Creates or updates a TLS Secret in the format of cert-manager. */
-async function applyCertificate(name: string, names: readonly string[]): Promise<void> {
+/** Creates or updates a TLS Secret in cert-manager's format and returns its expiry date. */
+async function applyCertificate(name: string, names: readonly string[]): Promise<string> {
   const { cert, key } = await authority.issue({ names });
-  return apply({
+  await apply({
     apiVersion: 'v1',
     kind: 'Secret',
     type: 'kubernetes.io/tls',
     metadata: { name, namespace: NAMESPACE },
     stringData: { 'tls.crt': cert, 'tls.key': key, 'ca.crt': authority.cert },
   });
+  return new X509Certificate(cert).validTo;
 }
 
 /** Returns each pod's UID and restart count, which change when a pod is replaced or restarted. */
@@ -89,8 +91,11 @@ describe('enabling TLS on a running AtomicCluster', () => {
     'loads a renewed certificate without a restart',
     async () => {
       const before = await podInstances();
-      await applyCertificate('members', [MEMBERS, 'renewed.tls.test']);
-      await cluster.conditionIs('TLSReady', 'False/Renewing');
+      const expiry = await applyCertificate('members', [MEMBERS, 'renewed.tls.test']);
+      // The members can load it before the operator checks, so the reason Renewing may never appear.
+      await cluster.eventually('all members present the renewed certificate', async () =>
+        JSON.stringify(await cluster.status()).includes(`valid until ${expiry}`),
+      );
       await cluster.conditionIs('TLSReady', 'True/CertificateActive');
       await cluster.ready(3);
       expect(await podInstances()).toEqual(before);
