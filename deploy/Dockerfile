@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 # A single image with the server, the operator and the client. The cluster tests use an image with
-# the same contents, built without a Docker daemon (test/cluster/environment/images.ts).
+# the same contents, built without a Docker daemon (scripts/local-kubernetes/images.ts).
 #
 #   docker build -f deploy/Dockerfile -t atomicraft:0.1.0 \
 #     --build-arg NODE_IMAGE=node:24-bookworm-slim@sha256:<digest> .

@@ -5,8 +5,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { parse } from 'yaml';
-import { run } from './environment/command.ts';
-import { findPrograms } from './environment/programs.ts';
+import { run } from '../../scripts/local-kubernetes/command.ts';
+import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { externalKubeconfig } from './support/cluster-access.ts';
 import { CLUSTER_CHART, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
 

@@ -21,7 +21,7 @@ import {
   STATEFUL_SETS,
 } from '../../operator/resources/resource-types.ts';
 import { podTemplate, statefulSet } from '../../operator/resources/stateful-set.ts';
-import { eventually } from './environment/wait.ts';
+import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { OTHER_NAMESPACE, GuardedApiServer, NAMESPACE } from './support/guarded-api-server.ts';
 
 const MINUTES = 60_000;

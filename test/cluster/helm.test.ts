@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { PRODUCT_IMAGE } from './environment/images.ts';
+import { PRODUCT_IMAGE } from '../../scripts/local-kubernetes/images.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { CLUSTER_CHART, helm, OPERATOR_CHART, trimDocuments } from './support/helm.ts';
 import { apply, get, kubectl, restrictedNamespace } from './support/kubectl.ts';

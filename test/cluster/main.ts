@@ -2,10 +2,14 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { wholeNumber } from '../../client/cli/commands/arguments.ts';
-import { CONTROL_PLANE_NAMESPACE } from './environment/addresses.ts';
-import { runningPrograms, startTestCluster, stopTestCluster } from './environment/test-cluster.ts';
-import { inNamespace } from './environment/network.ts';
-import { ADMIN_KUBECONFIG } from './environment/paths.ts';
+import { CONTROL_PLANE_NAMESPACE } from '../../scripts/local-kubernetes/addresses.ts';
+import {
+  runningPrograms,
+  startTestCluster,
+  stopTestCluster,
+} from '../../scripts/local-kubernetes/test-cluster.ts';
+import { inNamespace } from '../../scripts/local-kubernetes/network.ts';
+import { ADMIN_KUBECONFIG } from '../../scripts/local-kubernetes/paths.ts';
 import { crashNode, restartNode } from './support/nodes.ts';
 
 const print = (line: string): void => {

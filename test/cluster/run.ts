@@ -4,7 +4,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
-import { startTestCluster, stopTestCluster } from './environment/test-cluster.ts';
+import { startTestCluster, stopTestCluster } from '../../scripts/local-kubernetes/test-cluster.ts';
 
 const NODES = 3;
 const PROJECT = resolve(import.meta.dirname, '../..');

@@ -7,7 +7,7 @@ import { historyToJson, type History } from '../../client/testing/history.ts';
 import { runLoad, type LoadOptions, type LoadReport } from '../../client/testing/load.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { pauseFor } from '../../client/cli/terminal.ts';
-import { eventually } from '../cluster/environment/wait.ts';
+import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import type { ClusterProcess, ServerProcess } from '../support/cluster-process.ts';
 import type { SmallDisk } from '../support/small-disk.ts';

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { succeeds } from '../cluster/environment/command.ts';
+import { succeeds } from '../../scripts/local-kubernetes/command.ts';
 
 /**
  * Creates private network, mount and PID namespaces, which are removed with their contents on exit.

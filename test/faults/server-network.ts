@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
-import { run } from '../cluster/environment/command.ts';
-import { inNamespace } from '../cluster/environment/network.ts';
+import { run } from '../../scripts/local-kubernetes/command.ts';
+import { inNamespace } from '../../scripts/local-kubernetes/network.ts';
 import type { Hosts } from '../support/cluster-process.ts';
 
 /** A network endpoint: a server number, or the clients. */

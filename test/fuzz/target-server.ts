@@ -7,7 +7,7 @@ import { connect as connectTls } from 'node:tls';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
-import { TestAuthority, writeTlsFolder } from '../support/certificates.ts';
+import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { peerId } from '../support/transport-host.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';

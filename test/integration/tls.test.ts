@@ -10,7 +10,7 @@ import { RaftServiceClient } from '../../proto/gen/raft/v1/raft.ts';
 import { MembershipClient } from '../../client/admin/membership-client.ts';
 import { dialingFrom } from '../../client/connection/tls.ts';
 import { TlsCredentials } from '../../proto/security/tls-credentials.ts';
-import { TestAuthority, writeTlsFolder } from '../support/certificates.ts';
+import { TestAuthority, writeTlsFolder } from '../../scripts/certificate-authority.ts';
 import { ClusterProcess, runProgram } from '../support/cluster-process.ts';
 
 const FIRST_PORT = 27_600;

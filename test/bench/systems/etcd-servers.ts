@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { eventually } from '../../cluster/environment/wait.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { metricOf } from './metric.ts';
 import type { Progress, ServerPids, Servers } from './target.ts';
 

@@ -9,7 +9,7 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { eventually } from '../../cluster/environment/wait.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { HANG_GUARD_MS } from './target.ts';
 
 const CONNECTIONS = 16;

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { run } from '../../cluster/environment/command.ts';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
 
 /** A program of a Go module in this repository. */
 export type GoProgram = {

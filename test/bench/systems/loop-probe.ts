@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { eventually } from '../../cluster/environment/wait.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { PROBE_FOLDER, type LoopDelay } from './loop-probe-server.ts';
 
 export type { LoopDelay };

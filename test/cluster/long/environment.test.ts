@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { PRODUCT_IMAGE } from '../environment/images.ts';
-import { eventually } from '../environment/wait.ts';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { apply, kubectl } from '../support/kubectl.ts';
 
 const NAMESPACE = 'counters';

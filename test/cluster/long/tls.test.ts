@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { X509Certificate } from 'node:crypto';
-import { TestAuthority } from '../../support/certificates.ts';
+import { TestAuthority } from '../../../scripts/certificate-authority.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
 import { apply, kubectlError, restrictedNamespace } from '../support/kubectl.ts';

@@ -14,8 +14,8 @@ import {
 } from '../../../operator/api/crd.ts';
 import { ApiClient } from '../../../operator/controller/api-client.ts';
 import type { ResourceType } from '../../../operator/controller/kubernetes-object.ts';
-import { findPrograms, type ProgramName } from '../environment/programs.ts';
-import { eventually } from '../environment/wait.ts';
+import { findPrograms, type ProgramName } from '../../../scripts/local-kubernetes/programs.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 
 const PROGRAMS: readonly ProgramName[] = ['etcd', 'kube-apiserver', 'kube-controller-manager'];
 const LOOPBACK = '127.0.0.1';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { CONTROL_PLANE_NAMESPACE } from '../environment/addresses.ts';
-import { runningPrograms } from '../environment/test-cluster.ts';
-import { run } from '../environment/command.ts';
-import { inNamespace } from '../environment/network.ts';
-import { ADMIN_KUBECONFIG } from '../environment/paths.ts';
+import { CONTROL_PLANE_NAMESPACE } from '../../../scripts/local-kubernetes/addresses.ts';
+import { runningPrograms } from '../../../scripts/local-kubernetes/test-cluster.ts';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
+import { inNamespace } from '../../../scripts/local-kubernetes/network.ts';
+import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
 
 /** The kubeconfig of the user's cluster, or undefined if the tests run on the test cluster. */
 export const externalKubeconfig = process.env['KUBECONFIG'];

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { AtomicClusterStatus } from '../../../operator/api/atomic-cluster.ts';
-import { eventually } from '../environment/wait.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { apply, get, kubectl } from './kubectl.ts';
 
 /** Limit on every wait. It only guards against hangs. */

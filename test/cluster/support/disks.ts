@@ -1,6 +1,6 @@
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { RUN_FOLDER } from '../environment/paths.ts';
+import { RUN_FOLDER } from '../../../scripts/local-kubernetes/paths.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import { PRODUCT_IMAGE } from '../environment/images.ts';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { apply } from './kubectl.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 

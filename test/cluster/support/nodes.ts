@@ -1,9 +1,9 @@
-import { nodeAddresses } from '../environment/addresses.ts';
-import { runningPrograms } from '../environment/test-cluster.ts';
-import { restartApiServer } from '../environment/control-plane.ts';
-import { killDaemon } from '../environment/daemon.ts';
-import { nodeDaemon, startNode } from '../environment/node.ts';
-import { eventually } from '../environment/wait.ts';
+import { nodeAddresses } from '../../../scripts/local-kubernetes/addresses.ts';
+import { runningPrograms } from '../../../scripts/local-kubernetes/test-cluster.ts';
+import { restartApiServer } from '../../../scripts/local-kubernetes/control-plane.ts';
+import { killDaemon } from '../../../scripts/local-kubernetes/daemon.ts';
+import { nodeDaemon, startNode } from '../../../scripts/local-kubernetes/node.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { kubectl } from './kubectl.ts';
 
 /** Maximum number of nodes of a test cluster. */

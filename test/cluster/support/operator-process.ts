@@ -2,8 +2,8 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { LOGS_FOLDER } from '../environment/daemon.ts';
-import { PRODUCT_IMAGE } from '../environment/images.ts';
+import { LOGS_FOLDER } from '../../../scripts/local-kubernetes/daemon.ts';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { withClusterAccess } from './cluster-access.ts';
 
 const MAIN = resolve(import.meta.dirname, '../../../operator/main.ts');

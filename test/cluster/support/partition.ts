@@ -1,9 +1,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CONTROL_PLANE_IP, nodeAddresses, type NodeAddress } from '../environment/addresses.ts';
-import { run } from '../environment/command.ts';
-import { inNamespace } from '../environment/network.ts';
+import {
+  CONTROL_PLANE_IP,
+  nodeAddresses,
+  type NodeAddress,
+} from '../../../scripts/local-kubernetes/addresses.ts';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
+import { inNamespace } from '../../../scripts/local-kubernetes/network.ts';
 
 const NODES_MAX = 9;
 const CHAINS = ['INPUT', 'OUTPUT', 'FORWARD'];

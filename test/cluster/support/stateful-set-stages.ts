@@ -12,7 +12,7 @@ import {
 import { podTemplate, statefulSet } from '../../../operator/resources/stateful-set.ts';
 import { hashOf, World } from '../../model/kubernetes.ts';
 import { SimulationRandom } from '../../simulation/random.ts';
-import { eventually } from '../environment/wait.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { FakeNodes } from './fake-nodes.ts';
 

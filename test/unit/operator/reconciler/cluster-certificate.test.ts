@@ -5,7 +5,7 @@ import type { PodObject } from '../../../../operator/observation/kubernetes-obje
 import type { Replica } from '../../../../operator/observation/replicas.ts';
 import type { KubernetesObject } from '../../../../operator/controller/kubernetes-object.ts';
 import type { SecretObject } from '../../../../operator/resources/secret-content.ts';
-import { TestAuthority } from '../../../support/certificates.ts';
+import { TestAuthority } from '../../../../scripts/certificate-authority.ts';
 
 const CLUSTER = { namespace: 'demo', name: 'c' };
 const MEMBERS = '*.c-peer.demo.svc';

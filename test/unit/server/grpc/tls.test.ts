@@ -18,7 +18,11 @@ import { NameRule } from '../../../../proto/security/name-rule.ts';
 import { TlsCredentials } from '../../../../proto/security/tls-credentials.ts';
 import type { DialingTls } from '../../../../proto/security/tls-dialing.ts';
 import { tlsFromFolder, type TlsSource } from '../../../../proto/security/tls-identity.ts';
-import { otherKey, TestAuthority, writeTlsFolder } from '../../../support/certificates.ts';
+import {
+  otherKey,
+  TestAuthority,
+  writeTlsFolder,
+} from '../../../../scripts/certificate-authority.ts';
 import { addEcho, EchoClient } from '../../../support/echo-service.ts';
 import { RecordingLogger } from '../../../support/transport-host.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { NameRule } from '../../../../../proto/security/name-rule.ts';
 import type { ServerTls } from '../../../../../server/grpc/tls-acceptor.ts';
 import { tlsFromFolder } from '../../../../../proto/security/tls-identity.ts';
-import { TestAuthority, writeTlsFolder } from '../../../../support/certificates.ts';
+import { TestAuthority, writeTlsFolder } from '../../../../../scripts/certificate-authority.ts';
 import { heartbeat, TransportHost, until } from '../../../../support/transport-host.ts';
 
 const PEERS = '*.c-peer.demo.svc';

@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { TestAuthority, type CertificateRequest, type Pem } from '../../support/certificates.ts';
+import { TestAuthority, type CertificateRequest, type Pem } from '../certificate-authority.ts';
 import { API_SERVICE_IP, API_URL, CONTROL_PLANE_IP, type NodeAddress } from './addresses.ts';
 import { PKI_FOLDER } from './paths.ts';
 

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { run } from './command.ts';
 
-const INSTALLER = resolve(import.meta.dirname, '../../../scripts/install-packages.sh');
+const INSTALLER = resolve(import.meta.dirname, '../install-packages.sh');
 
 /** The Debian packages that the test cluster needs, as `PACKAGE[=PROGRAM]`. */
 const PACKAGES = [

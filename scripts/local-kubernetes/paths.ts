@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 
 /** Root folder of all files of the test cluster. */
-export const CLUSTER_FOLDER = resolve(import.meta.dirname, '../../../.cache/cluster');
+export const CLUSTER_FOLDER = resolve(import.meta.dirname, '../../.cache/cluster');
 
 /** Keys, certificates and kubeconfigs. */
 export const PKI_FOLDER = join(CLUSTER_FOLDER, 'pki');

@@ -25,7 +25,7 @@ type LockFile = {
 };
 
 const BUSYBOX = '/bin/busybox';
-const PROJECT = resolve(import.meta.dirname, '../../..');
+const PROJECT = resolve(import.meta.dirname, '../..');
 /** glibc loads these for name resolution at run time, so ldd does not list them. */
 const NAME_SERVICE_LIBRARIES = ['libnss_dns.so.2', 'libnss_files.so.2', 'libresolv.so.2'];
 /** BusyBox commands for tests and for debugging inside a container. */

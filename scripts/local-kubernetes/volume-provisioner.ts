@@ -3,13 +3,13 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { ApiClient } from '../../../operator/controller/api-client.ts';
-import { systemClock } from '../../../operator/controller/clock.ts';
-import { keyText, type KubernetesObject } from '../../../operator/controller/kubernetes-object.ts';
-import { silentLogger } from '../../../operator/controller/logger.ts';
-import { ObjectStore } from '../../../operator/controller/object-store.ts';
-import { Reflector } from '../../../operator/controller/reflector.ts';
-import { CLAIMS, VOLUMES } from '../../../operator/resources/resource-types.ts';
+import { ApiClient } from '../../operator/controller/api-client.ts';
+import { systemClock } from '../../operator/controller/clock.ts';
+import { keyText, type KubernetesObject } from '../../operator/controller/kubernetes-object.ts';
+import { silentLogger } from '../../operator/controller/logger.ts';
+import { ObjectStore } from '../../operator/controller/object-store.ts';
+import { Reflector } from '../../operator/controller/reflector.ts';
+import { CLAIMS, VOLUMES } from '../../operator/resources/resource-types.ts';
 import { RUN_FOLDER } from './paths.ts';
 import { PROVISIONER, STORAGE_CLASSES } from './storage-classes.ts';
 
