@@ -195,6 +195,7 @@ function controllerOf(components: Components): Controller {
   const { queue, options, clock, metrics, logger } = components;
   const reconciler = new ClusterReconciler({
     ...components,
+    operatorNamespace: options.podNamespace ?? options.leaseNamespace,
     image: options.image,
     maxConcurrentRolls: options.maxConcurrentRolls,
   });

@@ -17,6 +17,8 @@ export type OperatorOptions = {
   readonly logLevel: string;
   readonly logFormat: 'human' | 'json';
   readonly podName: string;
+  /** Namespace of the operator's pod. Default: that of the Lease. */
+  readonly podNamespace?: string;
 };
 
 const WORKERS_MAX = 256;
@@ -68,6 +70,7 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
         .choices(['human', 'json'])
         .default('json'),
     )
+    .addOption(new Option('--pod-namespace <name>').env('POD_NAMESPACE').hideHelp())
     .addOption(new Option('--pod-name <name>').env('POD_NAME').default('operator').hideHelp());
   program.parse([...argv], { from: 'user' });
   return program.opts<OperatorOptions>();

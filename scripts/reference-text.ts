@@ -4,6 +4,8 @@ import { atomicClusterDefinition, atomicClusterRecoveryDefinition } from '../ope
 
 type Schema = {
   readonly type?: string;
+  /** Names a standard Kubernetes type, whose fields the reference does not repeat. */
+  readonly title?: string;
   readonly description?: string;
   readonly default?: unknown;
   readonly enum?: readonly unknown[];
@@ -116,7 +118,7 @@ function fieldsOf(
   return Object.entries(properties).flatMap(([name, field]) => {
     const path = `${prefix}${name}`;
     if (field.properties !== undefined) return fieldsOf(field.properties, `${path}.`);
-    const inside = field.items?.properties;
+    const inside = field.items?.title === undefined ? field.items?.properties : undefined;
     if (inside !== undefined) return [[path, field], ...fieldsOf(inside, `${path}[].`)] as const;
     return [[path, field]] as const;
   });

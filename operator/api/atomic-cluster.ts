@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { DURATION_PATTERN } from './duration.ts';
+import { networkPolicySchema } from './network-policy.ts';
 import { QUANTITY_PATTERN } from './quantity.ts';
 
 /** API group, version and names of the AtomicCluster resource. */
@@ -331,15 +332,7 @@ export const atomicClusterSpecSchema = z
       })
       .prefault({})
       .meta({ description: 'The Service that clients connect to.' }),
-    networkPolicy: z
-      .object({
-        enabled: flag(
-          true,
-          'Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and health ports.',
-        ),
-      })
-      .prefault({})
-      .meta({ description: 'NetworkPolicy of the pods.' }),
+    networkPolicy: networkPolicySchema.prefault({}),
     monitoring: z
       .object({
         serviceMonitor: z.enum(['Enabled', 'Disabled']).default('Disabled').meta({

@@ -30,6 +30,8 @@ export type MaintenanceDependencies = OwnerDependencies & {
   readonly objects: ClusterObjects;
   /** Collects rejected writes. */
   readonly attempts: WriteAttempts;
+  /** Namespace of the operator's pods. */
+  readonly operatorNamespace: string;
 };
 
 /**
@@ -40,7 +42,7 @@ export type MaintenanceDependencies = OwnerDependencies & {
  * @throws ApiError if the API server is unreachable.
  */
 export async function maintain(observed: Observed, deps: MaintenanceDependencies): Promise<void> {
-  const desired = desiredObjects(observed, deps.owner);
+  const desired = desiredObjects(observed, deps.owner, deps.operatorNamespace);
   await adoptStatefulSet(deps);
   await applyDesired(desired, deps);
   await deleteObsolete(desired, deps);

@@ -65,6 +65,8 @@ export type ReconcilerOptions = {
   readonly connect: ConnectReplica;
   /** Unique ID of this operator process; never reused. */
   readonly instance: string;
+  /** Namespace of the operator's pods, which NetworkPolicies must allow. */
+  readonly operatorNamespace: string;
   /** Server image to use when the spec names none. */
   readonly image: ImageName;
   /**
@@ -141,7 +143,7 @@ export class ClusterReconciler {
     memory: Memory,
     context: ReconcileContext,
   ): Promise<ReconcileResult> {
-    const { api, stores, clock } = this.#options;
+    const { api, stores, clock, operatorNamespace } = this.#options;
     const objects = withoutFormerPods(stores.objectsOf(cluster));
     const attempts = new WriteAttempts(memory.writeFailures, clock.now());
     const owner = { ...ownerOf(cluster), controller: true, blockOwnerDeletion: true };
@@ -172,7 +174,7 @@ export class ClusterReconciler {
     let next = this.#rollSlots.plan(keyText(cluster.metadata), observed);
     context.signal.throwIfAborted();
     if (!observed.deleting && !observed.spec.paused) {
-      await maintain(observed, { api, stores, objects, owner, attempts });
+      await maintain(observed, { api, stores, objects, owner, attempts, operatorNamespace });
       await this.#reconcileSecret(reconciliation);
       await this.#reconcileMonitor(observed, reconciliation);
       next = await this.#act(observation, next, reconciliation);

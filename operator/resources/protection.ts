@@ -1,3 +1,4 @@
+import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { quorumOf } from '../observation/membership.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { commonLabels, LABELS, PORTS, selectorLabels, type ClusterName } from './names.ts';
@@ -41,17 +42,43 @@ export function serviceAccount(
 }
 
 /**
- * Returns a NetworkPolicy that opens only the server's ports. The shared secret authenticates peers
- * and administrators.
+ * Returns a NetworkPolicy that opens only the server's ports, to all sources or to those that the
+ * spec lists. Probes need no rule, because a pod always accepts connections from its own node.
  */
-export function networkPolicy({ namespace, name }: ClusterName, owner: OwnerReference): WithSpec {
-  const port = (number: number) => ({ port: number, protocol: 'TCP' });
+export function networkPolicy(
+  { namespace, name, spec }: ClusterName & { readonly spec: AtomicClusterSpec },
+  owner: OwnerReference,
+  operatorNamespace: string,
+): WithSpec {
+  const { allowedSources, metricsSources = [] } = spec.networkPolicy;
+  const ports = Object.values(PORTS).map(tcpPort);
+  const ownSources = [
+    // The members, the operator's Jobs and the pod of `helm test`.
+    { podSelector: { matchLabels: { [LABELS.cluster]: name } } },
+    {
+      namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': operatorNamespace } },
+      podSelector: { matchLabels: OPERATOR_POD_LABELS },
+    },
+  ];
+  // A rule with an empty `from` allows all sources, so no such rule may be rendered.
+  const metricsRules =
+    metricsSources.length === 0 ? [] : [{ from: metricsSources, ports: [tcpPort(PORTS.http)] }];
+  const ingress =
+    allowedSources === undefined
+      ? [{ ports }]
+      : [{ from: [...ownSources, ...allowedSources], ports }, ...metricsRules];
   return {
     metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
-    spec: {
-      podSelector: { matchLabels: selectorLabels(name) },
-      policyTypes: ['Ingress'],
-      ingress: [{ ports: Object.values(PORTS).map(port) }],
-    },
+    spec: { podSelector: { matchLabels: selectorLabels(name) }, policyTypes: ['Ingress'], ingress },
   };
+}
+
+/** Labels that the operator's chart sets on its pods, whatever the name of the release. */
+const OPERATOR_POD_LABELS = {
+  'app.kubernetes.io/name': 'atomic-operator',
+  'app.kubernetes.io/component': 'operator',
+};
+
+function tcpPort(port: number): object {
+  return { port, protocol: 'TCP' };
 }

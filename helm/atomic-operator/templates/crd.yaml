@@ -450,15 +450,262 @@ spec:
                         maxLength: 4096
                       description: Annotations of the client Service.
                 networkPolicy:
-                  description: NetworkPolicy of the pods.
                   default:
                     enabled: true
                   type: object
                   properties:
                     enabled:
                       default: true
-                      description: Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and health ports.
+                      description: Create a NetworkPolicy that allows ingress only on the gRPC, HTTP and health ports. It restricts callers only if allowedSources is set.
                       type: boolean
+                    allowedSources:
+                      description: Sources that may connect, as in `from` of a NetworkPolicy. If unset, all sources are allowed. The members, the operator, its Jobs and `helm test` are always allowed; an empty list allows only those.
+                      x-kubernetes-list-type: atomic
+                      maxItems: 32
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          podSelector:
+                            description: Pods, in the cluster's namespace unless namespaceSelector is set.
+                            type: object
+                            properties:
+                              matchLabels:
+                                description: Labels that must have these values.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 63
+                                  pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              matchExpressions:
+                                description: Requirements that must all be met.
+                                maxItems: 16
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 317
+                                      description: Name of the label.
+                                    operator:
+                                      type: string
+                                      enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                      description: Relation of the label to the values.
+                                    values:
+                                      description: Values for In and NotIn.
+                                      maxItems: 64
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                                  required:
+                                    - key
+                                    - operator
+                                  x-kubernetes-validations:
+                                    - rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                                      message: In and NotIn require values; Exists and DoesNotExist take none
+                          namespaceSelector:
+                            description: Namespaces.
+                            type: object
+                            properties:
+                              matchLabels:
+                                description: Labels that must have these values.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 63
+                                  pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              matchExpressions:
+                                description: Requirements that must all be met.
+                                maxItems: 16
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 317
+                                      description: Name of the label.
+                                    operator:
+                                      type: string
+                                      enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                      description: Relation of the label to the values.
+                                    values:
+                                      description: Values for In and NotIn.
+                                      maxItems: 64
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                                  required:
+                                    - key
+                                    - operator
+                                  x-kubernetes-validations:
+                                    - rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                                      message: In and NotIn require values; Exists and DoesNotExist take none
+                          ipBlock:
+                            description: IP addresses.
+                            type: object
+                            properties:
+                              cidr:
+                                type: string
+                                maxLength: 43
+                                format: cidr
+                                description: Address range, such as 10.1.0.0/16.
+                              except:
+                                description: Ranges within cidr that are not allowed.
+                                maxItems: 32
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 43
+                                  format: cidr
+                            required:
+                              - cidr
+                        title: NetworkPolicyPeer
+                        x-kubernetes-validations:
+                          - rule: has(self.ipBlock) != (has(self.podSelector) || has(self.namespaceSelector))
+                            message: a source needs either ipBlock, or podSelector, namespaceSelector or both
+                    metricsSources:
+                      description: Further sources, such as Prometheus, that may connect only to the HTTP port (metrics and status page). Requires allowedSources.
+                      x-kubernetes-list-type: atomic
+                      maxItems: 32
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          podSelector:
+                            description: Pods, in the cluster's namespace unless namespaceSelector is set.
+                            type: object
+                            properties:
+                              matchLabels:
+                                description: Labels that must have these values.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 63
+                                  pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              matchExpressions:
+                                description: Requirements that must all be met.
+                                maxItems: 16
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 317
+                                      description: Name of the label.
+                                    operator:
+                                      type: string
+                                      enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                      description: Relation of the label to the values.
+                                    values:
+                                      description: Values for In and NotIn.
+                                      maxItems: 64
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                                  required:
+                                    - key
+                                    - operator
+                                  x-kubernetes-validations:
+                                    - rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                                      message: In and NotIn require values; Exists and DoesNotExist take none
+                          namespaceSelector:
+                            description: Namespaces.
+                            type: object
+                            properties:
+                              matchLabels:
+                                description: Labels that must have these values.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 63
+                                  pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              matchExpressions:
+                                description: Requirements that must all be met.
+                                maxItems: 16
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 317
+                                      description: Name of the label.
+                                    operator:
+                                      type: string
+                                      enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                      description: Relation of the label to the values.
+                                    values:
+                                      description: Values for In and NotIn.
+                                      maxItems: 64
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 63
+                                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                                  required:
+                                    - key
+                                    - operator
+                                  x-kubernetes-validations:
+                                    - rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
+                                      message: In and NotIn require values; Exists and DoesNotExist take none
+                          ipBlock:
+                            description: IP addresses.
+                            type: object
+                            properties:
+                              cidr:
+                                type: string
+                                maxLength: 43
+                                format: cidr
+                                description: Address range, such as 10.1.0.0/16.
+                              except:
+                                description: Ranges within cidr that are not allowed.
+                                maxItems: 32
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 43
+                                  format: cidr
+                            required:
+                              - cidr
+                        title: NetworkPolicyPeer
+                        x-kubernetes-validations:
+                          - rule: has(self.ipBlock) != (has(self.podSelector) || has(self.namespaceSelector))
+                            message: a source needs either ipBlock, or podSelector, namespaceSelector or both
+                  description: NetworkPolicy of the pods.
+                  x-kubernetes-validations:
+                    - rule: self.enabled || !has(self.allowedSources)
+                      message: "allowedSources has no effect without a NetworkPolicy: remove it, or set enabled"
+                    - rule: has(self.allowedSources) || !has(self.metricsSources)
+                      message: "all sources are allowed unless allowedSources is set: set it, if only to []"
                 monitoring:
                   description: Monitoring settings.
                   default:

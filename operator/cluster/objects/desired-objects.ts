@@ -25,6 +25,7 @@ export type DesiredObject = { readonly type: ResourceType; readonly object: Kube
 export function desiredObjects(
   observed: Observed,
   owner: OwnerReference,
+  operatorNamespace: string,
 ): readonly DesiredObject[] {
   const { spec, group } = observed;
   const voters = group?.voters.length ?? observed.status.voters ?? 0;
@@ -42,7 +43,7 @@ export function desiredObjects(
       ? [{ type: DISRUPTION_BUDGETS, object: disruptionBudget(observed, sizes, owner) }]
       : []),
     ...(spec.networkPolicy.enabled
-      ? [{ type: NETWORK_POLICIES, object: networkPolicy(observed, owner) }]
+      ? [{ type: NETWORK_POLICIES, object: networkPolicy(observed, owner, operatorNamespace) }]
       : []),
   ];
 }

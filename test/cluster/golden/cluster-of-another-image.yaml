@@ -28,6 +28,9 @@ kind: Pod
 metadata:
   name: numbers-test
   namespace: space
+  labels:
+    # The cluster's NetworkPolicy allows pods with this label.
+    atomicraft.dev/cluster: numbers
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

@@ -23,6 +23,9 @@ kind: Pod
 metadata:
   name: release-test
   namespace: space
+  labels:
+    # The cluster's NetworkPolicy allows pods with this label.
+    atomicraft.dev/cluster: release
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

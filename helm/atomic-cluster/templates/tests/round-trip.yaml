@@ -8,6 +8,9 @@ kind: Pod
 metadata:
   name: {{ $name }}-test
   namespace: {{ .Release.Namespace }}
+  labels:
+    # The cluster's NetworkPolicy allows pods with this label.
+    atomicraft.dev/cluster: {{ $name }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
