@@ -1,18 +1,14 @@
-# syntax=docker/dockerfile:1
-# A single image with the server, the operator and the client. The cluster tests use an image with
-# the same contents, built without a Docker daemon (scripts/local-kubernetes/images.ts).
+# One image with the server, the operator and the client. `npm run deploy` builds it. To build it
+# yourself with docker, podman or buildah, first bundle the programs:
 #
-#   docker build -f deploy/Dockerfile -t atomicraft:0.1.0 \
-#     --build-arg NODE_IMAGE=node:24-bookworm-slim@sha256:<digest> .
-ARG NODE_IMAGE=node:24-bookworm-slim
+#   npm run build:image-files
+#   docker build -f deploy/Dockerfile -t atomicraft:0.1.0 .
+#
+# The bundles are plain JavaScript and the build runs no command, so it needs no npm settings and
+# no emulator for other platforms.
 
-FROM ${NODE_IMAGE} AS build
-WORKDIR /app
-COPY package.json package-lock.json .npmrc ./
-COPY scripts/pinned-node/package.json ./scripts/pinned-node/
-RUN npm ci --ignore-scripts
-COPY . .
-RUN npm run build && npm prune --omit=dev --omit=optional --ignore-scripts
+# Any image with /bin/sh and with Node 24 on its PATH. Append @sha256:DIGEST to pin it.
+ARG NODE_IMAGE=docker.io/library/node:24-bookworm-slim
 
 FROM ${NODE_IMAGE}
 ARG VERSION=0.1.0
@@ -23,14 +19,8 @@ LABEL org.opencontainers.image.title="atomicraft" \
   org.opencontainers.image.version="${VERSION}" \
   org.opencontainers.image.revision="${REVISION}"
 ENV NODE_ENV=production
+# If dist/image is not found, run `npm run build:image-files`.
+COPY dist/image/ /
 WORKDIR /app
-RUN ln -sf /usr/local/bin/node /usr/bin/node \
-  && printf '#!/bin/sh\nexec /usr/bin/node /app/deploy/entrypoint.mjs client "$@"\n' >/usr/bin/atomic \
-  && chmod 755 /usr/bin/atomic \
-  && rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /opt/yarn*
-COPY --from=build /app/package.json ./
-COPY --from=build /app/node_modules ./node_modules
-COPY --from=build /app/dist ./dist
-COPY --from=build /app/deploy/entrypoint.mjs ./deploy/entrypoint.mjs
 USER 65532:65532
-ENTRYPOINT ["/usr/bin/node", "/app/deploy/entrypoint.mjs"]
+ENTRYPOINT ["node", "/app/deploy/entrypoint.mjs"]

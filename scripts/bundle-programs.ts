@@ -8,15 +8,15 @@ type Program = {
    * ESM allows top-level await; CommonJS starts faster because Node loads fewer internal modules.
    */
   readonly format: Extract<Format, 'cjs' | 'esm'>;
-  /** Glob of the files that the program reads at run time. They are copied next to the bundle. */
-  readonly assets?: string;
+  /** Globs of the files that the program reads at run time. They are copied next to the bundle. */
+  readonly assets?: readonly string[];
 };
 
 const PROGRAMS = {
   'atomic-server': {
     entry: 'server/main.ts',
     format: 'cjs',
-    assets: 'server/http/*.{css,html,js}',
+    assets: ['server/http/*.{css,html,js}', 'node_modules/uplot/dist/uPlot.{min.css,iife.min.js}'],
   },
   atomic: { entry: 'server/cli/main.ts', format: 'esm' },
   'atomic-operator': { entry: 'operator/main.ts', format: 'esm' },
@@ -24,7 +24,7 @@ const PROGRAMS = {
 
 const NAMES = ['atomic-server', 'atomic', 'atomic-operator'] as const;
 
-/** Packages that cannot be bundled because they read files from their own folders. */
+/** Packages that read files from their own folders, so only the image bundles them. */
 const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection', '@grpc/proto-loader'];
 
 /** Code prepended to a bundle: CommonJS needs `import.meta.url`, and ESM needs `require`. */
@@ -48,38 +48,69 @@ function fileOf(name: keyof typeof PROGRAMS, root: string): string {
  * separate modules, which shortens server restarts and CLI commands.
  */
 export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'): Promise<string> {
+  await bundleWithAssets(name, root, EXTERNAL_PACKAGES);
+  return fileOf(name, root);
+}
+
+/**
+ * Bundles all programs so that they run without node_modules. Also writes to `../proto`, relative
+ * to `root`. Resolves with the paths of all input files.
+ */
+export async function bundleStandalonePrograms(root: string): Promise<readonly string[]> {
+  const inputs: string[] = [];
+  for (const name of NAMES) inputs.push(...(await bundleWithAssets(name, root, [])));
+  // These packages load `${__dirname}/../../proto`, and __dirname is now the folder of the bundle.
+  for (const folder of ['grpc-health-check/proto/health', '@grpc/reflection/build/proto/grpc']) {
+    const to = join(root, '../proto', basename(folder));
+    cpSync(join('node_modules', folder), to, { recursive: true });
+  }
+  return inputs;
+}
+
+async function bundleWithAssets(
+  name: keyof typeof PROGRAMS,
+  root: string,
+  external: string[],
+): Promise<readonly string[]> {
   const { entry, format, assets }: Program = PROGRAMS[name];
   const outfile = fileOf(name, root);
-  await bundle({
+  const sources = await bundle({
     entryPoints: [entry],
     outfile,
     format,
-    external: EXTERNAL_PACKAGES,
+    external,
     ...(format === 'cjs' && { define: { 'import.meta.url': 'urlOfBundle' } }),
   });
-  if (assets !== undefined) copyAssets(assets, dirname(outfile));
-  return outfile;
+  if (assets === undefined) return sources;
+  const files = globSync(assets);
+  copyAssets(files, dirname(outfile));
+  return [...sources, ...files];
 }
 
-/** Bundles a program and its dependencies, except those in `external`, into one file. */
+/**
+ * Bundles a program and its dependencies, except those in `external`, into one file. Resolves with
+ * the paths of the input files.
+ */
 export async function bundle(
   options: BuildOptions & { readonly outfile: string; readonly format: Program['format'] },
-): Promise<void> {
+): Promise<readonly string[]> {
   const { outfile, format } = options;
-  await build({
+  const { metafile } = await build({
     platform: 'node',
     target: 'node22',
     logLevel: 'warning',
     bundle: true,
     ...options,
+    metafile: true,
     outfile: temporary(outfile),
     banner: { js: BANNERS[format] },
   });
   renameSync(temporary(outfile), outfile);
+  return Object.keys(metafile.inputs);
 }
 
-function copyAssets(assets: string, folder: string): void {
-  for (const asset of globSync(assets)) copy(asset, join(folder, basename(asset)));
+function copyAssets(assets: readonly string[], folder: string): void {
+  for (const asset of assets) copy(asset, join(folder, basename(asset)));
   // gRPC reflection loads these from ../proto, relative to the bundle.
   for (const file of globSync('proto/**/*.proto')) copy(file, join(dirname(folder), file));
 }

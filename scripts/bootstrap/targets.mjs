@@ -11,6 +11,7 @@ const TARGETS = {
   generate: { program: 'node', args: ['scripts/generate.ts'] },
   build: { program: 'node', args: ['scripts/build.ts'] },
   'build:client': { program: 'node', args: ['scripts/build-client.ts'] },
+  'build:image-files': { program: 'node', args: ['scripts/build-image-files.ts'] },
   'build:plugin': { program: 'node', args: ['scripts/build-plugin.ts'] },
   mutants: { program: 'node', args: ['test/simulation/mutants/main.ts'] },
   simulate: { program: 'node', args: ['test/simulation/main.ts'] },

@@ -1,31 +1,27 @@
 import {
+  chmodSync,
   copyFileSync,
-  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { bundle } from '../bundle-programs.ts';
+import { writeImageFiles } from '../image-files.ts';
 import { run, succeeds } from './command.ts';
-import { packImage } from './image.ts';
+import { packImage, type ImageConfig } from './image.ts';
 import { IMAGES_FOLDER } from './paths.ts';
 
 export const PAUSE_IMAGE = 'registry.local/pause:test';
 export const PRODUCT_IMAGE = 'registry.local/atomicraft:test';
 
-type LockFile = {
-  readonly packages: Readonly<
-    Record<string, { readonly dev?: boolean; readonly optional?: boolean }>
-  >;
-};
-
 const BUSYBOX = '/bin/busybox';
-const PROJECT = resolve(import.meta.dirname, '../..');
+const BASE_IMAGE = 'registry.local/node:test';
+const PATH = 'PATH=/usr/local/bin:/usr/bin:/bin';
 /** glibc loads these for name resolution at run time, so ldd does not list them. */
 const NAME_SERVICE_LIBRARIES = ['libnss_dns.so.2', 'libnss_files.so.2', 'libresolv.so.2'];
 /** BusyBox commands for tests and for debugging inside a container. */
@@ -43,9 +39,6 @@ const SHELL_TOOLS = [
   'find',
 ];
 
-/** A wrapper script that provides the `atomic` command inside a container. */
-const ATOMIC = '#!/bin/sh\nexec /usr/bin/node /app/deploy/entrypoint.mjs client "$@"\n';
-
 /** Builds the pause image and the product image. */
 export async function packImages(): Promise<void> {
   // Nodes import every archive in this folder, so remove those of earlier runs.
@@ -55,42 +48,40 @@ export async function packImages(): Promise<void> {
   const pause = { Entrypoint: [BUSYBOX, 'sleep', String(2 ** 31 - 1)], User: '65535:65535' };
   await pack(PAUSE_IMAGE, pause, copyBusybox);
   const config = {
-    Entrypoint: ['/usr/bin/node', '/app/deploy/entrypoint.mjs'],
-    Env: ['PATH=/usr/bin:/bin', 'NODE_ENV=production'],
+    Entrypoint: ['node', '/app/deploy/entrypoint.mjs'],
+    Env: [PATH, 'NODE_ENV=production'],
     WorkingDir: '/app',
     User: '65532:65532',
   };
   await pack(PRODUCT_IMAGE, config, fillProductImage);
 }
 
-/** Creates the same contents as deploy/Dockerfile, without needing a Docker daemon. */
-async function fillProductImage(root: string): Promise<void> {
-  for (const folder of ['proc', 'sys', 'dev', 'data', 'tmp', 'usr/bin', 'bin', 'etc', 'app']) {
-    mkdirSync(join(root, folder), { recursive: true });
-  }
-  await copyProgram(process.execPath, join(root, 'usr/bin/node'), root);
-  await copyBusybox(root);
-  for (const tool of SHELL_TOOLS) symlinkSync('busybox', join(root, 'bin', tool));
-  writeFileSync(join(root, 'usr/bin/atomic'), ATOMIC, { mode: 0o755 });
-  writeFileSync(join(root, 'etc/passwd'), 'nonroot:x:65532:65532::/app:/bin/sh\n');
-  writeFileSync(join(root, 'etc/group'), 'nonroot:x:65532:\n');
-  writeFileSync(join(root, 'etc/nsswitch.conf'), 'hosts: files dns\n');
-  const app = join(root, 'app');
-  await run(process.execPath, [join(PROJECT, 'scripts/build.ts')], { cwd: PROJECT });
-  for (const part of ['dist', 'package.json', 'deploy/entrypoint.mjs']) {
-    cpSync(join(PROJECT, part), join(app, part), { recursive: true });
-  }
-  for (const folder of productionPackages()) {
-    cpSync(join(PROJECT, folder), join(app, folder), { recursive: true, dereference: true });
-  }
+/**
+ * Writes an OCI archive with this machine's Node and BusyBox. It replaces the Node image as the base
+ * of deploy/Dockerfile (NODE_IMAGE) where no registry is reachable. `buildah pull oci-archive:FILE`
+ * loads it and prints its ID.
+ */
+export async function packBaseImage(archive: string): Promise<void> {
+  await pack(BASE_IMAGE, { Env: [PATH] }, fillBaseImage, archive);
 }
 
-/** Returns the folders of the production dependencies in the lock file. */
-function productionPackages(): readonly string[] {
-  const lock = JSON.parse(readFileSync(join(PROJECT, 'package-lock.json'), 'utf8')) as LockFile;
-  return Object.entries(lock.packages)
-    .filter(([folder, { dev, optional }]) => folder !== '' && dev !== true && optional !== true)
-    .map(([folder]) => folder);
+async function fillBaseImage(root: string): Promise<void> {
+  for (const folder of ['proc', 'sys', 'dev', 'tmp', 'usr/local/bin', 'bin', 'etc']) {
+    mkdirSync(join(root, folder), { recursive: true });
+  }
+  await copyProgram(process.execPath, join(root, 'usr/local/bin/node'), root);
+  await copyBusybox(root);
+  for (const tool of SHELL_TOOLS) symlinkSync('busybox', join(root, 'bin', tool));
+  writeFileSync(join(root, 'etc/nsswitch.conf'), 'hosts: files dns\n');
+}
+
+/** Adds the same files to the base as deploy/Dockerfile does, without needing a builder. */
+async function fillProductImage(root: string): Promise<void> {
+  await writeImageFiles(root);
+  await fillBaseImage(root);
+  // Tests run scripts in pods that import the client library.
+  const outfile = join(root, 'app/dist/client/index.js');
+  await bundle({ entryPoints: ['client/index.ts'], outfile, format: 'esm' });
 }
 
 async function copyBusybox(root: string): Promise<void> {
@@ -115,14 +106,16 @@ async function copyProgram(program: string, to: string, root: string): Promise<v
 
 async function pack(
   reference: string,
-  config: Parameters<typeof packImage>[1]['config'],
+  config: ImageConfig,
   fill: (root: string) => Promise<void>,
+  archive = join(IMAGES_FOLDER, `${basename(reference).replace(':', '-')}.tar`),
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'atomicraft-image-'));
   try {
+    // mkdtemp gives access only to the owner, and containers run as other users.
+    chmodSync(root, 0o755);
     await fill(root);
-    const name = reference.slice(reference.lastIndexOf('/') + 1).replace(':', '-');
-    await packImage(root, { reference, config, archive: join(IMAGES_FOLDER, `${name}.tar`) });
+    await packImage(root, { reference, config, archive });
   } finally {
     rmSync(root, { recursive: true, force: true });
   }

@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { basename } from 'node:path';
 import { plain, type HttpResponse, type HttpRequest, type HttpRoutes } from './http-server.ts';
 import type { ClusterView } from './view.ts';
 
@@ -56,10 +57,11 @@ function loadAssets(): ReadonlyMap<string, HttpResponse> {
     contentType: `${type}; charset=utf-8`,
     body: readFileSync(file),
   });
-  const library = (file: string, type: string) => ({
-    ...asset(require.resolve(file), type),
-    cacheable: true,
-  });
+  const library = (file: string, type: string) => {
+    // A bundle has a copy next to it, because the image has no node_modules.
+    const copy = here(basename(file));
+    return { ...asset(existsSync(copy) ? copy : require.resolve(file), type), cacheable: true };
+  };
   return new Map([
     ['/', asset(here('status.html'), 'text/html')],
     ['/assets/status.css', asset(here('status.css'), 'text/css')],

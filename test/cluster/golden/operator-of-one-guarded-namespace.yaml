@@ -557,7 +557,7 @@ spec:
       image: ghcr.io/atomicraft/atomicraft:0.1.0
       imagePullPolicy: IfNotPresent
       command:
-        - /usr/bin/node
+        - node
         - -e
         - |
           // A Service becomes reachable shortly after its pod is ready.

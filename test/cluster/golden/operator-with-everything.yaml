@@ -2993,7 +2993,7 @@ spec:
       image: registry.example/atomicraft:2.0.0
       imagePullPolicy: IfNotPresent
       command:
-        - /usr/bin/node
+        - node
         - -e
         - |
           // A Service becomes reachable shortly after its pod is ready.

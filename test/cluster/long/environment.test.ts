@@ -5,7 +5,7 @@ import { apply, kubectl } from '../support/kubectl.ts';
 
 const NAMESPACE = 'counters';
 const PEERS = [0, 1, 2].map((at) => `counters-${String(at)}.counters-peer.${NAMESPACE}.svc:8300`);
-const CLIENT = ['/usr/bin/node', '/app/deploy/entrypoint.mjs', 'client'];
+const CLIENT = ['node', '/app/deploy/entrypoint.mjs', 'client'];
 
 const labels = { app: 'counters' };
 

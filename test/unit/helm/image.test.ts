@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { programFiles } from '../../../scripts/bundle-programs.ts';
+import { IMAGE_FILES_FOLDER } from '../../../scripts/image-files.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
 const lines = (path: string): readonly string[] =>
@@ -18,8 +19,7 @@ const { version, bin } = JSON.parse(readFileSync(join(PROJECT, 'package.json'), 
 describe('the Dockerfile', () => {
   it('takes its base image only from the build argument, which can pin a digest', () => {
     const bases = dockerfile.filter((line) => line.startsWith('FROM '));
-    expect(bases.length).toBe(2);
-    for (const base of bases) expect(base).toMatch(/^FROM \$\{NODE_IMAGE\}( AS \w+)?$/);
+    expect(bases).toEqual(['FROM ${NODE_IMAGE}']);
   });
 
   it('runs as a non-root user and has the version of the package', () => {
@@ -27,24 +27,14 @@ describe('the Dockerfile', () => {
     expect(dockerfile).toContain(`ARG VERSION=${version}`);
   });
 
-  it('copies only runtime files from the build stage', () => {
-    const kept = dockerfile.flatMap(
-      (line) => /^COPY --from=build \/app\/(\S+)/.exec(line)?.[1] ?? [],
-    );
-    expect(kept).toEqual(['package.json', 'node_modules', 'dist', 'deploy/entrypoint.mjs']);
+  it('runs no command, so a build needs no network and no emulator for other platforms', () => {
+    expect(dockerfile.filter((line) => line.startsWith('RUN '))).toEqual([]);
   });
 
-  it('has a build context with all required paths, each of which exists', () => {
-    const [everything, ...others] = lines('.dockerignore');
-    expect(everything).toBe('*');
-    const paths = others.map((line) => line.replace(/^!/, ''));
-    expect(paths.filter((path) => !existsSync(join(PROJECT, path)))).toEqual([]);
-    const { include } = JSON.parse(readFileSync(join(PROJECT, 'tsconfig.build.json'), 'utf8')) as {
-      readonly include: readonly string[];
-    };
-    const needed = [...include, 'scripts', 'deploy/entrypoint.mjs', 'package-lock.json', '.npmrc'];
-    expect(paths).toEqual(expect.arrayContaining(needed));
-    expect(paths).not.toContain('node_modules');
+  it('copies only the image files, and the build context holds nothing else', () => {
+    const copies = dockerfile.filter((line) => /^(COPY|ADD) /.test(line));
+    expect(copies).toEqual([`COPY ${IMAGE_FILES_FOLDER}/ /`]);
+    expect(lines('.dockerignore')).toEqual(['*', `!${IMAGE_FILES_FOLDER}`]);
   });
 });
 

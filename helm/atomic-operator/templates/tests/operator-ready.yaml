@@ -21,7 +21,7 @@ spec:
       image: {{ include "operator.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       command:
-        - /usr/bin/node
+        - node
         - -e
         - |
           // A Service becomes reachable shortly after its pod is ready.

@@ -1,0 +1,53 @@
+// Defines the files that the image adds to its base. Paths are relative to the project's root.
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { bundleStandalonePrograms } from './bundle-programs.ts';
+import { thirdPartyNotices } from './third-party-notices.ts';
+
+/** The folder that deploy/Dockerfile copies to `/`. */
+export const IMAGE_FILES_FOLDER = 'dist/image';
+
+const ATOMIC_COMMAND = '#!/bin/sh\nexec node /app/deploy/entrypoint.mjs client "$@"\n';
+
+/** Replaces the contents of `IMAGE_FILES_FOLDER`. Must run before each build of deploy/Dockerfile. */
+export async function buildImageFiles(): Promise<void> {
+  rmSync(IMAGE_FILES_FOLDER, { recursive: true, force: true });
+  await writeImageFiles(IMAGE_FILES_FOLDER);
+}
+
+/** Writes the image's files to the empty or missing folder `root`, which represents `/`. */
+export async function writeImageFiles(root: string): Promise<void> {
+  const app = join(root, 'app');
+  const inputs = await bundleStandalonePrograms(join(app, 'dist'));
+  writeFileSync(join(app, 'THIRD-PARTY-NOTICES'), thirdPartyNotices(inputs));
+  writeFileSync(join(app, 'package.json'), runtimeManifest());
+  for (const file of ['LICENSE', 'deploy/entrypoint.mjs']) cpSync(file, join(app, file));
+  const atomic = join(root, 'usr/bin/atomic');
+  mkdirSync(dirname(atomic), { recursive: true });
+  writeFileSync(atomic, ATOMIC_COMMAND);
+  makeWorldReadable(root);
+  chmodSync(atomic, 0o755);
+}
+
+/** Returns a package.json with the fields that Node and `--version` read. */
+function runtimeManifest(): string {
+  const manifest: unknown = JSON.parse(readFileSync('package.json', 'utf8'));
+  return `${JSON.stringify(manifest, ['name', 'version', 'license', 'type'], 2)}\n`;
+}
+
+/** COPY preserves file modes, and the container may run under any UID, whatever the host's umask. */
+function makeWorldReadable(root: string): void {
+  for (const name of ['.', ...readdirSync(root, { recursive: true, encoding: 'utf8' })]) {
+    const path = join(root, name);
+    chmodSync(path, statSync(path).isDirectory() ? 0o755 : 0o644);
+  }
+}
