@@ -124,6 +124,18 @@ export class ReplicaClient implements Disposable {
     await this.#call(timeoutMs, (...rest) => this.#cli.claimOperator(request, ...rest));
   }
 
+  /** Adds one voter after it has caught up (braft add_peer). The server must be the leader. */
+  async addPeer(peerId: string, guard: ReplicaGuard, timeoutMs: number): Promise<void> {
+    const request = { groupId: this.#groupId, leaderId: '', peerId, guard };
+    await this.#call(timeoutMs, (...rest) => this.#cli.addPeer(request, ...rest));
+  }
+
+  /** Removes one voter (braft remove_peer). The server must be the leader. */
+  async removePeer(peerId: string, guard: ReplicaGuard, timeoutMs: number): Promise<void> {
+    const request = { groupId: this.#groupId, leaderId: '', peerId, guard };
+    await this.#call(timeoutMs, (...rest) => this.#cli.removePeer(request, ...rest));
+  }
+
   /** Replaces the voters with `newPeers`, using joint consensus. The server must be the leader. */
   async changePeers(
     newPeers: readonly string[],

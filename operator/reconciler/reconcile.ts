@@ -30,7 +30,7 @@ import { ClusterCertificate } from './cluster-certificate.ts';
 import type { ClusterStores } from './cluster-stores.ts';
 import { unknownConditions } from '../cluster/status/conditions.ts';
 import { observedFacts, FactMemory } from '../observation/evidence.ts';
-import { eventMessageOf } from '../cluster/execute/action-event.ts';
+import { eventMessageOf, withCallName } from '../cluster/execute/action-event.ts';
 import { execute } from '../cluster/execute/execute.ts';
 import { StaleObservation } from '../observation/stale-observation.ts';
 import type { AtomicClusterObject, ClusterObjects } from '../observation/kubernetes-objects.ts';
@@ -346,7 +346,7 @@ export class ClusterReconciler {
   ): void {
     const name = action.type.replace(/^./, (letter) => letter.toUpperCase());
     const reason = type === 'Normal' ? name : `${name}Failed`;
-    this.#record(cluster, { type, reason, action: name, note });
+    this.#record(cluster, { type, reason, action: name, note: withCallName(action, note) });
   }
 
   #record(

@@ -53,6 +53,11 @@ describe('an AtomicCluster on a real cluster', () => {
         });
       }
       expect(await cluster.operation('counters-2', 'get', '7')).toBe('42');
+      expect(await cluster.events('ChangePeers')).toEqual([
+        'change_peers: adding counters-1, counters-2',
+        'change_peers: adding counters-3, counters-4',
+        'change_peers: removing counters-3, counters-4',
+      ]);
     },
     10 * MINUTES,
   );
@@ -92,6 +97,10 @@ describe('a member that loses its disk', () => {
         await cluster.replaced(1, before);
       });
       expect(await cluster.operation('counters-1', 'get', '7')).toBe('42');
+      expect(await cluster.events('RemovePeer')).toEqual([
+        'remove_peer: counters-1 has lost its disk: removing counters-1 from the group',
+      ]);
+      expect(await cluster.events('AddPeer')).toEqual(['add_peer: adding counters-1']);
     },
     10 * MINUTES,
   );

@@ -37,8 +37,14 @@ export type ModelOperatorOptions = {
 type ActionOf<T extends Action['type']> = Extract<Action, { readonly type: T }>;
 
 const SERVER_ACTIONS = [
-  ...(['bootstrap', 'joinFresh', 'claimFence', 'changePeers', 'transferLeader'] as const),
-];
+  'bootstrap',
+  'joinFresh',
+  'claimFence',
+  'addPeer',
+  'removePeer',
+  'changePeers',
+  'transferLeader',
+] as const;
 const POD_ACTIONS = ['evictPod', 'deletePod'] as const;
 const CLAIM_ACTIONS = ['quarantineClaim', 'releaseClaim', 'deleteClaim', 'growClaim'] as const;
 
@@ -309,6 +315,8 @@ export class ModelOperator {
         this.#fence = action.fence;
         return;
       }
+      case 'addPeer':
+      case 'removePeer':
       case 'changePeers': {
         const { voters, configurationIndex, fence } = action;
         const operationId = `${String(configurationIndex)}:${voters.join(',')}`;

@@ -51,6 +51,8 @@ export class SafetyChecker {
       case 'setReplicas':
       case 'createStatefulSet':
         return this.#checkReplicas(action);
+      case 'addPeer':
+      case 'removePeer':
       case 'changePeers':
         return this.#checkChange(action.voters);
       case 'joinFresh':

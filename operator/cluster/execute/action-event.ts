@@ -17,3 +17,15 @@ export function eventMessageOf(name: string, action: Action, operation: Plan['op
       return action.type;
   }
 }
+
+const MEMBERSHIP_CALLS: Partial<Record<Action['type'], string>> = {
+  addPeer: 'add_peer',
+  removePeer: 'remove_peer',
+  changePeers: 'change_peers',
+};
+
+/** Prefixes an event's message with braft's name of the call, if the action changes the voters. */
+export function withCallName(action: Action, message: string): string {
+  const call = MEMBERSHIP_CALLS[action.type];
+  return call === undefined ? message : `${call}: ${message}`;
+}

@@ -20,7 +20,7 @@ import {
 } from '../../resources/resource-types.ts';
 import { statefulSet, type PodTemplate } from '../../resources/stateful-set.ts';
 import { ATOMIC_CLUSTER } from '../../api/atomic-cluster.ts';
-import type { Action } from '../plan/action.ts';
+import type { Action, MembershipAction } from '../plan/action.ts';
 import { ensureSecret } from '../objects/auth-secret.ts';
 import type { ClaimObject } from '../../observation/kubernetes-objects.ts';
 import type { Observation } from '../../observation/observe.ts';
@@ -34,7 +34,7 @@ import {
   adopt,
   type OwnerDependencies,
 } from '../objects/ownership.ts';
-import type { Replicas } from '../../observation/replicas.ts';
+import type { Replica, Replicas } from '../../observation/replicas.ts';
 import { StaleObservation } from '../../observation/stale-observation.ts';
 
 /** Separate field manager for `spec.replicas`, so that applying other fields never changes it. */
@@ -122,6 +122,8 @@ const SERVER_ACTIONS = [
   'bootstrap',
   'claimFence',
   'joinFresh',
+  'addPeer',
+  'removePeer',
   'changePeers',
   'transferLeader',
 ] as const;
@@ -268,18 +270,34 @@ async function callServer(
       fenceClaimed(fence);
       return;
     }
-    case 'changePeers': {
-      const { fence, configurationIndex: expectedConfigurationIndex } = action;
-      const peers = action.voters.map((ordinal) => peerId(observation, ordinal));
-      const id = operationId(observation.group?.clusterId ?? '', expectedConfigurationIndex, peers);
-      const guard = { fence, expectedConfigurationIndex, operationId: id };
-      return serverOf(observation.group?.leader).changePeers(peers, guard, CHANGE_TIMEOUT_MS);
-    }
+    case 'addPeer':
+    case 'removePeer':
+    case 'changePeers':
+      return changeMembership(action, observation, serverOf(observation.group?.leader));
     case 'transferLeader':
       return serverOf(observation.group?.leader).transferLeader(
         peerId(observation, action.to),
         CALL_TIMEOUT_MS,
       );
+  }
+}
+
+function changeMembership(
+  action: MembershipAction,
+  observation: Observation,
+  leader: Replica,
+): Promise<void> {
+  const { fence, configurationIndex: expectedConfigurationIndex } = action;
+  const peers = action.voters.map((ordinal) => peerId(observation, ordinal));
+  const id = operationId(observation.group?.clusterId ?? '', expectedConfigurationIndex, peers);
+  const guard = { fence, expectedConfigurationIndex, operationId: id };
+  switch (action.type) {
+    case 'addPeer':
+      return leader.addPeer(peerId(observation, action.ordinal), guard, CHANGE_TIMEOUT_MS);
+    case 'removePeer':
+      return leader.removePeer(peerId(observation, action.ordinal), guard, CHANGE_TIMEOUT_MS);
+    case 'changePeers':
+      return leader.changePeers(peers, guard, CHANGE_TIMEOUT_MS);
   }
 }
 

@@ -9,13 +9,7 @@ export type Action =
   | { readonly type: 'bootstrap'; readonly clusterId: string }
   | { readonly type: 'claimFence'; readonly fence: number; readonly configurationIndex: number }
   | { readonly type: 'joinFresh'; readonly ordinal: number; readonly incarnation: string }
-  | {
-      readonly type: 'changePeers';
-      /** Ordinals of the new voters. */
-      readonly voters: readonly number[];
-      readonly configurationIndex: number;
-      readonly fence: number;
-    }
+  | MembershipAction
   | { readonly type: 'transferLeader'; readonly to: number }
   | { readonly type: 'applyTemplate' }
   /** Restores an older revision and records the template that failed. */
@@ -34,6 +28,19 @@ export type Action =
     }
   /** Deletes the StatefulSet but not its pods, which the recreated StatefulSet adopts. */
   | { readonly type: 'orphanPods'; readonly uid: string };
+
+/** A change of the voters, named after the call that makes it. */
+export type MembershipAction =
+  | ({ readonly type: 'addPeer'; readonly ordinal: number } & GuardedChange)
+  | ({ readonly type: 'removePeer'; readonly ordinal: number } & GuardedChange)
+  | ({ readonly type: 'changePeers' } & GuardedChange);
+
+type GuardedChange = {
+  /** Ordinals of the voters after the change. */
+  readonly voters: readonly number[];
+  readonly configurationIndex: number;
+  readonly fence: number;
+};
 
 export type OperationType =
   | 'Bootstrap'

@@ -3,6 +3,7 @@ import type { Plan } from './action.ts';
 import { absentFact, diskCorruptFact, diskLostFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, VoterView } from '../../observation/observed.ts';
 import { hasQuorumWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
+import { membershipAction } from './membership-action.ts';
 import { gate, REQUEUE_SOON_MS } from './waiting.ts';
 
 /**
@@ -71,9 +72,8 @@ function planRemoval(
     return gate('Replace', `${why}, and the other members have no quorum to remove it`);
   }
   const voters = group.voters.map(({ ordinal }) => ordinal).filter((o) => o !== voter.ordinal);
-  const { configurationIndex } = group;
   return {
-    action: { type: 'changePeers', voters, configurationIndex, fence },
+    action: membershipAction(group, voters, fence),
     operation: {
       type: 'Replace',
       message: `${why}: removing ${name}-${voter.ordinal} from the group`,

@@ -12,6 +12,7 @@ import {
   quorumOf,
   SPARE_VOTERS_MIN,
 } from '../../observation/membership.ts';
+import { membershipAction } from './membership-action.ts';
 import { gate, REQUEUE_SOON_MS, waiting } from './waiting.ts';
 
 /**
@@ -56,9 +57,7 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
     const step = planNewMember(observed, ordinal);
     if (step !== undefined) return step;
   }
-  const { configurationIndex } = group;
-  const voters = [...present, ...newMembers].sort((a, b) => a - b);
-  const action: Action = { type: 'changePeers', voters, configurationIndex, fence };
+  const action = membershipAction(group, [...present, ...newMembers], fence);
   return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
@@ -160,8 +159,7 @@ function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
       requeueAfterMs: REQUEUE_SOON_MS,
     };
   }
-  const { configurationIndex } = group;
-  const action: Action = { type: 'changePeers', voters: staying, configurationIndex, fence };
+  const action = membershipAction(group, staying, fence);
   return { action, operation, requeueAfterMs: REQUEUE_SOON_MS };
 }
 
@@ -189,11 +187,9 @@ function planGap(observed: Observed, group: GroupView, fence: number): Plan | un
   }
   const message = `replacing ${names(name, [last])} with ${names(name, newMembers)}`;
   const to = group.leader === last ? mostUpToDate(healthy) : undefined;
-  const voters = [...staying, ...newMembers].sort((a, b) => a - b);
-  const { configurationIndex } = group;
   const action: Action =
     to === undefined
-      ? { type: 'changePeers', voters, configurationIndex, fence }
+      ? membershipAction(group, [...staying, ...newMembers], fence)
       : { type: 'transferLeader', to };
   return { action, operation: { type: 'ScaleUp', message }, requeueAfterMs: REQUEUE_SOON_MS };
 }

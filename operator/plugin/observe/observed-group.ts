@@ -74,6 +74,8 @@ function readOnlyReplica(group: ObservedGroup, ordinal: number | undefined): Rep
     bootstrap: reject,
     joinFresh: reject,
     claimOperator: reject,
+    addPeer: reject,
+    removePeer: reject,
     changePeers: reject,
     shownCertificate: reject,
     transferLeader: reject,

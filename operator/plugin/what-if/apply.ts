@@ -41,6 +41,8 @@ function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observe
         corruption: undefined,
         problem: undefined,
       });
+    case 'addPeer':
+    case 'removePeer':
     case 'changePeers':
       return withVoters(observed, action.voters);
     case 'transferLeader':

@@ -7,6 +7,7 @@ import { systemClock } from '../../../operator/controller/clock.ts';
 import type { Replica } from '../../../operator/observation/replicas.ts';
 import {
   CliServiceService,
+  type AddPeerRequest,
   type BootstrapRequest,
   type ChangePeersRequest,
   type ClaimOperatorRequest,
@@ -111,6 +112,10 @@ server.addService(CliServiceService, {
   claimOperator: handler(async (replica, { guard = {} }: ClaimOperatorRequest) => {
     await replica.claimOperator(guard, TIMEOUT_MS);
     return {};
+  }),
+  addPeer: handler(async (replica, { peerId, guard = {} }: AddPeerRequest) => {
+    await replica.addPeer(peerId, guard, TIMEOUT_MS);
+    return { oldPeers: [], newPeers: [] };
   }),
   changePeers: handler(async (replica, { newPeers, guard = {} }: ChangePeersRequest) => {
     await replica.changePeers(newPeers, guard, TIMEOUT_MS);

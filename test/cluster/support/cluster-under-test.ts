@@ -79,6 +79,15 @@ export class ClusterUnderTest {
     return (await this.get())?.status ?? {};
   }
 
+  /** Returns the distinct messages of the cluster's events with this reason, sorted. */
+  async events(reason: string): Promise<readonly string[]> {
+    const selector = `--field-selector=involvedObject.name=${this.name},reason=${reason}`;
+    const { items } = JSON.parse(await this.kubectl('get', 'events', selector, '-o=json')) as {
+      readonly items: readonly { readonly message: string }[];
+    };
+    return [...new Set(items.map(({ message }) => message))].sort();
+  }
+
   /** Returns the status and reason of a condition, such as `True/Running`. */
   async condition(type: string): Promise<string> {
     const found = (await this.status()).conditions?.find((one) => one.type === type);

@@ -155,6 +155,20 @@ export class KillableOperator {
   #replica(ip: string): Replica {
     const { world } = this.#options;
     const { group } = world;
+    const currentVoters = () => [...(world.at(ip).disk.tail?.configuration.voters.keys() ?? [])];
+    const change = async (
+      call: string,
+      voters: readonly number[],
+      requestGuard: ReplicaGuard,
+      timeoutMs: number,
+    ): Promise<void> => {
+      const guard = guardOf(requestGuard);
+      const action: Action = { type: 'changePeers', voters, ...guard };
+      await this.#request(`${call} ${voters.join(',')}`, action, () => {
+        group.changePeers(world.at(ip), voters, guard, world.nowMs);
+      });
+      await this.#committed(world.at(ip), guard.operationId, timeoutMs);
+    };
     return {
       ...noResets,
       shownCertificate: () => Promise.resolve(undefined),
@@ -187,15 +201,19 @@ export class KillableOperator {
         });
         await this.#committed(world.at(ip), guard.operationId, timeoutMs);
       },
-      changePeers: async (peers, requestGuard, timeoutMs) => {
-        const guard = guardOf(requestGuard);
-        const voters = peers.map((peer) => this.#ordinalOf(peer));
-        const action: Action = { type: 'changePeers', voters, ...guard };
-        await this.#request(`changePeers ${voters.join(',')}`, action, () => {
-          group.changePeers(world.at(ip), voters, guard, world.nowMs);
-        });
-        await this.#committed(world.at(ip), guard.operationId, timeoutMs);
+      addPeer: (peer, guard, timeoutMs) =>
+        change('addPeer', [...currentVoters(), this.#ordinalOf(peer)], guard, timeoutMs),
+      removePeer: (peer, guard, timeoutMs) => {
+        const voters = currentVoters().filter((ordinal) => ordinal !== this.#ordinalOf(peer));
+        return change('removePeer', voters, guard, timeoutMs);
       },
+      changePeers: (peers, guard, timeoutMs) =>
+        change(
+          'changePeers',
+          peers.map((peer) => this.#ordinalOf(peer)),
+          guard,
+          timeoutMs,
+        ),
       transferLeader: (peer) => {
         const to = this.#ordinalOf(peer);
         return this.#request('transferLeader', undefined, () => {

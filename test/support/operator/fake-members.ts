@@ -92,6 +92,17 @@ export class FakeMembers {
           group.index++;
           group.configurationIndex = group.index;
         }),
+      addPeer: (added) =>
+        lead((group) => {
+          this.#changePeers(group, [...group.voters.keys(), added]);
+        }),
+      removePeer: (removed) =>
+        lead((group) => {
+          this.#changePeers(
+            group,
+            [...group.voters.keys()].filter((one) => one !== removed),
+          );
+        }),
       changePeers: (peers) =>
         lead((group) => {
           this.#changePeers(group, peers);

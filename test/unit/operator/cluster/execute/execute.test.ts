@@ -109,7 +109,9 @@ function actions(): readonly Action[] {
     { type: 'bootstrap', clusterId: 'id' },
     { type: 'claimFence', fence: 2, configurationIndex: 10 },
     { type: 'joinFresh', ordinal: 1, incarnation: 'disk-1' },
-    { type: 'changePeers', voters: [0, 1], ...guard },
+    { type: 'addPeer', ordinal: 3, voters: [0, 1, 2, 3], ...guard },
+    { type: 'removePeer', ordinal: 2, voters: [0, 1], ...guard },
+    { type: 'changePeers', voters: [0], ...guard },
     { type: 'transferLeader', to: 1 },
     { type: 'applyTemplate' },
     { type: 'rollBack', revision: 'rev-1', failedTemplate: 'hash-2' },
@@ -263,6 +265,15 @@ describe('the leader', () => {
       ['changePeers', peers, expect.objectContaining({ fence: 7 }), expect.any(Number)],
     ]);
     expect(calls[0]?.[2]).toMatchObject({ expectedConfigurationIndex: 10 });
+  });
+
+  it.each([
+    ['addPeer', 3, [0, 1, 2, 3]],
+    ['removePeer', 2, [0, 1]],
+  ] as const)('receives %s with the same guards', async (type, ordinal, voters) => {
+    await execute({ type, ordinal, voters, configurationIndex: 10, fence: 7 }, seen(), deps());
+    const guard = { fence: 7, expectedConfigurationIndex: 10, operationId: expect.any(String) };
+    expect(calls).toEqual([[type, peerId(CLUSTER, ordinal), guard, expect.any(Number)]]);
   });
 
   it('receives the same operation ID only for the same change', async () => {

@@ -20,7 +20,13 @@ const silent = voter(1, { participating: false });
 const emptied = pod(1, { report: { ...emptyReport(1), incarnation: 'new-disk' } });
 const lost = { pods: [pod(0), emptied, pod(2)], group: group([0, silent, 2]) };
 const DISK_LOST = diskLostFact(1, 'new-disk');
-const REMOVAL = { type: 'changePeers', voters: [0, 2], configurationIndex: 10, fence: 1 };
+const REMOVAL = {
+  type: 'removePeer',
+  ordinal: 1,
+  voters: [0, 2],
+  configurationIndex: 10,
+  fence: 1,
+};
 
 describe('planReplacement', () => {
   it('removes a voter whose empty disk has been observed for long enough', () => {
@@ -78,7 +84,8 @@ describe('planReplacement', () => {
     });
     const fresh = [pod(0), pod(1, { report: emptyReport(1) }), pod(2)];
     expect(plan({ ...removed, pods: fresh }).action).toEqual({
-      type: 'changePeers',
+      type: 'addPeer',
+      ordinal: 1,
       voters: [0, 1, 2],
       configurationIndex: 10,
       fence: 1,
@@ -110,7 +117,8 @@ describe('planReplacement', () => {
     expect(plan(removed).action).toEqual({ type: 'deleteClaim', ordinal: 1, uid: 'claim-1' });
     const fresh = [pod(0), pod(1, { report: emptyReport(1) }), pod(2)];
     expect(plan({ ...removed, pods: fresh, claims: [] }).action).toEqual({
-      type: 'changePeers',
+      type: 'addPeer',
+      ordinal: 1,
       voters: [0, 1, 2],
       configurationIndex: 10,
       fence: 1,

@@ -102,13 +102,13 @@ describe('a group of two that should have three voters', () => {
     });
 
   it('gets its third voter before one of the two restarts', () => {
-    expect(plan(few(applied)).action).toMatchObject({ type: 'changePeers', voters: [0, 1, 2] });
+    expect(plan(few(applied)).action).toMatchObject({ type: 'addPeer', voters: [0, 1, 2] });
   });
 
   it('does not get a new template until then', () => {
     const pods = [pod(0), newMember({}), pod(2)];
     const old = { pods, statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
-    expect(plan(few(old)).action).toMatchObject({ type: 'changePeers', voters: [0, 1, 2] });
+    expect(plan(few(old)).action).toMatchObject({ type: 'addPeer', voters: [0, 1, 2] });
   });
 
   it.each([

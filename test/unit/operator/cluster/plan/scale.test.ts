@@ -45,7 +45,7 @@ describe('growing', () => {
     const seen = {
       group: group([0, 1], { learners: [{ incarnation: 'disk-2', responsive: true }] }),
     };
-    expect(plan(observed(3, { ...size(3), ...seen })).action?.type).toBe('changePeers');
+    expect(plan(observed(3, { ...size(3), ...seen })).action?.type).toBe('addPeer');
   });
 
   it('waits while the larger group would have no quorum without the new members', () => {
