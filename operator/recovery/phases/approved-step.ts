@@ -125,7 +125,7 @@ function proceedStep(
     const message = 'fencing clients off from the members that are left behind';
     return stepOf(observation, { state: 'Fencing', message, plan, soon: true });
   }
-  const message = `closing and copying ${plan.survivors.join(', ')}`;
+  const message = `preparing reset_peers: closing and copying ${plan.survivors.join(', ')}`;
   return stepOf(observation, {
     state: 'SafetyCopy',
     message,

@@ -24,11 +24,11 @@ export function preparedStep(
   const prepared = inPhase(survivors, 'prepared');
   if (abortReason !== undefined) return undoStep(observation, plan, { prepared, abortReason });
   if (prepared.length < survivors.length || !isConfirmed(observation, plan, survivors)) {
-    const message = `closing and copying ${namesOf(survivors)}`;
+    const message = `preparing reset_peers: closing and copying ${namesOf(survivors)}`;
     const call = prepareCall(observation, plan, survivors);
     return stepOf(observation, { state: 'SafetyCopy', message, plan, call });
   }
-  const message = `committing the reset to lineage ${plan.newLineage} on ${namesOf(survivors)}`;
+  const message = `committing reset_peers to lineage ${plan.newLineage} on ${namesOf(survivors)}`;
   const call = callTo('commit', plan, prepared);
   return stepOf(observation, { state: 'Resetting', message, plan, call });
 }

@@ -13,6 +13,7 @@ import type { ResetPlan } from './node-api.ts';
 import type { NodeEngine } from './node-engine.ts';
 import type { NodeStorage } from './node-options.ts';
 import { setPhase } from './planned-reset-end.ts';
+import { switchLineage } from './switch-lineage.ts';
 import { verifyDisk } from './verify-disk.ts';
 
 /**
@@ -72,15 +73,7 @@ export async function commitReset<Context>(
   }
   const { lineage, voters, term, lastLog } = prepared;
   const planned = { planHash, from, lastLog, phase: 'committed' as const };
-  const reset = { voters, term, planned };
-  let completed: Promise<unknown> = Promise.resolve();
-  await engine.messages.changeIdentity(
-    { lineage, joined: true, reset, prepared: undefined },
-    () => {
-      completed = engine.request({ type: 'resetPeers', voters: new Set(voters), term, lastLog });
-    },
-  );
-  await completed;
+  await switchLineage(engine, identity, { lineage, reset: { voters, term, planned }, lastLog });
 }
 
 /**

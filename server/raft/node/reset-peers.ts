@@ -5,11 +5,10 @@ import type { IdentityStorage } from '../storage/meta/identity-storage.ts';
 import { beganWithReset, lineageAfterReset } from './lineage.ts';
 import { readOnlyError } from './closed-disk.ts';
 import type { NodeEngine } from './node-engine.ts';
+import { switchLineage } from './switch-lineage.ts';
 
 /**
- * Sets this node's voters without consensus (braft reset_peers). The new lineage and voters are
- * saved together before the configuration changes. Old members therefore cannot reach the new
- * group, and a crash cannot leave the new lineage with the old configuration.
+ * Sets this node's voters without consensus, in one step (braft reset_peers).
  *
  * @throws RaftError if the disk is closed or read-only, or if the core rejects the voters.
  */
@@ -22,35 +21,19 @@ export async function resetPeers<Context>(
   const disk = identity.current();
   const rejection = engine.closedError() ?? readOnlyError(disk);
   if (rejection !== undefined) throw rejection;
-  const { lineage, joined, reset } = disk;
+  const { lineage } = disk;
   // The other survivors were reset first, and their leader has already adopted this empty disk.
   if (isEmpty(state) && lineage !== undefined && beganWithReset(lineage, voters)) return;
   const term = firstTermAfter(state.hardState.term, lineage);
-  let completed: Promise<unknown> = Promise.resolve();
-  const submit = (): void => {
-    completed = engine.request({ type: 'resetPeers', voters, term });
-  };
-  const resets = willReset(state, voters);
-  if (resets) {
-    // A snapshot from a leader of the old lineage would replace the log.
-    engine.snapshots.abandonDownload();
-    const newIdentity = { lineage: lineageAfterReset(lineage, voters), joined: true };
-    await engine.messages.changeIdentity(
-      { ...newIdentity, reset: { voters: [...voters], term } },
-      submit,
-    );
-  } else {
-    submit();
+  if (!willReset(state, voters)) {
+    // The core rejects the request or finds nothing to change, so the lineage stays.
+    await engine.request({ type: 'resetPeers', voters, term });
+    return;
   }
-  try {
-    await completed;
-  } catch (error) {
-    // The core rejected the reset, so restore the previous identity.
-    if (resets && engine.failure() === undefined) {
-      await engine.messages.changeIdentity({ lineage, joined, reset });
-    }
-    throw error;
-  }
+  await switchLineage(engine, identity, {
+    lineage: lineageAfterReset(lineage, voters),
+    reset: { voters: [...voters], term },
+  });
 }
 
 /** More terms than the old lineage can use up before an administrator has reset every survivor. */

@@ -76,7 +76,9 @@ describe('prepared survivors', () => {
     const failure = { member: 'c-1', code: 'EIO', message: 'disk full', rejected: false };
     const repeated = recoveryStep({ ...observation, lastCall: lastCallOf('prepare', failure) });
     expect(repeated).toMatchObject({ state: 'SafetyCopy', call: { members: [0, 1] } });
-    expect(repeated.message).toBe('closing and copying c-0, c-1; c-1: disk full');
+    expect(repeated.message).toBe(
+      'preparing reset_peers: closing and copying c-0, c-1; c-1: disk full',
+    );
     const on = recoveryStep({ ...observation, lastCall: lastCallOf('prepare') });
     expect(on).toMatchObject({ state: 'Resetting', call: { type: 'commit', members: [0, 1] } });
   });
