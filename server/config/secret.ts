@@ -1,7 +1,7 @@
 import { UsageError } from './command-line.ts';
+import { loadSecret } from './credentials.ts';
 import type { ServerOptions } from './server-options.ts';
-import { RaftError, systemClock, type Logger } from '../raft/index.ts';
-import { SecretFile } from '../../proto/security/secret-file.ts';
+import { RaftError, type Logger } from '../raft/index.ts';
 import type { SharedSecret } from '../raft/transport/shared-secret.ts';
 
 /**
@@ -14,11 +14,8 @@ export function openSecret(
   logger: Logger,
 ): SharedSecret | undefined {
   if (authSecretFile === '') return undefined;
-  const onProblem = (reason: string) => {
-    logger.error('cannot reload the secret file; the previous secrets remain active', { reason });
-  };
   try {
-    return new SecretFile(authSecretFile, { now: () => systemClock.now(), onProblem });
+    return loadSecret(authSecretFile, logger);
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
     throw new UsageError(`--auth_secret_file: ${error.message}`);

@@ -1,11 +1,11 @@
 import { UsageError } from './command-line.ts';
+import { loadCertificates } from './credentials.ts';
 import { isLoopback } from './loopback.ts';
 import type { RawServerFlags } from './server-flags.ts';
-import { RaftError, systemClock, type Logger } from '../raft/index.ts';
+import { RaftError, type Logger } from '../raft/index.ts';
 import { NameRule } from '../../proto/security/name-rule.ts';
 import type { DialingTls } from '../../proto/security/tls-dialing.ts';
 import type { ServerTls } from '../grpc/tls-acceptor.ts';
-import { validateCertificate, tlsFromFolder } from '../../proto/security/tls-identity.ts';
 
 /** The TLS configuration from the flags. */
 export type TlsOptions = {
@@ -75,19 +75,11 @@ export function serverTls(options: TlsOptions | undefined, logger: Logger): Serv
   if (options === undefined) return undefined;
   const { mode, folder, rules } = options;
   try {
-    const identity = tlsFromFolder(folder, {
-      now: () => systemClock.now(),
-      accept: (certificate) => {
-        validateCertificate(certificate, rules.peers, '--tls_peer_names=');
-        const { subjectAltName: names, validTo: until } = certificate;
-        logger.info('loaded a TLS certificate', { names, until });
-      },
-      onProblem: (reason) => {
-        logger.error('cannot reload the TLS certificate; the previous one remains active', {
-          reason,
-        });
-      },
-    });
+    const identity = loadCertificates(
+      folder,
+      { rule: rules.peers, setting: '--tls_peer_names=' },
+      logger,
+    );
     return { mode, rules, identity };
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;

@@ -1,8 +1,7 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { NameRule } from '../../proto/security/name-rule.ts';
-import { SecretFile } from '../../proto/security/secret-file.ts';
-import { validateCertificate, tlsFromFolder } from '../../proto/security/tls-identity.ts';
+import { loadCertificates, loadSecret } from '../config/credentials.ts';
 import { isLoopback } from '../config/loopback.ts';
 import { dialingTls } from '../config/tls.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
@@ -104,11 +103,11 @@ export async function startNode<Context = unknown>(
   const initialVoters = parseVoters(options, peer);
   checkStateMachine(stateMachine);
   const { host, port } = peerFields(peer);
-  const { listenAddress = host } = options;
+  const { listenAddress = host, secretFile } = options;
 
   const clock = systemClock;
   const tls = openTls(options.tls, [host, listenAddress], logger);
-  const secret = openSecret(options.secretFile, logger);
+  const secret = secretFile === undefined ? undefined : loadSecret(secretFile, logger);
   const transport = new NetworkTransport({ clock, logger, secret, tls: dialingTls(tls) });
   const limits = { receiveBytesMax: PEER_MESSAGE_BYTES_MAX };
   const listener = new GrpcPort({ clock, logger, limits, tls });
@@ -237,25 +236,7 @@ function openTls(
     );
   }
   const peers = new NameRule(tls.peerNames.join(','));
-  const identity = tlsFromFolder(tls.path, {
-    now: () => systemClock.now(),
-    accept: (certificate) => {
-      validateCertificate(certificate, peers, 'tls.peerNames ');
-    },
-    onProblem: (reason) => {
-      logger.error('cannot reload the certificate; the previous one stays active', { reason });
-    },
-  });
+  const identity = loadCertificates(tls.path, { rule: peers, setting: 'tls.peerNames ' }, logger);
   const none = new NameRule('');
   return { mode: 'require', identity, rules: { peers, admins: none, clients: none } };
-}
-
-function openSecret(file: string | undefined, logger: Logger): SecretFile | undefined {
-  if (file === undefined) return undefined;
-  return new SecretFile(file, {
-    now: () => systemClock.now(),
-    onProblem: (reason) => {
-      logger.error('cannot reload the secret; the previous one stays active', { reason });
-    },
-  });
 }

@@ -79,7 +79,7 @@ export class FsmCaller<Context> {
     const commit = { to: index };
     this.#push(() => {
       if (this.#lastCommit === commit) this.#lastCommit = undefined;
-      return this.#error === undefined ? this.#applyTo(commit.to) : undefined;
+      return this.#hasFailed() ? undefined : this.#applyTo(commit.to);
     }, commit);
     this.#run();
   }
@@ -146,7 +146,7 @@ export class FsmCaller<Context> {
 
   /** Stops applying entries and calls onError once. */
   fail(error: NodeError): void {
-    if (this.#error !== undefined) return;
+    if (this.#hasFailed()) return;
     this.#error = error;
     const notify = (): void => {
       // Not awaited, so that onError may wait for the node's shutdown. The node has already
@@ -175,7 +175,7 @@ export class FsmCaller<Context> {
 
   /** Queues a callback. It is skipped if the node fails first. */
   enqueue(task: () => CallbackResult): void {
-    this.#push(() => (this.#error === undefined ? this.#track(task()) : undefined));
+    this.#push(() => (this.#hasFailed() ? undefined : this.#track(task())));
     this.#run();
   }
 
@@ -258,7 +258,7 @@ export class FsmCaller<Context> {
 
   /** Applies one batch and returns whether more entries may remain. */
   #applyNext(committed: LogIndex): boolean | Promise<boolean> {
-    if (this.#applied >= committed || this.#error !== undefined) return false;
+    if (this.#applied >= committed || this.#hasFailed()) return false;
     const to = LogIndex(Math.min(committed, this.#applied + APPLY_ENTRIES_MAX));
     const entries = this.#deps.entries(next(this.#applied), { to, bytesMax: READ_BYTES_MAX });
     if (entries instanceof Promise) return this.#applyRead(entries);
