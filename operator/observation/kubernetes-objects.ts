@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import type { atomicClusterSpecSchema, AtomicClusterStatus } from '../api/atomic-cluster.ts';
 import type { KubernetesObject } from '../controller/kubernetes-object.ts';
+import { CONTAINERS } from '../resources/names.ts';
 
 /** This and the following types list the fields that the operator reads. Any may be missing. */
 export type AtomicClusterObject = KubernetesObject & {
@@ -19,11 +20,17 @@ export type StatefulSetObject = KubernetesObject & {
 
 export type PodSpec = {
   readonly nodeName?: string;
-  readonly containers?: readonly { readonly args?: readonly string[] }[];
+  readonly containers?: readonly Container[];
   readonly volumes?: readonly {
     readonly name: string;
     readonly secret?: { readonly secretName?: string };
   }[];
+};
+
+type Container = {
+  readonly name: string;
+  readonly image?: string;
+  readonly args?: readonly string[];
 };
 
 export type PodObject = KubernetesObject & {
@@ -39,11 +46,14 @@ export type PodObject = KubernetesObject & {
       readonly status: string;
       readonly message?: string;
     }[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
     readonly containerStatuses?: readonly ContainerStatus[];
   };
 };
 
 export type ContainerStatus = {
+  readonly name: string;
+  readonly ready?: boolean;
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
     readonly running?: object;
@@ -95,6 +105,29 @@ export type NodeObject = KubernetesObject & {
 export function isReady(object: PodObject | NodeObject | undefined): boolean {
   const conditions = object?.status?.conditions ?? [];
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+}
+
+/** Returns the server container of a pod or a pod template. */
+export function serverContainerOf(spec: PodSpec | undefined): Container | undefined {
+  return spec?.containers?.find(({ name }) => name === CONTAINERS.server);
+}
+
+/** Returns the status of the pod's container with this name. */
+export function containerStatusOf(
+  { status }: PodObject,
+  name: string,
+): ContainerStatus | undefined {
+  return status?.containerStatuses?.find((container) => container.name === name);
+}
+
+/**
+ * Returns whether the pod's server may respond. A pod stays Pending while a sidecar cannot start,
+ * even though its server runs.
+ */
+export function mayRespond(pod: PodObject): boolean {
+  const { phase } = pod.status ?? {};
+  const server = containerStatusOf(pod, CONTAINERS.server);
+  return phase === 'Running' || (phase === 'Pending' && server?.state?.running !== undefined);
 }
 
 /** The hostname labels of the existing nodes, by which volumes refer to them. */

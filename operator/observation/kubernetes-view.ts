@@ -1,6 +1,7 @@
 import { bytesOf } from '../api/quantity.ts';
-import { ANNOTATIONS, HOST_LABEL, ordinalOf } from '../resources/names.ts';
+import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../resources/names.ts';
 import {
+  containerStatusOf,
   isReady,
   type ClaimObject,
   type ClusterObjects,
@@ -82,7 +83,7 @@ export function claimView(objects: ClusterObjects, claim: ClaimObject): ClaimVie
  * Returns why a pod does not run, as the scheduler or kubelet reports it, or does not terminate.
  */
 function problemOf(pod: PodObject, now: Date): string | undefined {
-  const { conditions, containerStatuses } = pod.status ?? {};
+  const { conditions } = pod.status ?? {};
   const { deletionTimestamp } = pod.metadata;
   // The deletion timestamp is the end of the pod's grace period.
   if (deletionTimestamp !== undefined) {
@@ -93,7 +94,7 @@ function problemOf(pod: PodObject, now: Date): string | undefined {
   if (scheduled?.status === 'False') {
     return `it cannot be scheduled: ${scheduled.message ?? 'no reason given'}`;
   }
-  return waitOf(containerStatuses?.[0]);
+  return waitOf(containerStatusOf(pod, CONTAINERS.server));
 }
 
 function waitOf(container: ContainerStatus | undefined): string | undefined {

@@ -4,7 +4,7 @@ import { ANNOTATIONS, ordinalOf, ordinalOfPeer, type ClusterName } from '../reso
 import { podTemplate, templateHash, type PodTemplate } from '../resources/stateful-set.ts';
 import { groupView, memberReport } from './group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
-import type { ClusterObjects } from './kubernetes-objects.ts';
+import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import type { DiskCorruption, Observed, PodView } from './observed.ts';
 import { desiredTls } from './pod-tls.ts';
@@ -94,8 +94,7 @@ async function queryServers(
   for (const pod of pods) {
     const ordinal = ordinalOf(name.name, pod.metadata.name);
     const ip = pod.status?.podIP;
-    const runs = pod.status?.phase === 'Running';
-    if (ordinal !== undefined && ip !== undefined && runs) addresses.set(ordinal, ip);
+    if (ordinal !== undefined && ip !== undefined && mayRespond(pod)) addresses.set(ordinal, ip);
   }
   replicas.keepOnly(new Set(addresses.values()));
   const statuses = new Map<number, ReplicaStatus>();

@@ -1,7 +1,7 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { ReasonOf } from '../api/condition-reasons.ts';
 import { TLS_VOLUME, type PodTls } from '../resources/tls.ts';
-import type { ClusterObjects, PodSpec } from './kubernetes-objects.ts';
+import { serverContainerOf, type ClusterObjects, type PodSpec } from './kubernetes-objects.ts';
 
 const UNUSABLE = ['SecretMissing', 'CertificateInvalid'] as const;
 const USABLE = ['CertificateActive', 'Switching', 'Renewing'] as const;
@@ -42,7 +42,7 @@ export function desiredTls(
 export function currentTls(spec: PodSpec | undefined): PodTls | undefined {
   const volume = spec?.volumes?.find(({ name }) => name === TLS_VOLUME);
   if (volume === undefined) return undefined;
-  const allowsPlaintext = spec?.containers?.[0]?.args?.includes('--tls_mode=prefer') ?? false;
+  const allowsPlaintext = serverContainerOf(spec)?.args?.includes('--tls_mode=prefer') ?? false;
   return {
     secretName: volume.secret?.secretName ?? '',
     mode: allowsPlaintext ? 'prefer' : 'require',

@@ -4,7 +4,7 @@ import { identityIn, type SecretObject } from '../resources/secret-content.ts';
 import type { ClusterName } from '../resources/names.ts';
 import { SECRETS } from '../resources/resource-types.ts';
 import { memberCertificateName } from '../resources/tls.ts';
-import type { PodObject } from '../observation/kubernetes-objects.ts';
+import { mayRespond, type PodObject } from '../observation/kubernetes-objects.ts';
 import { currentTls, type CertificateView } from '../observation/pod-tls.ts';
 import type { Replicas } from '../observation/replicas.ts';
 
@@ -122,8 +122,9 @@ async function fingerprintOf(
         .catch(() => undefined);
 }
 
-function ipOf({ status }: PodObject): readonly string[] {
-  return status?.podIP === undefined || status.phase !== 'Running' ? [] : [status.podIP];
+function ipOf(pod: PodObject): readonly string[] {
+  const ip = pod.status?.podIP;
+  return ip !== undefined && mayRespond(pod) ? [ip] : [];
 }
 
 function namesOf(pods: readonly PodObject[]): string {

@@ -9,6 +9,12 @@ export const GROUP = 'Atomic';
  */
 export const PORTS = { grpc: 8100, http: 8200, health: 8300 } as const;
 
+/**
+ * Names of the containers that the operator defines. Always select a container by name: admission
+ * can inject sidecars at any position, and the kubelet sorts container statuses by name.
+ */
+export const CONTAINERS = { server: 'server', reader: 'reader' } as const;
+
 export const OPERATOR = 'atomicraft-operator';
 
 export const LABELS = {

@@ -1,6 +1,6 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
-import { claimName, readerLabels, type ClusterName } from './names.ts';
+import { claimName, CONTAINERS, readerLabels, type ClusterName } from './names.ts';
 import { RESTRICTED_CONTAINER, RESTRICTED_POD } from './pod-security.ts';
 
 /** Reading takes seconds, so a Job that has not finished by this deadline is abandoned. */
@@ -53,7 +53,7 @@ export function readerJob(
           tolerations: [CORDONED, ...pod.tolerations],
           containers: [
             {
-              name: 'reader',
+              name: CONTAINERS.reader,
               image,
               imagePullPolicy: spec.image.pullPolicy,
               args: [

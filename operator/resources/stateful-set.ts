@@ -7,6 +7,7 @@ import {
   authSecretName,
   clientAddress,
   commonLabels,
+  CONTAINERS,
   GROUP,
   HOST_LABEL,
   peerServiceName,
@@ -176,7 +177,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
   const { resources } = spec.pod;
   const names = memberCertificateName({ namespace, name });
   return {
-    name: 'server',
+    name: CONTAINERS.server,
     image,
     imagePullPolicy: spec.image.pullPolicy,
     args: [

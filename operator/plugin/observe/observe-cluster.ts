@@ -2,13 +2,15 @@ import { atomicClusterSpecSchema, type AtomicClusterStatus } from '../../api/ato
 import { conditionOf } from '../../api/condition.ts';
 import type { Plan } from '../../cluster/plan/action.ts';
 import { observedFacts } from '../../observation/evidence.ts';
-import type {
-  AtomicClusterObject,
-  ClaimObject,
-  ClusterObjects,
-  PodObject,
-  StatefulSetObject,
-  VolumeObject,
+import {
+  mayRespond,
+  serverContainerOf,
+  type AtomicClusterObject,
+  type ClaimObject,
+  type ClusterObjects,
+  type PodObject,
+  type StatefulSetObject,
+  type VolumeObject,
 } from '../../observation/kubernetes-objects.ts';
 import { observe, type Observation } from '../../observation/observe.ts';
 import type { Observed } from '../../observation/observed.ts';
@@ -160,7 +162,7 @@ async function readVolumes(
 }
 
 function runningPods({ cluster, pods }: ClusterObjects, namespace: string) {
-  const running = pods.filter(({ status }) => status?.phase === 'Running');
+  const running = pods.filter(mayRespond);
   return new Map<number, PodKey>(
     running.flatMap(({ metadata: { name } }) => {
       const ordinal = ordinalOf(cluster.metadata.name, name);
@@ -179,17 +181,9 @@ function reportedCertificate({ status }: AtomicClusterObject): Observed['certifi
   return isCertificateReason(reason) ? { reason, message } : undefined;
 }
 
-type WithImage = StatefulSetObject & {
-  readonly spec?: {
-    readonly template?: {
-      readonly spec?: { readonly containers?: readonly { readonly image?: string }[] };
-    };
-  };
-};
-
 /** Returns the StatefulSet's image, which is the operator's default if the spec names none. */
-function liveImage(statefulSet: WithImage | undefined): ImageName {
-  return imageName(statefulSet?.spec?.template?.spec?.containers?.[0]?.image ?? '');
+function liveImage(statefulSet: StatefulSetObject | undefined): ImageName {
+  return imageName(serverContainerOf(statefulSet?.spec?.template?.spec)?.image ?? '');
 }
 
 /**

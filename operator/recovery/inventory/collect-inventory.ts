@@ -1,11 +1,12 @@
 import {
+  containerStatusOf,
   isReady,
   type ClusterObjects,
   type NodeObject,
   type PodObject,
 } from '../../observation/kubernetes-objects.ts';
 import type { ClaimView, Observed, PodView } from '../../observation/observed.ts';
-import { podName } from '../../resources/names.ts';
+import { CONTAINERS, podName } from '../../resources/names.ts';
 import type {
   DiskReport,
   Inventory,
@@ -102,12 +103,12 @@ function isGone(node: NodeObject | undefined): boolean {
   return node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE) ?? node === undefined;
 }
 
-function runs({ status }: PodObject): boolean {
-  return status?.containerStatuses?.[0]?.state?.running !== undefined;
+function runs(pod: PodObject): boolean {
+  return containerStatusOf(pod, CONTAINERS.server)?.state?.running !== undefined;
 }
 
-function hasRun({ status }: PodObject): boolean {
-  const { state, lastState } = status?.containerStatuses?.[0] ?? {};
+function hasRun(pod: PodObject): boolean {
+  const { state, lastState } = containerStatusOf(pod, CONTAINERS.server) ?? {};
   return [state?.running, state?.terminated, lastState?.terminated].some(
     (one) => one !== undefined,
   );

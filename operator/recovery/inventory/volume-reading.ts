@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { GetReplicaResponse } from '../../../proto/gen/raft/v1/cli.ts';
-import type { PodObject } from '../../observation/kubernetes-objects.ts';
-import { ordinalOfPeer, podName, type ClusterName } from '../../resources/names.ts';
+import { containerStatusOf, type PodObject } from '../../observation/kubernetes-objects.ts';
+import { CONTAINERS, ordinalOfPeer, podName, type ClusterName } from '../../resources/names.ts';
 import { diskReport } from './disk-report.ts';
 import type { VolumeReading } from './inventory.ts';
 
@@ -39,12 +39,9 @@ const inspectedSchema = z.tuple([
 ]);
 
 /** Parses the termination message of the pod that read the volume of member `ordinal`. */
-export function readingOf(
-  cluster: ClusterName,
-  ordinal: number,
-  { status }: PodObject,
-): VolumeReading {
-  const ended = status?.containerStatuses?.[0]?.state?.terminated;
+export function readingOf(cluster: ClusterName, ordinal: number, pod: PodObject): VolumeReading {
+  const { status } = pod;
+  const ended = containerStatusOf(pod, CONTAINERS.reader)?.state?.terminated;
   if (ended !== undefined) return ofEnd(cluster, ordinal, ended);
   if (status?.phase !== 'Failed') return { type: 'inProgress' };
   return failed(status.message ?? status.reason ?? 'the reader pod did not start');

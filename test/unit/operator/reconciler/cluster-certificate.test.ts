@@ -53,7 +53,10 @@ function pod(ordinal: number, mode: 'none' | 'prefer' | 'require'): PodObject {
   const volumes = mode === 'none' ? [] : [{ name: 'tls', secret: { secretName: 'members' } }];
   return {
     metadata: { ...CLUSTER, name: `c-${String(ordinal)}` },
-    spec: { volumes, containers: [{ args: [`--tls_mode=${mode}`] }] },
+    spec: {
+      volumes,
+      containers: [{ name: 'istio-proxy' }, { name: 'server', args: [`--tls_mode=${mode}`] }],
+    },
     status: { phase: 'Running', podIP: String(ordinal) },
   };
 }

@@ -53,7 +53,7 @@ function finishJobs(reports: readonly string[]): void {
   for (const { metadata, spec } of jobs()) {
     const { claimName = '' } = spec?.template.spec.volumes[0]?.persistentVolumeClaim ?? {};
     const message = reports[Number(claimName.replace('data-c0-', ''))] ?? '';
-    const containerStatuses = [{ state: { terminated: { exitCode: 0, message } } }];
+    const containerStatuses = [{ name: 'reader', state: { terminated: { exitCode: 0, message } } }];
     const { labels } = spec?.template.metadata ?? { labels: {} };
     const pod = { namespace: 'demo', name: `${metadata.name}-x`, labels };
     const status = { phase: 'Succeeded', containerStatuses };

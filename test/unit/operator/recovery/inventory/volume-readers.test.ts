@@ -87,7 +87,7 @@ async function reconcileUntilIdle(
 function finish(message: string): void {
   const [job] = jobs();
   const { labels } = job?.spec?.template.metadata ?? { labels: {} };
-  const containerStatuses = [{ state: { terminated: { exitCode: 1, message } } }];
+  const containerStatuses = [{ name: 'reader', state: { terminated: { exitCode: 1, message } } }];
   const metadata = { namespace: 'ns', name: `${job?.metadata.name ?? ''}-x`, labels };
   kubernetes.api.put(PODS, { metadata, status: { phase: 'Failed', containerStatuses } });
 }

@@ -7,7 +7,10 @@ import { inspectDataPath } from '../../../../../server/data-dir/inspect-disk.ts'
 const CLUSTER = { namespace: 'ns', name: 'c' };
 
 function terminatedPod(message: string, exitCode = 0): PodObject {
-  const containerStatuses = [{ state: { terminated: { exitCode, message } } }];
+  const containerStatuses = [
+    { name: 'istio-proxy', state: { running: {} } },
+    { name: 'reader', state: { terminated: { exitCode, message } } },
+  ];
   return { metadata: { name: 'c-reader-1' }, status: { phase: 'Succeeded', containerStatuses } };
 }
 
