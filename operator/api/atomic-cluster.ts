@@ -450,7 +450,13 @@ export const atomicClusterStatusSchema = z
       .int()
       .optional()
       .meta({ description: 'Log index of the current configuration.' }),
-    version: z.string().max(128).optional().meta({ description: 'Desired version.' }),
+    version: z
+      .string()
+      .max(128)
+      .optional()
+      .meta({
+        description: 'Last version that was fully rolled out; used if spec.version is unset.',
+      }),
     selector: z.string().max(1024).optional().meta({ description: 'Label selector of the pods.' }),
     endpoint: z
       .string()
@@ -484,6 +490,11 @@ export const atomicClusterStatusSchema = z
       .max(64)
       .optional()
       .meta({ description: 'Hash of the pod template whose rollout failed; it is not retried.' }),
+    failedTemplateReason: z
+      .string()
+      .max(1024)
+      .optional()
+      .meta({ description: 'Why that rollout failed, as Kubernetes reported it.' }),
     members: z
       .array(memberSchema)
       .max(32)

@@ -61,7 +61,10 @@ export const CONDITIONS = {
       SpecInvalid: 'The spec is inconsistent.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
       LineageInconsistent: 'Members belong to different clusters or lineages.',
-      RolloutFailed: 'The first member with the new template did not participate in time.',
+      RolloutFailed: 'The new template failed and was rolled back; the message gives the cause.',
+      PodFailing:
+        'A pod has failed to start or to become ready for longer than the canary deadline; the ' +
+        'message quotes Kubernetes.',
       QuorumLost:
         'A majority has been unavailable for longer than the grace period; an administrator ' +
         'must decide how to recover.',

@@ -847,7 +847,7 @@ spec:
                   description: Log index of the current configuration.
                   type: integer
                 version:
-                  description: Desired version.
+                  description: Last version that was fully rolled out; used if spec.version is unset.
                   type: string
                   maxLength: 128
                 selector:
@@ -888,6 +888,10 @@ spec:
                   description: Hash of the pod template whose rollout failed; it is not retried.
                   type: string
                   maxLength: 64
+                failedTemplateReason:
+                  description: Why that rollout failed, as Kubernetes reported it.
+                  type: string
+                  maxLength: 1024
                 members:
                   description: Members, by pod name.
                   x-kubernetes-list-type: map
