@@ -177,14 +177,15 @@ spec:
                   type: object
                   properties:
                     size:
-                      default: 1Gi
                       description: Size of each member's volume, such as 10Gi. Can only be increased.
                       x-kubernetes-validations:
-                        - rule: quantity(self).compareTo(quantity(oldSelf)) >= 0
+                        - rule: quantity(string(self)).compareTo(quantity(string(oldSelf))) >= 0
                           message: "a volume cannot shrink: keep the size, or create a new cluster with smaller volumes"
-                      type: string
-                      maxLength: 20
-                      pattern: ^[1-9][0-9]{0,14}(k|M|G|T|Ki|Mi|Gi|Ti)?$
+                      default: 1Gi
+                      minimum: 1
+                      maxLength: 64
+                      pattern: ^[+]?(0*[1-9][0-9]*[.]?[0-9]*|0*[.]0*[1-9][0-9]*)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
+                      x-kubernetes-int-or-string: true
                     storageClassName:
                       description: "Storage class of the volumes. Default: the default storage class. Immutable."
                       type: string
@@ -343,7 +344,7 @@ spec:
                       properties:
                         hosts:
                           default: Preferred
-                          description: Whether members must run on different nodes.
+                          description: "Required: one member per node; further members stay Pending and do not vote. Preferred: members share a node only if the scheduler finds no better place."
                           type: string
                           enum:
                             - Preferred
@@ -351,7 +352,7 @@ spec:
                             - Ignored
                         zones:
                           default: Preferred
-                          description: Whether members must run in different zones.
+                          description: "Required: the numbers of members in any two zones differ by at most one, and nodes without a zone label are not used. Preferred: the same, where possible."
                           type: string
                           enum:
                             - Preferred
@@ -371,14 +372,28 @@ spec:
                         requests:
                           type: object
                           additionalProperties:
-                            type: string
-                            maxLength: 4096
+                            minimum: 0
+                            maxLength: 64
+                            pattern: ^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
+                            x-kubernetes-preserve-unknown-fields: true
+                            not:
+                              minimum: 1
+                              maximum: 0
+                              minLength: 1
+                              maxLength: 0
                           description: "Resource requests, such as cpu: 500m, memory: 256Mi."
                         limits:
                           type: object
                           additionalProperties:
-                            type: string
-                            maxLength: 4096
+                            minimum: 0
+                            maxLength: 64
+                            pattern: ^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?$
+                            x-kubernetes-preserve-unknown-fields: true
+                            not:
+                              minimum: 1
+                              maximum: 0
+                              minLength: 1
+                              maxLength: 0
                           description: Resource limits.
                     nodeSelector:
                       type: object
@@ -943,6 +958,7 @@ spec:
                         enum:
                           - Participating
                           - Lagging
+                          - Pending
                           - Joining
                           - Removed
                           - DiskLost
@@ -960,6 +976,38 @@ spec:
                         description: Node that the member runs on.
                         type: string
                         maxLength: 253
+                      message:
+                        description: What is wrong with the member, if the cause is known.
+                        type: string
+                        maxLength: 1024
+                      lastTermination:
+                        description: The last time that the server was terminated for lack of resources.
+                        type: object
+                        properties:
+                          reason:
+                            type: string
+                            enum:
+                              - OOMKilled
+                              - Evicted
+                              - Preempted
+                            description: Why the server was terminated.
+                          message:
+                            type: string
+                            maxLength: 1024
+                            description: Cause and remedy.
+                          time:
+                            type: string
+                            description: Time of the termination.
+                            format: date-time
+                          revision:
+                            type: string
+                            maxLength: 253
+                            description: Revision of the terminated pod.
+                        required:
+                          - reason
+                          - message
+                          - time
+                          - revision
                     required:
                       - name
                       - role
@@ -1028,6 +1076,8 @@ spec:
                       - reason
                       - message
               description: Observed state of the cluster.
+              default:
+                observedGeneration: 0
 ---
 # Source: atomic-operator/templates/crd.yaml
 apiVersion: apiextensions.k8s.io/v1
@@ -1427,6 +1477,8 @@ spec:
                       - reason
                       - message
               description: Inventory, plan and progress of the recovery.
+              default:
+                observedGeneration: 0
 
 ---
 # Source: atomic-operator/templates/guard-policies.yaml

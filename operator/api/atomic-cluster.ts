@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
-import { QUANTITY_PATTERN } from './quantity.ts';
+import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
 
 /** API group, version and names of the AtomicCluster resource. */
 export const ATOMIC_CLUSTER = {
@@ -25,6 +25,9 @@ const duration = (fallback: string, description: string) =>
 
 const stringMap = (description: string) =>
   z.record(z.string(), z.string().max(4096)).meta({ description });
+
+const resourceList = (description: string) =>
+  z.record(z.string(), resourceQuantitySchema).meta({ description });
 
 const flag = (fallback: boolean, description: string) =>
   z.boolean().default(fallback).meta({ description });
@@ -66,20 +69,15 @@ const imageSchema = z
 
 const storageSchema = z
   .object({
-    size: z
-      .string()
-      .regex(new RegExp(QUANTITY_PATTERN))
-      .max(20)
-      .default('1Gi')
-      .meta({
-        description: "Size of each member's volume, such as 10Gi. Can only be increased.",
-        'x-kubernetes-validations': [
-          rule(
-            'quantity(self).compareTo(quantity(oldSelf)) >= 0',
-            'a volume cannot shrink: keep the size, or create a new cluster with smaller volumes',
-          ),
-        ],
-      }),
+    size: sizeQuantitySchema.prefault('1Gi').meta({
+      description: "Size of each member's volume, such as 10Gi. Can only be increased.",
+      'x-kubernetes-validations': [
+        rule(
+          'quantity(string(self)).compareTo(quantity(string(oldSelf))) >= 0',
+          'a volume cannot shrink: keep the size, or create a new cluster with smaller volumes',
+        ),
+      ],
+    }),
     storageClassName: z.string().min(1).max(253).optional().meta({
       description: 'Storage class of the volumes. Default: the default storage class. Immutable.',
     }),
@@ -197,8 +195,8 @@ const podSchema = z
   .object({
     resources: z
       .object({
-        requests: stringMap('Resource requests, such as cpu: 500m, memory: 256Mi.').optional(),
-        limits: stringMap('Resource limits.').optional(),
+        requests: resourceList('Resource requests, such as cpu: 500m, memory: 256Mi.').optional(),
+        limits: resourceList('Resource limits.').optional(),
       })
       .prefault({})
       .meta({ description: 'Resources of the server container.' }),
@@ -309,11 +307,19 @@ export const atomicClusterSpecSchema = z
             hosts: z
               .enum(['Preferred', 'Required', 'Ignored'])
               .default('Preferred')
-              .meta({ description: 'Whether members must run on different nodes.' }),
+              .meta({
+                description:
+                  'Required: one member per node; further members stay Pending and do not vote. ' +
+                  'Preferred: members share a node only if the scheduler finds no better place.',
+              }),
             zones: z
               .enum(['Preferred', 'Required', 'Ignored'])
               .default('Preferred')
-              .meta({ description: 'Whether members must run in different zones.' }),
+              .meta({
+                description:
+                  'Required: the numbers of members in any two zones differ by at most one, and ' +
+                  'nodes without a zone label are not used. Preferred: the same, where possible.',
+              }),
           })
           .prefault({})
           .meta({ description: 'Topology spread of the members.' }),
@@ -401,6 +407,7 @@ const memberSchema = z.object({
     .enum([
       'Participating',
       'Lagging',
+      'Pending',
       'Joining',
       'Removed',
       'DiskLost',
@@ -411,6 +418,22 @@ const memberSchema = z.object({
   votes: z.boolean().meta({ description: 'Whether the member is a voter.' }),
   version: z.string().max(128).optional().meta({ description: 'Version that the member runs.' }),
   node: z.string().max(253).optional().meta({ description: 'Node that the member runs on.' }),
+  message: z
+    .string()
+    .max(1024)
+    .optional()
+    .meta({ description: 'What is wrong with the member, if the cause is known.' }),
+  lastTermination: z
+    .object({
+      reason: z
+        .enum(['OOMKilled', 'Evicted', 'Preempted'])
+        .meta({ description: 'Why the server was terminated.' }),
+      message: z.string().max(1024).meta({ description: 'Cause and remedy.' }),
+      time: z.string().meta({ description: 'Time of the termination.', format: 'date-time' }),
+      revision: z.string().max(253).meta({ description: 'Revision of the terminated pod.' }),
+    })
+    .optional()
+    .meta({ description: 'The last time that the server was terminated for lack of resources.' }),
 });
 
 /** Schema of `status`. The status is only a cache; the members' disks are the source of truth. */

@@ -19,6 +19,12 @@ const GENERATED_SUFFIXES = '-(peer|leader|read|auth|[0-9]+)$';
 /** Names of the built-in `default` ServiceAccount and `kubernetes` Service. */
 const RESERVED = ['default', 'kubernetes'];
 
+/**
+ * The status of a new object. Tools that use kstatus, such as Helm and Flux, consider an object
+ * without a status ready, but wait while its observed generation is behind.
+ */
+const UNOBSERVED = { observedGeneration: 0 };
+
 const clusterRules = [
   {
     rule: `!self.metadata.name.matches('${GENERATED_SUFFIXES}')`,
@@ -57,7 +63,7 @@ export function atomicClusterDefinition(): object {
       properties: {
         ...OBJECT_FIELDS,
         spec: structuralSchema(atomicClusterSpecSchema, { default: {} }),
-        status: structuralSchema(atomicClusterStatusSchema),
+        status: { ...structuralSchema(atomicClusterStatusSchema), default: UNOBSERVED },
       },
     },
   });
@@ -77,7 +83,7 @@ export function atomicClusterRecoveryDefinition(): object {
       properties: {
         ...OBJECT_FIELDS,
         spec: structuralSchema(recoverySpecSchema),
-        status: structuralSchema(recoveryStatusSchema),
+        status: { ...structuralSchema(recoveryStatusSchema), default: UNOBSERVED },
       },
     },
   });

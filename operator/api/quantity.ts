@@ -1,38 +1,62 @@
-const FACTORS: Readonly<Record<string, number>> = {
-  '': 1,
-  k: 1e3,
-  M: 1e6,
-  G: 1e9,
-  T: 1e12,
-  P: 1e15,
-  E: 1e18,
-  Ki: 2 ** 10,
-  Mi: 2 ** 20,
-  Gi: 2 ** 30,
-  Ti: 2 ** 40,
-  Pi: 2 ** 50,
-  Ei: 2 ** 60,
+import { z } from 'zod';
+
+/** Powers of ten of the decimal suffixes. */
+const DECIMAL_SUFFIXES: Readonly<Record<string, number>> = {
+  n: -9,
+  u: -6,
+  m: -3,
+  k: 3,
+  M: 6,
+  G: 9,
+  T: 12,
+  P: 15,
+  E: 18,
 };
+/** The suffix at index `i` stands for 1024^(i + 1). */
+const BINARY_SUFFIXES = ['Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei'];
 
-/** Syntax of a size in a spec: a Kubernetes quantity with a whole number. */
-export const QUANTITY_PATTERN = '^[1-9][0-9]{0,14}(k|M|G|T|Ki|Mi|Gi|Ti)?$';
+/** Kubernetes caps values at 2^63 - 1, so no meaningful exponent has more than two digits. */
+const SUFFIX = '([KMGTPE]i|[numkMGTPE]|[eE][+-]?0*[0-9]{1,2})?';
+/** Kubernetes rejects negative requests and limits, and volumes of size zero. */
+const NON_NEGATIVE = new RegExp(`^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)${SUFFIX}$`);
+const POSITIVE = new RegExp(`^[+]?(0*[1-9][0-9]*[.]?[0-9]*|0*[.]0*[1-9][0-9]*)${SUFFIX}$`);
+const LENGTH_MAX = 64;
+const SYNTAX = 'must be a Kubernetes quantity, such as 500m, 2, 256Mi or 1G';
 
-/** Converts a quantity to bytes. @throws RangeError if the syntax is invalid. */
+/** Schema of a resource request or limit: a number or a quantity string, parsed to a string. */
+export const resourceQuantitySchema = z
+  .union([z.number().min(0), z.string().max(LENGTH_MAX).regex(NON_NEGATIVE, SYNTAX)], SYNTAX)
+  .transform(String);
+
+/** Schema of a volume size: a whole number of bytes or a quantity string, parsed to a string. */
+export const sizeQuantitySchema = z
+  .union([z.int().min(1), z.string().max(LENGTH_MAX).regex(POSITIVE, SYNTAX)], SYNTAX)
+  .transform(String);
+
+/**
+ * Converts a quantity to bytes, rounding up as Kubernetes does. Equal quantities give equal results
+ * in any notation, such as `1.1Gi` and `1181116006400m`.
+ *
+ * @see https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/quantity/
+ * @throws RangeError if the syntax is invalid or the quantity is negative.
+ */
 export function quantityBytes(text: string): number {
-  const [, amount, suffix = ''] = /^(\d+(?:\.\d+)?)([kMGTPE]|[KMGTPE]i)?$/.exec(text) ?? [];
-  const factor = FACTORS[suffix];
-  if (amount === undefined || factor === undefined) {
-    throw new RangeError(`"${text}" is not a size such as 10Gi`);
-  }
-  return Number(amount) * factor;
+  const [, amount, suffix = ''] = NON_NEGATIVE.exec(text) ?? [];
+  if (amount === undefined) throw new RangeError(`"${text}" is not a size such as 10Gi`);
+  const [whole = '', fraction = ''] = amount.split('.');
+  const digits = BigInt(whole + fraction) * 1024n ** BigInt(BINARY_SUFFIXES.indexOf(suffix) + 1);
+  const exponent = exponentOf(suffix) - fraction.length;
+  const scale = 10n ** BigInt(Math.abs(exponent));
+  const bytes = exponent >= 0 ? digits * scale : (digits + scale - 1n) / scale;
+  return Math.min(Number(bytes), 2 ** 63);
+}
+
+function exponentOf(suffix: string): number {
+  if (suffix === '' || BINARY_SUFFIXES.includes(suffix)) return 0;
+  return DECIMAL_SUFFIXES[suffix] ?? Number(suffix.slice(1));
 }
 
 /** Like `quantityBytes`, but returns undefined for a missing or unparsable quantity. */
 export function bytesOf(text: string | undefined): number | undefined {
-  try {
-    return text === undefined ? undefined : quantityBytes(text);
-  } catch {
-    // Callers leave a volume of unknown size unchanged.
-    return undefined;
-  }
+  return text !== undefined && NON_NEGATIVE.test(text) ? quantityBytes(text) : undefined;
 }

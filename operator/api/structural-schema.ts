@@ -6,7 +6,8 @@ type Schema = Readonly<Record<string, unknown>>;
  * Converts the input type of a zod schema to a Kubernetes structural schema, with `more` merged in.
  */
 export function structuralSchema(schema: z.ZodType, more: Schema = {}): Schema {
-  return withExpandedDefaults(adapted({ ...jsonSchema(schema, 'openapi-3.0'), ...more }) as Schema);
+  const plain = adapted({ ...jsonSchema(schema, 'openapi-3.0'), ...more });
+  return withExpandedDefaults(withoutUnions(plain) as Schema);
 }
 
 /** Converts the input type of a zod schema to a plain JSON Schema that rejects unknown fields. */
@@ -34,6 +35,34 @@ function adapted(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).filter(([key, field]) => isSupported(key, field));
   return Object.fromEntries(entries.map(([key, field]) => [key, adapted(field)]));
+}
+
+/**
+ * Accepts only numbers and strings without naming a type: no number or string satisfies the negated
+ * bounds, and they do not apply to any other value.
+ */
+const NUMBER_OR_STRING = {
+  'x-kubernetes-preserve-unknown-fields': true,
+  not: { minimum: 1, maximum: 0, minLength: 1, maxLength: 0 },
+};
+
+/**
+ * Rewrites unions of a numeric type and a string, since a structural schema allows one type per
+ * field. Kubernetes' own marker for quantities, int-or-string, rejects `cpu: 0.5`, which a pod
+ * accepts. A field that allows fractions therefore gets no type, which also hides it from CEL rules.
+ */
+function withoutUnions(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutUnions);
+  if (typeof value !== 'object' || value === null) return value;
+  const { anyOf, ...rest } = value as Schema & { readonly anyOf?: readonly Schema[] };
+  const fields = Object.entries(rest).map(([key, field]) => [key, withoutUnions(field)] as const);
+  if (anyOf === undefined) return Object.fromEntries(fields);
+  const bounds = anyOf.flatMap((one) => Object.entries(one)).filter(([key]) => key !== 'type');
+  const isWhole = anyOf.some(({ type }) => type === 'integer');
+  return {
+    ...Object.fromEntries([...fields, ...bounds]),
+    ...(isWhole ? { 'x-kubernetes-int-or-string': true } : NUMBER_OR_STRING),
+  };
 }
 
 function isSupported(key: string, field: unknown): boolean {

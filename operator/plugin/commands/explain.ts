@@ -131,7 +131,8 @@ function nextOf(name: string, { action, operation, stalled }: Plan): string | un
 }
 
 function operatorAdvice({ cluster: { metadata, status } }: ClusterObservation): readonly string[] {
-  if (status === undefined) return [`check that the operator is running: ${OPERATOR_PODS}`];
+  if (status?.conditions === undefined)
+    return [`check that the operator is running: ${OPERATOR_PODS}`];
   const { observedGeneration = 0 } = status;
   if (observedGeneration === metadata.generation) return [];
   return [

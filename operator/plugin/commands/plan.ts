@@ -64,7 +64,9 @@ function notesOf({
       ? ['no status page could be read: member states come from the AtomicCluster status']
       : []),
     ...missingPermissions.map(missingPermissionText),
-    ...(cluster.status === undefined ? ['the operator has not reconciled this cluster yet'] : []),
+    ...(cluster.status?.conditions === undefined
+      ? ['the operator has not reconciled this cluster yet']
+      : []),
   ];
 }
 
