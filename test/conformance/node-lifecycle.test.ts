@@ -188,6 +188,7 @@ describe('a full disk', () => {
     });
     await nodes.clock.advance(500);
     expect(node.isLeader()).toBe(true);
+    expect([leader.node.status().diskFull, node.status().diskFull]).toEqual([false, true]);
     const rejected = node.apply({ data: new Uint8Array(1) });
     await expect(rejected).rejects.toMatchObject({ code: 'ENOSPC', outcome: 'notProposed' });
     await node.shutdown();

@@ -301,6 +301,7 @@ const STATUS: Omit<
   firstIndex: 1,
   lastIndex: 12,
   diskIndex: 12,
+  diskFull: false,
   snapshotIndex: 0,
   incarnation: 'i-1',
   lineage: 'l-1',

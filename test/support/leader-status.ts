@@ -38,6 +38,7 @@ export const LEADER_STATUS: NodeStatus = {
   diskIndex: LogIndex(41),
   snapshotIndex: LogIndex(10),
   snapshotTerm: Term(2),
+  diskFull: false,
   snapshotActivity: 'idle',
   configuration: {
     index: LogIndex(7),

@@ -17,6 +17,7 @@ export function statusToWire(status: NodeStatus, version: string): GetStatusResp
     firstIndex: status.firstIndex,
     lastIndex: status.lastIndex,
     diskIndex: status.diskIndex,
+    diskFull: status.diskFull,
     snapshotIndex: status.snapshotIndex,
     incarnation: identity.incarnation,
     lineage: identity.lineage ?? '',

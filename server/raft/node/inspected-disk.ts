@@ -32,6 +32,7 @@ export async function inspectedDisk(content: DiskContent): Promise<InspectedDisk
     lifecycle: 'shutdown',
     now: recovered.now,
     diskIndex: state.durableIndex,
+    diskFull: false,
     applyingIndex: 0,
     pendingIndex: 0,
     pendingTasks: 0,

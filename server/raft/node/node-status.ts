@@ -68,6 +68,8 @@ export type NodeStatus = {
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   readonly diskIndex: LogIndex;
+  /** The log cannot reserve its next segment, so a leader rejects tasks with ENOSPC. */
+  readonly diskFull: boolean;
   readonly snapshotIndex: LogIndex;
   readonly snapshotTerm: Term;
   readonly snapshotActivity: 'idle' | 'saving' | 'downloading' | 'loading';

@@ -19,6 +19,7 @@ export type NodeFacts = Pick<
   | 'pendingIndex'
   | 'pendingTasks'
   | 'diskIndex'
+  | 'diskFull'
   | 'snapshotActivity'
   | 'rejectedMessages'
 > & {

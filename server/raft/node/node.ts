@@ -284,6 +284,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       pendingIndex: engine.pending.firstIndex(),
       pendingTasks: engine.pending.size(),
       diskIndex: storage.log.durableIndex(),
+      diskFull: !storage.log.hasSpace(),
       snapshotActivity: engine.snapshots.activity(),
       snapshotTimerMs: engine.snapshotSchedule.remainingMs(),
       rejectedMessages: engine.messages.rejections,

@@ -255,6 +255,8 @@ export interface GetStatusResponse {
   followers: FollowerStatus[];
   /** The server's version. */
   version: string;
+  /** The server cannot reserve space for its log. As the leader, it rejects writes with ENOSPC. */
+  diskFull: boolean;
 }
 
 export interface FollowerStatus {
@@ -2757,6 +2759,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     formatVersion: 0,
     followers: [],
     version: "",
+    diskFull: false,
   };
 }
 
@@ -2833,6 +2836,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.version !== "") {
       writer.uint32(194).string(message.version);
+    }
+    if (message.diskFull !== false) {
+      writer.uint32(200).bool(message.diskFull);
     }
     return writer;
   },
@@ -3042,6 +3048,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.version = reader.string();
             continue;
           }
+          case 25: {
+            if (tag !== 200) {
+              break;
+            }
+
+            message.diskFull = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3083,6 +3097,7 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     message.formatVersion = object.formatVersion ?? 0;
     message.followers = object.followers?.map((e) => FollowerStatus.fromPartial(e)) || [];
     message.version = object.version ?? "";
+    message.diskFull = object.diskFull ?? false;
     return message;
   },
 };
