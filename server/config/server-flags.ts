@@ -27,7 +27,10 @@ const ADDRESSING_FLAGS = {
       shownDefault: 'the address of --peer if it is a loopback address, otherwise all interfaces',
       check: checkListenAddress,
     },
-    { section: addressing, help: 'IP address or host name to listen on; 0.0.0.0 or :: for all.' },
+    {
+      section: addressing,
+      help: 'IP address or host name to listen on; :: for all, 0.0.0.0 for all of IPv4.',
+    },
   ),
   peer: text(
     {

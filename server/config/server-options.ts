@@ -1,4 +1,4 @@
-import { isIPv6 } from 'node:net';
+import { isIPv4 } from 'node:net';
 import { resolve } from 'node:path';
 import {
   readCommandLine,
@@ -166,5 +166,6 @@ function listenAddressOf(given: string, peer: PeerId): string {
   if (given !== '') return withoutBrackets(given);
   const { host } = peerFields(peer);
   if (isLoopback(host)) return host === 'localhost' ? '127.0.0.1' : host;
-  return isIPv6(host) ? '::' : '0.0.0.0';
+  // A host name may resolve to addresses of either family.
+  return isIPv4(host) ? '0.0.0.0' : '::';
 }

@@ -114,7 +114,8 @@ export class GrpcPort {
    * @throws RaftError EBUSY if the port is in use; EINVAL if the address cannot be used.
    */
   async listen(host: string, port: number): Promise<number> {
-    this.#listener.listen(port, host);
+    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
+    this.#listener.listen(port, host === '::' ? undefined : host);
     try {
       // `once` rejects if the listener emits an error first.
       await once(this.#listener, 'listening');

@@ -56,7 +56,8 @@ export class MonitoringHttpServer {
    * @throws the system error (EADDRINUSE, EACCES, ...).
    */
   async listen(port: number, address: string): Promise<void> {
-    this.#server.listen(port, address);
+    // Without a host, Node.js listens on :: and falls back to 0.0.0.0 if IPv6 is disabled.
+    this.#server.listen(port, address === '::' ? undefined : address);
     // Rejects with the error event if that comes first.
     await once(this.#server, 'listening');
     this.#server.on('error', (error) => {

@@ -8,7 +8,7 @@ import { notReadyReason } from '../http/readiness.ts';
 import type { MonitoringSource } from '../http/routes.ts';
 import type { ClusterView, MemberActivityView } from '../http/view.ts';
 import { statusFrom, type PeerObserver } from './peer-observer.ts';
-import { raftStat, type PeerId } from '../raft/index.ts';
+import { peerFields, raftStat, type PeerId } from '../raft/index.ts';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { statusToWire } from '../raft/admin/node-status.ts';
 
@@ -132,12 +132,11 @@ function activityOf(
   { stateMachine, activity }: GroupServer,
   samplesMax: number,
 ): MemberActivityView {
-  const { httpAddress, httpPort } = options;
   return {
     version,
     uptimeMs: Math.round(process.uptime() * 1_000),
     memoryBytes: process.memoryUsage.rss(),
-    httpAddress: httpPort === 0 ? '' : `${httpAddress}:${httpPort}`,
+    httpAddress: statusPageAddress(options),
     appliedOperations: stateMachine.appliedOperations,
     counters: stateMachine.state.counters.size,
     samples: activity.samples(samplesMax),
@@ -152,4 +151,11 @@ function wholeNumbers<Sample extends { ageMs: number; intervalMs: number }>(
     ageMs: Math.round(sample.ageMs),
     intervalMs: Math.round(sample.intervalMs),
   };
+}
+
+/** Returns `host:port` at which a browser reaches the status page; empty if it is disabled. */
+function statusPageAddress({ httpAddress, httpPort, peer }: ServerOptions): string {
+  if (httpPort === 0) return '';
+  const host = ['::', '0.0.0.0'].includes(httpAddress) ? peerFields(peer).host : httpAddress;
+  return `${host.includes(':') ? `[${host}]` : host}:${httpPort}`;
 }

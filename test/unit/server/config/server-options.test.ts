@@ -68,12 +68,12 @@ describe('parseServerFlags', () => {
 
   it.each([
     ['10.0.0.1:8100', '0.0.0.0'],
-    ['atomic-0.example:8100', '0.0.0.0'],
+    ['atomic-0.example:8100', '::'],
     ['[2001:db8::1]:8100', '::'],
     ['[::1]:8100', '::1'],
     ['localhost:8100', '127.0.0.1'],
     ['127.0.0.2:8100', '127.0.0.2'],
-    ['127.example.net:8100', '0.0.0.0'],
+    ['127.example.net:8100', '::'],
   ])('listens for the peer %s on %s', (peer, address) => {
     expect(options(`--peer=${peer}`, '--tls_mode=off').listenAddress).toBe(address);
   });
@@ -156,7 +156,7 @@ describe('parseServerFlags', () => {
   });
 
   it('defaults the HTTP address to the listen address', () => {
-    expect(options('--peer=a:1', '--tls_mode=off').httpAddress).toBe('0.0.0.0');
+    expect(options('--peer=a:1', '--tls_mode=off').httpAddress).toBe('::');
     expect(options('--listen_address=127.0.0.1', '--http_address=[::1]').httpAddress).toBe('::1');
   });
 
