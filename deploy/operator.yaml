@@ -141,6 +141,11 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 255
+                    digest:
+                      description: Digest of the image, such as sha256:9f86d0... If set, it selects the image, and version only names it.
+                      type: string
+                      maxLength: 71
+                      pattern: ^sha256:[a-f0-9]{64}$
                     pullPolicy:
                       default: IfNotPresent
                       description: Image pull policy.
@@ -201,6 +206,26 @@ spec:
                       enum:
                         - ReadWriteOnce
                         - ReadWriteOncePod
+                    labels:
+                      description: Additional labels of the claims, including existing ones.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                          message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
+                    annotations:
+                      description: Additional annotations of the claims, including existing ones.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/|[^/]*security[.](alpha|beta)[.]kubernetes[.]io/|io[.](kubernetes|containerd|katacontainers)[.]|[^/]*(crio[.]io|cdi[.]k8s[.]io|gvisor[.]dev)/|dev[.]gvisor[.]|kubernetes[.]io/config[.]|(pv|volume|volume[.](alpha|beta))[.]kubernetes[.]io/)'))
+                          message: "annotations of the operator, of security profiles, of container runtimes and of volume binding are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
                     retention:
                       description: Retention of volumes that are no longer needed.
                       default:
@@ -362,6 +387,7 @@ spec:
                   default:
                     resources: {}
                     tolerations: []
+                    platformAssignedUID: false
                   type: object
                   properties:
                     resources:
@@ -420,18 +446,590 @@ spec:
                       type: string
                       maxLength: 253
                     labels:
-                      type: object
-                      additionalProperties:
-                        type: string
-                        maxLength: 4096
                       description: Additional labels of the pods.
-                    annotations:
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                          message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                      maxProperties: 64
                       type: object
                       additionalProperties:
                         type: string
                         maxLength: 4096
+                    annotations:
                       description: Additional annotations of the pods.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/|[^/]*security[.](alpha|beta)[.]kubernetes[.]io/|io[.](kubernetes|containerd|katacontainers)[.]|[^/]*(crio[.]io|cdi[.]k8s[.]io|gvisor[.]dev)/|dev[.]gvisor[.]|kubernetes[.]io/config[.]|(pv|volume|volume[.](alpha|beta))[.]kubernetes[.]io/)'))
+                          message: "annotations of the operator, of security profiles, of container runtimes and of volume binding are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
+                    platformAssignedUID:
+                      default: false
+                      description: Omit runAsUser, runAsGroup and fsGroup (otherwise 65532), so that a platform such as OpenShift can assign them.
+                      type: boolean
                   description: Pod settings in addition to those that the operator sets.
+                podTemplate:
+                  type: object
+                  properties:
+                    metadata:
+                      type: object
+                      properties:
+                        labels:
+                          description: Additional labels of the pods.
+                          x-kubernetes-validations:
+                            - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                              message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                          maxProperties: 64
+                          type: object
+                          additionalProperties:
+                            type: string
+                            maxLength: 4096
+                        annotations:
+                          description: Additional annotations of the pods.
+                          x-kubernetes-validations:
+                            - rule: self.all(key, !key.matches('^(atomicraft[.]dev/|[^/]*security[.](alpha|beta)[.]kubernetes[.]io/|io[.](kubernetes|containerd|katacontainers)[.]|[^/]*(crio[.]io|cdi[.]k8s[.]io|gvisor[.]dev)/|dev[.]gvisor[.]|kubernetes[.]io/config[.]|(pv|volume|volume[.](alpha|beta))[.]kubernetes[.]io/)'))
+                              message: "annotations of the operator, of security profiles, of container runtimes and of volume binding are reserved: use another key"
+                          maxProperties: 64
+                          type: object
+                          additionalProperties:
+                            type: string
+                            maxLength: 4096
+                      description: Metadata of the pods.
+                      x-kubernetes-preserve-unknown-fields: true
+                    spec:
+                      type: object
+                      properties:
+                        containers:
+                          description: Additions to the container "server", and sidecars.
+                          maxItems: 8
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              name:
+                                type: string
+                                maxLength: 63
+                                description: Name of the container.
+                              securityContext:
+                                type: object
+                                properties:
+                                  runAsUser:
+                                    description: User ID; not 0.
+                                    x-kubernetes-validations:
+                                      - rule: self > 0
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: integer
+                                  runAsNonRoot:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: self
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: boolean
+                                  seccompProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        description: Not allowed.
+                                        x-kubernetes-validations:
+                                          - rule: self != 'Unconfined'
+                                            message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                        type: string
+                                        maxLength: 32
+                                    description: RuntimeDefault or Localhost.
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  appArmorProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        description: Not allowed.
+                                        x-kubernetes-validations:
+                                          - rule: self != 'Unconfined'
+                                            message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                        type: string
+                                        maxLength: 32
+                                    description: RuntimeDefault or Localhost.
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  privileged:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: "!self"
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: boolean
+                                  allowPrivilegeEscalation:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: "!self"
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: boolean
+                                  procMount:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: self == 'Default'
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: string
+                                    maxLength: 32
+                                  capabilities:
+                                    type: object
+                                    properties:
+                                      add:
+                                        description: Not allowed.
+                                        x-kubernetes-validations:
+                                          - rule: self.all(name, name == 'NET_BIND_SERVICE')
+                                            message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                        maxItems: 64
+                                        type: array
+                                        items:
+                                          type: string
+                                          maxLength: 32
+                                    description: Only NET_BIND_SERVICE may be added.
+                                    x-kubernetes-preserve-unknown-fields: true
+                                description: Security context, within the restricted Pod Security Standard.
+                                x-kubernetes-preserve-unknown-fields: true
+                              ports:
+                                description: Ports of a sidecar.
+                                maxItems: 32
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    hostPort:
+                                      description: Not allowed.
+                                      x-kubernetes-validations:
+                                        - rule: "false"
+                                          message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                      type: integer
+                                  description: A port.
+                                  x-kubernetes-preserve-unknown-fields: true
+                              volumeMounts:
+                                description: Additional mounts.
+                                maxItems: 32
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    name:
+                                      type: string
+                                      maxLength: 63
+                                      description: Name of the volume.
+                                    mountPath:
+                                      type: string
+                                      maxLength: 253
+                                      description: Path in the container.
+                                    readOnly:
+                                      description: Whether the mount is read-only.
+                                      type: boolean
+                                  required:
+                                    - name
+                                    - mountPath
+                                  description: A mount.
+                                  x-kubernetes-validations:
+                                    - rule: "!(self.name in ['data', 'auth', 'tls']) || (has(self.readOnly) && self.readOnly)"
+                                      message: "the volumes data, auth and tls can be mounted only by other containers, with readOnly: true"
+                                  x-kubernetes-preserve-unknown-fields: true
+                              image:
+                                description: Image of a sidecar.
+                                type: string
+                                maxLength: 512
+                              command:
+                                description: Command of a sidecar.
+                                maxItems: 64
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 65536
+                              args:
+                                description: Arguments. Those of the server follow the operator's, have the form --name=value, and are limited to log_level, log_format, log_applied_task, reflection, map_capacity, message_bytes_max, entry_operations_max, connections_max, streams_max, pending_tasks_max, pending_bytes_max, raft_max_body_size, raft_max_segment_size, in_flight_entries_max, in_flight_bytes_max, snapshot_log_bytes, snapshot_fetch_mib_per_second.
+                                maxItems: 64
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 16384
+                              env:
+                                description: Additional environment variables.
+                                maxItems: 48
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    name:
+                                      type: string
+                                      maxLength: 253
+                                      description: Name of the variable.
+                                    value:
+                                      description: Value of the variable.
+                                      type: string
+                                      maxLength: 4096
+                                  required:
+                                    - name
+                                  description: A variable.
+                                  x-kubernetes-preserve-unknown-fields: true
+                              envFrom:
+                                description: Sources of variables of a sidecar.
+                                maxItems: 16
+                                type: array
+                                items:
+                                  type: object
+                                  properties: {}
+                                  description: A source of variables.
+                                  x-kubernetes-preserve-unknown-fields: true
+                            required:
+                              - name
+                            description: A container.
+                            x-kubernetes-validations:
+                              - rule: self.name != 'server' || !has(self.image) || false
+                                message: "the operator sets this field of the server container: remove it; spec.image and spec.version select the image, and env sets variables"
+                                fieldPath: .image
+                              - rule: self.name != 'server' || !has(self.command) || false
+                                message: "the operator sets this field of the server container: remove it; spec.image and spec.version select the image, and env sets variables"
+                                fieldPath: .command
+                              - rule: self.name != 'server' || !has(self.envFrom) || false
+                                message: "the operator sets this field of the server container: remove it; spec.image and spec.version select the image, and env sets variables"
+                                fieldPath: .envFrom
+                              - rule: self.name != 'server' || !has(self.ports) || false
+                                message: "the operator sets this field of the server container: remove it; spec.image and spec.version select the image, and env sets variables"
+                                fieldPath: .ports
+                              - rule: self.name != 'server' || !has(self.args) || self.args.all(arg, arg.split('=', 2)[0] in ['--log_level', '--log_format', '--log_applied_task', '--reflection', '--map_capacity', '--message_bytes_max', '--entry_operations_max', '--connections_max', '--streams_max', '--pending_tasks_max', '--pending_bytes_max', '--raft_max_body_size', '--raft_max_segment_size', '--in_flight_entries_max', '--in_flight_bytes_max', '--snapshot_log_bytes', '--snapshot_fetch_mib_per_second'])
+                                message: "the server accepts only tuning flags, written as --flag_name=value: kubectl explain atomicclusters.spec.podTemplate.spec.containers.args lists them"
+                                fieldPath: .args
+                              - rule: self.name != 'server' || !has(self.env) || self.env.all(one, !one.name.matches('^((ATOMIC|NODE|UV|GRPC|OPENSSL|SSL|LD|GLIBC|GCONV)_.*|POD_NAME|PATH|HOSTALIASES|LOCALDOMAIN|RES_OPTIONS|(grpc|https?)_proxy)$') || one.name in ['NODE_NAME', 'NODE_IP', 'UV_THREADPOOL_SIZE', 'GRPC_TRACE', 'GRPC_VERBOSITY'] || (one.name == 'NODE_OPTIONS' && has(one.value) && one.value.matches('^( *--max-(old|semi)-space-size=[0-9]+)+$')))
+                                message: "this variable configures the server's identity, TLS or runtime: remove it; NODE_OPTIONS may set only --max-old-space-size and --max-semi-space-size"
+                                fieldPath: .env
+                              - rule: self.name != 'server' || !has(self.volumeMounts) || self.volumeMounts.all(one, one.mountPath.matches('^(/[.]?[A-Za-z0-9_-][A-Za-z0-9_.-]*)+/?$') && !one.mountPath.matches('^/(etc/?$|(data|app|node_modules|usr|s?bin|lib(32|64)?|proc|sys|dev|etc/(atomicraft|ssl|hosts|(resolv|nsswitch|host|gai)[.]conf|ld[.]so[^/]*))(/|$))'))
+                                message: "a mount in the server container needs a plain absolute path outside /data, /etc/atomicraft, /app and the system folders: use a path such as /mnt/NAME"
+                                fieldPath: .volumeMounts
+                            x-kubernetes-preserve-unknown-fields: true
+                        initContainers:
+                          description: Init containers.
+                          maxItems: 8
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              name:
+                                type: string
+                                maxLength: 63
+                                description: Name of the container.
+                              securityContext:
+                                type: object
+                                properties:
+                                  runAsUser:
+                                    description: User ID; not 0.
+                                    x-kubernetes-validations:
+                                      - rule: self > 0
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: integer
+                                  runAsNonRoot:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: self
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: boolean
+                                  seccompProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        description: Not allowed.
+                                        x-kubernetes-validations:
+                                          - rule: self != 'Unconfined'
+                                            message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                        type: string
+                                        maxLength: 32
+                                    description: RuntimeDefault or Localhost.
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  appArmorProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        description: Not allowed.
+                                        x-kubernetes-validations:
+                                          - rule: self != 'Unconfined'
+                                            message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                        type: string
+                                        maxLength: 32
+                                    description: RuntimeDefault or Localhost.
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  privileged:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: "!self"
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: boolean
+                                  allowPrivilegeEscalation:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: "!self"
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: boolean
+                                  procMount:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: self == 'Default'
+                                        message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                    type: string
+                                    maxLength: 32
+                                  capabilities:
+                                    type: object
+                                    properties:
+                                      add:
+                                        description: Not allowed.
+                                        x-kubernetes-validations:
+                                          - rule: self.all(name, name == 'NET_BIND_SERVICE')
+                                            message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                        maxItems: 64
+                                        type: array
+                                        items:
+                                          type: string
+                                          maxLength: 32
+                                    description: Only NET_BIND_SERVICE may be added.
+                                    x-kubernetes-preserve-unknown-fields: true
+                                description: Security context, within the restricted Pod Security Standard.
+                                x-kubernetes-preserve-unknown-fields: true
+                              ports:
+                                description: Ports of a sidecar.
+                                maxItems: 32
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    hostPort:
+                                      description: Not allowed.
+                                      x-kubernetes-validations:
+                                        - rule: "false"
+                                          message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                      type: integer
+                                  description: A port.
+                                  x-kubernetes-preserve-unknown-fields: true
+                              volumeMounts:
+                                description: Additional mounts.
+                                maxItems: 32
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    name:
+                                      type: string
+                                      maxLength: 63
+                                      description: Name of the volume.
+                                    mountPath:
+                                      type: string
+                                      maxLength: 253
+                                      description: Path in the container.
+                                    readOnly:
+                                      description: Whether the mount is read-only.
+                                      type: boolean
+                                  required:
+                                    - name
+                                    - mountPath
+                                  description: A mount.
+                                  x-kubernetes-validations:
+                                    - rule: "!(self.name in ['data', 'auth', 'tls']) || (has(self.readOnly) && self.readOnly)"
+                                      message: "the volumes data, auth and tls can be mounted only by other containers, with readOnly: true"
+                                  x-kubernetes-preserve-unknown-fields: true
+                            required:
+                              - name
+                            description: A container.
+                            x-kubernetes-preserve-unknown-fields: true
+                        volumes:
+                          description: "Additional volumes: configMap, secret, emptyDir, downwardAPI, projected or persistentVolumeClaim."
+                          maxItems: 32
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              name:
+                                type: string
+                                maxLength: 63
+                                description: Name of the volume; not data, auth or tls.
+                                x-kubernetes-validations:
+                                  - rule: "!(self in ['data', 'auth', 'tls'])"
+                                    message: "the operator manages the volumes data, auth and tls: choose another name"
+                              hostPath:
+                                description: Not allowed.
+                                x-kubernetes-validations:
+                                  - rule: "false"
+                                    message: "this volume type is not allowed: use configMap, secret, emptyDir, downwardAPI, projected or persistentVolumeClaim"
+                                type: object
+                                properties: {}
+                                x-kubernetes-preserve-unknown-fields: true
+                              persistentVolumeClaim:
+                                type: object
+                                properties:
+                                  claimName:
+                                    description: Not allowed.
+                                    x-kubernetes-validations:
+                                      - rule: "!self.matches('^data-.+-[0-9]+$')"
+                                        message: "a claim named data-NAME-N holds a member's data: use another claim"
+                                    type: string
+                                    maxLength: 253
+                                description: An existing claim that is not a member's.
+                                x-kubernetes-preserve-unknown-fields: true
+                              projected:
+                                type: object
+                                properties:
+                                  sources:
+                                    description: Any source but serviceAccountToken.
+                                    maxItems: 32
+                                    type: array
+                                    items:
+                                      type: object
+                                      properties:
+                                        serviceAccountToken:
+                                          description: Not allowed.
+                                          x-kubernetes-validations:
+                                            - rule: "false"
+                                              message: "members use their own service account and get no token: remove this field; spec.serviceAccount sets labels and annotations"
+                                          type: object
+                                          properties: {}
+                                          x-kubernetes-preserve-unknown-fields: true
+                                      description: A source.
+                                      x-kubernetes-preserve-unknown-fields: true
+                                description: A projected volume.
+                                x-kubernetes-preserve-unknown-fields: true
+                            required:
+                              - name
+                            description: A volume.
+                            x-kubernetes-preserve-unknown-fields: true
+                        securityContext:
+                          type: object
+                          properties:
+                            runAsUser:
+                              description: User ID; not 0.
+                              x-kubernetes-validations:
+                                - rule: self > 0
+                                  message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                              type: integer
+                            runAsNonRoot:
+                              description: Not allowed.
+                              x-kubernetes-validations:
+                                - rule: self
+                                  message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                              type: boolean
+                            seccompProfile:
+                              type: object
+                              properties:
+                                type:
+                                  description: Not allowed.
+                                  x-kubernetes-validations:
+                                    - rule: self != 'Unconfined'
+                                      message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                  type: string
+                                  maxLength: 32
+                              description: RuntimeDefault or Localhost.
+                              x-kubernetes-preserve-unknown-fields: true
+                            appArmorProfile:
+                              type: object
+                              properties:
+                                type:
+                                  description: Not allowed.
+                                  x-kubernetes-validations:
+                                    - rule: self != 'Unconfined'
+                                      message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                                  type: string
+                                  maxLength: 32
+                              description: RuntimeDefault or Localhost.
+                              x-kubernetes-preserve-unknown-fields: true
+                          description: Security context, within the restricted Pod Security Standard.
+                          x-kubernetes-preserve-unknown-fields: true
+                        serviceAccountName:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "false"
+                              message: "members use their own service account and get no token: remove this field; spec.serviceAccount sets labels and annotations"
+                          type: string
+                          maxLength: 253
+                        serviceAccount:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "false"
+                              message: "members use their own service account and get no token: remove this field; spec.serviceAccount sets labels and annotations"
+                          type: string
+                          maxLength: 253
+                        automountServiceAccountToken:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "!self"
+                              message: "members use their own service account and get no token: remove this field; spec.serviceAccount sets labels and annotations"
+                          type: boolean
+                        hostname:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "false"
+                              message: "the operator manages the member's identity and name resolution: remove this field"
+                          type: string
+                          maxLength: 253
+                        subdomain:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "false"
+                              message: "the operator manages the member's identity and name resolution: remove this field"
+                          type: string
+                          maxLength: 253
+                        hostAliases:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "false"
+                              message: "the operator manages the member's identity and name resolution: remove this field"
+                          maxItems: 64
+                          type: array
+                          items:
+                            type: object
+                            properties: {}
+                            description: Not allowed.
+                            x-kubernetes-preserve-unknown-fields: true
+                        hostNetwork:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "!self"
+                              message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                          type: boolean
+                        hostPID:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "!self"
+                              message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                          type: boolean
+                        hostIPC:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "!self"
+                              message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                          type: boolean
+                        shareProcessNamespace:
+                          description: Not allowed.
+                          x-kubernetes-validations:
+                            - rule: "!self"
+                              message: "pods must meet the restricted Pod Security Standard: remove this setting"
+                          type: boolean
+                      description: Fields of a pod spec.
+                      x-kubernetes-preserve-unknown-fields: true
+                  description: "A partial pod template that is merged into the operator's: objects by field, containers by name, and other lists by appending. Overrides of identity, data, durability, TLS or the service account, and privileged settings, are rejected."
+                  x-kubernetes-preserve-unknown-fields: true
+                serviceAccount:
+                  description: The service account that the operator creates for the pods.
+                  type: object
+                  properties:
+                    labels:
+                      description: Additional labels of the service account.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/.*|app[.]kubernetes[.]io/(name|instance|component|part-of|managed-by)|(statefulset|apps)[.]kubernetes[.]io/.*|controller-revision-hash)$'))
+                          message: "atomicraft.dev/*, app.kubernetes.io/{name,instance,component,part-of,managed-by} and the StatefulSet controller's labels are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
+                    annotations:
+                      description: Annotations of the service account.
+                      x-kubernetes-validations:
+                        - rule: self.all(key, !key.matches('^(atomicraft[.]dev/|[^/]*security[.](alpha|beta)[.]kubernetes[.]io/|io[.](kubernetes|containerd|katacontainers)[.]|[^/]*(crio[.]io|cdi[.]k8s[.]io|gvisor[.]dev)/|dev[.]gvisor[.]|kubernetes[.]io/config[.]|(pv|volume|volume[.](alpha|beta))[.]kubernetes[.]io/)'))
+                          message: "annotations of the operator, of security profiles, of container runtimes and of volume binding are reserved: use another key"
+                      maxProperties: 64
+                      type: object
+                      additionalProperties:
+                        type: string
+                        maxLength: 4096
                 tls:
                   description: TLS between members and for clients; disabled if absent. A running group migrates without an outage.
                   type: object
@@ -472,6 +1070,7 @@ spec:
                   description: The Service that clients connect to.
                   default:
                     type: ClusterIP
+                    ipFamilyPolicy: SingleStack
                   type: object
                   properties:
                     type:
@@ -488,6 +1087,14 @@ spec:
                         type: string
                         maxLength: 4096
                       description: Annotations of the client Service.
+                    ipFamilyPolicy:
+                      default: SingleStack
+                      description: IP family policy of all Services of the cluster.
+                      type: string
+                      enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
                 networkPolicy:
                   default:
                     enabled: true
@@ -790,6 +1397,8 @@ spec:
               x-kubernetes-validations:
                 - rule: has(self.tls) || !has(oldSelf.tls) || oldSelf.tls.mode == 'Prefer'
                   message: "members that require TLS cannot communicate with plaintext members: set tls.mode: Prefer, wait for the condition MembersUpToDate, then remove tls"
+                - rule: "!has(self.image.digest) || !has(oldSelf.image.digest) || self.image.digest != oldSelf.image.digest || !has(self.version) || !has(oldSelf.version) || self.version == oldSelf.version"
+                  message: "image.digest selects the image, so a new version alone would run the same image: change or remove image.digest too"
               default:
                 replicas: 3
                 image:
@@ -822,8 +1431,10 @@ spec:
                 pod:
                   resources: {}
                   tolerations: []
+                  platformAssignedUID: false
                 service:
                   type: ClusterIP
+                  ipFamilyPolicy: SingleStack
                 networkPolicy:
                   enabled: true
                 monitoring:
@@ -886,9 +1497,13 @@ spec:
                   description: Log index of the current configuration.
                   type: integer
                 version:
-                  description: Desired version.
+                  description: Last version that was fully rolled out; used if spec.version is unset.
                   type: string
                   maxLength: 128
+                imageDigest:
+                  description: Image digest that belongs to version, if the image is pinned by one.
+                  type: string
+                  maxLength: 71
                 selector:
                   description: Label selector of the pods.
                   type: string
@@ -927,6 +1542,10 @@ spec:
                   description: Hash of the pod template whose rollout failed; it is not retried.
                   type: string
                   maxLength: 64
+                failedTemplateReason:
+                  description: Why that rollout failed, as Kubernetes reported it.
+                  type: string
+                  maxLength: 1024
                 members:
                   description: Members, by pod name.
                   x-kubernetes-list-type: map

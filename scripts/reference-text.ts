@@ -1,6 +1,7 @@
 import { RECOVERY_STATES } from '../operator/api/atomic-cluster-recovery.ts';
 import { CONDITIONS, RECOVERY_CONDITIONS } from '../operator/api/condition-reasons.ts';
 import { atomicClusterDefinition, atomicClusterRecoveryDefinition } from '../operator/api/crd.ts';
+import { NOT_ALLOWED } from '../operator/api/pod-template/schema.ts';
 
 type Schema = {
   readonly type?: string;
@@ -117,6 +118,7 @@ function fieldsOf(
 ): readonly (readonly [string, Schema])[] {
   return Object.entries(properties).flatMap(([name, field]) => {
     const path = `${prefix}${name}`;
+    if (field.description === NOT_ALLOWED) return [];
     if (field.properties !== undefined) return fieldsOf(field.properties, `${path}.`);
     const inside = field.items?.title === undefined ? field.items?.properties : undefined;
     if (inside !== undefined) return [[path, field], ...fieldsOf(inside, `${path}[].`)] as const;

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { DURATION_PATTERN } from './duration.ts';
 import { networkPolicySchema } from './network-policy.ts';
+import { customAnnotations, customLabels, podTemplateSchema } from './pod-template/schema.ts';
 import { resourceQuantitySchema, sizeQuantitySchema } from './quantity.ts';
 
 /** API group, version and names of the AtomicCluster resource. */
@@ -12,6 +13,9 @@ export const ATOMIC_CLUSTER = {
 } as const;
 
 export const REPLICAS_MAX = 9;
+
+/** Syntax of an image digest. */
+export const DIGEST = /^sha256:[a-f0-9]{64}$/;
 
 const MEGABYTE = 1_000_000;
 
@@ -53,6 +57,16 @@ const imageSchema = z
       .max(255)
       .optional()
       .meta({ description: "Image name without a tag. Default: the operator's own image." }),
+    digest: z
+      .string()
+      .max(71)
+      .regex(DIGEST)
+      .optional()
+      .meta({
+        description:
+          'Digest of the image, such as sha256:9f86d0... If set, it selects the image, and ' +
+          'version only names it.',
+      }),
     pullPolicy: z
       .enum(['Always', 'IfNotPresent', 'Never'])
       .default('IfNotPresent')
@@ -90,6 +104,10 @@ const storageSchema = z
           rule('self == oldSelf', 'accessMode is immutable: create a new cluster to change it'),
         ],
       }),
+    labels: customLabels('Additional labels of the claims, including existing ones.'),
+    annotations: customAnnotations(
+      'Additional annotations of the claims, including existing ones.',
+    ),
     retention: z
       .object({
         whenDeleted: z.enum(['Retain', 'Delete']).default('Retain').meta({
@@ -223,8 +241,13 @@ const podSchema = z
       .max(253)
       .optional()
       .meta({ description: 'Priority class of the pods.' }),
-    labels: stringMap('Additional labels of the pods.').optional(),
-    annotations: stringMap('Additional annotations of the pods.').optional(),
+    labels: customLabels('Additional labels of the pods.'),
+    annotations: customAnnotations('Additional annotations of the pods.'),
+    platformAssignedUID: flag(
+      false,
+      'Omit runAsUser, runAsGroup and fsGroup (otherwise 65532), so that a platform such as ' +
+        'OpenShift can assign them.',
+    ),
   })
   .meta({ description: 'Pod settings in addition to those that the operator sets.' });
 
@@ -327,6 +350,14 @@ export const atomicClusterSpecSchema = z
       .prefault({})
       .meta({ description: 'Protection of the quorum against planned and unplanned disruptions.' }),
     pod: podSchema.prefault({}),
+    podTemplate: podTemplateSchema.optional(),
+    serviceAccount: z
+      .object({
+        labels: customLabels('Additional labels of the service account.'),
+        annotations: customAnnotations('Annotations of the service account.'),
+      })
+      .optional()
+      .meta({ description: 'The service account that the operator creates for the pods.' }),
     tls: tlsSchema,
     service: z
       .object({
@@ -335,6 +366,10 @@ export const atomicClusterSpecSchema = z
           .default('ClusterIP')
           .meta({ description: 'Type of the client Service.' }),
         annotations: stringMap('Annotations of the client Service.').optional(),
+        ipFamilyPolicy: z
+          .enum(['SingleStack', 'PreferDualStack', 'RequireDualStack'])
+          .default('SingleStack')
+          .meta({ description: 'IP family policy of all Services of the cluster.' }),
       })
       .prefault({})
       .meta({ description: 'The Service that clients connect to.' }),
@@ -375,6 +410,11 @@ export const atomicClusterSpecSchema = z
         "has(self.tls) || !has(oldSelf.tls) || oldSelf.tls.mode == 'Prefer'",
         'members that require TLS cannot communicate with plaintext members: set tls.mode: ' +
           'Prefer, wait for the condition MembersUpToDate, then remove tls',
+      ),
+      rule(
+        '!has(self.image.digest) || !has(oldSelf.image.digest) || self.image.digest != oldSelf.image.digest || !has(self.version) || !has(oldSelf.version) || self.version == oldSelf.version',
+        'image.digest selects the image, so a new version alone would run the same image: ' +
+          'change or remove image.digest too',
       ),
     ],
   });
@@ -480,6 +520,11 @@ export const atomicClusterStatusSchema = z
       .meta({
         description: 'Last version that was fully rolled out; used if spec.version is unset.',
       }),
+    imageDigest: z
+      .string()
+      .max(71)
+      .optional()
+      .meta({ description: 'Image digest that belongs to version, if the image is pinned by one.' }),
     selector: z.string().max(1024).optional().meta({ description: 'Label selector of the pods.' }),
     endpoint: z
       .string()

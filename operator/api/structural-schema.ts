@@ -10,7 +10,10 @@ export function structuralSchema(schema: z.ZodType, more: Schema = {}): Schema {
   return withExpandedDefaults(withoutUnions(plain) as Schema);
 }
 
-/** Converts the input type of a zod schema to a plain JSON Schema that rejects unknown fields. */
+/**
+ * Converts the input type of a zod schema to a plain JSON Schema. It rejects unknown fields, except
+ * where the API server preserves them.
+ */
 export function strictSchema(schema: z.ZodType): Schema {
   return strict(adapted(jsonSchema(schema, 'draft-2020-12'))) as Schema;
 }
@@ -23,7 +26,8 @@ function strict(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(strict);
   if (typeof value !== 'object' || value === null) return value;
   const fields = Object.entries(value).filter(([key]) => !key.startsWith('x-kubernetes-'));
-  const closed = 'properties' in value && value.properties !== undefined;
+  const isOpen = 'x-kubernetes-preserve-unknown-fields' in value;
+  const closed = !isOpen && 'properties' in value && value.properties !== undefined;
   return {
     ...Object.fromEntries(fields.map(([key, field]) => [key, strict(field)])),
     ...(closed && { additionalProperties: false }),

@@ -104,9 +104,12 @@ describe('the definition of AtomicCluster', () => {
     expect(defaultsOf(openAPIV3Schema)).toEqual(atomicClusterSpecSchema.parse({}));
   });
 
-  it('rejects unknown chart values at every depth', () => {
+  it('rejects unknown chart values at every depth, except in the pod template', () => {
     const open = schemasIn(specJsonSchema()).filter(
-      ([, schema]) => 'properties' in schema && schema['additionalProperties'] !== false,
+      ([path, schema]) =>
+        !path.startsWith('.properties.podTemplate') &&
+        'properties' in schema &&
+        schema['additionalProperties'] !== false,
     );
     expect(open).toEqual([]);
   });

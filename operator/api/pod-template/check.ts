@@ -1,0 +1,304 @@
+// The operator creates pods for users who may not be allowed to create pods themselves, so it
+// accepts only the fields that are listed here. Kubernetes validates their values.
+import { z } from 'zod';
+import type { AtomicClusterSpec } from '../atomic-cluster.ts';
+import { PORTS } from '../../resources/names.ts';
+import {
+  CANONICAL_PATH,
+  HARMLESS_VARIABLES,
+  HEAP_OPTIONS,
+  MANAGED_VOLUMES,
+  MEMBER_CLAIM,
+  REASONS,
+  RESERVED_ANNOTATION,
+  RESERVED_LABEL,
+  RESERVED_PATH,
+  RESERVED_VARIABLE,
+  SERVER_CONTAINER,
+  TUNING_FLAGS,
+} from './limits.ts';
+
+/** Number of rejected fields that a message names. */
+const FIELDS_SHOWN_MAX = 3;
+const FIELD_MESSAGE_LENGTH_MAX = 300;
+
+const NOT_SUPPORTED =
+  'this field is unknown or cannot be overridden: remove it; docs/kubernetes.md lists the ' +
+  'supported fields';
+
+/** Returns the schema of an object with the fields of `shape` and, with any value, `unchecked`. */
+function only<Shape extends z.ZodRawShape>(
+  unchecked: readonly string[],
+  shape: Shape,
+  reason: string = NOT_SUPPORTED,
+) {
+  const others = Object.fromEntries(unchecked.map((name) => [name, z.unknown().optional()]));
+  return z
+    .strictObject(shape, {
+      error: (issue) => (issue.code === 'unrecognized_keys' ? reason : undefined),
+    })
+    .extend(others as object);
+}
+
+const matches = (pattern: string, text: string) => new RegExp(pattern).test(text);
+const exactly = (values: readonly (string | boolean)[], reason: string = REASONS.privileged) =>
+  z.literal(values, { error: reason }).optional();
+
+/** Syntax of the keys of labels and annotations, and of label values. */
+const NAME = '[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?';
+const DNS_LABEL = '[a-z0-9]([-a-z0-9]*[a-z0-9])?';
+const KEY = `^((?=[^/]{1,253}/)${DNS_LABEL}([.]${DNS_LABEL})*/)?${NAME}$`;
+
+function metadataMap(reserved: string, reason: string, value: z.ZodString) {
+  return z
+    .record(z.string(), value)
+    .superRefine((map, context) => {
+      for (const key of Object.keys(map)) {
+        const reject = (message: string) => {
+          context.addIssue({ code: 'custom', path: [key], message });
+        };
+        if (matches(reserved, key)) reject(reason);
+        else if (!matches(KEY, key)) reject('a key must have the form name or example.com/name');
+      }
+    })
+    .optional();
+}
+
+const labelValue = z.string().regex(new RegExp(`^(${NAME})?$`), {
+  error: 'a label value has at most 63 letters, digits, "-", "_" and ".": correct it',
+});
+
+const metadataFields = {
+  labels: metadataMap(RESERVED_LABEL, REASONS.label, labelValue),
+  annotations: metadataMap(RESERVED_ANNOTATION, REASONS.annotation, z.string()),
+};
+
+const profile = only(['localhostProfile'], { type: exactly(['RuntimeDefault', 'Localhost']) });
+
+const commonSecurity = {
+  runAsUser: z.int().min(1, { error: REASONS.privileged }).optional(),
+  runAsNonRoot: exactly([true]),
+  seccompProfile: profile.optional(),
+  appArmorProfile: profile.optional(),
+  seLinuxOptions: only(
+    ['level'],
+    { type: exactly(['container_t']) },
+    REASONS.privileged,
+  ).optional(),
+};
+
+const podSecurity = only(
+  ['runAsGroup', 'fsGroupChangePolicy', 'supplementalGroupsPolicy', 'seLinuxChangePolicy'],
+  {
+    ...commonSecurity,
+    fsGroup: z.int().optional(),
+    supplementalGroups: z.array(z.int()).optional(),
+  },
+);
+
+const containerSecurity = only(['runAsGroup', 'readOnlyRootFilesystem'], {
+  ...commonSecurity,
+  privileged: exactly([false]),
+  allowPrivilegeEscalation: exactly([false]),
+  procMount: exactly(['Default']),
+  capabilities: only([], {
+    add: z.array(exactly(['NET_BIND_SERVICE'])).optional(),
+    drop: z.array(z.string()).optional(),
+  }).optional(),
+});
+
+const mount = only(['subPath', 'subPathExpr', 'recursiveReadOnly'], {
+  name: z.string(),
+  mountPath: z.string(),
+  readOnly: z.boolean().optional(),
+  mountPropagation: exactly(['None']),
+});
+
+const resources = only([], {
+  requests: z.record(z.string(), z.unknown()).optional(),
+  limits: z.record(z.string(), z.unknown()).optional(),
+});
+
+const PROBE_TIMING = [
+  'initialDelaySeconds',
+  'periodSeconds',
+  'timeoutSeconds',
+  'successThreshold',
+  'failureThreshold',
+];
+
+function probes(probe: z.ZodType) {
+  const optional = probe.optional();
+  return { startupProbe: optional, livenessProbe: optional, readinessProbe: optional };
+}
+
+/** `host` is not allowed, because the kubelet would connect to it from the node's network. */
+const handlers = {
+  httpGet: only(['path', 'port', 'scheme', 'httpHeaders'], {}, REASONS.privileged).optional(),
+  tcpSocket: only(['port'], {}, REASONS.privileged).optional(),
+};
+const hook = only(['exec', 'sleep'], handlers).optional();
+
+const SERVER_PORT = "the server's ports are reserved: choose another name and number";
+const sidecarPort = only(
+  ['protocol'],
+  {
+    name: z
+      .string()
+      .refine((name) => !Object.hasOwn(PORTS, name), SERVER_PORT)
+      .optional(),
+    containerPort: z
+      .int()
+      .refine((port) => Object.values(PORTS).every((one) => one !== port), SERVER_PORT),
+  },
+  REASONS.privileged,
+);
+
+const sidecar = only(
+  [
+    'imagePullPolicy',
+    'command',
+    'args',
+    'workingDir',
+    'env',
+    'envFrom',
+    'restartPolicy',
+    'resizePolicy',
+    'terminationMessagePath',
+    'terminationMessagePolicy',
+  ],
+  {
+    name: z.string().refine((name) => name !== SERVER_CONTAINER, 'choose another name'),
+    image: z.string({ error: `a container other than "${SERVER_CONTAINER}" needs an image` }),
+    ports: z.array(sidecarPort).optional(),
+    resources: resources.optional(),
+    securityContext: containerSecurity.optional(),
+    volumeMounts: z
+      .array(
+        mount.refine(
+          ({ name, readOnly }) => readOnly === true || !MANAGED_VOLUMES.includes(name),
+          REASONS.managedMount,
+        ),
+      )
+      .optional(),
+    lifecycle: only([], { postStart: hook, preStop: hook }).optional(),
+    ...probes(only([...PROBE_TIMING, 'exec', 'grpc', 'terminationGracePeriodSeconds'], handlers)),
+  },
+);
+
+/**
+ * An argument holds both name and value, so that it cannot consume the next one, and no
+ * `$(VARIABLE)`, which the kubelet would expand.
+ */
+const TUNING_ARGUMENT = `^--((${TUNING_FLAGS.join('|')})=[A-Za-z0-9]+|reflection|log_applied_task)$`;
+
+const serverArgument = z.string().regex(new RegExp(TUNING_ARGUMENT), {
+  error: ({ input }) => `${String(input).split('=')[0] ?? ''}: ${REASONS.serverArgument}`,
+});
+
+const serverVariable = only(['valueFrom'], {
+  name: z.string(),
+  value: z.string().optional(),
+}).superRefine(({ name, value = '' }, context) => {
+  // The C library ends a variable's name at the first "=".
+  const isReserved = name.includes('=') || matches(RESERVED_VARIABLE, name);
+  const setsHeap = name === 'NODE_OPTIONS' && matches(HEAP_OPTIONS, value);
+  if (!isReserved || setsHeap || HARMLESS_VARIABLES.includes(name)) return;
+  context.addIssue({ code: 'custom', message: `${name}: ${REASONS.serverVariable}` });
+});
+
+const serverMount = mount
+  .refine(({ name }) => !MANAGED_VOLUMES.includes(name), REASONS.managedMount)
+  .refine(
+    ({ mountPath }) => matches(CANONICAL_PATH, mountPath) && !matches(RESERVED_PATH, mountPath),
+    { path: ['mountPath'], error: REASONS.serverMount },
+  );
+
+const server = only(
+  ['name'],
+  {
+    args: z.array(serverArgument).optional(),
+    env: z.array(serverVariable).optional(),
+    resources: resources.optional(),
+    securityContext: containerSecurity.optional(),
+    volumeMounts: z.array(serverMount).optional(),
+    ...probes(only(PROBE_TIMING, {})),
+  },
+  REASONS.serverField,
+);
+
+const container = z.looseObject({ name: z.string() }).superRefine((value, context) => {
+  const schema = value.name === SERVER_CONTAINER ? server : sidecar;
+  for (const issue of schema.safeParse(value).error?.issues ?? []) context.addIssue({ ...issue });
+});
+
+const volume = only(
+  ['configMap', 'secret', 'emptyDir', 'downwardAPI'],
+  {
+    name: z.string().refine((name) => !MANAGED_VOLUMES.includes(name), REASONS.managedVolume),
+    persistentVolumeClaim: only(['readOnly'], {
+      claimName: z.string().refine((name) => !matches(MEMBER_CLAIM, name), REASONS.memberClaim),
+    }).optional(),
+    projected: only(['defaultMode'], {
+      sources: z.array(
+        only(
+          ['configMap', 'secret', 'downwardAPI', 'clusterTrustBundle'],
+          {},
+          REASONS.serviceAccount,
+        ),
+      ),
+    }).optional(),
+  },
+  REASONS.volumeType,
+);
+
+const anyList = z.array(z.looseObject({})).optional();
+
+const podSpec = only(['priorityClassName', 'runtimeClassName', 'schedulerName', 'hostUsers'], {
+  containers: z.array(container).optional(),
+  initContainers: z.array(sidecar).optional(),
+  volumes: z.array(volume).optional(),
+  securityContext: podSecurity.optional(),
+  nodeSelector: z.record(z.string(), z.string()).optional(),
+  affinity: z.looseObject({}).optional(),
+  tolerations: anyList,
+  topologySpreadConstraints: anyList,
+  imagePullSecrets: anyList,
+  dnsConfig: only(['options'], {}, REASONS.identity).optional(),
+  automountServiceAccountToken: exactly([false], REASONS.serviceAccount),
+  hostNetwork: exactly([false]),
+  hostPID: exactly([false]),
+  hostIPC: exactly([false]),
+  shareProcessNamespace: exactly([false]),
+});
+
+const overrides = z.object({
+  pod: z.object(metadataFields),
+  storage: z.object(metadataFields),
+  serviceAccount: z.object(metadataFields).optional(),
+  podTemplate: only([], {
+    metadata: only([], metadataFields).optional(),
+    spec: podSpec.optional(),
+  }).optional(),
+});
+
+/**
+ * Checks the pod template override and the custom labels and annotations of a spec.
+ *
+ * @returns a message that names the rejected fields and the remedy; undefined if all are allowed.
+ */
+export function overrideRejection(spec: AtomicClusterSpec): string | undefined {
+  const issues = overrides.safeParse(spec).error?.issues ?? [];
+  const messages = issues.flatMap((issue) => {
+    const { path, message } = issue;
+    const paths =
+      issue.code === 'unrecognized_keys' ? issue.keys.map((key) => [...path, key]) : [path];
+    return paths.map((one) => `spec.${z.core.toDotPath(one)}: ${message}`);
+  });
+  if (messages.length === 0) return undefined;
+  const shown = messages
+    .slice(0, FIELDS_SHOWN_MAX)
+    .map((one) => one.slice(0, FIELD_MESSAGE_LENGTH_MAX));
+  const hidden = messages.length - shown.length;
+  return `${shown.join('. ')}${hidden > 0 ? ` (and ${hidden} more)` : ''}`;
+}

@@ -1,0 +1,34 @@
+import { describe, expect, it } from '@jest/globals';
+import { atomicClusterSpecSchema } from '../../../../../operator/api/atomic-cluster.ts';
+import { overrideRejection } from '../../../../../operator/api/pod-template/check.ts';
+import { TUNING_FLAGS } from '../../../../../operator/api/pod-template/limits.ts';
+import { snakeCase } from '../../../../../server/config/command-line.ts';
+import { serverFlagsSchema } from '../../../../../server/config/server-flags.ts';
+import {
+  ALLOWED_OVERRIDES,
+  REJECTED_AT_ADMISSION,
+  REJECTED_BY_OPERATOR,
+} from '../../../../support/operator/overrides.ts';
+
+const rejection = (spec: object) => overrideRejection(atomicClusterSpecSchema.parse(spec));
+
+describe('the check of overrides', () => {
+  it.each([{}, ALLOWED_OVERRIDES])('accepts allowed overrides (%#)', (spec) => {
+    expect(rejection(spec)).toBeUndefined();
+  });
+
+  it.each([...REJECTED_AT_ADMISSION, ...REJECTED_BY_OPERATOR])('names %s in %j', (field, spec) => {
+    expect(rejection(spec)).toContain(field);
+  });
+
+  it('limits the length of its message', () => {
+    const fields = Array.from({ length: 50 }, (_, at) => [`${at}${'x'.repeat(500)}`, 1] as const);
+    const message = rejection({ podTemplate: { spec: Object.fromEntries(fields) } });
+    expect(message).toMatch(/^.{1,1000} \(and 47 more\)$/);
+  });
+
+  it('allows only flags that the server has', () => {
+    const flags = Object.keys(serverFlagsSchema.shape).map(snakeCase);
+    expect(flags).toEqual(expect.arrayContaining(TUNING_FLAGS));
+  });
+});
