@@ -42,6 +42,8 @@ export function hostOf({ name, labels }: Pick<ObjectMeta, 'name' | 'labels'>): s
 export const ANNOTATIONS = {
   /** On the StatefulSet: hash of the pod template that was applied. */
   template: 'atomicraft.dev/template',
+  /** On objects that the operator applies: hash of the fields that it applied. */
+  applied: 'atomicraft.dev/applied',
   /** On claims: ID of the cluster whose data they hold. */
   clusterId: 'atomicraft.dev/cluster-id',
   /** On claims: the time at which they were quarantined after a scale-down. */

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { KubernetesApi } from '../../controller/api-client.ts';
 import { ApiError } from '../../controller/api-error.ts';
 import {
@@ -6,7 +7,7 @@ import {
   type OwnerReference,
   type ResourceType,
 } from '../../controller/kubernetes-object.ts';
-import { commonLabels, LABELS, OPERATOR } from '../../resources/names.ts';
+import { ANNOTATIONS, commonLabels, LABELS, OPERATOR } from '../../resources/names.ts';
 import { isContained, type DesiredObject } from './desired-objects.ts';
 
 /**
@@ -92,7 +93,17 @@ export function isUpToDate(
   if (live === undefined || ownershipOf(live, owner) !== 'ours') return false;
   // The object may have additional owners.
   const { ownerReferences = [] } = live.metadata;
-  return isContained({ ...object, metadata: { ...object.metadata, ownerReferences } }, live);
+  return isContained({ ...object, metadata: { ...hashedMetadata(object), ownerReferences } }, live);
+}
+
+/**
+ * Returns the metadata with a hash of the object. Without it, a field that is no longer desired
+ * would look like one that another controller added, and would never be removed.
+ */
+function hashedMetadata(object: KubernetesObject): KubernetesObject['metadata'] {
+  const { metadata } = object;
+  const hash = createHash('sha256').update(JSON.stringify(object)).digest('hex').slice(0, 16);
+  return { ...metadata, annotations: { ...metadata.annotations, [ANNOTATIONS.applied]: hash } };
 }
 
 /**
@@ -112,7 +123,7 @@ export async function ensureObject(
   if (live === undefined || isUpToDate(desired, live, deps.owner)) return;
   checkWritable(type, live, deps.owner);
   const { uid = '', resourceVersion = '' } = live.metadata;
-  const metadata = { ...object.metadata, uid, resourceVersion };
+  const metadata = { ...hashedMetadata(object), uid, resourceVersion };
   await deps.api.apply(type, { ...object, metadata }, { fieldManager: OPERATOR });
 }
 
@@ -124,7 +135,7 @@ async function create(
   { type, object }: DesiredObject,
   { api }: OwnerDependencies,
 ): Promise<boolean> {
-  const metadata = { ...object.metadata, resourceVersion: NO_VERSION };
+  const metadata = { ...hashedMetadata(object), resourceVersion: NO_VERSION };
   try {
     await api.apply(type, { ...object, metadata }, { fieldManager: OPERATOR });
     return true;

@@ -8,7 +8,7 @@ import type {
   OwnerReference,
   ResourceType,
 } from '../../../../../operator/controller/kubernetes-object.ts';
-import { commonLabels, LABELS } from '../../../../../operator/resources/names.ts';
+import { ANNOTATIONS, commonLabels, LABELS } from '../../../../../operator/resources/names.ts';
 import {
   DISRUPTION_BUDGETS,
   NETWORK_POLICIES,
@@ -197,7 +197,7 @@ describe('an owned object', () => {
     kubernetes.applyClusters(1, { service: { annotations: { colour: 'red' } } });
     await clock.advance(10 * SECOND_MS);
     const { annotations } = kubernetes.api.peek(SERVICES, CLUSTER)?.metadata ?? {};
-    expect(annotations).toEqual({ colour: 'red' });
+    expect(annotations).toEqual({ colour: 'red', [ANNOTATIONS.applied]: expect.any(String) });
   });
 });
 
