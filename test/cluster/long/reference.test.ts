@@ -1,0 +1,250 @@
+// Checks the statements of docs/reference/atomic-cluster.md that no other cluster test covers.
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
+
+const NAMESPACE = 'reference-test';
+const MINUTES = 60_000;
+const SERVICE_MONITOR_CRD = {
+  apiVersion: 'apiextensions.k8s.io/v1',
+  kind: 'CustomResourceDefinition',
+  metadata: { name: 'servicemonitors.monitoring.coreos.com' },
+  spec: {
+    group: 'monitoring.coreos.com',
+    scope: 'Namespaced',
+    names: { kind: 'ServiceMonitor', plural: 'servicemonitors' },
+    versions: [
+      {
+        name: 'v1',
+        served: true,
+        storage: true,
+        schema: {
+          openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true },
+        },
+      },
+    ],
+  },
+};
+
+const single = new ClusterUnderTest(NAMESPACE, 'single');
+const trio = new ClusterUnderTest(NAMESPACE, 'trio');
+const operator = new OperatorProcess('reference', [
+  `--namespace=${NAMESPACE}`,
+  `--lease-namespace=${NAMESPACE}`,
+]);
+let hasOwnMonitorCrd = false;
+
+/** Returns a field of an object such as `svc/single`, or '' if there is no such object or field. */
+const field = (object: string, path: string): Promise<string> =>
+  single.kubectl('get', object, '--ignore-not-found', `-o=jsonpath={${path}}`);
+
+const uid = (object: string): Promise<string> => field(object, '.metadata.uid');
+
+const podUids = (): Promise<readonly string[]> =>
+  Promise.all([0, 1, 2].map((ordinal) => uid(`pod/trio-${String(ordinal)}`)));
+
+const podsOf = (selector: string): Promise<string> =>
+  single.kubectl('get', 'pods', '-l', selector, '-o=jsonpath={.items[*].metadata.name}');
+
+const isDeleted = (cluster: ClusterUnderTest, object: string): Promise<void> =>
+  cluster.eventually(`${object} is deleted`, async () => (await uid(object)) === '');
+
+/** Changes the spec; resolves when the operator has reconciled the change once. */
+async function change(cluster: ClusterUnderTest, spec: object): Promise<void> {
+  await cluster.patch(spec);
+  await cluster.eventually('the change is observed', async () => {
+    const { metadata, status } = (await cluster.get()) ?? {};
+    return status?.observedGeneration === metadata?.generation;
+  });
+}
+
+beforeAll(async () => {
+  await installCrds();
+  await apply(restrictedNamespace(NAMESPACE));
+  const crd = `crd/${SERVICE_MONITOR_CRD.metadata.name}`;
+  hasOwnMonitorCrd = (await uid(crd)) === '';
+  if (hasOwnMonitorCrd) await apply(SERVICE_MONITOR_CRD);
+  operator.start();
+  await trio.apply({ raft: { snapshotInterval: '0s' }, lifecycle: { drainTimeout: '0s' } });
+  await single.apply({
+    replicas: 1,
+    image: { pullPolicy: 'Never', pullSecrets: [{ name: 'registry' }] },
+    storage: { accessMode: 'ReadWriteOncePod' },
+    raft: { snapshotInterval: '500ms', mapEntriesMax: 2 },
+    lifecycle: { drainTimeout: '40s' },
+    pod: {
+      labels: { team: 'storage' },
+      annotations: { note: 'kept' },
+      nodeSelector: { 'kubernetes.io/os': 'linux' },
+      tolerations: [{ key: 'dedicated', operator: 'Exists' }],
+    },
+    monitoring: { serviceMonitor: 'Enabled' },
+  });
+  await single.ready(1);
+}, 10 * MINUTES);
+
+afterAll(async () => {
+  await operator.stop();
+  await kubectl('delete', 'namespace', NAMESPACE);
+  if (hasOwnMonitorCrd) await kubectl('delete', 'crd', SERVICE_MONITOR_CRD.metadata.name);
+}, 5 * MINUTES);
+
+describe('a new cluster', () => {
+  it("runs the operator's image with the pod settings of its spec", async () => {
+    expect(await single.pod(0)).toMatchObject({
+      metadata: { labels: { team: 'storage' }, annotations: { note: 'kept' } },
+      spec: {
+        containers: [{ image: PRODUCT_IMAGE, imagePullPolicy: 'Never' }],
+        imagePullSecrets: [{ name: 'registry' }],
+        nodeSelector: { 'kubernetes.io/os': 'linux' },
+        tolerations: expect.arrayContaining([{ key: 'dedicated', operator: 'Exists' }]),
+        terminationGracePeriodSeconds: 65,
+      },
+    });
+    expect(await field('pvc/data-single-0', '.spec.accessModes[0]')).toBe('ReadWriteOncePod');
+  });
+
+  it('reports a version, an endpoint and a selector that are true', async () => {
+    const { version = '', endpoint = '', selector = '' } = await single.status();
+    expect(PRODUCT_IMAGE.endsWith(`:${version}`)).toBe(true);
+    expect(await single.operation('single-0', 'exchange', '1', '7', `--conf=${endpoint}`)).toBe(
+      '0',
+    );
+    expect(await podsOf(selector)).toBe('single-0');
+    expect(await single.kubectl('get', 'atomic', '-o=wide')).toMatch(/single +1 +1 +single-0 +0/);
+  });
+
+  it('holds at most mapEntriesMax counters', async () => {
+    await single.operation('single-0', 'exchange', '2', '7');
+    await expect(single.client('single-0', 'exchange', '3', '7')).rejects.toThrow('map is full');
+    expect(await single.operation('single-0', 'exchange', '2', '8')).toBe('7');
+  });
+
+  it('takes snapshots if snapshotInterval is less than a second', async () => {
+    await single.eventually('a snapshot exists', async () => {
+      const args = ['find', '/data/atomic', '-name', 'snapshot_*'];
+      return (await single.kubectl('exec', 'single-0', '--', ...args)) !== '';
+    });
+  });
+});
+
+describe('a change of the spec', () => {
+  it('changes and restores the type and annotations of the client Service', async () => {
+    for (const type of ['NodePort', 'LoadBalancer']) {
+      await change(single, { service: { type, annotations: { team: 'storage' } } });
+      expect(await field('svc/single', '.spec.type')).toBe(type);
+    }
+    expect(await field('svc/single', '.metadata.annotations.team')).toBe('storage');
+    await change(single, { service: { annotations: null } });
+    expect(await field('svc/single', '.metadata.annotations.team')).toBe('');
+    await change(single, { service: null });
+    expect(await field('svc/single', '.spec.type')).toBe('ClusterIP');
+  });
+
+  it('restricts the sources of the NetworkPolicy to its own pods, and lifts that', async () => {
+    await change(single, { networkPolicy: { allowedSources: [] } });
+    for (const path of ['.spec', '.spec.ingress[0].from[0]']) {
+      const labels = await field('netpol/single', `${path}.podSelector.matchLabels`);
+      const pairs = Object.entries(JSON.parse(labels) as Record<string, string>);
+      expect(await podsOf(pairs.map((pair) => pair.join('=')).join(','))).toBe('single-0');
+    }
+    await change(single, { networkPolicy: { allowedSources: null } });
+    expect(await field('netpol/single', '.spec.ingress[0].from')).toBe('');
+  });
+
+  it.each([
+    ['netpol/single', { networkPolicy: { enabled: false } }],
+    ['pdb/single', { disruption: { podDisruptionBudget: 'Disabled' } }],
+    ['servicemonitor/single', { monitoring: { serviceMonitor: 'Disabled' } }],
+  ])('deletes the disabled %s', async (object, spec) => {
+    expect(await uid(object)).not.toBe('');
+    await single.patch(spec);
+    await isDeleted(single, object);
+  });
+
+  it('has no effect while the cluster is paused', async () => {
+    await change(single, { paused: true, hibernate: true, networkPolicy: { enabled: true } });
+    expect(await single.condition('Paused')).toBe('True/Paused');
+    expect(await field('sts/single', '.spec.replicas')).toBe('1');
+    expect(await uid('netpol/single')).toBe('');
+    await change(single, { paused: false, hibernate: false });
+    expect(await uid('netpol/single')).not.toBe('');
+  });
+});
+
+describe('a deleted cluster', () => {
+  it('keeps running with --cascade=orphan, and a new one adopts it', async () => {
+    const [pod, { clusterID }] = [await uid('pod/single-0'), await single.status()];
+    const spec = JSON.parse(await field('ac/single', '.spec')) as object;
+    await single.kubectl('delete', 'ac/single', '--cascade=orphan');
+    await single.apply(spec);
+    await single.ready(1);
+    expect(await single.status()).toMatchObject({ clusterID });
+    expect(await uid('pod/single-0')).toBe(pod);
+    expect(await field('sts/single', '.metadata.ownerReferences[0].uid')).toBe(
+      await uid('ac/single'),
+    );
+  });
+
+  it('loses its volumes only if whenDeleted is Delete at that time', async () => {
+    const owners = () => field('pvc/data-single-0', '.metadata.ownerReferences[*].kind');
+    await change(single, { storage: { retention: { whenDeleted: 'Delete' } } });
+    await single.eventually('the claim is owned', async () => (await owners()) !== '');
+    await change(single, { storage: { retention: { whenDeleted: 'Retain' } } });
+    await single.eventually('the claim is released', async () => (await owners()) === '');
+    await change(single, { storage: { retention: { whenDeleted: 'Delete' } } });
+    await single.eventually('the claim is owned', async () => (await owners()) !== '');
+    await single.kubectl('delete', 'ac/single');
+    await isDeleted(single, 'pvc/data-single-0');
+  });
+});
+
+describe('a cluster of three', () => {
+  const message = async (): Promise<string> => (await trio.status()).operation?.message ?? '';
+
+  beforeAll(() => trio.ready(3), 10 * MINUTES);
+
+  it('updates only the pods that are deleted if the strategy is OnDelete', async () => {
+    const before = await podUids();
+    await change(trio, { updateStrategy: { type: 'OnDelete' }, pod: { labels: { run: 'two' } } });
+    await trio.conditionIs('Reconciling', 'False/Converged');
+    expect(await trio.condition('MembersUpToDate')).toBe('False/Outdated');
+    await trio.kubectl('delete', 'pod/trio-2');
+    await trio.ready(3);
+    expect(await podsOf('run=two')).toBe('trio-2');
+    expect((await podUids()).slice(0, 2)).toEqual(before.slice(0, 2));
+  });
+
+  it('waits for minReadySeconds before it restarts the next member', async () => {
+    const before = await podUids();
+    await change(trio, { updateStrategy: { type: 'LeaderLast', minReadySeconds: 3600 } });
+    await trio.eventually('the update waits', async () => /long enough/.test(await message()));
+    expect(await podUids()).toEqual(before);
+    await change(trio, { updateStrategy: { type: 'OnDelete' } });
+  });
+
+  it('only reports a lost disk while onMemberDiskLoss is Manual', async () => {
+    const before = await trio.incarnation(2);
+    await change(trio, { storage: { onMemberDiskLoss: 'Manual' } });
+    await trio.kubectl('exec', 'trio-2', '--', 'rm', '-rf', '/data/atomic');
+    await trio.kill('trio-2', 'KILL');
+    await trio.eventually('the loss is reported', async () => /is Manual/.test(await message()));
+    const { members = [] } = await trio.status();
+    expect(members[2]).toMatchObject({ state: 'DiskLost', votes: true });
+    await trio.patch({ storage: { onMemberDiskLoss: 'Replace' } });
+    await trio.replaced(2, before);
+  });
+
+  it('deletes the volume of a removed member after quarantineTTL', async () => {
+    await trio.scale(2);
+    await trio.eventually('the volume is quarantined', async () => {
+      return (await field('pvc/data-trio-2', '.metadata.annotations')).includes('quarantined-at');
+    });
+    await trio.patch({ storage: { retention: { quarantineTTL: '1s' } } });
+    await isDeleted(trio, 'pvc/data-trio-2');
+    expect(await uid('pvc/data-trio-1')).not.toBe('');
+  });
+});
