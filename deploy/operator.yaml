@@ -30,6 +30,7 @@ metadata:
   name: atomicclusters.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
+    atomicraft.dev/version: "0.1.0"
 spec:
   group: atomicraft.dev
   scope: Namespaced
@@ -1705,6 +1706,7 @@ metadata:
   name: atomicclusterrecoveries.atomicraft.dev
   annotations:
     helm.sh/resource-policy: keep
+    atomicraft.dev/version: "0.1.0"
 spec:
   group: atomicraft.dev
   scope: Namespaced

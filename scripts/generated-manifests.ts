@@ -58,10 +58,14 @@ function chartDefinitions(definitions: readonly object[]): string {
     ...definition,
     metadata: {
       ...(definition as { readonly metadata: object }).metadata,
-      annotations: { 'helm.sh/resource-policy': 'keep' },
+      annotations: {
+        'helm.sh/resource-policy': 'keep',
+        'atomicraft.dev/version': '{{ .Chart.AppVersion }}',
+      },
     },
   }));
-  return `{{- if .Values.crds.enabled }}\n${NOTICE}${yaml(kept)}{{- end }}\n`;
+  const check = '{{- include "operator.rejectCrdDowngrade" . }}';
+  return `{{- if .Values.crds.enabled }}\n${check}\n${NOTICE}${yaml(kept)}{{- end }}\n`;
 }
 
 /** Renders the admission policies for the operator in deploy/operator.yaml. */

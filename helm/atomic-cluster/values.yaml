@@ -1,6 +1,6 @@
 # Any field of an AtomicCluster's spec can be set here; see docs/reference/atomic-cluster.md.
-# Omitted fields get the CRD's defaults. Omit `replicas` to manage it with kubectl scale or an
-# autoscaler.
+# Omitted fields get the CRD's defaults. The exception is `replicas`: an upgrade applies it only if
+# the value has changed, and otherwise keeps the current size, such as one set by kubectl scale.
 #
 # replicas: 3
 # storage:

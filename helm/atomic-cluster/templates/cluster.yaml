@@ -1,3 +1,13 @@
+{{- $size := include "cluster.size" . | fromYaml }}
+{{- $spec := omit .Values "nameOverride" "annotations" "test" "global" "replicas" }}
+{{- $annotations := deepCopy (.Values.annotations | default dict) }}
+{{- with $size.value }}
+  {{- $_ := set $annotations "atomicraft.dev/helm-replicas-value" . }}
+{{- end }}
+{{- if hasKey $size "replicas" }}
+  {{- $_ := set $spec "replicas" $size.replicas }}
+  {{- $_ := set $annotations "atomicraft.dev/helm-sets-replicas" "true" }}
+{{- end -}}
 apiVersion: atomicraft.dev/v1alpha1
 kind: AtomicCluster
 metadata:
@@ -8,7 +18,7 @@ metadata:
     app.kubernetes.io/instance: {{ .Release.Name }}
     app.kubernetes.io/managed-by: {{ .Release.Service }}
     helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
-  {{- with .Values.annotations }}
+  {{- with $annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
-spec: {{- omit .Values "nameOverride" "annotations" "test" "global" | toYaml | nindent 2 }}
+spec: {{- toYaml $spec | nindent 2 }}

@@ -31,6 +31,15 @@ seccompProfile:
   type: RuntimeDefault
 {{- end }}
 
+{{/* Fails if the installed CRDs are newer: the API server drops fields that a CRD does not define. */}}
+{{- define "operator.rejectCrdDowngrade" -}}
+{{- $live := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "atomicclusters.atomicraft.dev" }}
+{{- $installed := dig "metadata" "annotations" "atomicraft.dev/version" .Chart.AppVersion $live }}
+{{- if gt ((semver $installed).Compare (semver .Chart.AppVersion)) 0 }}
+{{- fail (printf "the installed CRDs (%s) are newer than this chart's (%s), and replacing them would drop newer fields from every AtomicCluster: keep them with --set crds.enabled=false" $installed .Chart.AppVersion) }}
+{{- end }}
+{{- end }}
+
 {{/* Whether the release installs the guard policies, "true" or "false". */}}
 {{- define "operator.guarded" -}}
 {{- $enabled := toString .Values.guardPolicies.enabled -}}

@@ -10,6 +10,9 @@ metadata:
     app.kubernetes.io/instance: release
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-cluster-0.1.0
+  annotations:
+    atomicraft.dev/helm-replicas-value: "5"
+    atomicraft.dev/helm-sets-replicas: "true"
 spec:
   disruption:
     spread:

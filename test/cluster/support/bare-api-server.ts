@@ -68,6 +68,11 @@ export class BareApiServer implements AsyncDisposable {
     }
   }
 
+  /** Path of the administrator's kubeconfig, for kubectl and Helm. */
+  get kubeconfigPath(): string {
+    return join(this.#folder, 'kubeconfig');
+  }
+
   /** Returns a new client for the administrator, or one that impersonates `user`. */
   connect(user?: string): ApiClient {
     const config = new KubeConfig();
