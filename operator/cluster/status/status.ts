@@ -8,6 +8,7 @@ import type { Observed, PodView } from '../../observation/observed.ts';
 import {
   faultTolerance,
   hasLostDisk,
+  learnerOf,
   participating,
   quorumOf,
   voterOf,
@@ -147,7 +148,7 @@ function memberOf(observed: Observed, ordinal: number): MemberState {
   return {
     name,
     ...(incarnation !== undefined && { incarnation }),
-    role: roleOf(observed, ordinal, isVoter),
+    role: isVoter ? voterRoleOf(observed, ordinal) : nonVoterRoleOf(observed, pod),
     state: stateOf(observed, ordinal, pod),
     votes: isActiveLineage(observed) ? isVoter : voted,
     ...nodeAndVersion(pod),
@@ -162,8 +163,11 @@ function nodeAndVersion(pod: PodView | undefined): Pick<MemberState, 'node' | 'v
   };
 }
 
-function roleOf({ group }: Observed, ordinal: number, isVoter: boolean): MemberState['role'] {
-  if (!isVoter) return 'None';
+function nonVoterRoleOf(observed: Observed, pod: PodView | undefined): MemberState['role'] {
+  return pod !== undefined && learnerOf(observed, pod) !== undefined ? 'Learner' : 'None';
+}
+
+function voterRoleOf({ group }: Observed, ordinal: number): MemberState['role'] {
   return group?.leader === ordinal ? 'Leader' : 'Follower';
 }
 
@@ -177,7 +181,7 @@ function stateOf(
   if (pod?.corruption !== undefined) return 'DiskCorrupt';
   if (pod?.report === undefined) return 'Unreachable';
   if (voter === undefined) {
-    if (!pod.report.joined) return 'Joining';
+    if (!pod.report.joined || learnerOf(observed, pod) !== undefined) return 'Joining';
     // `group` is set only when a leader responded; without it, removed members are unknown.
     return observed.group === undefined ? 'Lagging' : 'Removed';
   }

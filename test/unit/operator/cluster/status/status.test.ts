@@ -138,3 +138,12 @@ describe('a majority that is lost again right after a recovery is reopened', () 
     expect(after('ReadOnly')).toMatchObject({ lineage: { id: 'lineage' }, configurationIndex: 7 });
   });
 });
+
+describe('a member that is catching up', () => {
+  it('is a joining learner, not a removed member', () => {
+    const learners = [{ incarnation: 'disk-2', responsive: true }];
+    const cluster = observed(3, { group: group([0, 1], { learners }) });
+    const { members = [] } = statusOf(cluster, { requeueAfterMs: 1 });
+    expect(members[2]).toMatchObject({ role: 'Learner', state: 'Joining', votes: false });
+  });
+});
