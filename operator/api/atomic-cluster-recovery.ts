@@ -75,7 +75,7 @@ export const recoverySpecSchema = z
       .meta({
         description:
           'Manual: after the reset the group is read-only until resolution is set to Reopen. ' +
-          'Automatic: it accepts writes immediately.',
+          'Automatic: it accepts writes once the reset is verified, and cannot be rolled back.',
       }),
     resolution: z
       .enum(['None', 'Reopen', 'RollBack', 'Abort'])
@@ -98,8 +98,8 @@ export const recoverySpecSchema = z
 
 /** All recovery states, in order, followed by the states in which a recovery ends early. */
 export const RECOVERY_STATES = {
-  Detected: 'A majority has not participated for longer than the grace period.',
-  Inventory: 'The operator is reading the reachable disks.',
+  Detected: 'No leader is known. The disks are assessed once the grace period has expired.',
+  Inventory: 'The disks were read and no plan is needed so far; the message gives the reason.',
   Incomplete: 'A member that may hold newer data could not be read; restore it or accept its loss.',
   Planned: 'A plan is waiting for approval.',
   Stale: 'The cluster has changed since the plan was created; the operator creates a new plan.',
@@ -134,7 +134,8 @@ const replicaSchema = z.object({
   state: z.enum(['Read', 'Corrupt', 'Superseded', 'Empty', 'Starting', 'Silent', 'Lost']).meta({
     description:
       'Read: its disk was read completely. Starting: wait for it. Silent: it does not ' +
-      'respond but may be running. Lost: its disk is gone.',
+      'respond but may be running. Lost: its disk is gone. Empty: its data is gone. Corrupt: ' +
+      'its disk failed verification. Superseded: its disk is of another lineage or cluster.',
   }),
   reason: z.string().max(512).default('').meta({ description: 'Why the disk was not read.' }),
   fenced: z

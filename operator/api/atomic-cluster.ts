@@ -110,10 +110,14 @@ const storageSchema = z
     ),
     retention: z
       .object({
-        whenDeleted: z.enum(['Retain', 'Delete']).default('Retain').meta({
-          description:
-            'Whether the volumes are retained or deleted when the AtomicCluster is deleted.',
-        }),
+        whenDeleted: z
+          .enum(['Retain', 'Delete'])
+          .default('Retain')
+          .meta({
+            description:
+              'Whether the volumes are retained or deleted when the AtomicCluster is deleted. ' +
+              'Volumes that no running group has used are always retained.',
+          }),
         quarantineTTL: duration(
           '168h',
           'How long the volume of a member is kept after a scale-down removed the member.',
@@ -127,7 +131,8 @@ const storageSchema = z
       .meta({
         description:
           'Replace: while a quorum exists, a member that lost its disk is removed and added as ' +
-          'a new member. Manual: the loss is only reported.',
+          'a new member. Manual: the loss is only reported, and updates and scaling wait until ' +
+          'you restore the disk or set Replace.',
       }),
   })
   .meta({
@@ -149,7 +154,8 @@ const raftSchema = z
     ),
     snapshotInterval: duration(
       '30s',
-      'Time between snapshots, if the state has changed; 0s disables them.',
+      'Time between snapshots, if the state has changed, rounded up to seconds; 0s disables ' +
+        'periodic snapshots.',
     ),
     leaderLease: flag(false, 'Allow lease-based reads; unsafe if nodes can be suspended.'),
     mapEntriesMax: z
@@ -157,7 +163,7 @@ const raftSchema = z
       .min(1)
       .max(134 * MEGABYTE)
       .default(16_777_216)
-      .meta({ description: 'Maximum number of counters.' }),
+      .meta({ description: 'Maximum number of counters. Lowering it deletes no counter.' }),
   })
   .meta({
     description: 'Raft settings. Changing them causes a rolling restart.',
@@ -275,7 +281,8 @@ export const atomicClusterSpecSchema = z
       .optional()
       .meta({
         description:
-          "Version to run (the image tag). Default: the operator's version when the cluster was created.",
+          "Version to run (the image tag). If unset, a new cluster gets the operator's version, " +
+          'and an existing one keeps its version.',
       }),
     image: imageSchema.prefault({}),
     storage: storageSchema.prefault({}),
@@ -292,7 +299,8 @@ export const atomicClusterSpecSchema = z
           .meta({
             description:
               'LeaderLast: members restart one at a time, the leader last. OnDelete: a member ' +
-              'is updated only when its pod is deleted.',
+              'is updated when you delete its pod; the operator restarts only pods that keep the ' +
+              'group from electing a leader.',
           }),
         minReadySeconds: z.int().min(0).max(3600).default(0).meta({
           description: 'How long a restarted member must participate before the next one restarts.',
@@ -391,7 +399,7 @@ export const atomicClusterSpecSchema = z
             description:
               'PlanOnly: after the loss of a majority the operator creates an ' +
               'AtomicClusterRecovery, whose plan runs only if an administrator approves it. ' +
-              'Disabled: the loss is only reported.',
+              'Disabled: the loss is only reported; you can still create a recovery.',
           }),
         quorumLossGracePeriod: duration(
           '5m',

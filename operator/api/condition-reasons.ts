@@ -17,7 +17,7 @@ export const CONDITIONS = {
         'A majority of the members has been unavailable for longer than the grace period.',
       Recovering: 'An approved recovery from the loss of a majority is in progress.',
       Hibernated: 'spec.hibernate has stopped the pods; disks and membership are kept.',
-      Paused: 'spec.paused is set; the status may be out of date.',
+      Paused: 'spec.paused is set, so changes of the spec are not applied.',
       Stalled: "The operator needs an administrator's intervention; see the Stalled condition.",
       Unknown: 'The operator could not observe the cluster.',
     },
@@ -37,7 +37,8 @@ export const CONDITIONS = {
     reasons: {
       AllMembersParticipate: 'Every voter is participating.',
       MembersMissing: 'Some voters are not participating.',
-      ToleranceZero: 'A group of one or two voters tolerates no failure.',
+      ToleranceZero:
+        'A group of one or two voters tolerates no failure by design; the status is False.',
       NoLeader: 'No leader is confirmed by a quorum.',
       Creating: 'The group does not exist yet.',
       Hibernated: 'spec.hibernate has stopped the pods.',
@@ -202,7 +203,9 @@ export const RECOVERY_CONDITIONS = {
       Waiting: 'No plan has been approved.',
       WrongHash: 'spec.approvedPlanHash is not the hash of this plan: create another recovery.',
       Expired: 'The plan had expired when it was approved: create another recovery.',
-      FactsChanged: 'The cluster has changed since the plan was created: create another recovery.',
+      FactsChanged:
+        'The cluster has changed since the plan was created, or its execution failed: create ' +
+        'another recovery.',
       NotAccepted:
         'acceptMissing or acceptUnfenced lacks a member that the plan requires: create ' +
         'another recovery.',

@@ -103,7 +103,7 @@ spec:
                   type: integer
                   maximum: 9
                 version:
-                  description: "Version to run (the image tag). Default: the operator's version when the cluster was created."
+                  description: Version to run (the image tag). If unset, a new cluster gets the operator's version, and an existing one keeps its version.
                   type: string
                   minLength: 1
                   maxLength: 128
@@ -213,7 +213,7 @@ spec:
                       properties:
                         whenDeleted:
                           default: Retain
-                          description: Whether the volumes are retained or deleted when the AtomicCluster is deleted.
+                          description: Whether the volumes are retained or deleted when the AtomicCluster is deleted. Volumes that no running group has used are always retained.
                           type: string
                           enum:
                             - Retain
@@ -226,7 +226,7 @@ spec:
                           pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     onMemberDiskLoss:
                       default: Replace
-                      description: "Replace: while a quorum exists, a member that lost its disk is removed and added as a new member. Manual: the loss is only reported."
+                      description: "Replace: while a quorum exists, a member that lost its disk is removed and added as a new member. Manual: the loss is only reported, and updates and scaling wait until you restore the disk or set Replace."
                       type: string
                       enum:
                         - Replace
@@ -251,7 +251,7 @@ spec:
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     snapshotInterval:
                       default: 30s
-                      description: "Time between snapshots, if the state has changed; 0s disables them. A whole number with a unit: 500ms, 30s, 5m, 1h."
+                      description: "Time between snapshots, if the state has changed, rounded up to seconds; 0s disables periodic snapshots. A whole number with a unit: 500ms, 30s, 5m, 1h."
                       type: string
                       maxLength: 16
                       pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
@@ -261,7 +261,7 @@ spec:
                       type: boolean
                     mapEntriesMax:
                       default: 16777216
-                      description: Maximum number of counters.
+                      description: Maximum number of counters. Lowering it deletes no counter.
                       type: integer
                       minimum: 1
                       maximum: 134000000
@@ -290,7 +290,7 @@ spec:
                   properties:
                     type:
                       default: LeaderLast
-                      description: "LeaderLast: members restart one at a time, the leader last. OnDelete: a member is updated only when its pod is deleted."
+                      description: "LeaderLast: members restart one at a time, the leader last. OnDelete: a member is updated when you delete its pod; the operator restarts only pods that keep the group from electing a leader."
                       type: string
                       enum:
                         - LeaderLast
@@ -1352,7 +1352,7 @@ spec:
                   properties:
                     mode:
                       default: PlanOnly
-                      description: "PlanOnly: after the loss of a majority the operator creates an AtomicClusterRecovery, whose plan runs only if an administrator approves it. Disabled: the loss is only reported."
+                      description: "PlanOnly: after the loss of a majority the operator creates an AtomicClusterRecovery, whose plan runs only if an administrator approves it. Disabled: the loss is only reported; you can still create a recovery."
                       type: string
                       enum:
                         - PlanOnly
@@ -1787,7 +1787,7 @@ spec:
                     maxLength: 63
                 reopen:
                   default: Manual
-                  description: "Manual: after the reset the group is read-only until resolution is set to Reopen. Automatic: it accepts writes immediately."
+                  description: "Manual: after the reset the group is read-only until resolution is set to Reopen. Automatic: it accepts writes once the reset is verified, and cannot be rolled back."
                   type: string
                   enum:
                     - Manual
@@ -1867,7 +1867,7 @@ spec:
                           - Starting
                           - Silent
                           - Lost
-                        description: "Read: its disk was read completely. Starting: wait for it. Silent: it does not respond but may be running. Lost: its disk is gone."
+                        description: "Read: its disk was read completely. Starting: wait for it. Silent: it does not respond but may be running. Lost: its disk is gone. Empty: its data is gone. Corrupt: its disk failed verification. Superseded: its disk is of another lineage or cluster."
                       reason:
                         default: ""
                         description: Why the disk was not read.

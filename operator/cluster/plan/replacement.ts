@@ -64,7 +64,7 @@ function planRemoval(
 ): Plan {
   const { voter, why, confirmed, fence, policy } = loss;
   if (policy.storage.onMemberDiskLoss === 'Manual') {
-    const advice = 'onMemberDiskLoss is Manual, so the member is not replaced';
+    const advice = 'onMemberDiskLoss is Manual: restore the disk, or set it to Replace';
     return gate('Replace', `${why}; ${advice}`);
   }
   if (!confirmed) return gate('Replace', `${why}: waiting to confirm that this persists`);
