@@ -36,7 +36,7 @@ export function startDaemon(
 }
 
 /** Returns the process ID of a daemon that has been started and not killed. */
-function daemonPid(name: string): number | undefined {
+export function daemonPid(name: string): number | undefined {
   const file = join(PIDS_FOLDER, name);
   return existsSync(file) ? Number(readFileSync(file, 'utf8')) : undefined;
 }

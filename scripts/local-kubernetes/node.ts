@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CONTROL_PLANE_IP, POD_RANGE, type NodeAddress } from './addresses.ts';
-import { startDaemon } from './daemon.ts';
+import { run } from './command.ts';
+import { daemonPid, startDaemon } from './daemon.ts';
 import { PAUSE_IMAGE } from './images.ts';
 import { inNamespace } from './network.ts';
 import { IMAGES_FOLDER, PKI_FOLDER, RUN_FOLDER } from './paths.ts';
@@ -36,6 +37,14 @@ export function startNode(node: NodeAddress, programs: string): void {
     PKI: PKI_FOLDER,
     IMAGES: IMAGES_FOLDER,
   });
+}
+
+/** Imports an OCI or Docker image archive into the containerd of a running node. */
+export async function importImage(node: NodeAddress, archive: string): Promise<void> {
+  const pid = daemonPid(nodeDaemon(node));
+  if (pid === undefined) throw new Error(`cannot import ${archive}: node ${node.name} is off`);
+  const socket = `/proc/${String(pid)}/root/run/containerd/containerd.sock`;
+  await run('ctr', [`--address=${socket}`, '--namespace=k8s.io', 'images', 'import', archive]);
 }
 
 /** Returns the folder of the cgroup `path` in each cgroup v1 hierarchy. */
