@@ -44,6 +44,8 @@ export async function packImage(
       os: 'linux',
       config,
       rootfs: { type: 'layers', diff_ids: [layer.digest] },
+      // Podman cannot build on an image whose history lists fewer layers than it has.
+      history: [{ created: new Date(0).toISOString(), created_by: 'packImage' }],
     });
     const manifest = store.addJson({
       schemaVersion: 2,
