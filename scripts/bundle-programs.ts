@@ -27,6 +27,9 @@ const NAMES = ['atomic-server', 'atomic', 'atomic-operator'] as const;
 /** Packages that read files from their own folders, so only the image bundles them. */
 const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection', '@grpc/proto-loader'];
 
+/** `debug` uses this if it is installed. It is not a production dependency, so not in the SBOM. */
+const OPTIONAL_PACKAGES = ['supports-color'];
+
 /** Code prepended to a bundle: CommonJS needs `import.meta.url`, and ESM needs `require`. */
 const BANNERS = {
   // esbuild puts its own "use strict" after the banner, where the directive has no effect.
@@ -58,7 +61,7 @@ export async function bundleProgram(name: keyof typeof PROGRAMS, root = 'dist'):
  */
 export async function bundleStandalonePrograms(root: string): Promise<readonly string[]> {
   const inputs: string[] = [];
-  for (const name of NAMES) inputs.push(...(await bundleWithAssets(name, root, [])));
+  for (const name of NAMES) inputs.push(...(await bundleWithAssets(name, root, OPTIONAL_PACKAGES)));
   // These packages load `${__dirname}/../../proto`, and __dirname is now the folder of the bundle.
   for (const folder of ['grpc-health-check/proto/health', '@grpc/reflection/build/proto/grpc']) {
     const to = join(root, '../proto', basename(folder));
