@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { imageName, type ImageName } from './resources/image.ts';
+import { DIGEST } from './api/atomic-cluster.ts';
+import { imageName, imageReference, type ImageName } from './resources/image.ts';
 
 /** The operator's command-line options. */
 export type OperatorOptions = {
@@ -34,7 +35,7 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
         .env('WATCH_NAMESPACE')
         .default(''),
     )
-    .requiredOption('--image <repository:tag>', 'image of the servers', imageOf)
+    .requiredOption('--image <repository[:tag][@digest]>', 'default image of the servers', imageOf)
     .option('--no-leader-elect', 'run without leader election; only one process may run')
     .addOption(
       new Option('--lease-namespace <name>', 'namespace of the Lease')
@@ -78,9 +79,12 @@ export function parseOperatorFlags(argv: readonly string[], version: string): Op
 
 function imageOf(text: string): ImageName {
   const image = imageName(text);
-  // A colon that is followed by a slash belongs to the registry's port, not to a tag.
-  if (text.includes(':') && !image.tag.includes('/')) return image;
-  throw new InvalidArgumentError('expected repository:tag; the tag is the default server version.');
+  const { repository, tag, digest } = image;
+  const isPinned = digest === undefined ? tag !== undefined : DIGEST.test(digest);
+  if (repository !== '' && isPinned && imageReference(image) === text) return image;
+  throw new InvalidArgumentError(
+    'expected repository:tag, repository@sha256:HEX or both; it is the default server version.',
+  );
 }
 
 function wholeNumber(min: number, max: number): (text: string) => number {

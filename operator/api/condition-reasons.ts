@@ -59,7 +59,8 @@ export const CONDITIONS = {
     meaning: "The operator cannot continue without an administrator's intervention (kstatus).",
     reasons: {
       Progressing: 'Reconciliation is not blocked.',
-      SpecInvalid: 'The spec is inconsistent.',
+      SpecInvalid:
+        'The operator rejects a pod override, label or annotation; the pods keep their template.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
       LineageInconsistent: 'Members belong to different clusters or lineages.',
       RolloutFailed: 'The new template failed and was rolled back; the message gives the cause.',
@@ -113,6 +114,7 @@ export const CONDITIONS = {
     reasons: {
       UpToDate: 'All pods run the current revision.',
       Outdated: 'Some pods run an older revision.',
+      SpecInvalid: 'The operator rejects the spec; the previous revision is active.',
       RolledBack: 'The last revision failed; the previous revision is active.',
       Unknown: 'The StatefulSet controller has not observed the StatefulSet yet.',
     },

@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 import type { atomicClusterSpecSchema, AtomicClusterStatus } from '../api/atomic-cluster.ts';
-import type { KubernetesObject } from '../controller/kubernetes-object.ts';
+import type { KubernetesObject, ObjectMeta } from '../controller/kubernetes-object.ts';
 import { CONTAINERS } from '../resources/names.ts';
 
 /** This and the following types list the fields that the operator reads. Any may be missing. */
@@ -12,11 +12,16 @@ export type AtomicClusterObject = KubernetesObject & {
 export type StatefulSetObject = KubernetesObject & {
   readonly spec?: {
     readonly replicas?: number;
-    readonly template?: { readonly spec?: PodSpec };
-    readonly volumeClaimTemplates?: readonly { readonly spec?: ClaimSpec }[];
+    readonly template?: { readonly metadata?: TemplateMeta; readonly spec?: PodSpec };
+    readonly volumeClaimTemplates?: readonly {
+      readonly metadata?: TemplateMeta;
+      readonly spec?: ClaimSpec;
+    }[];
   };
   readonly status?: { readonly observedGeneration?: number; readonly updateRevision?: string };
 };
+
+type TemplateMeta = Pick<ObjectMeta, 'labels' | 'annotations'>;
 
 export type PodSpec = {
   readonly nodeName?: string;

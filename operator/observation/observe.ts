@@ -1,13 +1,14 @@
 import { supersedes, type ReplicaStatus } from '../../client/index.ts';
 import { atomicClusterSpecSchema } from '../api/atomic-cluster.ts';
 import { ANNOTATIONS, ordinalOf, ordinalOfPeer, type ClusterName } from '../resources/names.ts';
-import { podTemplate, templateHash, type PodTemplate } from '../resources/stateful-set.ts';
+import type { PodTemplate } from '../resources/stateful-set.ts';
+import { desiredTemplate } from './desired-template.ts';
 import { groupView, memberReport } from './group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import type { DiskCorruption, Observed, PodView } from './observed.ts';
-import { desiredTls } from './pod-tls.ts';
+import { desiredTls, transportOf } from './pod-tls.ts';
 import type { Replicas } from './replicas.ts';
 
 /** The planner's input, without facts and recovery, plus the data needed to execute an action. */
@@ -47,7 +48,8 @@ export async function observe(
   const spec = atomicClusterSpecSchema.parse(cluster.spec ?? {});
   const status = cluster.status ?? {};
   const tls = desiredTls(objects, spec, certificate);
-  const template = podTemplate({ namespace, name, spec, image: image(spec, status), tls });
+  const source = { namespace, name, spec, image: image(spec, status), tls };
+  const desired = desiredTemplate(source, objects.statefulSet);
   const servers = await queryServers(objects, replicas);
   const observation: Observation = {
     namespace,
@@ -55,14 +57,14 @@ export async function observe(
     spec,
     status,
     fence,
-    template,
+    ...desired,
+    transport: transportOf(objects, desired.template.spec),
     monitored,
     certificate,
     expansionRejection: expansionRejection(spec.storage.size),
     generation: generation ?? 0,
     deleting: deletionTimestamp !== undefined,
     adoptClusterId: annotations?.[ANNOTATIONS.adoptClusterId],
-    templateHash: templateHash(template),
     statefulSet: statefulSetView(objects.statefulSet),
     pods: podViews(objects, servers, now),
     claims: objects.claims

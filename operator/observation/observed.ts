@@ -1,5 +1,6 @@
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
+import type { Transport } from '../resources/tls.ts';
 import type { CertificateView } from './pod-tls.ts';
 
 /** The complete input of the planner: plain data, read at the start of the reconciliation. */
@@ -14,6 +15,10 @@ export type Observed = {
   readonly adoptClusterId: string | undefined;
   /** Hash of the desired pod template. */
   readonly templateHash: string;
+  /** Names the fields of the spec that the operator rejects. The template then stays as it is. */
+  readonly specRejection?: string | undefined;
+  /** What the members' gRPC ports accept. Default: plaintext. */
+  readonly transport?: Transport;
   readonly statefulSet: StatefulSetView | undefined;
   readonly pods: readonly PodView[];
   readonly claims: readonly ClaimView[];

@@ -1,6 +1,6 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { ReasonOf } from '../api/condition-reasons.ts';
-import { TLS_VOLUME, type PodTls } from '../resources/tls.ts';
+import { TLS_VOLUME, type PodTls, type Transport } from '../resources/tls.ts';
 import { serverContainerOf, type ClusterObjects, type PodSpec } from './kubernetes-objects.ts';
 
 const UNUSABLE = ['SecretMissing', 'CertificateInvalid'] as const;
@@ -36,6 +36,13 @@ export function desiredTls(
   const allUseTls =
     present !== undefined && pods.every(({ spec }) => currentTls(spec) !== undefined);
   return { secretName, mode: allUseTls ? mode : 'prefer' };
+}
+
+/** Returns what the gRPC ports of the existing pods, and of pods with `desired`, accept. */
+export function transportOf({ pods }: Pick<ClusterObjects, 'pods'>, desired: PodSpec): Transport {
+  const modes = [desired, ...pods.map(({ spec }) => spec)].map((spec) => currentTls(spec)?.mode);
+  if (modes.every((mode) => mode === undefined)) return 'plaintext';
+  return modes.every((mode) => mode === 'require') ? 'tls' : 'mixed';
 }
 
 /** Returns the TLS settings in a pod spec, or undefined if the pod does not use TLS. */

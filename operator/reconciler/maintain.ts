@@ -4,6 +4,7 @@ import {
   type KubernetesObject,
   type ResourceType,
 } from '../controller/kubernetes-object.ts';
+import { claimMetadataPatch } from '../resources/custom-metadata.ts';
 import { ANNOTATIONS, claimName, podName } from '../resources/names.ts';
 import { CLAIMS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
 import type { WriteAttempts } from '../cluster/objects/write-attempts.ts';
@@ -48,6 +49,7 @@ export async function maintain(observed: Observed, deps: MaintenanceDependencies
   await deleteObsolete(desired, deps);
   await labelPods(observed, deps);
   await markClaims(observed, deps);
+  await labelClaims(observed, deps);
 }
 
 /** Adopts a StatefulSet, and thus its pods, that a former cluster orphaned. */
@@ -133,6 +135,24 @@ async function markClaims(
     const body = { metadata: { uid, annotations, ownerReferences } };
     await attempts.write(nameOf(CLAIMS, { metadata: key }), () =>
       unlessReplaced(() => api.patch(CLAIMS, key, { body })),
+    );
+  }
+}
+
+/** Gives existing claims the labels and annotations of the spec, which their template cannot. */
+async function labelClaims(
+  { name, group, claims, spec, status }: Observed,
+  { api, objects, attempts }: MaintenanceDependencies,
+): Promise<void> {
+  for (const claim of claims) {
+    const live = objects.claims.find(({ metadata }) => metadata.uid === claim.uid);
+    const isOurs = !claim.deleting && !isForeignClaim(claim, group?.clusterId ?? status.clusterID);
+    if (live === undefined || !isOurs) continue;
+    const changes = claimMetadataPatch(name, spec.storage, live.metadata);
+    if (changes === undefined) continue;
+    const body = { metadata: { ...changes, uid: claim.uid } };
+    await attempts.write(`labels of ${nameOf(CLAIMS, live)}`, () =>
+      unlessReplaced(() => api.patch(CLAIMS, live.metadata, { body })),
     );
   }
 }

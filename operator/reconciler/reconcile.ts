@@ -14,7 +14,7 @@ import {
 } from '../controller/kubernetes-object.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
 import { mergeConditions, writeStatus, type NewCondition } from '../controller/status-writer.ts';
-import { serverImage, type ImageName } from '../resources/image.ts';
+import { imageReference, serverImage, type ImageName } from '../resources/image.ts';
 import { authSecretName, OPERATOR } from '../resources/names.ts';
 import { memberCertificateName } from '../resources/tls.ts';
 import { STATEFUL_SETS } from '../resources/resource-types.ts';
@@ -49,7 +49,7 @@ import { Recoveries, type RecoveryOutcome } from '../recovery/recoveries.ts';
 import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/recovery-object.ts';
 import { Replicas, type ConnectReplica } from '../observation/replicas.ts';
 import { RollSlots } from './roll-slots.ts';
-import { statusOf, type ComputedStatus } from '../cluster/status/status.ts';
+import { statusOf, versionOf, type ComputedStatus } from '../cluster/status/status.ts';
 
 const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
@@ -209,7 +209,7 @@ export class ClusterReconciler {
       },
       images: {
         server: serverImage(observation.spec, observation.status, own),
-        operator: `${own.repository}:${own.tag}`,
+        operator: imageReference(own),
       },
       nowMs: clock.now(),
       signal: context.signal,
@@ -360,8 +360,10 @@ export class ClusterReconciler {
   }
 
   async #updateStatus(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {
-    const version = observed.spec.version ?? observed.status.version ?? this.#options.image.tag;
-    await this.#write(cluster, { ...statusOf(observed, next), version }, observed.generation);
+    // Replace both fields, because a digest without a tag has no version.
+    const { version, imageDigest } = versionOf(observed, this.#options.image);
+    const status = { ...statusOf(observed, next), version, imageDigest };
+    await this.#write(cluster, status, observed.generation);
   }
 
   /** Sets the conditions to Unknown when reconciliation fails. */

@@ -44,6 +44,8 @@ export const ANNOTATIONS = {
   template: 'atomicraft.dev/template',
   /** On objects that the operator applies: hash of the fields that it applied. */
   applied: 'atomicraft.dev/applied',
+  /** On claims: the keys of the labels and annotations that the spec added. */
+  customKeys: 'atomicraft.dev/custom-keys',
   /** On claims: ID of the cluster whose data they hold. */
   clusterId: 'atomicraft.dev/cluster-id',
   /** On claims: the time at which they were quarantined after a scale-down. */

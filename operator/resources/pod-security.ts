@@ -1,12 +1,19 @@
-const NON_ROOT_USER = 65_532;
+/** User and group of the image. */
+const NON_ROOT_ID = 65_532;
 
-/** Pod security context that satisfies the `restricted` Pod Security Standard. */
-export const RESTRICTED_POD = {
-  runAsNonRoot: true,
-  runAsUser: NON_ROOT_USER,
-  runAsGroup: NON_ROOT_USER,
-  seccompProfile: { type: 'RuntimeDefault' },
-} as const;
+/**
+ * Returns a pod security context that satisfies the `restricted` Pod Security Standard. A platform
+ * that assigns IDs, such as OpenShift, rejects pods that request others.
+ */
+export function restrictedPod(platformAssignedUID: boolean): Readonly<Record<string, unknown>> {
+  const ids = { runAsUser: NON_ROOT_ID, runAsGroup: NON_ROOT_ID, fsGroup: NON_ROOT_ID };
+  return {
+    runAsNonRoot: true,
+    ...(!platformAssignedUID && ids),
+    seccompProfile: { type: 'RuntimeDefault' },
+    fsGroupChangePolicy: 'OnRootMismatch',
+  };
+}
 
 /** Container security context for the same standard, with a read-only root filesystem. */
 export const RESTRICTED_CONTAINER = {

@@ -1,6 +1,7 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import { quorumOf } from '../observation/membership.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
+import { serviceAccountMetadata } from './custom-metadata.ts';
 import { commonLabels, LABELS, PORTS, selectorLabels, type ClusterName } from './names.ts';
 
 type WithSpec = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
@@ -32,11 +33,16 @@ export function disruptionBudget(
  * Returns the pods' ServiceAccount. It mounts no token, because servers never call the API server.
  */
 export function serviceAccount(
-  { namespace, name }: ClusterName,
+  { namespace, name, spec }: ClusterName & { readonly spec: AtomicClusterSpec },
   owner: OwnerReference,
 ): KubernetesObject & { readonly automountServiceAccountToken: false } {
   return {
-    metadata: { namespace, name, labels: commonLabels(name), ownerReferences: [owner] },
+    metadata: {
+      namespace,
+      name,
+      ...serviceAccountMetadata(name, spec.serviceAccount),
+      ownerReferences: [owner],
+    },
     automountServiceAccountToken: false,
   };
 }

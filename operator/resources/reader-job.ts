@@ -1,7 +1,8 @@
 import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
 import type { KubernetesObject, OwnerReference } from '../controller/kubernetes-object.ts';
 import { claimName, CONTAINERS, readerLabels, type ClusterName } from './names.ts';
-import { RESTRICTED_CONTAINER, RESTRICTED_POD } from './pod-security.ts';
+import { RESTRICTED_CONTAINER } from './pod-security.ts';
+import type { PodTemplate } from './stateful-set.ts';
 
 /** Reading takes seconds, so a Job that has not finished by this deadline is abandoned. */
 const DEADLINE_SECONDS = 180;
@@ -17,12 +18,34 @@ const CORDONED = {
   effect: 'NoSchedule',
 };
 
+/** The fields of a member's pod that a reader needs to run on the same node and read its files. */
+type MemberPodSpec = {
+  readonly securityContext?: {
+    readonly fsGroup?: number;
+    readonly supplementalGroups?: readonly number[];
+  };
+  readonly imagePullSecrets?: readonly object[];
+  readonly runtimeClassName?: string;
+  readonly hostUsers?: boolean;
+  readonly tolerations?: readonly object[];
+  readonly containers?: readonly {
+    readonly name: string;
+    readonly securityContext?: object;
+    readonly resources?: { readonly limits?: object };
+  }[];
+};
+
 /**
  * Returns a Job that reads a member's volume once and writes the result to its pod's termination
  * message. The volume is mounted read-only, and the pod has no credentials for the cluster.
  */
 export function readerJob(
-  { namespace, name, spec }: ClusterName & { readonly spec: AtomicClusterSpec },
+  {
+    namespace,
+    name,
+    spec,
+    template,
+  }: ClusterName & { readonly spec: AtomicClusterSpec; readonly template: PodTemplate },
   reader: {
     readonly job: string;
     readonly ordinal: number;
@@ -32,8 +55,10 @@ export function readerJob(
 ): KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> } {
   const { job, ordinal, image, owner } = reader;
   const labels = readerLabels(name, job);
-  const { pod } = spec;
-  const { limits } = pod.resources;
+  const member: MemberPodSpec = template.spec;
+  const { imagePullSecrets, runtimeClassName, hostUsers, tolerations = [] } = member;
+  const server = member.containers?.find((one) => one.name === CONTAINERS.server);
+  const limits = server?.resources?.limits;
   return {
     metadata: { namespace, name: job, labels, ownerReferences: [owner] },
     spec: {
@@ -48,9 +73,11 @@ export function readerJob(
           automountServiceAccountToken: false,
           enableServiceLinks: false,
           terminationGracePeriodSeconds: 1,
-          securityContext: RESTRICTED_POD,
-          ...(spec.image.pullSecrets.length > 0 && { imagePullSecrets: spec.image.pullSecrets }),
-          tolerations: [CORDONED, ...pod.tolerations],
+          securityContext: readerSecurity(member),
+          ...(imagePullSecrets !== undefined && { imagePullSecrets }),
+          ...(runtimeClassName !== undefined && { runtimeClassName }),
+          ...(hostUsers !== undefined && { hostUsers }),
+          tolerations: [CORDONED, ...tolerations],
           containers: [
             {
               name: CONTAINERS.reader,
@@ -67,7 +94,7 @@ export function readerJob(
               terminationMessagePath: MESSAGE_FILE,
               terminationMessagePolicy: 'FallbackToLogsOnError',
               resources: { requests: REQUESTS, ...(limits !== undefined && { limits }) },
-              securityContext: RESTRICTED_CONTAINER,
+              securityContext: server?.securityContext ?? RESTRICTED_CONTAINER,
               volumeMounts: [{ name: 'data', mountPath: '/data', readOnly: true }],
             },
           ],
@@ -81,4 +108,11 @@ export function readerJob(
       },
     },
   };
+}
+
+/** Returns the member's context without `fsGroup`, which lets the kubelet change file owners. */
+function readerSecurity({ securityContext = {} }: MemberPodSpec): object {
+  const { fsGroup, ...context } = securityContext;
+  if (fsGroup === undefined) return context;
+  return { ...context, supplementalGroups: [...(context.supplementalGroups ?? []), fsGroup] };
 }

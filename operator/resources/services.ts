@@ -12,11 +12,23 @@ import {
   selectorLabels,
   type ClusterName,
 } from './names.ts';
+import type { Transport } from './tls.ts';
 
 type Service = KubernetesObject & { readonly spec: Readonly<Record<string, unknown>> };
 
-const grpcPort = { name: 'grpc', port: PORTS.grpc, targetPort: 'grpc', protocol: 'TCP' };
-const httpPort = { name: 'http', port: PORTS.http, targetPort: 'http', protocol: 'TCP' };
+/**
+ * Tells a mesh or gateway how to proxy the gRPC port. Members verify client certificates, so a proxy
+ * must pass TLS through, and treat a port that accepts both as opaque.
+ */
+const APP_PROTOCOLS = { plaintext: 'kubernetes.io/h2c', tls: 'tls', mixed: 'tcp' } as const;
+
+const servicePort = (name: keyof typeof PORTS, appProtocol: string) => ({
+  name,
+  port: PORTS[name],
+  targetPort: name,
+  protocol: 'TCP',
+  appProtocol,
+});
 
 const POD_NAME = 'statefulset.kubernetes.io/pod-name';
 
@@ -30,14 +42,18 @@ export function services(
     members,
     owner,
     lineage,
+    transport,
   }: {
     readonly members: number;
     readonly owner: OwnerReference;
     /** Label value of the lineage that clients are routed to; undefined before the first reset. */
     readonly lineage: string | undefined;
+    readonly transport: Transport;
   },
 ): readonly Service[] {
   const { namespace, name, spec } = cluster;
+  const { ipFamilyPolicy } = spec.service;
+  const grpcPort = servicePort('grpc', APP_PROTOCOLS[transport]);
   const selector = selectorLabels(name);
   const served = { ...selector, ...(lineage !== undefined && { [LABELS.lineage]: lineage }) };
   const service = (
@@ -52,7 +68,7 @@ export function services(
       ownerReferences: [owner],
       ...(annotations !== undefined && { annotations }),
     },
-    spec: { selector, ports: [grpcPort], ...fields },
+    spec: { selector, ipFamilyPolicy, ports: [grpcPort], ...fields },
   });
   const ordinals = Array.from({ length: members }, (_, ordinal) => ordinal);
   return [
@@ -66,7 +82,7 @@ export function services(
     service(peerServiceName(name), {
       clusterIP: 'None',
       publishNotReadyAddresses: true,
-      ports: [grpcPort, httpPort],
+      ports: [grpcPort, servicePort('http', 'http')],
     }),
     service(name, { selector: served, type: spec.service.type }, spec.service.annotations),
     service(leaderServiceName(name), { selector: { ...served, [LABELS.role]: 'leader' } }),

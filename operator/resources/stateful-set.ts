@@ -15,7 +15,9 @@ import {
   selectorLabels,
   type ClusterName,
 } from './names.ts';
-import { RESTRICTED_CONTAINER, RESTRICTED_POD } from './pod-security.ts';
+import { claimMetadata } from './custom-metadata.ts';
+import { RESTRICTED_CONTAINER, restrictedPod } from './pod-security.ts';
+import { serverLimitsOf, withOverride } from './template-override.ts';
 import { memberCertificateName, TLS_FOLDER, TLS_VOLUME, type PodTls } from './tls.ts';
 
 const SECONDS = 1_000;
@@ -27,11 +29,13 @@ const ENDPOINT_DRAIN_SECONDS = 2;
 const STARTUP_PROBES_MAX = 600;
 /** Allows for DNS caches, which may return a restarted pod's old address for 30 seconds. */
 const CATCH_UP_TIMEOUT_MS = 45_000;
+/** Enough for an idle server. Without requests, the kubelet would evict members first. */
+const DEFAULT_REQUESTS = { cpu: '100m', memory: '128Mi' };
 
 /** The inputs of a cluster's pod template. */
 export type PodSource = ClusterName & {
   readonly spec: AtomicClusterSpec;
-  /** Repository and tag. */
+  /** Repository with a tag, a digest or both. */
   readonly image: string;
   /** Absent if the servers use plaintext. */
   readonly tls?: PodTls | undefined;
@@ -48,8 +52,15 @@ export type PodTemplate = {
   readonly spec: Readonly<Record<string, unknown>>;
 };
 
-/** Returns the pod template. Equal inputs give equal templates, which avoids needless restarts. */
+/**
+ * Returns the pod template. Equal inputs give equal templates, which avoids needless restarts. The
+ * spec must have passed `overrideRejection`.
+ */
 export function podTemplate(source: PodSource): PodTemplate {
+  return withOverride(baseTemplate(source), source.spec.podTemplate);
+}
+
+function baseTemplate(source: PodSource): PodTemplate {
   const { name, spec, tls } = source;
   const { pod, disruption } = spec;
   return {
@@ -67,11 +78,7 @@ export function podTemplate(source: PodSource): PodTemplate {
       automountServiceAccountToken: false,
       enableServiceLinks: false,
       terminationGracePeriodSeconds: graceSeconds(spec),
-      securityContext: {
-        ...RESTRICTED_POD,
-        fsGroup: RESTRICTED_POD.runAsGroup,
-        fsGroupChangePolicy: 'OnRootMismatch',
-      },
+      securityContext: restrictedPod(pod.platformAssignedUID),
       ...(spec.image.pullSecrets.length > 0 && { imagePullSecrets: spec.image.pullSecrets }),
       ...(pod.nodeSelector !== undefined && { nodeSelector: pod.nodeSelector }),
       ...(pod.tolerations.length > 0 && { tolerations: pod.tolerations }),
@@ -135,7 +142,7 @@ export function statefulSet(
         {
           apiVersion: 'v1',
           kind: 'PersistentVolumeClaim',
-          metadata: { name: 'data', labels: commonLabels(name) },
+          metadata: { name: 'data', ...claimMetadata(name, storage) },
           spec: {
             accessModes: [storage.accessMode],
             resources: { requests: { storage: claimSize } },
@@ -174,7 +181,6 @@ function secretVolume(name: string, secretName: string): object {
 }
 
 function serverContainer({ namespace, name, spec, image, tls }: PodSource): object {
-  const { resources } = spec.pod;
   const names = memberCertificateName({ namespace, name });
   return {
     name: CONTAINERS.server,
@@ -197,10 +203,7 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       { name: 'http', containerPort: PORTS.http },
       { name: 'health', containerPort: PORTS.health },
     ],
-    resources: {
-      ...(resources.requests !== undefined && { requests: resources.requests }),
-      ...(resources.limits !== undefined && { limits: resources.limits }),
-    },
+    resources: withDefaultRequests(spec),
     startupProbe: {
       ...probeOf('startup'),
       periodSeconds: 1,
@@ -215,6 +218,23 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       { name: 'auth', mountPath: '/etc/atomicraft/auth', readOnly: true },
       ...(tls ? [{ name: TLS_VOLUME, mountPath: TLS_FOLDER, readOnly: true }] : []),
     ],
+  };
+}
+
+/**
+ * Returns `spec.pod.resources` with a default request for each resource that has no limit. For a
+ * resource with a limit, Kubernetes requests the limit; a default might exceed it.
+ */
+function withDefaultRequests({
+  pod: { resources },
+  podTemplate: override,
+}: AtomicClusterSpec): object {
+  const { requests, limits } = resources;
+  const limited = { ...limits, ...serverLimitsOf(override) };
+  const defaults = Object.entries(DEFAULT_REQUESTS).filter(([name]) => !(name in limited));
+  return {
+    requests: { ...Object.fromEntries(defaults), ...requests },
+    ...(limits !== undefined && { limits }),
   };
 }
 
@@ -253,7 +273,6 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
     `--port=${PORTS.grpc}`,
     `--http_port=${PORTS.http}`,
     `--health_port=${PORTS.health}`,
-    '--listen_address=0.0.0.0',
     `--peer=${host}:${PORTS.grpc}`,
     `--group=${GROUP}`,
     '--data_path=/data/atomic',

@@ -12,6 +12,9 @@ export type PodTls = {
   readonly mode: 'prefer' | 'require';
 };
 
+/** What the members' gRPC ports accept. `mixed`: TLS is optional, or only some members use it. */
+export type Transport = 'plaintext' | 'tls' | 'mixed';
+
 /** Returns the name that every member's certificate must contain. It may contain others too. */
 export function memberCertificateName({ namespace, name }: ClusterName): string {
   return `*.${peerServiceName(name)}.${namespace}.svc`;

@@ -50,6 +50,10 @@ if [ ! -e "$loaded" ]; then
   # The upgrade tests use the same image under a second tag.
   ctr --namespace k8s.io images tag registry.local/atomicraft:test \
     registry.local/atomicraft:test-next >>"$NODE_FOLDER/images.log" 2>&1
+  # containerd finds an image by digest only under a name that contains the digest.
+  digest=$(ctr --namespace k8s.io images list name==registry.local/atomicraft:test | grep -om1 'sha256:[0-9a-f]*')
+  ctr --namespace k8s.io images tag registry.local/atomicraft:test \
+    "registry.local/atomicraft@$digest" >>"$NODE_FOLDER/images.log" 2>&1
   touch "$loaded"
 fi
 start kubelet "$PROGRAMS/kubelet" --config="$NODE_FOLDER/kubelet.json" \

@@ -1,5 +1,6 @@
 import { it } from '@jest/globals';
 import { existsSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
 import { delimiter, join } from 'node:path';
 
 /** A prerequisite of some tests that not every machine has. */
@@ -7,6 +8,7 @@ export type Facility =
   | 'chromium'
   | 'expendableNodes'
   | 'haproxy'
+  | 'ipv6'
   | 'linux'
   | 'loopDevice'
   | 'nginx'
@@ -35,6 +37,13 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   haproxy: {
     isMet: () => isOnPath('haproxy'),
     remedy: 'apt-get install haproxy, and put /usr/sbin on the PATH',
+  },
+  ipv6: {
+    isMet: () =>
+      Object.values(networkInterfaces())
+        .flat()
+        .some((one) => one?.address === '::1'),
+    remedy: 'sysctl net.ipv6.conf.lo.disable_ipv6=0',
   },
   linux: { isMet: () => process.platform === 'linux', remedy: 'run it on Linux' },
   loopDevice: {

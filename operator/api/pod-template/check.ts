@@ -2,7 +2,7 @@
 // accepts only the fields that are listed here. Kubernetes validates their values.
 import { z } from 'zod';
 import type { AtomicClusterSpec } from '../atomic-cluster.ts';
-import { PORTS } from '../../resources/names.ts';
+import { CONTAINERS, PORTS } from '../../resources/names.ts';
 import {
   CANONICAL_PATH,
   HARMLESS_VARIABLES,
@@ -10,13 +10,11 @@ import {
   MANAGED_VOLUMES,
   MEMBER_CLAIM,
   REASONS,
-  RESERVED_ANNOTATION,
-  RESERVED_LABEL,
   RESERVED_PATH,
   RESERVED_VARIABLE,
-  SERVER_CONTAINER,
   TUNING_FLAGS,
 } from './limits.ts';
+import { annotationRejection, labelRejection } from './metadata.ts';
 
 /** Number of rejected fields that a message names. */
 const FIELDS_SHOWN_MAX = 3;
@@ -44,33 +42,21 @@ const matches = (pattern: string, text: string) => new RegExp(pattern).test(text
 const exactly = (values: readonly (string | boolean)[], reason: string = REASONS.privileged) =>
   z.literal(values, { error: reason }).optional();
 
-/** Syntax of the keys of labels and annotations, and of label values. */
-const NAME = '[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?';
-const DNS_LABEL = '[a-z0-9]([-a-z0-9]*[a-z0-9])?';
-const KEY = `^((?=[^/]{1,253}/)${DNS_LABEL}([.]${DNS_LABEL})*/)?${NAME}$`;
-
-function metadataMap(reserved: string, reason: string, value: z.ZodString) {
+function metadataMap(rejection: (key: string, value: string) => string | undefined) {
   return z
-    .record(z.string(), value)
+    .record(z.string(), z.string())
     .superRefine((map, context) => {
-      for (const key of Object.keys(map)) {
-        const reject = (message: string) => {
-          context.addIssue({ code: 'custom', path: [key], message });
-        };
-        if (matches(reserved, key)) reject(reason);
-        else if (!matches(KEY, key)) reject('a key must have the form name or example.com/name');
+      for (const [key, value] of Object.entries(map)) {
+        const message = rejection(key, value);
+        if (message !== undefined) context.addIssue({ code: 'custom', path: [key], message });
       }
     })
     .optional();
 }
 
-const labelValue = z.string().regex(new RegExp(`^(${NAME})?$`), {
-  error: 'a label value has at most 63 letters, digits, "-", "_" and ".": correct it',
-});
-
 const metadataFields = {
-  labels: metadataMap(RESERVED_LABEL, REASONS.label, labelValue),
-  annotations: metadataMap(RESERVED_ANNOTATION, REASONS.annotation, z.string()),
+  labels: metadataMap(labelRejection),
+  annotations: metadataMap(annotationRejection),
 };
 
 const profile = only(['localhostProfile'], { type: exactly(['RuntimeDefault', 'Localhost']) });
@@ -168,8 +154,8 @@ const sidecar = only(
     'terminationMessagePolicy',
   ],
   {
-    name: z.string().refine((name) => name !== SERVER_CONTAINER, 'choose another name'),
-    image: z.string({ error: `a container other than "${SERVER_CONTAINER}" needs an image` }),
+    name: z.string().refine((name) => name !== CONTAINERS.server, 'choose another name'),
+    image: z.string({ error: `a container other than "${CONTAINERS.server}" needs an image` }),
     ports: z.array(sidecarPort).optional(),
     resources: resources.optional(),
     securityContext: containerSecurity.optional(),
@@ -228,7 +214,7 @@ const server = only(
 );
 
 const container = z.looseObject({ name: z.string() }).superRefine((value, context) => {
-  const schema = value.name === SERVER_CONTAINER ? server : sidecar;
+  const schema = value.name === CONTAINERS.server ? server : sidecar;
   for (const issue of schema.safeParse(value).error?.issues ?? []) context.addIssue({ ...issue });
 });
 

@@ -2,9 +2,6 @@
 // (schema.ts) and the operator's check (check.ts) share them, so every pattern must be valid both in
 // RE2 and in JavaScript.
 
-/** Name of the container that runs the server. */
-export const SERVER_CONTAINER = 'server';
-
 /** Volumes that the operator defines. */
 export const MANAGED_VOLUMES = ['data', 'auth', 'tls'];
 

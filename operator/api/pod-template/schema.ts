@@ -2,6 +2,7 @@
 // declares the fields that the API server can reject, and preserves all others for the operator's
 // allow-list (check.ts). The limits on lengths keep the rules within the API server's cost budget.
 import { z } from 'zod';
+import { CONTAINERS } from '../../resources/names.ts';
 import {
   CANONICAL_PATH,
   HARMLESS_VARIABLES,
@@ -13,7 +14,6 @@ import {
   RESERVED_LABEL,
   RESERVED_PATH,
   RESERVED_VARIABLE,
-  SERVER_CONTAINER,
   TUNING_FLAGS,
 } from './limits.ts';
 
@@ -135,7 +135,7 @@ const containerFields = {
 
 /** Returns a rule for a field of the server container. Without `condition`, it must be absent. */
 function serverRule(field: string, message: string, condition = 'false'): Rule {
-  const rule = `self.name != '${SERVER_CONTAINER}' || !has(self.${field}) || ${condition}`;
+  const rule = `self.name != '${CONTAINERS.server}' || !has(self.${field}) || ${condition}`;
   return { rule, message, fieldPath: `.${field}` };
 }
 
@@ -220,7 +220,7 @@ const podSpec = open(
     containers: list(
       container,
       8,
-      `Additions to the container "${SERVER_CONTAINER}", and sidecars.`,
+      `Additions to the container "${CONTAINERS.server}", and sidecars.`,
     ),
     initContainers: list(open(containerFields, 'A container.'), 8, 'Init containers.'),
     volumes: list(

@@ -233,7 +233,8 @@ async function replaceTemplate(
   const { uid, resourceVersion } = live.metadata;
   const metadata = { ...desired.metadata, uid, resourceVersion };
   const template = replacementPatch(desired.spec['template'], live.spec?.template);
-  const body = { metadata, spec: { ...desired.spec, template } };
+  // The claim template is immutable, and its labels and annotations may differ from the spec's.
+  const body = { metadata, spec: { ...desired.spec, template, volumeClaimTemplates: undefined } };
   await api.patch(STATEFUL_SETS, desired.metadata, { body, fieldManager: OPERATOR });
 }
 

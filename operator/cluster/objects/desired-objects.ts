@@ -38,6 +38,7 @@ export function desiredObjects(
       members: membersAtMost(observed),
       owner,
       lineage: lineageLabelOf(observed),
+      transport: observed.transport ?? 'plaintext',
     }).map((object) => ({ type: SERVICES, object })),
     ...(podDisruptionBudget === 'Enabled'
       ? [{ type: DISRUPTION_BUDGETS, object: disruptionBudget(observed, sizes, owner) }]

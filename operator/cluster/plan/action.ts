@@ -60,6 +60,7 @@ export type Plan = {
   readonly operation?: { readonly type: OperationType; readonly message: string };
   readonly stalled?: {
     readonly reason:
+      | 'SpecInvalid'
       | 'ForeignDisks'
       | 'LineageInconsistent'
       | 'RolloutFailed'

@@ -5,6 +5,7 @@ import { planClaims } from './claims.ts';
 import { planChangeInFlight, planFence } from './fence.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
 import { planRecovering } from './recovering.ts';
+import { withSpecRejection } from './rejected-spec.ts';
 import { planReplacement } from './replacement.ts';
 import { planRoll, planRollBack } from './roll.ts';
 import { planScale } from './scale.ts';
@@ -35,6 +36,10 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
  * after a crash the next observation yields the same step or the one after it.
  */
 export function plan(observed: Observed): Plan {
+  return withSpecRejection(observed, nextStep(observed));
+}
+
+function nextStep(observed: Observed): Plan {
   for (const step of STEPS) {
     const next = step(observed);
     if (next !== undefined) return withFailedRollout(observed, next);

@@ -218,8 +218,12 @@ function lineageConsistent({ pods }: Observed, { stalled: why }: Plan): Conditio
   return { type, status: 'True', reason: 'SingleLineage', message };
 }
 
-function membersUpToDate({ statefulSet, pods, status, templateHash }: Observed): ConditionState {
+function membersUpToDate(observed: Observed): ConditionState {
+  const { statefulSet, pods, status, templateHash, specRejection } = observed;
   const type = 'MembersUpToDate';
+  if (specRejection !== undefined) {
+    return { type, status: 'False', reason: 'SpecInvalid', message: specRejection };
+  }
   if (status.failedTemplate === templateHash) {
     const message = 'the last change failed and was rolled back';
     return { type, status: 'False', reason: 'RolledBack', message };

@@ -1,5 +1,6 @@
 import { resetsOf } from '../../../client/index.ts';
 import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.ts';
+import { desiredVersion, namesVersion, type ImageVersion } from '../../resources/image.ts';
 import { PORTS, podName, selectorLabels } from '../../resources/names.ts';
 import type { Plan } from '../plan/action.ts';
 import { conditionsOf, type ConditionState } from './conditions.ts';
@@ -46,6 +47,26 @@ export function statusOf(observed: Observed, plan: Plan): ComputedStatus {
     members: membersOf(observed),
     ...operationOf(observed, plan),
     conditions: conditionsOf(observed, plan),
+  };
+}
+
+/**
+ * Returns the version and digest to use while the spec names neither. Those of the spec are recorded
+ * only once they are rolled out, so that removing a mistyped version corrects it.
+ */
+export function versionOf(
+  observed: Observed,
+  operator: ImageVersion,
+): Pick<AtomicClusterStatus, 'version' | 'imageDigest'> {
+  const { spec, status, statefulSet, templateHash, specRejection } = observed;
+  const isApplied = specRejection === undefined && statefulSet?.templateHash === templateHash;
+  const isPending = namesVersion(spec) && !(isApplied && isRevisionHealthy(observed));
+  const { tag, digest } = isPending
+    ? { tag: status.version, digest: status.imageDigest }
+    : desiredVersion(spec, status, operator);
+  return {
+    ...(tag !== undefined && { version: tag }),
+    ...(digest !== undefined && { imageDigest: digest }),
   };
 }
 

@@ -192,10 +192,11 @@ function liveImage(statefulSet: StatefulSetObject | undefined): ImageName {
  * operator's hash.
  */
 function desiredTemplate(
-  { namespace, name, templateHash: desired, certificate }: Observation,
+  { namespace, name, templateHash: desired, certificate, specRejection }: Observation,
   cluster: AtomicClusterObject,
   objects: ClusterObjects,
 ): string {
+  if (specRejection !== undefined) return desired;
   const { statefulSet } = objects;
   const { spec: input = {}, status = {} } = cluster;
   const spec = atomicClusterSpecSchema.parse(input);

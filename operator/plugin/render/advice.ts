@@ -9,6 +9,8 @@ type StalledReason = NonNullable<Plan['stalled']>['reason'];
 
 /** The suggested action for each reason why the operator can be stalled. */
 const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string>> = {
+  SpecInvalid: ({ namespace, name }) =>
+    `correct the fields shown above: kubectl edit ac/${name} -n ${namespace}`,
   ForeignDisks: () =>
     'adopt the volumes with the annotation, or delete them to start a new cluster',
   LineageInconsistent: ({ name }) =>

@@ -21,7 +21,7 @@ const IMAGE_ERROR = /^\w*Image/;
 
 /** The inputs for reading volumes in one reconciliation. */
 export type ReadersContext = {
-  readonly observation: Pick<Observation, 'namespace' | 'name' | 'spec'>;
+  readonly observation: Pick<Observation, 'namespace' | 'name' | 'spec' | 'template'>;
   readonly pods: readonly PodObject[];
   readonly api: KubernetesApi;
   readonly owner: OwnerReference;

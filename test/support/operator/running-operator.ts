@@ -1,5 +1,6 @@
 import { assembleOperator, type OperatorDependencies } from '../../../operator/atomic-operator.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
+import type { ImageName } from '../../../operator/resources/image.ts';
 import { recordingLogger } from '../kubernetes/recording-logger.ts';
 
 /** The real operator, watching all namespaces and without leader election. */
@@ -10,11 +11,12 @@ export class RunningOperator {
   constructor(
     deps: Pick<OperatorDependencies, 'api' | 'clock' | 'connect'> & Partial<OperatorDependencies>,
     workers = 16,
+    image: ImageName = { repository: 'registry.example/atomicraft', tag: '1.0.0' },
   ) {
     const { manager, recorder } = assembleOperator(
       {
         namespace: '',
-        image: { repository: 'registry.example/atomicraft', tag: '1.0.0' },
+        image,
         leaderElect: false,
         leaseNamespace: 'demo',
         leaseName: 'operator',

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { HealthServer } from '../../../../operator/controller/health-server.ts';
 import { createControllerMetrics } from '../../../../operator/controller/metrics.ts';
 import { silentLogger } from '../../../../operator/controller/logger.ts';
+import { requires } from '../../../support/requires.ts';
 
 const problems: { live?: string; ready?: string } = {};
 let failing = false;
@@ -19,7 +20,7 @@ beforeEach(async () => {
     metrics: () => (failing ? Promise.reject(new Error('broken')) : metrics.text()),
     logger: silentLogger,
   });
-  address = `http://127.0.0.1:${await server.listen(0, '127.0.0.1')}`;
+  address = `http://127.0.0.1:${await server.listen(0)}`;
 });
 
 afterEach(async () => {
@@ -34,6 +35,11 @@ async function request(path: string, method = 'GET') {
 describe('HealthServer', () => {
   it.each(['/healthz', '/readyz', '/healthz?verbose'])('reports ok at %s', async (path) => {
     expect(await request(path)).toMatchObject({ status: 200, body: 'ok\n' });
+  });
+
+  requires('ipv6')('listens on IPv6 too', async () => {
+    address = address.replace('127.0.0.1', '[::1]');
+    expect(await request('/healthz')).toMatchObject({ status: 200 });
   });
 
   it('distinguishes liveness from readiness', async () => {

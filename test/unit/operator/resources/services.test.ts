@@ -1,12 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { services } from '../../../../operator/resources/services.ts';
+import type { Transport } from '../../../../operator/resources/tls.ts';
 import { spec } from '../../../support/operator/observed.ts';
 
 const owner = { apiVersion: 'atomicraft.dev/v1alpha1', kind: 'AtomicCluster', name: 'c', uid: 'u' };
 
-function servicesOf(input: object = {}, lineage?: string) {
+function servicesOf(input: object = {}, lineage?: string, transport: Transport = 'plaintext') {
   const cluster = { namespace: 'demo', name: 'c', spec: spec(input) };
-  const objects = services(cluster, { members: 2, owner, lineage });
+  const objects = services(cluster, { members: 2, owner, lineage, transport });
   return new Map(objects.map((object) => [object.metadata.name, object]));
 }
 
@@ -59,6 +60,24 @@ describe('the Services of a cluster', () => {
       expect(of['type']).toBe(isForClients ? 'LoadBalancer' : undefined);
       expect(metadata.annotations).toEqual(isForClients ? { pool: 'inner' } : undefined);
     }
+  });
+
+  it.each([
+    ['plaintext', 'kubernetes.io/h2c'],
+    ['tls', 'tls'],
+    ['mixed', 'tcp'],
+  ] as const)('declare the protocol of %s members as %s', (transport, appProtocol) => {
+    for (const service of servicesOf({}, undefined, transport).values()) {
+      expect(service.spec['ports']).toContainEqual(
+        expect.objectContaining({ name: 'grpc', appProtocol }),
+      );
+    }
+  });
+
+  it('all have the IP family policy of the spec', () => {
+    const all = servicesOf({ service: { ipFamilyPolicy: 'PreferDualStack' } });
+    for (const service of all.values())
+      expect(service.spec['ipFamilyPolicy']).toBe('PreferDualStack');
   });
 
   it('expose metrics only on the headless Service', () => {

@@ -21,6 +21,14 @@ describe('the check of overrides', () => {
     expect(rejection(spec)).toContain(field);
   });
 
+  it('does not take a field named __proto__ for the prototype of an object', () => {
+    const mount: unknown = JSON.parse(
+      '{"name":"data","mountPath":"/a","__proto__":{"readOnly":true}}',
+    );
+    const containers = [{ name: 'other', image: 'example:1', volumeMounts: [mount] }];
+    expect(rejection({ podTemplate: { spec: { containers } } })).toContain('volumeMounts[0]');
+  });
+
   it('limits the length of its message', () => {
     const fields = Array.from({ length: 50 }, (_, at) => [`${at}${'x'.repeat(500)}`, 1] as const);
     const message = rejection({ podTemplate: { spec: Object.fromEntries(fields) } });

@@ -24,7 +24,7 @@ const owner = {
 const clusterOf = (spec: object) => ({ ...CLUSTER, spec: atomicClusterSpecSchema.parse(spec) });
 
 const servicesOf = (spec: object, lineage?: string) =>
-  services(clusterOf(spec), { members: 1, owner, lineage });
+  services(clusterOf(spec), { members: 1, owner, lineage, transport: 'plaintext' });
 
 const policyOf = (settings: object) => [
   networkPolicy(clusterOf({ networkPolicy: settings }), owner, 'system'),

@@ -8,6 +8,7 @@ import type {
 } from '../../../../../operator/recovery/inventory/inventory.ts';
 import { VolumeReaders } from '../../../../../operator/recovery/inventory/volume-readers.ts';
 import { JOBS, PODS } from '../../../../../operator/resources/resource-types.ts';
+import { podTemplate } from '../../../../../operator/resources/stateful-set.ts';
 import { FakeClock } from '../../../../support/kubernetes/fake-clock.ts';
 import { FakeKubernetes } from '../../../../support/operator/fake-kubernetes.ts';
 import { spec } from '../../../../support/operator/observed.ts';
@@ -16,6 +17,8 @@ import { diskReport, inventoryOf } from '../../../../support/operator/recovery-o
 const SECONDS = 1_000;
 const MINUTES = 60 * SECONDS;
 const OWNER = { apiVersion: 'v1', kind: 'AtomicCluster', name: 'c', uid: 'cluster' };
+const CLUSTER = { namespace: 'ns', name: 'c', spec: spec() };
+const OBSERVATION = { ...CLUSTER, template: podTemplate({ ...CLUSTER, image: 'server:2' }) };
 const CLAIM = { uid: 'claim', bound: true, lost: false, quarantined: false, deleting: false };
 const PENDING: ObservedPod = {
   uid: 'pod',
@@ -64,7 +67,7 @@ async function reconcile(
   const members = found.members.map((one) => (one.ordinal === 1 ? { ...one, ...member } : one));
   const inventory: Inventory = { ...found, members };
   const read = await readers.read(inventory, {
-    observation: { namespace: 'ns', name: 'c', spec: spec() },
+    observation: OBSERVATION,
     pods: kubernetes.api.peekAll<PodObject>(PODS),
     api: kubernetes.api,
     owner: OWNER,
@@ -154,7 +157,7 @@ describe('the volume of a member whose pod cannot run', () => {
   it('is released when the recovery is over', async () => {
     await reconcileUntilIdle({ claim: CLAIM, pod: PENDING });
     await readers.deleteAll({
-      observation: { namespace: 'ns', name: 'c', spec: spec() },
+      observation: OBSERVATION,
       pods: [],
       api: kubernetes.api,
       owner: OWNER,

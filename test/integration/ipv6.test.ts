@@ -1,0 +1,49 @@
+import { afterEach, describe, expect } from '@jest/globals';
+import { ClusterProcess, type ClusterProcessOptions } from '../support/cluster-process.ts';
+import { HealthClient } from '../support/health-client.ts';
+import { requires } from '../support/requires.ts';
+
+const PORT = 28_710;
+const HEALTH_PORT = 28_720;
+const HANG_GUARD_MS = 180_000;
+
+let cluster: ClusterProcess | undefined;
+
+async function start(options: Omit<ClusterProcessOptions, 'firstPort'>): Promise<ClusterProcess> {
+  cluster = new ClusterProcess({ firstPort: PORT, ...options });
+  await cluster.start();
+  return cluster;
+}
+
+afterEach(() => cluster?.stop());
+
+describe('servers', () => {
+  requires('ipv6')(
+    'form a group over IPv6',
+    async () => {
+      const group = await start({
+        size: 3,
+        hosts: { addressOf: () => '[::1]', commandOn: (_number, command) => command },
+      });
+      const conf = `--conf=${group.conf}`;
+      expect(await group.atomic('exchange', '1', '42', conf)).toMatchObject({ code: 0 });
+      expect((await group.atomic('get', '1', conf)).stdout.trim()).toBe('42');
+    },
+    HANG_GUARD_MS,
+  );
+
+  requires('ipv6')(
+    'serve gRPC, HTTP and probes on both IP families with the address ::',
+    async () => {
+      const flags = ['--listen_address=::', '--tls_mode=off', `--health_port=${HEALTH_PORT}`];
+      const group = await start({ size: 1, flags });
+      for (const host of ['127.0.0.1', '[::1]']) {
+        using probes = new HealthClient(`${host}:${HEALTH_PORT}`);
+        expect(await probes.check('liveness')).toBe('SERVING');
+        expect((await fetch(`http://${host}:${group.server(0).httpPort}/readyz`)).status).toBe(200);
+        expect(await group.atomic('get', '1', `--conf=${host}:${PORT}`)).toMatchObject({ code: 0 });
+      }
+    },
+    HANG_GUARD_MS,
+  );
+});
