@@ -2337,6 +2337,7 @@ spec:
     - name: http
       port: 8081
       targetPort: http
+      appProtocol: http
 
 ---
 # Source: atomic-operator/templates/deployment.yaml
@@ -2383,9 +2384,9 @@ spec:
               app.kubernetes.io/name: atomic-operator
               app.kubernetes.io/instance: atomic-operator
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -2432,7 +2433,8 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
 
 ---

@@ -4,6 +4,8 @@ image:
   repository: ghcr.io/atomicraft/atomicraft
   # Image tag, and the default version of clusters. Default: the chart's appVersion.
   tag: ''
+  # Image digest, such as sha256:9f86d0... If set, it selects the image, and the tag only names it.
+  digest: ''
   # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
   # Image pull secrets, such as [{name: registry}].
@@ -53,6 +55,25 @@ resources:
     memory: 192Mi
   limits:
     memory: 512Mi
+
+# Security context of the operator's pods and of the test pod.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  seccompProfile:
+    type: RuntimeDefault
+
+# Omit runAsUser, runAsGroup and fsGroup from podSecurityContext, so that a platform such as
+# OpenShift can assign them. Clusters have their own setting, spec.pod.platformAssignedUID.
+platformAssignedUID: false
+
+# Security context of the containers of those pods.
+securityContext:
+  allowPrivilegeEscalation: false
+  capabilities:
+    drop: [ALL]
+  readOnlyRootFilesystem: true
 
 # Labels that the operator's node must have.
 nodeSelector: {}

@@ -4,7 +4,8 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { env } from 'node:process';
-import { parse } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
+import { ALLOWED_OVERRIDES } from '../support/operator/overrides.ts';
 import { run } from '../../scripts/local-kubernetes/command.ts';
 import { findPrograms } from '../../scripts/local-kubernetes/programs.ts';
 import { externalKubeconfig } from './support/cluster-access.ts';
@@ -104,4 +105,31 @@ describe.each(Object.entries(RENDERS))('%s', (name, { chart, values }) => {
     }
     expect(trimDocuments(rendered)).toBe(trimDocuments(readFileSync(file, 'utf8')));
   });
+});
+
+describe('a platform that assigns user IDs and requires digests', () => {
+  const digest = `sha256:${'a'.repeat(64)}`;
+  const image = { repository: 'registry.example/atomicraft', digest };
+
+  it.each([
+    [OPERATOR_CHART, { image, platformAssignedUID: true, crds: { enabled: false } }],
+    [
+      CLUSTER_CHART,
+      { test: { image: `${image.repository}@${digest}` }, pod: { platformAssignedUID: true } },
+    ],
+  ])('admits every pod of %s', async (chart, values) => {
+    const rendered = await helm(['template', 'release', chart], values);
+    expect(rendered).toContain('runAsNonRoot: true');
+    expect(rendered).not.toMatch(/runAsUser|runAsGroup|fsGroup/);
+    const images = rendered.match(/image[:=] ?\S*registry\.example.*/g) ?? [];
+    expect(images).not.toEqual([]);
+    expect(images.filter((one) => !one.includes(`@${digest}`))).toEqual([]);
+  });
+});
+
+it('the cluster chart passes a pod template on, and its test pod runs as the same user', async () => {
+  const rendered = await helm(['template', 'release', CLUSTER_CHART], ALLOWED_OVERRIDES);
+  const objects = parseAllDocuments(rendered).map((document): unknown => document.toJS());
+  const { securityContext } = ALLOWED_OVERRIDES.podTemplate.spec;
+  expect(objects).toMatchObject([{ spec: ALLOWED_OVERRIDES }, { spec: { securityContext } }]);
 });

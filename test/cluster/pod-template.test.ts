@@ -53,9 +53,20 @@ beforeAll(async () => {
   await installCrds();
   await apply(restrictedNamespace(NAMESPACE));
   operator.start();
-  const names = await kubectl('get', 'nodes', '-o=jsonpath={.items[0].status.images[*].names[*]}');
   const byDigest = `${imageName(PRODUCT_IMAGE).repository}@`;
-  digest = imageName(names.split(' ').find((name) => name.startsWith(byDigest)) ?? '').digest ?? '';
+  await cluster.eventually("a node reports the image's digest", async () => {
+    const names = await kubectl(
+      'get',
+      'nodes',
+      '-o=jsonpath={.items[*].status.images[*].names[*]}',
+    );
+    digest =
+      names
+        .split(' ')
+        .find((name) => name.startsWith(byDigest))
+        ?.slice(byDigest.length) ?? '';
+    return digest !== '';
+  });
   await cluster.apply({
     // No image has this tag, so only the digest can select one.
     version: 'named-only',

@@ -1,5 +1,6 @@
 {{- define "operator.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- define "operator.selector" -}}
@@ -16,19 +17,12 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{- define "operator.restricted" -}}
-allowPrivilegeEscalation: false
-capabilities:
-  drop: [ALL]
-readOnlyRootFilesystem: true
+{{- define "operator.podSecurityContext" -}}
+{{- $context := .Values.podSecurityContext }}
+{{- if .Values.platformAssignedUID }}
+  {{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" }}
 {{- end }}
-
-{{- define "operator.restrictedPod" -}}
-runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-seccompProfile:
-  type: RuntimeDefault
+{{- toYaml $context }}
 {{- end }}
 
 {{/* Fails if the installed CRDs are newer: the API server drops fields that a CRD does not define. */}}

@@ -40,7 +40,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "operator.selector" . | nindent 14 }}
-      securityContext: {{- include "operator.restrictedPod" . | nindent 8 }}
+      securityContext: {{- include "operator.podSecurityContext" . | nindent 8 }}
       containers:
         - name: operator
           image: {{ include "operator.image" . }}
@@ -80,7 +80,7 @@ spec:
               port: http
             periodSeconds: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext: {{- include "operator.restricted" . | nindent 12 }}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
 {{- if gt (int .Values.replicas) 1 }}
 ---
 apiVersion: policy/v1

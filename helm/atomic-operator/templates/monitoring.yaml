@@ -10,6 +10,7 @@ spec:
     - name: http
       port: 8081
       targetPort: http
+      appProtocol: http
 {{- if .Values.monitoring.serviceMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -244,6 +244,7 @@ spec:
     - name: http
       port: 8081
       targetPort: http
+      appProtocol: http
 
 ---
 # Source: atomic-operator/templates/deployment.yaml
@@ -290,9 +291,9 @@ spec:
               app.kubernetes.io/name: atomic-operator
               app.kubernetes.io/instance: release
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -339,7 +340,8 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
 
 ---
@@ -547,9 +549,9 @@ spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   securityContext:
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
-    runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   containers:
@@ -582,6 +584,7 @@ spec:
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:
-          drop: [ALL]
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
 

@@ -175,6 +175,7 @@ spec:
     - name: http
       port: 8081
       targetPort: http
+      appProtocol: http
 
 ---
 # Source: atomic-operator/templates/deployment.yaml
@@ -221,9 +222,9 @@ spec:
               app.kubernetes.io/name: atomic-operator
               app.kubernetes.io/instance: release
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -270,7 +271,8 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
 ---
 # Source: atomic-operator/templates/tests/operator-ready.yaml
@@ -292,9 +294,9 @@ spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   securityContext:
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
-    runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   containers:
@@ -327,6 +329,7 @@ spec:
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:
-          drop: [ALL]
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
 

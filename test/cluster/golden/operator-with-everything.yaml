@@ -2448,6 +2448,7 @@ spec:
     - name: http
       port: 8081
       targetPort: http
+      appProtocol: http
 ---
 # Source: atomic-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -2504,9 +2505,9 @@ spec:
               app.kubernetes.io/name: atomic-operator
               app.kubernetes.io/instance: release
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -2554,7 +2555,8 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
 ---
 # Source: atomic-operator/templates/monitoring.yaml
@@ -2983,9 +2985,9 @@ spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   securityContext:
+    runAsGroup: 65532
     runAsNonRoot: true
     runAsUser: 65532
-    runAsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   containers:
@@ -3018,6 +3020,7 @@ spec:
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:
-          drop: [ALL]
+          drop:
+          - ALL
         readOnlyRootFilesystem: true
 

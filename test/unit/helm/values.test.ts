@@ -18,7 +18,7 @@ const defaults = (chart: string): Readonly<Record<string, unknown>> =>
   parse(read(`${chart}/values.yaml`)) as Record<string, unknown>;
 
 /** Values whose nested fields are defined by Kubernetes, not by the chart. */
-const FOREIGN = ['resources'];
+const FOREIGN = ['resources', 'podSecurityContext', 'securityContext'];
 /** Values that only group others. */
 const GROUPS = ['crds', 'guardPolicies', 'monitoring', 'test'];
 

@@ -17,11 +17,12 @@ metadata:
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 65532
-    seccompProfile:
-      type: RuntimeDefault
+  {{- $context := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
+  {{- if not (dig "pod" "platformAssignedUID" false .Values.AsMap) }}
+    {{- $_ := set $context "runAsUser" 65532 }}
+  {{- end }}
+  {{- $override := dig "podTemplate" "spec" "securityContext" dict .Values.AsMap }}
+  securityContext: {{- mergeOverwrite $context $override | toYaml | nindent 4 }}
   {{- with $server.pullSecrets }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
   {{- end }}

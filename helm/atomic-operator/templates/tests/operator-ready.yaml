@@ -15,7 +15,7 @@ metadata:
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
-  securityContext: {{- include "operator.restrictedPod" . | nindent 4 }}
+  securityContext: {{- include "operator.podSecurityContext" . | nindent 4 }}
   containers:
     - name: test
       image: {{ include "operator.image" . }}
@@ -43,4 +43,4 @@ spec:
             setTimeout(poll, 1_000);
           };
           poll();
-      securityContext: {{- include "operator.restricted" . | nindent 8 }}
+      securityContext: {{- toYaml .Values.securityContext | nindent 8 }}
