@@ -33,7 +33,11 @@ export type ObjectList<T> = { readonly items: readonly T[]; readonly resourceVer
 export type ListOptions = {
   readonly namespace?: string | undefined;
   readonly labelSelector?: string | undefined;
+  readonly fieldSelector?: string | undefined;
 };
+
+/** A dry run passes validation and admission, but stores nothing. */
+export type CreateOptions = { readonly dryRun?: boolean };
 
 type ApplyOptions = {
   readonly fieldManager: string;
@@ -49,7 +53,7 @@ type DeleteOptions = {
   readonly preconditions?: Preconditions;
   readonly propagationPolicy?: 'Orphan' | 'Background' | 'Foreground';
 };
-type WatchOptions = ListOptions & {
+type WatchOptions = Omit<ListOptions, 'fieldSelector'> & {
   readonly resourceVersion: string;
   readonly timeoutSeconds: number;
   readonly signal: AbortSignal;
@@ -64,7 +68,11 @@ export type KubernetesApi = {
     type: ResourceType,
     options?: ListOptions,
   ): Promise<ObjectList<T>>;
-  create<T extends KubernetesObject>(type: ResourceType, object: T): Promise<T>;
+  create<T extends KubernetesObject>(
+    type: ResourceType,
+    object: T,
+    options?: CreateOptions,
+  ): Promise<T>;
   /** Server-side apply: `object` holds only what this field manager owns. */
   apply<T extends KubernetesObject>(
     type: ResourceType,
@@ -126,7 +134,7 @@ export class ApiClient implements KubernetesApi {
 
   async list<T extends KubernetesObject>(
     type: ResourceType,
-    { namespace, labelSelector }: ListOptions = {},
+    { namespace, labelSelector, fieldSelector }: ListOptions = {},
   ): Promise<ObjectList<T>> {
     type Page = {
       readonly items: readonly T[];
@@ -139,7 +147,7 @@ export class ApiClient implements KubernetesApi {
       const page: Page = await this.request<Page>({
         method: 'GET',
         path: pathOf(type, namespace),
-        query: { labelSelector, limit: String(LIST_PAGE_OBJECTS), continue: next },
+        query: { labelSelector, fieldSelector, limit: String(LIST_PAGE_OBJECTS), continue: next },
       });
       // The API server omits `apiVersion` and `kind` from list items.
       items.push(...page.items.map((item) => ({ ...typed, ...item })));
@@ -150,9 +158,18 @@ export class ApiClient implements KubernetesApi {
     }
   }
 
-  create<T extends KubernetesObject>(type: ResourceType, object: T): Promise<T> {
+  create<T extends KubernetesObject>(
+    type: ResourceType,
+    object: T,
+    { dryRun = false }: CreateOptions = {},
+  ): Promise<T> {
     const body = { apiVersion: apiVersionOf(type), kind: type.kind, ...object };
-    return this.request({ method: 'POST', path: pathOf(type, object.metadata.namespace), body });
+    return this.request({
+      method: 'POST',
+      path: pathOf(type, object.metadata.namespace),
+      query: { dryRun: dryRun ? 'All' : undefined },
+      body,
+    });
   }
 
   apply<T extends KubernetesObject>(

@@ -1,5 +1,6 @@
 import type { ClaimView, DiskCorruption, Fact, Observed, PodView, VoterView } from './observed.ts';
 import {
+  hasFailedDisk,
   hasLostDisk,
   learnerOf,
   needsVotersFirst,
@@ -8,6 +9,7 @@ import {
   voterOf,
   votersNeededFirst,
 } from './membership.ts';
+import { isTemplatePending, missingPods } from './template-state.ts';
 
 /** After a longer gap between observations, no fact is assumed to have held during the gap. */
 const GAP_MAX_MS = 15_000;
@@ -21,6 +23,8 @@ export const absentFact = (ordinal: number): string => `absent:${ordinal}`;
 export const claimLostFact = ({ ordinal, uid }: ClaimView): string => `claimLost:${ordinal}:${uid}`;
 export const participatesFact = ({ ordinal, uid }: PodView): string =>
   `participates:${ordinal}:${uid}`;
+export const notReadyFact = ({ ordinal, uid }: PodView): string => `notReady:${ordinal}:${uid}`;
+export const rejectedFact = (revision: string): string => `rejected:${revision}`;
 export const canaryFact = (revision: string): string => `canary:${revision}`;
 
 /** Returns the keys of the facts that hold in this observation. */
@@ -31,6 +35,8 @@ export function observedFacts(observed: Omit<Observed, 'facts' | 'recovery'>): R
     ...groupFacts(withoutFacts),
     ...voterFacts(withoutFacts),
     ...rollFacts(withoutFacts),
+    ...podFacts(withoutFacts),
+    ...rejectionFacts(withoutFacts),
     ...lost,
   ]);
 }
@@ -121,6 +127,48 @@ function absence({ claims }: Observed, { ordinal, participating }: VoterView): r
   return !participating && claim?.lost === true ? [absentFact(ordinal)] : [];
 }
 
+function podFacts(observed: Observed): readonly string[] {
+  const { pods, podRejection, statefulSet } = observed;
+  const overQuota = podRejection?.cause === 'quota';
+  const unschedulable = pods.some(
+    ({ lacksRoom, revision }) => lacksRoom === true && revision === statefulSet?.updateRevision,
+  );
+  return [
+    ...pods.filter(({ ready, deleting }) => !ready && !deleting).map(notReadyFact),
+    ...(isTemplatePending(observed) ? ['templatePending'] : []),
+    ...(overQuota ? ['overQuota'] : []),
+    ...((overQuota || unschedulable) && isGrowingFromOne(observed) ? ['noRoomToGrow'] : []),
+  ];
+}
+
+function isGrowingFromOne(observed: Observed): boolean {
+  return observed.group?.voters.length === 1 && needsVotersFirst(observed);
+}
+
+/** Returns the rejection fact if pods of the newest revision are rejected or a voter has no pod. */
+function rejectionFacts(observed: Observed): readonly string[] {
+  const { statefulSet, podRejection, group } = observed;
+  const revision = statefulSet?.updateRevision;
+  if (revision === undefined || podRejection?.cause === 'claim') return [];
+  // Pods of an earlier faulty template may hold the quota until they are restarted.
+  if (podRejection?.cause === 'quota' && hasOtherRevision(observed, revision)) return [];
+  const lacksVoter = missingPods(observed).some(
+    (ordinal) => group === undefined || voterOf(observed, ordinal) !== undefined,
+  );
+  return lacksVoter || podRejection?.cause === 'template' ? [rejectedFact(revision)] : [];
+}
+
+/** Returns whether only the pods of this revision can be the reason that there is no leader. */
+function preventsElection(observed: Observed, revision: string): boolean {
+  const areIntact = observed.pods.every(({ report }) => report?.joined === true);
+  return areIntact && areAllResponding(observed) && !hasOtherRevision(observed, revision);
+}
+
+/** Returns whether a pod has neither this revision nor the last good one. */
+function hasOtherRevision({ pods, status }: Observed, revision: string): boolean {
+  return pods.some((pod) => pod.revision !== revision && pod.revision !== status.lastGoodRevision);
+}
+
 /** Returns the canary fact if pods of the newest revision exist and none of them participates. */
 function rollFacts(observed: Observed): readonly string[] {
   const { statefulSet, spec, pods, group } = observed;
@@ -131,15 +179,19 @@ function rollFacts(observed: Observed): readonly string[] {
   const updated = pods.filter(
     (pod) =>
       pod.revision === revision &&
+      !hasFailedDisk(observed, pod) &&
+      !(pod.lacksRoom === true && isGrowingFromOne(observed)) &&
       (countsNonVoters || voterOf(observed, pod.ordinal) !== undefined),
   );
   // New members join together, so one that is waiting for another has not failed.
   const someWait = updated.some(({ report }) => report === undefined);
   const works = (pod: PodView): boolean => {
-    if (group === undefined) return pod.report !== undefined;
+    if (group === undefined)
+      return pod.report !== undefined && !preventsElection(observed, revision);
     const voter = voterOf(observed, pod.ordinal);
     const waits = someWait && pod.report?.joined === false;
-    return voter?.participating ?? learnerOf(observed, pod)?.responsive ?? waits;
+    if (voter !== undefined) return voter.participating && pod.ready;
+    return learnerOf(observed, pod)?.responsive ?? waits;
   };
   return updated.length > 0 && !updated.some(works) ? [canaryFact(revision)] : [];
 }

@@ -1,8 +1,10 @@
 import { bytesOf } from '../api/quantity.ts';
 import { ANNOTATIONS, CONTAINERS, HOST_LABEL, ordinalOf } from '../resources/names.ts';
+import { initProblemOf, sidecarProblemOf } from './container-problems.ts';
 import {
   containerStatusOf,
   isReady,
+  mayRespond,
   type ClaimObject,
   type ClusterObjects,
   type ContainerStatus,
@@ -21,6 +23,9 @@ const TERMINATION_OVERDUE =
 
 /** Container waiting reasons that resolve by themselves. */
 const NORMAL_WAITS = new Set(['ContainerCreating', 'PodInitializing']);
+
+/** Matches the scheduler's messages for nodes that other pods have made unavailable. */
+const NO_ROOM = /Insufficient |anti-affinity|free ports/;
 
 export function statefulSetView(
   object: StatefulSetObject | undefined,
@@ -59,8 +64,27 @@ export function podView(
     ready: isReady(pod),
     deleting: metadata.deletionTimestamp !== undefined,
     node: spec?.nodeName,
-    problem: problemOf(pod, now),
+    problem: problemOf(pod, now) ?? initProblemOf(pod),
+    sidecarProblem: sidecarProblemOf(pod),
+    creating: isCreating(pod),
+    nodeUnreachable: isNodeUnreachable(pod),
+    lacksRoom: lacksRoom(pod),
   };
+}
+
+function isCreating(pod: PodObject): boolean {
+  return pod.spec?.nodeName !== undefined && pod.status?.phase === 'Pending' && !mayRespond(pod);
+}
+
+/** The node controller resets only the condition Ready, whereas a kubelet updates both. */
+function isNodeUnreachable(pod: PodObject): boolean {
+  const containers = pod.status?.conditions?.find(({ type }) => type === 'ContainersReady');
+  return containers?.status === 'True' && !isReady(pod);
+}
+
+function lacksRoom({ status }: PodObject): boolean {
+  const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
+  return scheduled?.status === 'False' && NO_ROOM.test(scheduled.message ?? '');
 }
 
 export function claimView(objects: ClusterObjects, claim: ClaimObject): ClaimView | undefined {

@@ -77,6 +77,13 @@ export function hasLostDisk(voter: VoterView, pod: PodView | undefined): boolean
   return incarnation !== undefined && voter.incarnation !== '' && incarnation !== voter.incarnation;
 }
 
+/** Returns whether the pod's disk is gone, corrupt or no longer its voter's. No template fixes that. */
+export function hasFailedDisk(observed: Observed, pod: PodView): boolean {
+  const voter = voterOf(observed, pod.ordinal);
+  if (pod.corruption !== undefined || (voter !== undefined && hasLostDisk(voter, pod))) return true;
+  return observed.claims.some(({ ordinal, lost }) => ordinal === pod.ordinal && lost);
+}
+
 /**
  * Returns the number of pods that the members need: their highest ordinal plus one. The sources, in
  * order, are the leader, the members' reports (all of which may be stale), and the status and

@@ -19,6 +19,10 @@ export type Observed = {
   readonly specRejection?: string | undefined;
   /** What the members' gRPC ports accept. Default: plaintext. */
   readonly transport?: Transport;
+  /** Why the desired pod template is rejected. Such a template is not applied. */
+  readonly templateRejection?: string | undefined;
+  /** Why the StatefulSet cannot create a pod from the template that it has. */
+  readonly podRejection?: PodRejection | undefined;
   readonly statefulSet: StatefulSetView | undefined;
   readonly pods: readonly PodView[];
   readonly claims: readonly ClaimView[];
@@ -51,6 +55,13 @@ export type RecoveryView = {
   readonly newLineage: string | undefined;
 };
 
+export type PodRejection = {
+  /** `template`: no such pod is admitted. `quota`: no further one. `claim`: its claim is not. */
+  readonly cause: 'template' | 'quota' | 'claim';
+  /** The API server's message. */
+  readonly message: string;
+};
+
 export type Monitored = {
   readonly reason: 'Created' | 'CRDMissing' | 'ForeignObject' | 'Rejected';
   readonly message: string;
@@ -80,6 +91,14 @@ export type PodView = {
   readonly node: string | undefined;
   /** Why the pod does not run, for example a scheduling failure, an image pull error or a crash. */
   readonly problem: string | undefined;
+  /** Why another container keeps the pod unready although its server runs. */
+  readonly sidecarProblem?: string | undefined;
+  /** True if the pod has a node, but its server container has not started. */
+  readonly creating?: boolean;
+  /** True if the pod is unready although its containers were last ready, as when its node is down. */
+  readonly nodeUnreachable?: boolean;
+  /** True if the pod is unschedulable because of resources or rules that other pods hold. */
+  readonly lacksRoom?: boolean;
   /** The server's report about its disk; undefined if the server does not respond. */
   readonly report: MemberReport | undefined;
   /** Set if the server responds but cannot start from its disk. */
@@ -120,6 +139,8 @@ export type ClaimView = {
   readonly quarantinedAt: string | undefined;
   /** True if the volume is gone or is restricted to a node that is gone. */
   readonly lost: boolean;
+  /** Why no volume is provisioned for an unbound claim. */
+  readonly problem?: string | undefined;
   /** Requested size and actual capacity; undefined if Kubernetes does not report them. */
   readonly requestedBytes: number | undefined;
   readonly capacityBytes: number | undefined;

@@ -48,6 +48,7 @@ import type { GuardCheck } from '../recovery/guard-check.ts';
 import { Recoveries, type RecoveryOutcome } from '../recovery/recoveries.ts';
 import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/recovery-object.ts';
 import { Replicas, type ConnectReplica } from '../observation/replicas.ts';
+import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
 import { statusOf, versionOf, type ComputedStatus } from '../cluster/status/status.ts';
 
@@ -85,6 +86,7 @@ type Memory = {
   readonly replicas: Replicas;
   readonly secret: AuthSecret;
   readonly certificate: ClusterCertificate;
+  readonly diagnosis: PodDiagnosis;
   readonly recoveries: Recoveries;
   writeFailures: WriteFailures;
   fence: number | undefined;
@@ -157,7 +159,7 @@ export class ClusterReconciler {
     const reconciliation = { memory, objects, owner, context, attempts };
     await this.#readSecret(reconciliation);
     await this.#readCertificate(reconciliation);
-    const observation = await observe(objects, {
+    const undiagnosed = await observe(objects, {
       replicas: memory.replicas,
       fence: memory.fence,
       monitored: memory.monitor?.monitored,
@@ -167,6 +169,7 @@ export class ClusterReconciler {
       image: (spec, status) => serverImage(spec, status, this.#options.image),
       now: clock.wallTime(),
     });
+    const observation = await memory.diagnosis.diagnose(undiagnosed, statefulSet, clock.now());
     memory.secret.setSuspect(observation.pods.some(({ report }) => report === undefined));
     const facts = memory.facts.record(observedFacts(observation), clock.now());
     const recovered = await this.#recover(observation, facts, reconciliation);
@@ -326,9 +329,8 @@ export class ClusterReconciler {
         attempts.failed(`StatefulSet ${cluster.metadata.name}`, error);
         return { requeueAfterMs: WRITE_RETRY_MS };
       }
-      if (action.type === 'growClaim' && error instanceof ApiError && isPermanent(error)) {
-        const untilMs = this.#options.clock.now() + EXPANSION_RETRY_MS;
-        memory.expansionRejection = { size: action.size, message: error.message, untilMs };
+      if (error instanceof ApiError && isPermanent(error)) {
+        this.#rememberRejection(action, error, observation, memory);
       }
       logger.warn(`${action.type} failed`, { error: error.message });
       this.#event(cluster, action, { type: 'Warning', note: error.message });
@@ -337,6 +339,20 @@ export class ClusterReconciler {
     const note = eventMessageOf(cluster.metadata.name, action, next.operation);
     this.#event(cluster, action, { type: 'Normal', note });
     return next;
+  }
+
+  /** Keeps a rejected action from being planned again at once, which would block later steps. */
+  #rememberRejection(
+    action: Action,
+    error: ApiError,
+    { templateHash }: Observation,
+    memory: Memory,
+  ): void {
+    if (action.type === 'applyTemplate') memory.diagnosis.recordRejection(templateHash, error);
+    if (action.type === 'growClaim') {
+      const untilMs = this.#options.clock.now() + EXPANSION_RETRY_MS;
+      memory.expansionRejection = { size: action.size, message: error.message, untilMs };
+    }
   }
 
   #event(
@@ -412,6 +428,7 @@ export class ClusterReconciler {
       uid,
       certificate,
       facts: new FactMemory(),
+      diagnosis: new PodDiagnosis(this.#options.api),
       replicas: new Replicas((address, withTls) =>
         this.#options.connect(address, () => memory.secret.text, withTls ? tls : undefined),
       ),
@@ -470,7 +487,7 @@ function expansionRejectionOf(
 
 /** Returns whether a retry will be rejected too until an administrator changes something. */
 function isPermanent({ code }: ApiError): boolean {
-  return code === 403 || code === 422;
+  return code === 400 || code === 403 || code === 422;
 }
 
 /**

@@ -15,6 +15,7 @@ export const NODES = core('nodes', 'Node');
 export const SERVICES = core('services', 'Service');
 export const SERVICE_ACCOUNTS = core('serviceaccounts', 'ServiceAccount');
 export const CONFIG_MAPS = core('configmaps', 'ConfigMap');
+export const CORE_EVENTS = core('events', 'Event');
 export const SECRETS = core('secrets', 'Secret');
 
 export const STATEFUL_SETS = inGroup('apps')('statefulsets', 'StatefulSet');

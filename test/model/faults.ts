@@ -8,9 +8,8 @@ type Fault = {
 };
 
 const IMAGES = ['v1', 'v2', 'v3'];
-/** Image that fails to start. `LAME` starts but never participates in the group. */
-const BROKEN = 'broken';
-const LAME = 'lame';
+/** Faulty templates from which the operator recovers without a correction of the spec. */
+const FAULTY_IMAGES = ['broken', 'lame', 'rejected'];
 
 /** Faults and user actions. Each returns a description, or undefined if it was not applicable. */
 const FAULTS: readonly Fault[] = [
@@ -181,8 +180,7 @@ function scale({ world, random }: Schedule): string | undefined {
 function changeVersion({ world, random }: Schedule): string | undefined {
   const { spec } = world.objects.cluster ?? {};
   if (spec === undefined) return undefined;
-  const version = random.chance(0.3) ? random.pick([BROKEN, LAME]) : random.pick(IMAGES);
-  world.brokenImages.add(BROKEN).add(LAME);
+  const version = random.chance(0.3) ? random.pick(FAULTY_IMAGES) : random.pick(IMAGES);
   world.patchCluster({ spec: { ...spec, version } });
   return `the user sets version ${version ?? ''} (${hashOf(version ?? '')})`;
 }

@@ -3,9 +3,10 @@ import {
   type AtomicClusterStatus,
 } from '../../operator/api/atomic-cluster.ts';
 import { quantityBytes } from '../../operator/api/quantity.ts';
-import type { Observed } from '../../operator/observation/observed.ts';
+import type { Observed, PodRejection } from '../../operator/observation/observed.ts';
 import type { SimulationRandom } from '../simulation/random.ts';
 import { RaftGroup, type Disk, type Server } from './raft-group.ts';
+import { FAULTY_TEMPLATES, NOT_STARTING } from './templates.ts';
 
 export type ClusterObject = {
   readonly uid: string;
@@ -41,6 +42,7 @@ export type PodObject = {
   readonly running: boolean;
   readonly ready: boolean;
   readonly deleting: boolean;
+  /** Why the pod cannot be scheduled. */
   readonly problem: string | undefined;
 };
 
@@ -89,7 +91,7 @@ export class World {
   readonly crashed = new Set<string>();
   /** Pods whose processes are frozen. */
   readonly frozen = new Set<string>();
-  readonly brokenImages = new Set<string>();
+  readonly brokenImages: ReadonlySet<string> = new Set(Object.keys(FAULTY_TEMPLATES));
   /** Whether volume expansion is currently allowed. */
   volumesMayGrow = true;
   readonly disks: Disk[] = [];
@@ -282,13 +284,26 @@ export class World {
   #keepPods({ replicas, image, claimSize }: SetObject): void {
     for (let ordinal = 0; ordinal < replicas; ordinal++) {
       const pod = this.pod(ordinal);
-      if (pod === undefined) this.#createPod(ordinal, image);
+      if (pod === undefined && this.#admits(image)) this.#createPod(ordinal, image);
       if (this.claim(ordinal) === undefined && pod?.node === undefined)
         this.#createClaim(ordinal, quantityBytes(claimSize));
     }
     for (const pod of this.objects.pods) {
       if (pod.ordinal >= replicas && !pod.deleting) this.patchPod(pod.uid, { deleting: true });
     }
+  }
+
+  #admits(image: string): boolean {
+    return image !== 'silently-rejected' && this.dryRun(image) === undefined;
+  }
+
+  /** Returns why the API server would reject one more pod of this template, if it would. */
+  dryRun(image: string): PodRejection | undefined {
+    if (image === 'rejected') return { cause: 'template', message: FAULTY_TEMPLATES.rejected };
+    const { pods } = this.objects;
+    const isFull = pods.some((pod) => pod.image === 'greedy');
+    const fits = image !== 'oversized' && (image !== 'greedy' || pods.length === 0);
+    return fits && !isFull ? undefined : { cause: 'quota', message: FAULTY_TEMPLATES.oversized };
   }
 
   #createPod(ordinal: number, image: string): void {
@@ -353,14 +368,15 @@ export class World {
     if (!deleting && this.random.chance(0.05)) this.patchPod(uid, { deleting: true });
   }
 
-  #schedule({ uid, ordinal }: PodObject): void {
+  #schedule({ uid, ordinal, image }: PodObject): void {
+    if (image === 'unschedulable') return this.patchPod(uid, { problem: FAULTY_TEMPLATES[image] });
     const claim = this.claim(ordinal);
     const free = this.objects.nodes.filter((node) => !this.crashed.has(node));
     if (claim === undefined || claim.deleting || this.random.chance(0.3)) return;
     const bound = claim.disk?.node;
     const node = bound === undefined ? this.random.pick(free) : free.find((one) => one === bound);
     if (node === undefined) {
-      return this.patchPod(uid, { problem: 'it cannot be scheduled: no node has its volume' });
+      return this.patchPod(uid, { problem: 'no node has its volume' });
     }
     if (claim.disk === undefined) {
       this.patchClaim(claim.uid, { disk: this.newDisk(this.nodeBound ? node : undefined) });
@@ -388,8 +404,7 @@ export class World {
 
   #startServer({ uid, ordinal, image }: PodObject): void {
     const disk = this.claim(ordinal)?.disk;
-    if (disk === undefined) return;
-    if (image === 'broken') return this.patchPod(uid, { problem: 'ImagePullBackOff' });
+    if (disk === undefined || NOT_STARTING.has(image)) return;
     this.patchPod(uid, { running: true, problem: undefined });
     if (!disk.corrupt) this.group.start(uid, ordinal, disk, this.nowMs);
   }
@@ -414,9 +429,9 @@ export class World {
   }
 
   #updateReadiness(reachable: readonly Server[]): void {
-    for (const { uid, ready } of this.objects.pods) {
+    for (const { uid, ready, image } of this.objects.pods) {
       const server = reachable.find(({ podUid }) => podUid === uid);
-      const works = server !== undefined && server.disk.joined;
+      const works = server !== undefined && server.disk.joined && image !== 'unready-sidecar';
       if (works !== ready) this.patchPod(uid, { ready: works });
     }
   }

@@ -8,11 +8,18 @@ import type {
   Observed,
   PodView,
 } from '../../operator/observation/observed.ts';
+import { podView } from '../../operator/observation/kubernetes-view.ts';
+import {
+  isTemplatePending,
+  missingPods,
+  outdatedPods,
+} from '../../operator/observation/template-state.ts';
 import { disruptionBudget } from '../../operator/resources/protection.ts';
 import { statusOf } from '../../operator/cluster/status/status.ts';
 import type { SafetyChecker } from './safety-checker.ts';
 import { hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
 import { Rejected, wipe, type Server } from './raft-group.ts';
+import { realPod } from './templates.ts';
 
 /** Thrown to simulate the termination of the operator's process. */
 export class Killed extends Error {
@@ -112,7 +119,7 @@ export class ModelOperator {
     if (cluster === undefined) return this.#forget();
     if (cluster.uid !== this.#clusterUid) this.#forget();
     this.#clusterUid = cluster.uid;
-    const observation = this.#observe(cluster);
+    const observation = this.#diagnose(this.#observe(cluster));
     const observed = {
       ...observation,
       facts: this.#facts.record(observedFacts(observation), world.nowMs),
@@ -129,6 +136,22 @@ export class ModelOperator {
       trace(`  ${name}: ${error.name}: ${error.message}`);
       if (error instanceof Rejected) this.#tryUpdateStatus(observed, next);
     }
+  }
+
+  /** Adds the results of dry runs, as in pod-diagnosis.ts. */
+  #diagnose(observed: Omit<Observed, 'facts'>): Omit<Observed, 'facts'> {
+    const { world } = this.#options;
+    if (observed.spec.hibernate) return observed;
+    const desired = world.dryRun(observed.spec.version ?? '');
+    const isRejected = isTemplatePending(observed) && desired?.cause === 'template';
+    const hasRevision = observed.statefulSet?.updateRevision !== undefined;
+    const live = hasRevision ? world.dryRun(this.#cache.set?.image ?? '') : undefined;
+    const blocksRoll = live?.cause === 'template' && outdatedPods(observed).length > 0;
+    return {
+      ...observed,
+      templateRejection: isRejected ? desired.message : undefined,
+      podRejection: blocksRoll || missingPods(observed).length > 0 ? live : undefined,
+    };
   }
 
   #observe(cluster: NonNullable<Objects['cluster']>): Omit<Observed, 'facts'> {
@@ -160,13 +183,13 @@ export class ModelOperator {
         updateRevision: current ? set.updateRevision : undefined,
         deleting: false,
       },
-      pods: pods.map((pod) => {
+      pods: pods.flatMap((pod) => {
         const server = responding.find(({ podUid }) => podUid === pod.uid);
-        const { ordinal, uid, revision, ready, deleting, node, problem } = pod;
+        const view = podView('c', realPod(pod), new Date(0));
+        if (view === undefined) return [];
         const report = server && reportOf(server);
         const corruption = this.#corruptionOf(pod);
-        const known = { ordinal, uid, revision, ready, deleting, node, report, corruption };
-        return { ...known, problem: problem ?? corruption?.reason };
+        return { ...view, report, corruption, problem: view.problem ?? corruption?.reason };
       }),
       claims: claims.map((claim) => this.#claimView(claim)),
       group: confirmed ? groupOf(leader, world.nowMs) : undefined,
@@ -284,8 +307,8 @@ export class ModelOperator {
       case 'applyTemplate':
         return world.patchSet({ image, templateHash: hashOf(image) });
       case 'rollBack': {
-        const { failedTemplate, revision } = action;
-        world.patchCluster({ status: { ...status, failedTemplate } });
+        const { failedTemplate, revision, reason: failedTemplateReason } = action;
+        world.patchCluster({ status: { ...status, failedTemplate, failedTemplateReason } });
         this.#options.called('record failed template');
         const kept = world.revisions.get(revision);
         if (kept === undefined) throw new Rejected(`${revision} does not exist any more`);

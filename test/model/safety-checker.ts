@@ -131,12 +131,21 @@ export class SafetyChecker {
     // A group of three that has temporarily shrunk to two must still remain available.
     const size = Math.max(voters.size, cluster?.spec.replicas ?? 0);
     if (cluster?.spec.hibernate === true || stuck || size < SPARE_VOTERS_MIN) return;
+    if (this.#cannotGrow()) return;
     const up = [...voters].filter(([, bound]) => this.#respondedRecently(bound)).map(([at]) => at);
     const running = new Set(this.#world.participating().map(({ ordinal }) => ordinal));
     const left = up.filter((ordinal) => !ordinals.includes(ordinal) || !running.has(ordinal));
     const quorum = quorumOf(voters.size);
     if (up.length >= quorum && left.length < quorum)
       this.#report(`${what} of ${ordinals.join(',')} leaves ${String(left.length)} voters up`);
+  }
+
+  /** Returns whether there is one voter and no other pod, so a restart cannot wait for a second. */
+  #cannotGrow(): boolean {
+    const { group, objects } = this.#world;
+    return (
+      group.voters().size === 1 && objects.pods.length === 1 && (objects.set?.replicas ?? 0) > 1
+    );
   }
 
   #checkReplicas({ type, replicas }: Action & { readonly replicas: number }): void {

@@ -24,6 +24,8 @@ export type ScheduleOptions = WorldOptions & {
   readonly plan: (observed: Observed) => Plan;
   /** Whether to record a trace, which is slower. */
   readonly traced?: boolean;
+  /** If set, no administrator resolves a stall. */
+  readonly unattended?: boolean;
 };
 
 /** Drives a world and its operators step by step. */
@@ -38,13 +40,15 @@ export class Schedule {
   calls = 0;
   #killedAfter: readonly number[] = [];
   readonly #traced: boolean;
+  readonly #unattended: boolean;
   readonly #recentLines = new Set<string>();
 
-  constructor({ seed, plan, traced = false, ...options }: ScheduleOptions) {
+  constructor({ seed, plan, traced = false, unattended = false, ...options }: ScheduleOptions) {
     this.random = new SimulationRandom(seed, 'schedule');
     this.world = new World(options, new SimulationRandom(seed, 'world'));
     this.checker = new SafetyChecker(this.world);
     this.#traced = traced;
+    this.#unattended = unattended;
     const { world, checker } = this;
     this.operators = ['a', 'b'].map(
       (name) =>
@@ -123,7 +127,7 @@ export class Schedule {
     for (let i = 0; i < CONVERGENCE_STEPS_MAX && quiet < QUIET_STEPS; i++) {
       this.step({ syncChance: 1, both: false });
       if (this.checker.violations.length > 0) break;
-      this.#resolveStall();
+      if (!this.#unattended) this.#resolveStall();
       why = this.#unsettled();
       quiet = why === undefined ? quiet + 1 : 0;
     }
@@ -219,7 +223,9 @@ export class Schedule {
     const image = cluster?.spec.version ?? '';
     const lost = this.checker.disaster || this.checker.isLost() || this.#isHopeless(image);
     if (reason === 'QuorumLost' && lost) return undefined;
-    if (reason === 'RolloutFailed' && world.brokenImages.has(image)) return undefined;
+    const blamesTemplate = ['RolloutFailed', 'Rejected', 'PodFailing'].includes(reason);
+    if (blamesTemplate && world.brokenImages.has(image)) return undefined;
+    if (reason === 'PodFailing' && this.#hasNoFirstDisk()) return undefined;
     const failed = cluster?.status.failedTemplate === hashOf(image);
     return `${reason}${failed ? ' (failed)' : ''}: ${message}`;
   }

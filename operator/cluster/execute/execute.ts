@@ -192,13 +192,13 @@ async function changeStatefulSet(
 
 /** Restores the pod template of an older revision from its ControllerRevision. */
 async function rollBack(
-  { revision, failedTemplate }: ActionOf<'rollBack'>,
+  { revision, failedTemplate, reason }: ActionOf<'rollBack'>,
   observation: Observation,
   { api, owner, live }: Pick<ConfirmedDependencies, 'api' | 'owner' | 'live'>,
 ): Promise<void> {
   const key = { namespace: observation.namespace, name: observation.name };
   // Record the failed template first, so that it is not retried after a crash.
-  const body = { status: { failedTemplate } };
+  const body = { status: { failedTemplate, failedTemplateReason: reason } };
   await api.patch(ATOMIC_CLUSTER, key, { body, subresource: 'status' });
   type Revision = KubernetesObject & {
     readonly data?: { readonly spec?: { readonly template?: PodTemplate } };

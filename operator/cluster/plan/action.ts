@@ -12,8 +12,13 @@ export type Action =
   | MembershipAction
   | { readonly type: 'transferLeader'; readonly to: number }
   | { readonly type: 'applyTemplate' }
-  /** Restores an older revision and records the template that failed. */
-  | { readonly type: 'rollBack'; readonly revision: string; readonly failedTemplate: string }
+  /** Restores an older revision and records the template that failed, and why. */
+  | {
+      readonly type: 'rollBack';
+      readonly revision: string;
+      readonly failedTemplate: string;
+      readonly reason: string;
+    }
   | { readonly type: 'evictPod'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'deletePod'; readonly ordinal: number; readonly uid: string }
   | { readonly type: 'quarantineClaim'; readonly ordinal: number; readonly uid: string }
@@ -64,6 +69,7 @@ export type Plan = {
       | 'ForeignDisks'
       | 'LineageInconsistent'
       | 'RolloutFailed'
+      | 'PodFailing'
       | 'QuorumLost'
       | 'OperatorConflict'
       | 'ForeignObject'

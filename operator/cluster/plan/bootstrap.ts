@@ -1,7 +1,7 @@
 import type { Plan } from './action.ts';
 import type { MemberReport, Observed } from '../../observation/observed.ts';
 import { podOf, podsOfClaims } from '../../observation/membership.ts';
-import { planTemplateFix } from './presence.ts';
+import { planTemplateFix } from './pod-repair.ts';
 import { REQUEUE_SOON_MS, waiting } from './waiting.ts';
 
 /**

@@ -3,6 +3,8 @@ import type { Observed } from '../../observation/observed.ts';
 import { planBootstrap } from './bootstrap.ts';
 import { planClaims } from './claims.ts';
 import { planChangeInFlight, planFence } from './fence.ts';
+import { withObstacles } from './obstacles.ts';
+import { planPodRepair } from './pod-repair.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
 import { planRecovering } from './recovering.ts';
 import { withSpecRejection } from './rejected-spec.ts';
@@ -24,6 +26,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planWithoutLeader,
   planFence,
   planChangeInFlight,
+  planPodRepair,
   planReplacement,
   planRoll,
   planScale,
@@ -42,21 +45,12 @@ export function plan(observed: Observed): Plan {
 function nextStep(observed: Observed): Plan {
   for (const step of STEPS) {
     const next = step(observed);
-    if (next !== undefined) return withFailedRollout(observed, next);
+    if (next !== undefined) return withObstacles(observed, next);
   }
-  return withFailedRollout(observed, { requeueAfterMs: REQUEUE_IDLE_MS });
+  return withObstacles(observed, { requeueAfterMs: REQUEUE_IDLE_MS });
 }
 
 /** Plans no change while the cluster is being deleted or is paused. */
 function planNothing({ deleting, spec }: Observed): Plan | undefined {
   return deleting || spec.paused ? { requeueAfterMs: REQUEUE_IDLE_MS } : undefined;
-}
-
-/** Reports a failed rollout until the spec changes. The failed template is not retried. */
-function withFailedRollout({ status, templateHash }: Observed, plan: Plan): Plan {
-  if (plan.stalled !== undefined || status.failedTemplate !== templateHash) return plan;
-  const message =
-    'the first member with the new template did not participate in time, so the previous ' +
-    'template was restored: correct the spec';
-  return { ...plan, stalled: { reason: 'RolloutFailed', message } };
 }

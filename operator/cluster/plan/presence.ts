@@ -2,8 +2,9 @@ import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
 import { supersedes } from '../../../client/index.ts';
 import { lineageStarted, lineageOf } from '../../observation/lineage.ts';
-import type { Observed, PodView } from '../../observation/observed.ts';
+import type { Observed } from '../../observation/observed.ts';
 import { afterLast, podsNeeded } from '../../observation/membership.ts';
+import { planTemplateFix } from './pod-repair.ts';
 import { planExpansion } from './volumes.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
@@ -95,33 +96,4 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
     operation: NO_LEADER,
     requeueAfterMs: REQUEUE_LATER_MS,
   };
-}
-
-/** Rolls out a new template to pods that fail to run, or that run but never elect a leader. */
-export function planTemplateFix(observed: Observed): Plan | undefined {
-  const { statefulSet, pods, templateHash, status } = observed;
-  if (statefulSet === undefined) return undefined;
-  const affected = isStuck(observed) ? pods : pods.filter(isBroken);
-  if (affected.length === 0) return undefined;
-  if (statefulSet.templateHash !== templateHash && templateHash !== status.failedTemplate) {
-    const action = { type: 'applyTemplate' } as const;
-    return { action, operation: NO_LEADER, requeueAfterMs: REQUEUE_SOON_MS };
-  }
-  const revision = statefulSet.updateRevision;
-  const outdated = affected.find((pod) => revision !== undefined && pod.revision !== revision);
-  if (outdated === undefined) return undefined;
-  const { ordinal, uid } = outdated;
-  const action = { type: 'deletePod', ordinal, uid } as const;
-  return { action, operation: NO_LEADER, requeueAfterMs: REQUEUE_LATER_MS };
-}
-
-/** Returns whether all running pods have responded for long enough to have elected a leader. */
-function isStuck({ spec, facts }: Observed): boolean {
-  const heldMs = facts.get('noLeaderOfAll')?.heldMs ?? 0;
-  return heldMs >= durationMs(spec.updateStrategy.canaryDeadline);
-}
-
-/** Returns whether the pod's server is unresponsive for a known reason. */
-export function isBroken({ report, deleting, problem }: PodView): boolean {
-  return report === undefined && !deleting && problem !== undefined;
 }

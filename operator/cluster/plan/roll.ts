@@ -1,6 +1,5 @@
-import { durationMs } from '../../api/duration.ts';
 import type { Action, Plan } from './action.ts';
-import { canaryFact, participatesFact } from '../../observation/evidence.ts';
+import { canaryFact, participatesFact, rejectedFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, PodView, StatefulSetView } from '../../observation/observed.ts';
 import {
   mostUpToDate,
@@ -11,17 +10,22 @@ import {
   SPARE_VOTERS_MIN,
   voterOf,
 } from '../../observation/membership.ts';
-import { isBroken } from './presence.ts';
-import { gate, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
+import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
+import { obstacleOf } from './obstacles.ts';
+import { isOverdue } from './pod-repair.ts';
+import { gate, QUOTA_DELAY_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
 const SECONDS = 1_000;
+/** Maximum length of `status.failedTemplateReason`. */
+const REASON_LENGTH_MAX = 1_024;
 
 /**
- * Rolls back a template that fails on its first pod, before a second pod gets it. Pods recreated in
- * the meantime, by a drain or after a crash, then also get the working template.
+ * Rolls back a template that fails on its first pod, before a second pod gets it, or whose pods
+ * cannot be created. Pods recreated in the meantime, by a drain or after a crash, then also get the
+ * working template.
  */
 export function planRollBack(observed: Observed): Plan | undefined {
-  const { statefulSet, status, spec, pods } = observed;
+  const { statefulSet, status, pods } = observed;
   const revision = statefulSet?.updateRevision;
   // If the status was lost, use the revision of a participating voter.
   const other = pods.find(
@@ -31,32 +35,36 @@ export function planRollBack(observed: Observed): Plan | undefined {
   if (statefulSet === undefined || revision === undefined) return undefined;
   if (lastGoodRevision === undefined || lastGoodRevision === revision) return undefined;
   // A template that is newer than the failing one may fix the problem.
-  if (statefulSet.templateHash !== observed.templateHash) return undefined;
+  const isNewest = statefulSet.templateHash === observed.templateHash;
+  if (!isNewest && observed.templateRejection === undefined) return undefined;
   const isRollingBack = statefulSet.templateHash === status.failedTemplate;
   if (!isRollingBack && !hasFailed(observed, revision)) return undefined;
-  const { canaryDeadline } = spec.updateStrategy;
-  const message = `the first member with the new template did not participate within ${canaryDeadline}`;
+  const reason = failureOf(observed, revision);
   return {
     action: {
       type: 'rollBack',
       revision: lastGoodRevision,
       failedTemplate: statefulSet.templateHash,
+      reason,
     },
-    operation: { type: 'RollBack', message },
+    operation: { type: 'RollBack', message: reason },
     requeueAfterMs: REQUEUE_SOON_MS,
   };
 }
 
 function hasFailed(observed: Observed, revision: string): boolean {
-  const { pods } = observed;
-  const firstOnly = pods.length === 1 || pods.some((pod) => pod.revision !== revision);
-  return firstOnly && isOverdue(observed, revision);
+  if (isOverdue(observed, rejectedFact(revision))) return true;
+  const { pods, status } = observed;
+  const isSingle = pods.length === 1 || status.voters === 1;
+  const firstOnly = isSingle || outdatedPods(observed).length > 0;
+  return firstOnly && isOverdue(observed, canaryFact(revision));
 }
 
-/** Returns whether the canary deadline expired with no member of this revision participating. */
-function isOverdue({ facts, spec }: Observed, revision: string): boolean {
-  const heldMs = facts.get(canaryFact(revision))?.heldMs ?? 0;
-  return heldMs >= durationMs(spec.updateStrategy.canaryDeadline);
+function failureOf(observed: Observed, revision: string): string {
+  const { canaryDeadline } = observed.spec.updateStrategy;
+  const summary = `a member with the new template was not ready within ${canaryDeadline}`;
+  const obstacle = obstacleOf(observed, revision);
+  return (obstacle === undefined ? summary : `${summary}: ${obstacle}`).slice(0, REASON_LENGTH_MAX);
 }
 
 /**
@@ -64,14 +72,14 @@ function isOverdue({ facts, spec }: Observed, revision: string): boolean {
  * The next member restarts only when all updated members participate.
  */
 export function planRoll(observed: Observed): Plan | undefined {
-  const { group, statefulSet, status, templateHash, spec } = observed;
+  const { group, statefulSet, spec } = observed;
   if (group === undefined || statefulSet === undefined) return undefined;
-  if (statefulSet.templateHash !== templateHash && templateHash !== status.failedTemplate) {
+  if (isTemplatePending(observed)) {
     return planTemplate(observed, group, statefulSet);
   }
   const revision = statefulSet.updateRevision;
   if (revision === undefined) return gate('Roll', 'waiting for the StatefulSet controller');
-  const outdated = observed.pods.filter((pod) => pod.revision !== revision);
+  const outdated = outdatedPods(observed);
   if (outdated.length === 0 || spec.updateStrategy.type === 'OnDelete') return undefined;
   const terminating = outdated.find(({ deleting }) => deleting);
   if (terminating !== undefined) {
@@ -90,8 +98,10 @@ function planTemplate(
 ): Plan | undefined {
   const { spec } = observed;
   const missing = group.voters.filter((voter) => !voter.participating);
-  const failed = updateRevision !== undefined && isOverdue(observed, updateRevision);
-  const isFix = failed || observed.pods.some(isBroken);
+  const failed = updateRevision !== undefined && isOverdue(observed, canaryFact(updateRevision));
+  // A server that runs but does not participate may need the new template in order to do so.
+  const allRespond = missing.every(({ ordinal }) => podOf(observed, ordinal)?.report !== undefined);
+  const isFix = failed || (allRespond && isOverdue(observed, 'templatePending'));
   if (!isFix && mayGrowFirst(observed)) return undefined;
   if (missing.length > 0 && !isFix) {
     // A non-participating pod may still run a template that was rolled back.
@@ -118,9 +128,16 @@ function planTemplate(
 
 /** Returns whether scale.ts should first add voters, using the template that is known to work. */
 function mayGrowFirst(observed: Observed): boolean {
-  const heldMs = observed.facts.get('fewVoters')?.heldMs ?? 0;
-  const { canaryDeadline } = observed.spec.updateStrategy;
-  return needsVotersFirst(observed) && heldMs < durationMs(canaryDeadline);
+  return needsVotersFirst(observed) && !isOverdue(observed, 'fewVoters');
+}
+
+/**
+ * Returns whether the roll must wait for new members. They already use the new template, so they
+ * serve as the canary, unless the only voter's old pod may hold the quota or node that they need.
+ */
+function waitsForNewMembers(observed: Observed): boolean {
+  const blockedMs = observed.facts.get('noRoomToGrow')?.heldMs ?? 0;
+  return needsVotersFirst(observed) && blockedMs < QUOTA_DELAY_MS;
 }
 
 function planNextPod(
@@ -135,22 +152,36 @@ function planNextPod(
   const { outdated, revision } = roll;
   const idle = outdated.find(({ ordinal }) => isIdle(observed, group, ordinal));
   if (idle !== undefined) return planRestart(observed, idle, 'deletePod');
-  // New members already use the new template, so they serve as the canary.
-  if (needsVotersFirst(observed)) return undefined;
-  const waitingFor = notSettled(observed, revision);
-  if (waitingFor !== undefined) return waitingFor;
-  const followers = outdated.filter(({ ordinal }) => ordinal !== group.leader);
-  const next = followers.reduce<PodView | undefined>(
-    (last, pod) => (last === undefined || pod.ordinal > last.ordinal ? pod : last),
-    undefined,
-  );
-  const voters = group.voters.length;
+  if (waitsForNewMembers(observed)) return undefined;
+  if (observed.podRejection?.cause === 'template') {
+    return gate('Roll', 'no member is restarted while its new pod would be rejected');
+  }
+  return notSettled(observed, revision) ?? planNextVoter(observed, group, outdated, revision);
+}
+
+/**
+ * Restarts the next voter. Pods that a sidecar keeps unready go first, even the leader's, and are
+ * deleted: they count against the disruption budget, which may then allow no eviction.
+ */
+function planNextVoter(
+  observed: Observed,
+  group: GroupView,
+  outdated: readonly PodView[],
+  revision: string,
+): Plan {
+  const unready = outdated.filter(({ sidecarProblem }) => sidecarProblem !== undefined);
+  const next = (unready.length > 0 ? unready : outdated)
+    .filter(({ ordinal }) => ordinal !== group.leader)
+    .toSorted((a, b) => a.ordinal - b.ordinal)
+    .at(-1);
   if (next === undefined) return planLeader(observed, group, revision);
-  if (voters >= SPARE_VOTERS_MIN && !hasQuorumWithout(group, [next.ordinal], voters)) {
+  const voters = group.voters.length;
+  if (voters < SPARE_VOTERS_MIN) return planRestart(observed, next, 'deletePod');
+  if (!hasQuorumWithout(group, [next.ordinal], voters)) {
     const name = `${observed.name}-${next.ordinal}`;
     return gate('Roll', `${name} is needed for the quorum: waiting for another member`);
   }
-  return planRestart(observed, next, voters >= SPARE_VOTERS_MIN ? 'evictPod' : 'deletePod');
+  return planRestart(observed, next, unready.length > 0 ? 'deletePod' : 'evictPod');
 }
 
 /**
@@ -189,10 +220,11 @@ function unsettled(observed: Observed, ordinal: number, revision: string): strin
 }
 
 function planLeader(observed: Observed, group: GroupView, revision: string): Plan {
-  const transferees = participating(group).filter(({ ordinal }) => {
-    return ordinal !== group.leader && podOf(observed, ordinal)?.revision === revision;
-  });
-  const transferee = mostUpToDate(transferees);
+  const followers = participating(group).filter(({ ordinal }) => ordinal !== group.leader);
+  const updated = followers.filter(
+    ({ ordinal }) => podOf(observed, ordinal)?.revision === revision,
+  );
+  const transferee = mostUpToDate(updated) ?? mostUpToDate(followers);
   const leader = group.leader === undefined ? undefined : podOf(observed, group.leader);
   if (transferee === undefined && leader !== undefined)
     return planRestart(observed, leader, 'deletePod');

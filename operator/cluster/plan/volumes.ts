@@ -14,12 +14,13 @@ export function planVolumes(observed: Observed): Plan | undefined {
   const growing = undersized.find(isGrowing);
   if (growing !== undefined) {
     const text = growing.growth ?? 'waiting for the storage driver to expand it';
-    return wait(`${claimName(name, growing.ordinal)}: ${text}`);
+    const remedy = text.includes('cannot expand') ? `; ${storageRemedy(observed)}` : '';
+    return wait(`${claimName(name, growing.ordinal)}: ${text}${remedy}`);
   }
   const [first] = undersized;
   if (first === undefined) return planClaimSize(observed);
   if (expansionRejection !== undefined) {
-    const message = `cannot expand the volumes to ${spec.storage.size}: ${expansionRejection}`;
+    const message = `cannot expand the volumes to ${spec.storage.size}: ${expansionRejection}; ${storageRemedy(observed)}`;
     return { stalled: { reason: 'Rejected', message }, requeueAfterMs: REQUEUE_IDLE_MS };
   }
   const next = undersized.find(({ bound }) => bound);
@@ -41,6 +42,19 @@ export function planVolumes(observed: Observed): Plan | undefined {
 export function planExpansion(observed: Observed): Plan | undefined {
   const next = planVolumes(observed);
   return next?.action?.type === 'growClaim' ? next : undefined;
+}
+
+/** Returns what an administrator can do about storage settings that Kubernetes cannot satisfy. */
+export function storageRemedy({ name, status, claims }: Observed): string {
+  const immutable =
+    'storageClassName and accessMode are immutable and size cannot decrease, so fix the storage ' +
+    'class or quota, or';
+  const hasData = status.lineage !== undefined || claims.some(({ bound }) => bound);
+  return hasData
+    ? `${immutable} keep the pods and data with kubectl delete ac/${name} --cascade=orphan, and ` +
+        'create the AtomicCluster again with its previous storage settings'
+    : `${immutable} run kubectl delete ac/${name} --cascade=foreground, then delete its unbound ` +
+        `claim ${claimName(name, 0)}, which holds no data, and create the AtomicCluster again`;
 }
 
 /** Returns the claims in use that are smaller than the desired size. */

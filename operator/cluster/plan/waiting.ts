@@ -9,6 +9,8 @@ export const REQUEUE_LATER_MS = 1_000;
  * Requeue delay when idle. It bounds how soon a new leader or an unresponsive member is noticed.
  */
 export const REQUEUE_IDLE_MS = 5_000;
+/** How long a lack of quota or room must last, because Kubernetes frees both after a delay. */
+export const QUOTA_DELAY_MS = 10_000;
 
 /** Returns a plan that waits for a pod and reports why the pod is not ready. */
 export function waiting(type: OperationType, name: string, pod: PodView | undefined): Plan {

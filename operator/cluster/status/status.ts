@@ -125,21 +125,22 @@ function watermarkOf({ group, status, now }: Observed): Pick<AtomicClusterStatus
 
 function revisionsOf(observed: Observed): Partial<AtomicClusterStatus> {
   const { status, statefulSet, templateHash } = observed;
-  const { failedTemplate } = status;
+  const { failedTemplate, failedTemplateReason } = status;
   const good = isRevisionHealthy(observed) ? statefulSet?.updateRevision : status.lastGoodRevision;
   return {
     ...(good !== undefined && { lastGoodRevision: good }),
-    ...(failedTemplate === templateHash && { failedTemplate }),
+    ...(failedTemplate === templateHash && { failedTemplate, failedTemplateReason }),
   };
 }
 
-/** Returns whether every voter participates and runs the current revision. */
+/** Returns whether every voter participates, is ready and runs the current revision. */
 function isRevisionHealthy({ group, pods, statefulSet }: Observed): boolean {
   const revision = statefulSet?.updateRevision;
   if (group === undefined || revision === undefined) return false;
   return group.voters.every(
     ({ ordinal, participating }) =>
-      participating && pods.some((pod) => pod.ordinal === ordinal && pod.revision === revision),
+      participating &&
+      pods.some((pod) => pod.ordinal === ordinal && pod.revision === revision && pod.ready),
   );
 }
 

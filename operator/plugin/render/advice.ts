@@ -17,6 +17,8 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     `find the disk with the different lineage (kubectl atomic status ${name}) and remove it`,
   RolloutFailed: ({ namespace, name }) =>
     `correct spec.version or the other changed fields: kubectl edit ac/${name} -n ${namespace}`,
+  PodFailing: ({ namespace, name }) =>
+    `fix the cause shown above, or correct the spec: kubectl edit ac/${name} -n ${namespace}`,
   QuorumLost: () =>
     'restore the nodes and volumes of a majority; delete nothing while a member may still come back',
   OperatorConflict: () =>

@@ -150,9 +150,14 @@ rules:
   - apiGroups: ['']
     resources: [services, serviceaccounts, configmaps]
     verbs: [get, list, watch, create, patch, delete]
+  # The operator creates pods only in dry runs, to check a pod template before it restarts a member.
   - apiGroups: ['']
     resources: [pods]
-    verbs: [get, list, watch, patch, delete]
+    verbs: [get, list, watch, create, patch, delete]
+  # Only events tell why a volume is not provisioned or mounted.
+  - apiGroups: ['']
+    resources: [events]
+    verbs: [list]
   - apiGroups: ['']
     resources: [pods/eviction]
     verbs: [create]

@@ -109,8 +109,10 @@ export class KillableOperator {
       get: (type, key) => this.#read(() => api.get(type, key)),
       list: (type, options) => this.#read(() => api.list(type, options)),
       watch: (type, options) => this.#watch(type, options),
-      create: (type, object) => {
-        if (type === EVENTS) return this.#read(() => api.create(type, object));
+      create: (type, object, options) => {
+        if (type === EVENTS || options?.dryRun === true) {
+          return this.#read(() => api.create(type, object, options));
+        }
         const action = type === STATEFUL_SETS ? replicasIn('createStatefulSet', object) : undefined;
         const call = text('create', type, object.metadata);
         return this.#call(call, action, () => api.create(type, object));

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type {
+  CreateOptions,
   KubernetesApi,
   ListOptions,
   ObjectList,
@@ -122,7 +123,11 @@ export class FakeApiServer implements KubernetesApi {
     }));
   }
 
-  create<T extends KubernetesObject>(type: ResourceType, object: T): Promise<T> {
+  create<T extends KubernetesObject>(
+    type: ResourceType,
+    object: T,
+    { dryRun = false }: CreateOptions = {},
+  ): Promise<T> {
     const request = { verb: 'create', type, key: object.metadata, body: object } as const;
     return this.#serve(request, () => {
       const kind = this.#kindOf(type);
@@ -130,6 +135,7 @@ export class FakeApiServer implements KubernetesApi {
       if (this.peek(type, object.metadata) !== undefined) {
         throw rejection(409, 'AlreadyExists', `${nameOf(type, object.metadata)} already exists`);
       }
+      if (dryRun) return object;
       const ownership = new FieldOwnership();
       ownership.changed({}, initial, 'create');
       return this.#store(kind, { object: initial, ownership }) as T;

@@ -114,7 +114,7 @@ function actions(): readonly Action[] {
     { type: 'changePeers', voters: [0], ...guard },
     { type: 'transferLeader', to: 1 },
     { type: 'applyTemplate' },
-    { type: 'rollBack', revision: 'rev-1', failedTemplate: 'hash-2' },
+    { type: 'rollBack', revision: 'rev-1', failedTemplate: 'hash-2', reason: 'ErrImagePull' },
     { type: 'evictPod', ...pod },
     { type: 'deletePod', ...pod },
     { type: 'quarantineClaim', ...claim },
@@ -223,7 +223,12 @@ describe('the StatefulSet', () => {
 });
 
 describe('a rollback', () => {
-  const action = { type: 'rollBack', revision: 'c-rev', failedTemplate: 'hash-2' } as const;
+  const action = {
+    type: 'rollBack',
+    revision: 'c-rev',
+    failedTemplate: 'hash-2',
+    reason: 'ErrImagePull',
+  } as const;
 
   it('records the failed template before restoring the previous one', async () => {
     const kept = { metadata: {}, spec: { containers: [{ name: 'server', image: 'servers:1' }] } };

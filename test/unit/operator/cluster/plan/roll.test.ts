@@ -9,6 +9,7 @@ import { plan } from '../../../../../operator/cluster/plan/plan.ts';
 import { statusOf } from '../../../../../operator/cluster/status/status.ts';
 import {
   brokenPod,
+  claim,
   emptyReport,
   facts,
   group,
@@ -160,7 +161,12 @@ describe('planRollBack', () => {
     pods: [pod(0), pod(1), brokenPod(2, { revision: NEW })],
     group: group([0, 1, silent(2)]),
   };
-  const undone = { type: 'rollBack', revision: 'rev-1', failedTemplate: 'hash-1' };
+  const undone = {
+    type: 'rollBack',
+    revision: 'rev-1',
+    failedTemplate: 'hash-1',
+    reason: expect.stringContaining('pod c-2: ImagePullBackOff'),
+  };
 
   it('restores the last good template after the deadline, not before', () => {
     const status = { lastGoodRevision: 'rev-1' };
@@ -198,7 +204,42 @@ describe('planRollBack', () => {
   });
 });
 
+describe('a missing member and a new template', () => {
+  const pending = { statefulSet: statefulSet(3, { templateHash: 'hash-0' }) };
+  const degraded = { group: group([0, 1, silent(2)]) };
+  const forLong = (seen: Observed) => ({ ...seen, facts: facts(...observedFacts(seen)) });
+
+  it('applies the template for a server that runs but has long not participated', () => {
+    const pods = [pod(0), pod(1), pod(2, { ready: false })];
+    const next = plan(forLong(observed(3, { ...pending, ...degraded, pods })));
+    expect(next.action).toEqual({ type: 'applyTemplate' });
+  });
+
+  it("does not apply it while the member's node is down", () => {
+    const down = pod(2, { ready: false, report: undefined, nodeUnreachable: true });
+    const seen = observed(3, { ...pending, ...degraded, pods: [pod(0), pod(1), down] });
+    expect(plan(forLong(seen)).action).toBeUndefined();
+  });
+
+  it('repairs a broken pod while a recovery waits for it', () => {
+    const recovery = { name: 'r', state: 'Resetting', message: '', lineage: 'lineage', newLineage: 'lineage.0123456789abcdef' } as const;
+    const pods = [pod(0, { revision: NEW }), brokenPod(1), pod(2)];
+    const recovering = { recovery, pods, group: undefined };
+    expect(plan(observed(3, { ...recovering, ...pending })).action).toEqual({ type: 'applyTemplate' });
+    expect(plan(observed(3, { ...recovering, ...applied })).action).toMatchObject({ type: 'deletePod', ordinal: 1 });
+    const running = { ...recovering, ...applied, pods: [pod(0), pod(1), pod(2)] };
+    expect(plan(forLong(observed(3, running))).action).toBeUndefined();
+  });
+});
+
 describe('the canary', () => {
+  it('does not fail because its volume is lost', () => {
+    const pods = [pod(0), pod(1), brokenPod(2, { revision: NEW, node: undefined })];
+    const claims = [claim(0), claim(1), claim(2, { lost: true })];
+    const seen = observed(3, { ...applied, pods, claims, group: group([0, 1, silent(2)]) });
+    expect(observedFacts(seen).has(canaryFact(NEW))).toBe(false);
+  });
+
   it('does not pass because a non-member pod runs the new template', () => {
     const newMember = pod(3, { revision: NEW, report: report(3) });
     const pods = [pod(0), pod(1), brokenPod(2, { revision: NEW }), newMember];

@@ -1,0 +1,94 @@
+import { notReadyFact } from '../../observation/evidence.ts';
+import { hasFailedDisk } from '../../observation/membership.ts';
+import type { Observed, PodView } from '../../observation/observed.ts';
+import { claimName, podName } from '../../resources/names.ts';
+import type { Plan } from './action.ts';
+import { isOverdue } from './pod-repair.ts';
+import { storageRemedy } from './volumes.ts';
+import { QUOTA_DELAY_MS } from './waiting.ts';
+
+type Stall = NonNullable<Plan['stalled']>;
+
+/** Adds to a plan what keeps the pods from matching the spec. The action stays the same. */
+export function withObstacles(observed: Observed, plan: Plan): Plan {
+  const { stalled } = plan;
+  if (stalled?.reason === 'QuorumLost') {
+    return { ...plan, stalled: { ...stalled, message: quote(stalled.message, obstacleOf(observed)) } };
+  }
+  if (stalled !== undefined) return plan;
+  const failed = failedTemplate(observed);
+  if (failed !== undefined) return { ...plan, stalled: failed };
+  return plan.action !== undefined || isInactive(observed) ? plan : withPodProblems(observed, plan);
+}
+
+/** Returns Kubernetes' reason why a pod is missing or unhealthy. Prefers pods of `revision`. */
+export function obstacleOf(observed: Observed, revision?: string): string | undefined {
+  const { podRejection, pods } = observed;
+  if (podRejection !== undefined) return podRejection.message;
+  const preferred = pods.filter((pod) => pod.revision === revision);
+  return [...preferred, ...pods].flatMap((pod) => problemOf(observed, pod) ?? [])[0];
+}
+
+function isInactive({ deleting, spec }: Observed): boolean {
+  return deleting || spec.paused || spec.hibernate;
+}
+
+function withPodProblems(observed: Observed, plan: Plan): Plan {
+  const obstacle = obstacleOf(observed);
+  if (obstacle === undefined) return plan;
+  const { type = 'Repair', message = obstacle } = plan.operation ?? {};
+  const operation = { type, message: quote(message, obstacle) };
+  const stalled = rejectedPod(observed) ?? failingPod(observed, message);
+  return { ...plan, operation, ...(stalled && { stalled }) };
+}
+
+/** Appends the obstacle to a message that does not contain it yet. */
+function quote(message: string, obstacle: string | undefined): string {
+  if (obstacle === undefined) return message;
+  const reason = obstacle.replace(/^pod \S+: /, '');
+  return message.includes(reason) ? message : `${message}; ${obstacle}`;
+}
+
+function failedTemplate({ status, templateHash, templateRejection }: Observed): Stall | undefined {
+  if (templateRejection !== undefined) {
+    const message = `the new pod template was not applied: ${templateRejection}; correct the spec`;
+    return { reason: 'Rejected', message };
+  }
+  if (status.failedTemplate !== templateHash) return undefined;
+  const cause = status.failedTemplateReason ?? 'its first member did not participate in time';
+  const message = `the new pod template was rolled back: ${cause}; correct the spec`;
+  return { reason: 'RolloutFailed', message };
+}
+
+function rejectedPod(observed: Observed): Stall | undefined {
+  const { podRejection, facts } = observed;
+  if (podRejection === undefined) return undefined;
+  const { cause, message } = podRejection;
+  if (cause === 'quota' && (facts.get('overQuota')?.heldMs ?? 0) < QUOTA_DELAY_MS) return undefined;
+  const remedies = {
+    template: 'correct the spec',
+    quota: 'raise the quota, or lower the resources or replicas in the spec',
+    claim: storageRemedy(observed),
+  };
+  return { reason: 'Rejected', message: `a pod cannot be created: ${message}; ${remedies[cause]}` };
+}
+
+function failingPod(observed: Observed, waitingFor: string): Stall | undefined {
+  const [problem] = observed.pods
+    // The operator replaces a failed disk without an administrator.
+    .filter((pod) => isOverdue(observed, notReadyFact(pod)) && !hasFailedDisk(observed, pod))
+    .flatMap((pod) => problemOf(observed, pod) ?? []);
+  if (problem === undefined) return undefined;
+  return { reason: 'PodFailing', message: quote(waitingFor, problem) };
+}
+
+function problemOf(observed: Observed, pod: PodView): string | undefined {
+  const { name, claims } = observed;
+  const { ordinal } = pod;
+  const unbound = claims.find((claim) => claim.ordinal === ordinal)?.problem;
+  if (unbound !== undefined) {
+    return `claim ${claimName(name, ordinal)}: ${unbound}; ${storageRemedy(observed)}`;
+  }
+  const problem = pod.problem ?? pod.sidecarProblem;
+  return problem === undefined ? undefined : `pod ${podName(name, ordinal)}: ${problem}`;
+}

@@ -1,0 +1,72 @@
+import { durationMs } from '../../api/duration.ts';
+import { notReadyFact, rejectedFact } from '../../observation/evidence.ts';
+import { quorumOf, voterOf } from '../../observation/membership.ts';
+import type { Observed, PodView } from '../../observation/observed.ts';
+import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
+import type { Plan } from './action.ts';
+import { QUOTA_DELAY_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
+
+/**
+ * Gives the current template to pods that cannot be created or cannot run. This stops no working
+ * server, so it needs no leader and takes place during every operation and with every update
+ * strategy: the operation may be waiting for exactly these pods.
+ */
+export function planPodRepair(observed: Observed): Plan | undefined {
+  const broken = observed.pods.filter((pod) => isBroken(observed, pod));
+  const { podRejection, statefulSet } = observed;
+  const isRejected =
+    podRejection !== undefined ||
+    isOverdue(observed, rejectedFact(statefulSet?.updateRevision ?? ''));
+  return broken.length > 0 || isRejected ? planTemplateFor(observed, broken) : undefined;
+}
+
+/** Also restarts pods that run but never elect a leader. Requires that there is no leader. */
+export function planTemplateFix(observed: Observed): Plan | undefined {
+  const isStuck = isOverdue(observed, 'noLeaderOfAll') || isQuotaHeldByMinority(observed);
+  return isStuck ? planTemplateFor(observed, observed.pods) : planPodRepair(observed);
+}
+
+/** Returns whether a fact has held for the canary deadline. */
+export function isOverdue({ facts, spec }: Observed, fact: string): boolean {
+  return (facts.get(fact)?.heldMs ?? 0) >= durationMs(spec.updateStrategy.canaryDeadline);
+}
+
+/** Returns whether the quota is used up by pods that are too few to elect a leader. */
+function isQuotaHeldByMinority(observed: Observed): boolean {
+  const { pods, facts } = observed;
+  const overQuotaMs = facts.get('overQuota')?.heldMs ?? 0;
+  if (overQuotaMs < QUOTA_DELAY_MS || !isOverdue(observed, 'noLeader')) return false;
+  const voters = Math.max(0, ...pods.map(({ report }) => report?.voters.length ?? 0));
+  return pods.length < quorumOf(voters);
+}
+
+function planTemplateFor(observed: Observed, affected: readonly PodView[]): Plan | undefined {
+  const type = observed.group === undefined ? 'Repair' : 'Roll';
+  if (isTemplatePending(observed)) {
+    return {
+      action: { type: 'applyTemplate' },
+      operation: { type, message: 'applying the new template to the StatefulSet' },
+      requeueAfterMs: REQUEUE_SOON_MS,
+    };
+  }
+  const outdated = outdatedPods(observed).find((pod) => affected.includes(pod) && !pod.deleting);
+  if (outdated === undefined) return undefined;
+  const { ordinal, uid } = outdated;
+  return {
+    action: { type: 'deletePod', ordinal, uid },
+    operation: { type, message: `restarting ${observed.name}-${ordinal} with the new template` },
+    requeueAfterMs: REQUEUE_LATER_MS,
+  };
+}
+
+/**
+ * Returns whether the pod's server is unresponsive for a known reason, or has been unready for the
+ * canary deadline. A ready pod that does not respond may only be unreachable for the operator.
+ */
+function isBroken(observed: Observed, pod: PodView): boolean {
+  if (pod.report !== undefined || pod.deleting) return false;
+  if (voterOf(observed, pod.ordinal)?.participating === true) return false;
+  if (pod.problem !== undefined) return true;
+  const mayWork = pod.sidecarProblem !== undefined || pod.nodeUnreachable === true;
+  return !mayWork && isOverdue(observed, notReadyFact(pod));
+}

@@ -1,0 +1,227 @@
+import type { KubernetesApi } from '../controller/api-client.ts';
+import { ApiError } from '../controller/api-error.ts';
+import { apiVersionOf, type KubernetesObject } from '../controller/kubernetes-object.ts';
+import type { StatefulSetObject } from '../observation/kubernetes-objects.ts';
+import type { Observation } from '../observation/observe.ts';
+import type { ClaimView, PodRejection, PodView } from '../observation/observed.ts';
+import { isTemplatePending, missingPods, outdatedPods } from '../observation/template-state.ts';
+import { claimName, peerServiceName, podName } from '../resources/names.ts';
+import { CORE_EVENTS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
+
+/** How long a result is reused. The cause may be fixed outside the spec, as a quota is. */
+const RECHECK_MS = 10_000;
+/** Events are read only after this delay, so that a normal start causes no requests. */
+const EVENTS_DELAY_MS = 5_000;
+const MESSAGE_LENGTH_MAX = 600;
+/** HTTP statuses of validation and admission failures. An unreachable webhook causes a 500. */
+const REJECTION_CODES = [400, 403, 422, 500];
+
+type Template = { readonly metadata?: object; readonly spec?: object };
+
+type WarningEvent = KubernetesObject & {
+  readonly reason?: string;
+  readonly message?: string;
+  readonly lastTimestamp?: string | null;
+  readonly eventTime?: string | null;
+};
+
+type Result = { readonly message: string | undefined; readonly recheckAtMs: number };
+
+/**
+ * Finds the reasons that no object's status shows: why Kubernetes rejects a pod, from a server-side
+ * dry run, and why a volume is not provisioned or mounted, from warning events. One instance serves
+ * one cluster, and sends no requests while that cluster is healthy and up to date.
+ */
+export class PodDiagnosis {
+  readonly #api: KubernetesApi;
+  /** Results of the previous and of the current diagnosis, by subject. */
+  #previous = new Map<string, Result>();
+  #current = new Map<string, Result>();
+  #nowMs = 0;
+
+  constructor(api: KubernetesApi) {
+    this.#api = api;
+  }
+
+  /** Returns the observation with these reasons added. `nowMs` is monotonic. */
+  async diagnose(
+    observation: Observation,
+    statefulSet: StatefulSetObject | undefined,
+    nowMs: number,
+  ): Promise<Observation> {
+    this.#previous = this.#current;
+    this.#current = new Map();
+    this.#nowMs = nowMs;
+    const { namespace, spec, deleting, pods, claims } = observation;
+    if (statefulSet === undefined || deleting || spec.hibernate) return observation;
+    return {
+      ...observation,
+      templateRejection: await this.#templateRejection(observation),
+      podRejection: await this.#podRejection(observation, statefulSet),
+      pods: await Promise.all(pods.map((pod) => this.#diagnosePod(namespace, pod))),
+      claims: await Promise.all(claims.map((claim) => this.#diagnoseClaim(namespace, claim))),
+    };
+  }
+
+  /** Records that the API server rejected the StatefulSet with this template. */
+  recordRejection(templateHash: string, error: ApiError): void {
+    const result = { message: reasonOf(error), recheckAtMs: this.#nowMs + RECHECK_MS };
+    this.#current.set(`template ${templateHash}`, result);
+  }
+
+  async #templateRejection(observation: Observation): Promise<string | undefined> {
+    const { templateRejection, templateHash, template } = observation;
+    if (!isTemplatePending(observation)) return templateRejection;
+    const message = await this.#cached(`template ${templateHash}`, () =>
+      this.#dryRun(observation, template, 0),
+    );
+    // The dry run counts as an additional pod, whereas a roll frees the old pod's quota first.
+    return message !== undefined && exceedsQuota(message) ? undefined : message;
+  }
+
+  async #podRejection(
+    observation: Observation,
+    { spec }: StatefulSetObject,
+  ): Promise<PodRejection | undefined> {
+    const revision = observation.statefulSet?.updateRevision;
+    const [missing] = missingPods(observation);
+    const ordinal = missing ?? outdatedPods(observation)[0]?.ordinal;
+    if (revision === undefined || ordinal === undefined) return undefined;
+    const message = await this.#cached(`revision ${revision} ${missing ?? 'complete'}`, () =>
+      this.#dryRun(observation, spec?.template ?? {}, ordinal),
+    );
+    if (message !== undefined && !exceedsQuota(message)) return { cause: 'template', message };
+    if (missing === undefined) return undefined;
+    if (message !== undefined) return { cause: 'quota', message };
+    return this.#claimRejection(observation, missing);
+  }
+
+  /** The StatefulSet controller creates a pod's claim first, and reports a failure in an event. */
+  async #claimRejection(
+    { namespace, name, claims, statefulSet }: Observation,
+    ordinal: number,
+  ): Promise<PodRejection | undefined> {
+    if (claims.some((claim) => claim.ordinal === ordinal)) return undefined;
+    const message = await this.#warning(namespace, statefulSet?.uid ?? '');
+    if (message?.includes(claimName(name, ordinal)) !== true) return undefined;
+    return { cause: 'claim', message };
+  }
+
+  async #diagnosePod(namespace: string, pod: PodView): Promise<PodView> {
+    if (pod.creating !== true || pod.problem !== undefined || pod.deleting) return pod;
+    return { ...pod, problem: await this.#warning(namespace, pod.uid) };
+  }
+
+  async #diagnoseClaim(namespace: string, claim: ClaimView): Promise<ClaimView> {
+    if (claim.bound || claim.lost || claim.quarantinedAt !== undefined) return claim;
+    return { ...claim, problem: await this.#warning(namespace, claim.uid) };
+  }
+
+  /** Returns why the API server would reject a pod of this template, if it would. */
+  async #dryRun(
+    observation: Observation,
+    template: Template,
+    ordinal: number,
+  ): Promise<string | undefined> {
+    try {
+      await this.#api.create(PODS, podFrom(observation, template, ordinal), { dryRun: true });
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      // An existing pod causes a conflict, but only after validation and admission have passed.
+      const isRejected = REJECTION_CODES.includes(error.code);
+      const lacksPermission = error.message.includes('cannot create resource "pods"');
+      return isRejected && !lacksPermission ? reasonOf(error) : undefined;
+    }
+  }
+
+  /** Returns the latest warning event of the object with this UID. */
+  #warning(namespace: string, uid: string): Promise<string | undefined> {
+    const subject = `events ${uid}`;
+    if (!this.#previous.has(subject)) {
+      const recheckAtMs = this.#nowMs + EVENTS_DELAY_MS;
+      this.#previous.set(subject, { message: undefined, recheckAtMs });
+    }
+    return this.#cached(subject, () => latestWarning(this.#api, namespace, uid));
+  }
+
+  async #cached(
+    subject: string,
+    check: () => Promise<string | undefined>,
+  ): Promise<string | undefined> {
+    let result = this.#previous.get(subject);
+    if (result === undefined || result.recheckAtMs <= this.#nowMs) {
+      result = { message: await check(), recheckAtMs: this.#nowMs + RECHECK_MS };
+    }
+    this.#current.set(subject, result);
+    return result.message;
+  }
+}
+
+/** Returns a pod like the one that the StatefulSet controller creates from this template. */
+function podFrom(
+  { namespace, name, statefulSet }: Observation,
+  template: Template,
+  ordinal: number,
+): KubernetesObject & { readonly spec: object } {
+  const pod = podName(name, ordinal);
+  const owner = {
+    apiVersion: apiVersionOf(STATEFUL_SETS),
+    kind: STATEFUL_SETS.kind,
+    name,
+    uid: statefulSet?.uid ?? '',
+    controller: true,
+  };
+  const { labels }: { readonly labels?: object } = template.metadata ?? {};
+  const { volumes = [] }: { readonly volumes?: readonly object[] } = template.spec ?? {};
+  const data = { name: 'data', persistentVolumeClaim: { claimName: claimName(name, ordinal) } };
+  return {
+    metadata: {
+      ...template.metadata,
+      namespace,
+      name: pod,
+      labels: {
+        ...labels,
+        'statefulset.kubernetes.io/pod-name': pod,
+        'apps.kubernetes.io/pod-index': String(ordinal),
+      },
+      ownerReferences: [owner],
+    },
+    spec: {
+      ...template.spec,
+      hostname: pod,
+      subdomain: peerServiceName(name),
+      volumes: [data, ...volumes],
+    },
+  };
+}
+
+async function latestWarning(
+  api: KubernetesApi,
+  namespace: string,
+  uid: string,
+): Promise<string | undefined> {
+  const fieldSelector = `involvedObject.uid=${uid},type=Warning`;
+  const timeOf = (event: WarningEvent): string => event.lastTimestamp ?? event.eventTime ?? '';
+  try {
+    const { items } = await api.list<WarningEvent>(CORE_EVENTS, { namespace, fieldSelector });
+    // A scheduling failure is in the pod's status for as long as it applies.
+    const relevant = items.filter(({ reason }) => reason !== 'FailedScheduling');
+    const latest = relevant.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).at(-1);
+    if (latest === undefined) return undefined;
+    return `${latest.reason ?? 'Warning'}: ${latest.message ?? ''}`.slice(0, MESSAGE_LENGTH_MAX);
+  } catch (error) {
+    // Events only add detail, so reconciliation continues without them.
+    if (error instanceof ApiError) return undefined;
+    throw error;
+  }
+}
+
+function exceedsQuota(message: string): boolean {
+  return message.includes('exceeded quota');
+}
+
+/** Returns the API server's message without the request that the client puts in front of it. */
+function reasonOf({ message }: ApiError): string {
+  return message.replace(/^[A-Z]+ \/\S*: /, '').slice(0, MESSAGE_LENGTH_MAX);
+}
