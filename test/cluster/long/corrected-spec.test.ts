@@ -1,0 +1,157 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { RESTRICTED_CONTAINER } from '../../../operator/resources/pod-security.ts';
+import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
+import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { installCrds } from '../support/install.ts';
+import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
+import { OperatorProcess } from '../support/operator-process.ts';
+
+const NAMESPACE = 'corrected-spec';
+/** A quota applies to a whole namespace, so its test has its own. */
+const QUOTA_NAMESPACE = 'corrected-quota';
+const NAMESPACES = [NAMESPACE, QUOTA_NAMESPACE];
+const TIMEOUT_MS = 600_000;
+
+const SIDECAR = {
+  name: 'istio-proxy',
+  image: PRODUCT_IMAGE,
+  command: ['sh', '-c', 'trap exit TERM; sleep 1000000 & wait'],
+  securityContext: RESTRICTED_CONTAINER,
+};
+
+const operators = NAMESPACES.map(
+  (name) => new OperatorProcess(name, ['--namespace', name, '--lease-namespace', name]),
+);
+
+/** Waits until a condition has this status and reason, and its message contains `text`. */
+async function reports(cluster: ClusterUnderTest, condition: string, text: string): Promise<void> {
+  await cluster.eventually(`${condition} says ${text}`, async () => {
+    const { conditions = [] } = await cluster.status();
+    return conditions.some(
+      ({ type, status, reason, message }) =>
+        `${type}/${status}/${reason}`.startsWith(condition) && message.includes(text),
+    );
+  });
+}
+
+function podUids(cluster: ClusterUnderTest): Promise<string> {
+  const selector = `atomicraft.dev/cluster=${cluster.name}`;
+  return cluster.kubectl('get', 'pods', '-l', selector, '-o=jsonpath={.items[*].metadata.uid}');
+}
+
+function patchPodTemplate(cluster: ClusterUnderTest, spec: object): Promise<string> {
+  const patch = JSON.stringify({ spec: { template: { spec } } });
+  return cluster.kubectl('patch', 'statefulset', cluster.name, '-p', patch);
+}
+
+beforeAll(async () => {
+  await installCrds();
+  await apply(...NAMESPACES.map(restrictedNamespace));
+  for (const operator of operators) operator.start();
+}, TIMEOUT_MS);
+
+afterAll(async () => {
+  await kubectl('delete', 'namespace', ...NAMESPACES, '--wait=true');
+  await Promise.all(operators.map((operator) => operator.stop()));
+}, TIMEOUT_MS);
+
+describe('a corrected spec is applied', () => {
+  it.concurrent(
+    'after a mistyped priority class, at creation and on a running cluster',
+    async () => {
+      const cluster = new ClusterUnderTest(NAMESPACE, 'priority');
+      await cluster.apply({ replicas: 3, pod: { priorityClassName: 'typo' } });
+      await reports(cluster, 'Stalled/True/Rejected', 'no PriorityClass with name typo');
+      await cluster.patch({ pod: { priorityClassName: null } });
+      await cluster.ready(3);
+      await cluster.operation('priority-0', 'exchange', '1', '42');
+
+      const before = await podUids(cluster);
+      await cluster.patch({ pod: { priorityClassName: 'typo' } });
+      await reports(cluster, 'Stalled/True/Rejected', 'no PriorityClass with name typo');
+      expect(await podUids(cluster)).toBe(before);
+      await cluster.kubectl('delete', 'pod', 'priority-1');
+      await cluster.patch({ pod: { priorityClassName: null } });
+      await cluster.ready(3);
+      expect(await cluster.valueOf('1')).toBe('42');
+    },
+    TIMEOUT_MS,
+  );
+
+  it.concurrent(
+    'after a mistyped version in a pod with a sidecar that is listed before the server',
+    async () => {
+      const cluster = new ClusterUnderTest(NAMESPACE, 'sidecar');
+      await createWithSidecar(cluster);
+      await reports(cluster, 'Ready/False', 'typo');
+      await cluster.patch({ version: null });
+      await cluster.ready(1);
+      expect((await cluster.status()).version).not.toBe('typo');
+    },
+    TIMEOUT_MS,
+  );
+
+  it.concurrent(
+    'after pods exceed the quota, at creation and during a roll',
+    async () => {
+      const cluster = new ClusterUnderTest(QUOTA_NAMESPACE);
+      const requesting = (memory: string) => ({ pod: { resources: { requests: { memory } } } });
+      await cluster.kubectl('create', 'quota', 'memory', '--hard=requests.memory=200Mi');
+      // The first pod uses up the quota, so it must restart before the others can be created.
+      await cluster.apply({ replicas: 3, ...requesting('200Mi') });
+      await reports(cluster, 'Stalled/True/Rejected', 'exceeded quota');
+      await cluster.patch(requesting('64Mi'));
+      await cluster.ready(3);
+
+      await cluster.patch({ ...requesting('1Gi'), updateStrategy: { canaryDeadline: '10s' } });
+      await reports(cluster, 'Stalled/True/RolloutFailed', 'exceeded quota');
+      await cluster.patch(requesting('64Mi'));
+      await cluster.ready(3);
+    },
+    TIMEOUT_MS,
+  );
+
+  it.concurrent(
+    'after following the remedies for storage settings that cannot be changed',
+    async () => {
+      const cluster = new ClusterUnderTest(NAMESPACE, 'storage');
+      await cluster.apply({ replicas: 1, storage: { storageClassName: 'typo' } });
+      await reports(cluster, 'Ready/False', '"typo" not found');
+      await reports(cluster, 'Ready/False', 'its unbound claim data-storage-0');
+      await cluster.kubectl('delete', 'ac/storage', '--cascade=foreground');
+      await cluster.kubectl('delete', 'pvc/data-storage-0');
+      await cluster.apply({ replicas: 1 });
+      await cluster.ready(1);
+      await cluster.operation('storage-0', 'exchange', '1', '42');
+
+      const before = await podUids(cluster);
+      const limits = [{ type: 'PersistentVolumeClaim', max: { storage: '10Gi' } }];
+      const metadata = { name: 'storage', namespace: NAMESPACE };
+      await apply({ apiVersion: 'v1', kind: 'LimitRange', metadata, spec: { limits } });
+      await cluster.patch({ storage: { size: '10Ti' } });
+      await reports(cluster, 'Stalled/True/Rejected', '--cascade=orphan');
+      await cluster.kubectl('delete', 'ac/storage', '--cascade=orphan');
+      await cluster.apply({ replicas: 1 });
+      await cluster.ready(1);
+      expect(await podUids(cluster)).toBe(before);
+      expect(await cluster.valueOf('1')).toBe('42');
+    },
+    TIMEOUT_MS,
+  );
+});
+
+/**
+ * Creates a cluster whose server image does not exist and adds a running sidecar to its pod. The
+ * test cluster has no injecting webhook, so the sidecar is added through the StatefulSet.
+ */
+async function createWithSidecar(cluster: ClusterUnderTest): Promise<void> {
+  await cluster.apply({ replicas: 1, version: 'typo' });
+  await cluster.eventually('the pod exists', async () => (await cluster.pod(0)) !== undefined);
+  await patchPodTemplate(cluster, { containers: [SIDECAR] });
+  await cluster.eventually('the sidecar runs', async () => {
+    const path =
+      '-o=jsonpath={.status.containerStatuses[0].name} {.status.containerStatuses[0].ready}';
+    const output = await cluster.kubectl('get', 'pod', `${cluster.name}-0`, path).catch(() => '');
+    return output === 'istio-proxy true';
+  });
+}
