@@ -21,7 +21,7 @@ const TARGETS = {
   'test:packages': { program: 'jest', args: ['--config', 'jest.packages.config.mjs'] },
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },
-  cluster: { program: 'node', args: ['test/cluster/main.ts'] },
+  cluster: { program: 'node', args: ['scripts/cluster.ts'] },
   atomic: { program: 'node', args: ['server/cli/main.ts'] },
   'atomic-operator': { program: 'node', args: ['operator/main.ts'] },
   'atomic-server': { program: 'node', args: ['server/main.ts'] },

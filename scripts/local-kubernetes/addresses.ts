@@ -11,6 +11,7 @@ export const SERVICE_RANGE = '10.96.0.0/16';
 export const API_SERVICE_IP = '10.96.0.1';
 export const POD_RANGE = '10.244.0.0/16';
 export const CONTROL_PLANE_NAMESPACE = 'k8s-cp';
+export const NODES_MAX = 9;
 
 /** Names and addresses of a node. Nodes are numbered from 1. */
 export type NodeAddress = {

@@ -3,9 +3,12 @@ import { once } from 'node:events';
 
 export type CommandOptions = {
   readonly cwd?: string;
-  readonly env?: Readonly<Record<string, string>>;
+  /** Added to this process's environment. Undefined removes a variable. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
   /** Written to standard input. */
   readonly input?: string;
+  /** Terminates the program. */
+  readonly signal?: AbortSignal;
 };
 
 /**
@@ -18,9 +21,10 @@ export async function run(
   args: readonly string[],
   options: CommandOptions = {},
 ): Promise<string> {
-  const { cwd, env, input } = options;
+  const { cwd, env, input, signal } = options;
   const child = spawn(program, args, {
     ...(cwd === undefined ? {} : { cwd }),
+    ...(signal === undefined ? {} : { signal }),
     env: { ...process.env, ...env },
     stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
   });
@@ -33,6 +37,11 @@ export async function run(
   if (code === 0) return stdout;
   const output = `${stdout}\n${stderr}`.trim().split('\n').slice(-15).join('\n');
   throw new Error(`${program} ${args.join(' ')}: exit ${String(code)}\n${output}`);
+}
+
+/** Returns whether `run` failed because the program does not exist. */
+export function isNotInstalled(error: unknown): boolean {
+  return error instanceof Error && 'code' in error && error.code === 'ENOENT';
 }
 
 /** Runs a program and returns whether it exited with status 0. */

@@ -1,10 +1,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { API_URL, CONTROL_PLANE_IP, CONTROL_PLANE_NAMESPACE, SERVICE_RANGE } from './addresses.ts';
+import { runClient } from './clients.ts';
 import { run } from './command.ts';
 import { killDaemon, startDaemon } from './daemon.ts';
 import { inNamespace } from './network.ts';
-import { ADMIN_KUBECONFIG, PKI_FOLDER, RUN_FOLDER } from './paths.ts';
+import { PKI_FOLDER, RUN_FOLDER } from './paths.ts';
 import { storageClassObjects } from './storage-classes.ts';
 import { eventually } from './wait.ts';
 
@@ -26,12 +27,11 @@ export async function startControlPlane(programs: string): Promise<void> {
   // The controller manager exits if the API server is not ready.
   start('kube-controller-manager', controllerFlags());
   start('kube-scheduler', [...kubeconfigFlags('scheduler'), '--leader-elect=false']);
-  await kubectl(programs, ['apply', '-f', '-'], JSON.stringify(dnsPermissions()));
+  await apply(dnsPermissions());
   const classes = { apiVersion: 'v1', kind: 'List', items: storageClassObjects() };
-  await kubectl(programs, ['apply', '-f', '-'], JSON.stringify(classes));
+  await apply(classes);
   const provisioner = [process.execPath, join(import.meta.dirname, 'volume-provisioner.ts')];
-  const KUBECONFIG = ADMIN_KUBECONFIG;
-  startDaemon('provisioner', inNamespace(CONTROL_PLANE_NAMESPACE, provisioner), { KUBECONFIG });
+  startDaemon('provisioner', inNamespace(CONTROL_PLANE_NAMESPACE, provisioner));
   const corefile = join(RUN_FOLDER, 'Corefile');
   writeFileSync(corefile, dnsConfiguration());
   start('coredns', ['-conf', corefile]);
@@ -52,15 +52,8 @@ function startProgram(programs: string, name: string, flags: readonly string[]):
   startDaemon(name, inNamespace(CONTROL_PLANE_NAMESPACE, [join(programs, name), ...flags]));
 }
 
-/** Runs kubectl as the administrator in the network namespace of the control plane. */
-export function kubectl(
-  programs: string,
-  args: readonly string[],
-  input?: string,
-): Promise<string> {
-  const command = [join(programs, 'kubectl'), `--kubeconfig=${ADMIN_KUBECONFIG}`, ...args];
-  const [program = '', ...rest] = inNamespace(CONTROL_PLANE_NAMESPACE, command);
-  return run(program, rest, input === undefined ? {} : { input });
+async function apply(object: unknown): Promise<void> {
+  await runClient('kubectl', ['apply', '-f', '-'], { input: JSON.stringify(object) });
 }
 
 async function isReady(): Promise<boolean> {
@@ -72,7 +65,7 @@ async function isReady(): Promise<boolean> {
     '--key',
     pki('admin.key'),
   ];
-  const curl = ['curl', '-sf', ...identity, `${API_URL}/readyz`];
+  const curl = ['curl', '-sf', '--noproxy', '*', ...identity, `${API_URL}/readyz`];
   const [program = '', ...args] = inNamespace(CONTROL_PLANE_NAMESPACE, curl);
   return run(program, args).then(
     () => true,

@@ -6,10 +6,12 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { isolatedEnvironment } from './clients.ts';
 import { RUN_FOLDER } from './paths.ts';
 
 const PIDS_FOLDER = join(RUN_FOLDER, 'pids');
@@ -28,23 +30,46 @@ export function startDaemon(
   const child = spawn(program, args, {
     detached: true,
     stdio: ['ignore', log, log],
-    env: { ...process.env, ...env },
+    env: { ...process.env, ...isolatedEnvironment(), ...env },
   });
   closeSync(log);
   child.unref();
   writeFileSync(join(PIDS_FOLDER, name), String(child.pid ?? ''));
 }
 
-/** Returns the process ID of a daemon that has been started and not killed. */
-export function daemonPid(name: string): number | undefined {
-  const file = join(PIDS_FOLDER, name);
-  return existsSync(file) ? Number(readFileSync(file, 'utf8')) : undefined;
+/** Returns whether a daemon has been started since the cluster was created. */
+export function isDaemonStarted(name: string): boolean {
+  return existsSync(join(LOGS_FOLDER, `${name}.log`));
 }
 
-/** Kills all daemons; resolves when they have exited. */
+/** Returns the process ID of a daemon, if it is running. */
+export function daemonPid(name: string): number | undefined {
+  const file = join(PIDS_FOLDER, name);
+  if (!existsSync(file)) return undefined;
+  const pid = Number(readFileSync(file, 'utf8'));
+  return isDaemon(pid) ? pid : undefined;
+}
+
+/** Returns whether any daemon that this clone started is running. */
+export function hasRunningDaemons(): boolean {
+  return daemonNames().some((name) => daemonPid(name) !== undefined);
+}
+
+/**
+ * Recognizes a daemon of any clone by its log file. A recorded process ID is not enough, because
+ * another process may have it after a reboot.
+ */
+export function isDaemon(pid: number): boolean {
+  try {
+    return /\/run\/logs\/[\w-]+\.log/.test(readlinkSync(`/proc/${String(pid)}/fd/1`));
+  } catch {
+    return false;
+  }
+}
+
+/** Kills all daemons of this clone; resolves when they have exited. */
 export async function killDaemons(): Promise<void> {
-  if (!existsSync(PIDS_FOLDER)) return;
-  await killAll(readdirSync(PIDS_FOLDER));
+  await killAll(daemonNames());
 }
 
 /** Kills one daemon; resolves when it has exited. */
@@ -52,12 +77,19 @@ export async function killDaemon(name: string): Promise<void> {
   await killAll([name]);
 }
 
-async function killAll(names: readonly string[]): Promise<void> {
-  const pids = names.flatMap((name) => daemonPid(name) ?? []);
+/** Kills processes; resolves when they have exited. */
+export async function killProcesses(pids: readonly number[]): Promise<void> {
   for (const pid of pids) signal(pid, 'SIGKILL');
   while (pids.some((pid) => signal(pid, 0)))
     await new Promise((resolve) => setTimeout(resolve, 20));
-  // The process IDs may be reused soon.
+}
+
+function daemonNames(): readonly string[] {
+  return existsSync(PIDS_FOLDER) ? readdirSync(PIDS_FOLDER) : [];
+}
+
+async function killAll(names: readonly string[]): Promise<void> {
+  await killProcesses(names.flatMap((name) => daemonPid(name) ?? []));
   for (const name of names) rmSync(join(PIDS_FOLDER, name), { force: true });
 }
 

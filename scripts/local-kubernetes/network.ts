@@ -1,7 +1,10 @@
+import { existsSync } from 'node:fs';
 import {
   CONTROL_PLANE_IP,
   CONTROL_PLANE_NAMESPACE,
   NODE_NETWORK_BITS,
+  nodeAddresses,
+  NODES_MAX,
   type NodeAddress,
 } from './addresses.ts';
 import { run } from './command.ts';
@@ -63,10 +66,20 @@ async function connectNode(node: NodeAddress, nodes: readonly NodeAddress[]): Pr
 
 /** Removes the network namespaces and their links. */
 export async function removeNetwork(): Promise<void> {
-  const names = (await run('ip', ['netns', 'list'])).split('\n').map((line) => line.split(' ')[0]);
-  for (const name of names) {
-    if (name?.startsWith('k8s-') === true) await run('ip', ['netns', 'del', name]);
-  }
+  for (const name of existingNamespaces()) await run('ip', ['netns', 'del', name]);
+}
+
+/** Returns the IDs of the processes in the network namespaces of the control plane and the nodes. */
+export async function processesInNetwork(): Promise<readonly number[]> {
+  const lists = await Promise.all(
+    existingNamespaces().map((name) => run('ip', ['netns', 'pids', name])),
+  );
+  return lists.flatMap((list) => list.match(/\d+/g) ?? []).map(Number);
+}
+
+function existingNamespaces(): readonly string[] {
+  const ofNodes = nodeAddresses(NODES_MAX).map(({ namespace }) => namespace);
+  return [CONTROL_PLANE_NAMESPACE, ...ofNodes].filter((name) => existsSync(`/run/netns/${name}`));
 }
 
 function ipIn(namespace: string): (...args: readonly string[]) => Promise<string> {

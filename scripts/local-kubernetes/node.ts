@@ -47,8 +47,9 @@ export async function importImage(node: NodeAddress, archive: string): Promise<v
   await run('ctr', [`--address=${socket}`, '--namespace=k8s.io', 'images', 'import', archive]);
 }
 
-/** Returns the folder of the cgroup `path` in each cgroup v1 hierarchy. */
+/** Returns the folder of the cgroup `path` in each hierarchy. */
 export function controlGroupsOf(path: string): readonly string[] {
+  if (isCgroupV2()) return [join(CGROUPS, path)];
   const controllers = ['cpu', 'cpuacct', 'cpuset', 'memory', 'devices', 'freezer', 'blkio', 'pids'];
   const hierarchies = [...controllers, 'systemd'].map((name) => join(CGROUPS, name));
   return hierarchies.filter((folder) => existsSync(folder)).map((folder) => join(folder, path));
@@ -61,6 +62,7 @@ function createControlGroups({ name }: NodeAddress): readonly string[] {
   for (const path of ['k8s', `k8s/${name}`, `k8s/${name}/system`]) {
     for (const group of controlGroupsOf(path)) {
       mkdirSync(group, { recursive: true });
+      if (isCgroupV2()) delegateControllers(join(group, '..'));
       if (!group.startsWith(join(CGROUPS, 'cpuset'))) continue;
       for (const file of ['cpuset.cpus', 'cpuset.mems']) {
         writeFileSync(join(group, file), readFileSync(join(group, '..', file)));
@@ -68,6 +70,17 @@ function createControlGroups({ name }: NodeAddress): readonly string[] {
     }
   }
   return controlGroupsOf(`k8s/${name}/system`);
+}
+
+function isCgroupV2(): boolean {
+  return existsSync(join(CGROUPS, 'cgroup.controllers'));
+}
+
+/** In cgroup v2, a cgroup has only the controllers that its parent enables for its children. */
+function delegateControllers(parent: string): void {
+  const controllers = readFileSync(join(parent, 'cgroup.controllers'), 'utf8').match(/\S+/g) ?? [];
+  const enable = controllers.map((name) => `+${name}`).join(' ');
+  writeFileSync(join(parent, 'cgroup.subtree_control'), enable);
 }
 
 function containerdConfiguration(): string {

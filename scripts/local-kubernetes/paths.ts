@@ -9,6 +9,9 @@ export const PKI_FOLDER = join(CLUSTER_FOLDER, 'pki');
 /** State that is deleted when the cluster stops: etcd's data, logs and the disks of the nodes. */
 export const RUN_FOLDER = join(CLUSTER_FOLDER, 'run');
 
+/** Links to the Kubernetes programs, Helm, etcd and CoreDNS. */
+export const PROGRAMS_FOLDER = join(CLUSTER_FOLDER, 'bin');
+
 /** Image archives that every node loads when it starts. */
 export const IMAGES_FOLDER = join(CLUSTER_FOLDER, 'images');
 

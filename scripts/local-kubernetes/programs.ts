@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
-import { run } from './command.ts';
-import { CLUSTER_FOLDER } from './paths.ts';
+import { isNotInstalled, run } from './command.ts';
+import { CLUSTER_FOLDER, PROGRAMS_FOLDER } from './paths.ts';
 
 /** The conda-forge packages that are installed if a program is not on the PATH. */
 const CONDA_PACKAGES = [
@@ -45,8 +45,6 @@ export type ProgramName = keyof typeof VERSION_CHECKS;
 
 export const ALL_PROGRAMS = Object.keys(VERSION_CHECKS) as readonly ProgramName[];
 
-const LINKS_FOLDER = join(CLUSTER_FOLDER, 'bin');
-
 /**
  * Finds released binaries of the given programs and returns a folder with a link to each.
  * A suitable version on the PATH is preferred. Otherwise micromamba installs one into the cache.
@@ -60,21 +58,23 @@ export async function findPrograms(
   const onPath = await Promise.all(names.map(findOnPath));
   const missing = names.filter((_, at) => onPath[at] === undefined);
   if (missing.length > 0) await installCondaPackages(missing, print);
-  mkdirSync(LINKS_FOLDER, { recursive: true });
+  mkdirSync(PROGRAMS_FOLDER, { recursive: true });
   for (const [at, name] of names.entries()) {
-    const link = join(LINKS_FOLDER, name);
+    const link = join(PROGRAMS_FOLDER, name);
     rmSync(link, { force: true });
     symlinkSync(onPath[at] ?? join(condaPrefix(), 'bin', name), link);
   }
-  return LINKS_FOLDER;
+  return PROGRAMS_FOLDER;
 }
 
 async function findOnPath(name: ProgramName): Promise<string | undefined> {
   const { args, accepted } = VERSION_CHECKS[name];
   for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
     const path = resolve(folder, name);
-    if (path === join(LINKS_FOLDER, name) || !existsSync(path)) continue;
-    if (accepted.test(await run(path, args).catch(() => ''))) return path;
+    if (path === join(PROGRAMS_FOLDER, name) || !existsSync(path)) continue;
+    // Some kubectl wrappers contact the user's cluster to choose a version.
+    const env = { KUBECONFIG: '/dev/null' };
+    if (accepted.test(await run(path, args, { env }).catch(() => ''))) return path;
   }
   return undefined;
 }
@@ -98,10 +98,10 @@ async function installCondaPackages(
   try {
     await run('micromamba', ['create', ...flags, '--channel=conda-forge', ...CONDA_PACKAGES]);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = isNotInstalled(error) ? 'micromamba is not on the PATH' : String(error);
     const list = missing.map((name) => `\n  - ${name} ${VERSION_CHECKS[name].description}`);
     throw new Error(
-      `cannot install the programs of the test cluster with micromamba: ${reason}\n` +
+      `cannot install Kubernetes from conda-forge: ${reason}\n` +
         `Install micromamba, or put these programs on the PATH:${list.join('')}`,
       { cause: error },
     );

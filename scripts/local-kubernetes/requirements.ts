@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { run } from './command.ts';
+import { run, succeeds } from './command.ts';
 
 const INSTALLER = resolve(import.meta.dirname, '../install-packages.sh');
 
@@ -16,17 +16,27 @@ const PACKAGES = [
   'util-linux=nsenter',
 ];
 
+/** @throws Error unless this process may create network namespaces and cgroups. */
+export function requireRootOnLinux(): void {
+  if (process.platform !== 'linux') {
+    throw new Error('the local Kubernetes cluster needs Linux; use kind or another cluster');
+  }
+  if (process.getuid?.() !== 0) {
+    throw new Error(
+      'the local Kubernetes cluster needs root; run the command as root, or use kind or another cluster',
+    );
+  }
+}
+
 /**
- * Checks that this machine can run the test cluster, and installs missing Debian packages.
+ * Checks that this machine can run the cluster, and installs missing Debian packages.
  *
  * @throws Error that says what is missing and how to get it.
  */
 export async function prepareMachine(): Promise<void> {
-  if (process.platform !== 'linux' || process.getuid?.() !== 0) {
-    throw new Error(
-      'cannot start the test cluster: it needs Linux and root; ' +
-        'run it with sudo, or set KUBECONFIG to use an existing cluster',
-    );
-  }
+  requireRootOnLinux();
   await run(INSTALLER, PACKAGES);
+  if (!(await succeeds('unshare', ['--net', '--mount', 'true']))) {
+    throw new Error('cannot create namespaces; if this is a container, run it with --privileged');
+  }
 }

@@ -10,10 +10,11 @@ import {
 import { join } from 'node:path';
 import { nodeAddresses, type NodeAddress } from './addresses.ts';
 import { createCertificates } from './certificates.ts';
-import { kubectl, startControlPlane } from './control-plane.ts';
-import { killDaemons } from './daemon.ts';
+import { runClient } from './clients.ts';
+import { startControlPlane } from './control-plane.ts';
+import { hasRunningDaemons, isDaemon, killDaemons, killProcesses } from './daemon.ts';
 import { packImages } from './images.ts';
-import { createNetwork, removeNetwork } from './network.ts';
+import { createNetwork, processesInNetwork, removeNetwork } from './network.ts';
 import { controlGroupsOf, startNode } from './node.ts';
 import { RUN_FOLDER } from './paths.ts';
 import { ALL_PROGRAMS, findPrograms } from './programs.ts';
@@ -21,35 +22,73 @@ import { prepareMachine } from './requirements.ts';
 import { eventually } from './wait.ts';
 
 const PROGRAMS_FILE = join(RUN_FOLDER, 'programs');
+const STARTED_FILE = join(RUN_FOLDER, 'started');
 
 export type Print = (line: string) => void;
 
-/** Installs missing programs and starts a cluster of `nodes` nodes; resolves when all are Ready. */
-export async function startTestCluster(nodes: number, print: Print): Promise<void> {
+/**
+ * - `running`: this clone's cluster has started completely and has not been stopped.
+ * - `foreign`: the cluster of another clone is running.
+ * - `stopped`: no cluster is usable. A reboot or an interrupted start may have left state behind.
+ */
+export async function clusterState(): Promise<'running' | 'foreign' | 'stopped'> {
+  if (hasRunningDaemons()) return existsSync(STARTED_FILE) ? 'running' : 'stopped';
+  return (await processesInNetwork()).some(isDaemon) ? 'foreign' : 'stopped';
+}
+
+/**
+ * Installs missing programs and starts a cluster of `nodes` nodes; resolves when all are Ready.
+ * `signal` takes effect between steps, and removes what has been started.
+ */
+export async function startTestCluster(
+  nodes: number,
+  print: Print,
+  signal?: AbortSignal,
+): Promise<void> {
+  const announce = (step: string): void => {
+    signal?.throwIfAborted();
+    print(step);
+  };
+  announce('checking for system packages and installing missing ones');
   await prepareMachine();
-  if (existsSync(PROGRAMS_FILE)) {
-    throw new Error('a test cluster is already running; stop it with: npm run cluster:down');
+  const state = await clusterState();
+  if (state !== 'stopped') {
+    const origin = state === 'foreign' ? ' from another clone' : '';
+    throw new Error(
+      `a local Kubernetes cluster is already running${origin}; ` +
+        'stop it and delete its data with: npm run cluster:down',
+    );
   }
+  await stopTestCluster();
   const addresses = nodeAddresses(nodes);
-  const programs = await findPrograms(ALL_PROGRAMS, print);
+  const programs = await findPrograms(ALL_PROGRAMS, announce);
+  announce('building the image');
   await packImages();
   await createCertificates(addresses);
+  announce('starting the control plane');
   mkdirSync(RUN_FOLDER, { recursive: true });
   writeFileSync(PROGRAMS_FILE, programs);
   try {
     await createNetwork(addresses);
     await startControlPlane(programs);
+    announce(`starting ${String(nodes)} nodes`);
     for (const address of addresses) startNode(address, programs);
-    await eventually('all nodes are ready', () => allReady(programs, addresses));
+    await eventually(`all nodes are ready (their logs are in ${RUN_FOLDER})`, () => {
+      signal?.throwIfAborted();
+      return allReady(addresses);
+    });
+    writeFileSync(STARTED_FILE, '');
   } catch (error) {
-    await killDaemons();
+    // After a failure, the logs are kept.
+    await (signal?.aborted === true ? stopTestCluster() : killDaemons());
     throw error;
   }
 }
 
-/** Stops the cluster, if it is running, and removes its state. */
+/** Stops the cluster, even one that another clone started, and removes this clone's state. */
 export async function stopTestCluster(): Promise<void> {
   await killDaemons();
+  await killProcesses((await processesInNetwork()).filter(isDaemon));
   await removeNetwork();
   for (const group of controlGroupsOf('k8s')) removeControlGroup(group);
   rmSync(RUN_FOLDER, { recursive: true, force: true });
@@ -60,10 +99,10 @@ export function runningPrograms(): string | undefined {
   return existsSync(PROGRAMS_FILE) ? readFileSync(PROGRAMS_FILE, 'utf8') : undefined;
 }
 
-async function allReady(programs: string, nodes: readonly NodeAddress[]): Promise<boolean> {
+async function allReady(nodes: readonly NodeAddress[]): Promise<boolean> {
   const format =
     '-o=jsonpath={range .items[*].status.conditions[?(@.type=="Ready")]}{.status} {end}';
-  const states = await kubectl(programs, ['get', 'nodes', format]);
+  const states = await runClient('kubectl', ['get', 'nodes', format]);
   return (
     states
       .trim()

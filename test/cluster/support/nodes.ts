@@ -1,16 +1,10 @@
-import { nodeAddresses } from '../../../scripts/local-kubernetes/addresses.ts';
 import { runningPrograms } from '../../../scripts/local-kubernetes/test-cluster.ts';
 import { restartApiServer } from '../../../scripts/local-kubernetes/control-plane.ts';
-import { killDaemon } from '../../../scripts/local-kubernetes/daemon.ts';
-import { nodeDaemon, startNode } from '../../../scripts/local-kubernetes/node.ts';
+import { powerOff, powerOn } from '../../../scripts/local-kubernetes/node-power.ts';
 import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { kubectl } from './kubectl.ts';
 
-/** Maximum number of nodes of a test cluster. */
-const NODES_MAX = 9;
 const HANG_GUARD_MS = 300_000;
-const BOOT_MS = 120_000;
-const BOOTS_MAX = 3;
 
 /** Nodes that tests have stopped. */
 const stopped = new Set<string>();
@@ -18,23 +12,14 @@ const stopped = new Set<string>();
 /** Simulates a power failure: kills all processes of a node and keeps its disk. */
 export function crashNode(name: string): Promise<void> {
   stopped.add(name);
-  return killDaemon(nodeDaemon(addressOf(name)));
+  return powerOff(name);
 }
 
 /** Restarts a node; resolves when it is Ready. */
 export async function restartNode(name: string): Promise<void> {
-  // Retry if the node does not become Ready.
-  for (let boot = 1; ; boot++) {
-    await crashNode(name);
-    startNode(addressOf(name), programs());
-    try {
-      await waitForNode(name, 'True', BOOT_MS);
-      stopped.delete(name);
-      return;
-    } catch (error) {
-      if (boot === BOOTS_MAX) throw error;
-    }
-  }
+  stopped.add(name);
+  await powerOn(name);
+  stopped.delete(name);
 }
 
 /** Restarts the nodes that a failed test left stopped, because the next test needs all of them. */
@@ -69,12 +54,6 @@ export async function drain(name: string): Promise<void> {
 /** Kills and restarts the API server; resolves when it is ready. */
 export function restartApi(): Promise<void> {
   return restartApiServer(programs());
-}
-
-function addressOf(name: string): ReturnType<typeof nodeAddresses>[number] {
-  const address = nodeAddresses(NODES_MAX).find((one) => one.name === name);
-  if (address === undefined) throw new Error(`${name} is not a node of the test cluster`);
-  return address;
 }
 
 function programs(): string {

@@ -1,16 +1,16 @@
+// The commands `npm run cluster:*`, which manage the Kubernetes cluster on this machine.
 import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
 import { Command } from 'commander';
-import { wholeNumber } from '../../client/cli/commands/arguments.ts';
-import { CONTROL_PLANE_NAMESPACE } from '../../scripts/local-kubernetes/addresses.ts';
+import { wholeNumber } from '../client/cli/commands/arguments.ts';
+import { NODES_MAX } from './local-kubernetes/addresses.ts';
+import { clientCommand, isolatedEnvironment, type ClientName } from './local-kubernetes/clients.ts';
+import { powerOff, powerOn } from './local-kubernetes/node-power.ts';
+import { requireRootOnLinux } from './local-kubernetes/requirements.ts';
 import {
   runningPrograms,
   startTestCluster,
   stopTestCluster,
-} from '../../scripts/local-kubernetes/test-cluster.ts';
-import { inNamespace } from '../../scripts/local-kubernetes/network.ts';
-import { ADMIN_KUBECONFIG } from '../../scripts/local-kubernetes/paths.ts';
-import { crashNode, restartNode } from './support/nodes.ts';
+} from './local-kubernetes/test-cluster.ts';
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -23,7 +23,7 @@ const program = new Command('npm run cluster --').description(
 program
   .command('up')
   .description('Install missing programs and start the cluster.')
-  .option('--nodes <n>', 'number of worker nodes', wholeNumber(0, 9), 3)
+  .option('--nodes <n>', 'number of worker nodes', wholeNumber(0, NODES_MAX), 3)
   .action(async ({ nodes }: { readonly nodes: number }) => {
     const start = performance.now();
     await startTestCluster(nodes, print);
@@ -46,7 +46,7 @@ program
   .argument('<nodes...>')
   .action(async (nodes: readonly string[]) => {
     requireRunningCluster();
-    await Promise.all(nodes.map(crashNode));
+    await Promise.all(nodes.map(powerOff));
     print(`${nodes.join(', ')} off`);
   });
 
@@ -55,11 +55,12 @@ program
   .description('Restart nodes.')
   .argument('<nodes...>')
   .action(async (nodes: readonly string[]) => {
-    await Promise.all(nodes.map(restartNode));
+    requireRunningCluster();
+    await Promise.all(nodes.map(powerOn));
     print(`${nodes.join(', ')} ready`);
   });
 
-for (const name of ['kubectl', 'helm']) {
+for (const name of ['kubectl', 'helm'] as const) {
   program
     .command(name)
     .description(`Run ${name} as the cluster administrator.`)
@@ -72,26 +73,19 @@ for (const name of ['kubectl', 'helm']) {
     });
 }
 
-/**
- * Returns the folder with the cluster's programs.
- * @throws Error if no cluster is running.
- */
-function requireRunningCluster(): string {
-  const programs = runningPrograms();
-  if (programs !== undefined) return programs;
-  throw new Error('no test cluster is running; start one with: npm run cluster:up');
+function requireRunningCluster(): void {
+  if (runningPrograms() !== undefined) return;
+  throw new Error('no local cluster is running; start one with: npm run deploy -- --local');
 }
 
-function runAsAdministrator(name: string, args: readonly string[]): void {
-  const inside = inNamespace(CONTROL_PLANE_NAMESPACE, [
-    join(requireRunningCluster(), name),
-    ...args,
-  ]);
-  const [command = '', ...rest] = inside;
-  const env = { ...process.env, KUBECONFIG: ADMIN_KUBECONFIG };
+function runAsAdministrator(name: ClientName, args: readonly string[]): void {
+  requireRunningCluster();
+  const [command = '', ...rest] = clientCommand(name, args);
+  const env = { ...process.env, ...isolatedEnvironment() };
   process.exitCode = spawnSync(command, rest, { stdio: 'inherit', env }).status ?? 1;
 }
 
+program.hook('preAction', requireRootOnLinux);
 await program.parseAsync().catch((error: unknown) => {
   process.stderr.write(`cluster: ${error instanceof Error ? error.message : String(error)}\n`);
   process.exitCode = 1;
