@@ -13,8 +13,8 @@ nameOverride: ''
 annotations: {}
 
 test:
-  # Image for `helm test`, which writes to counter 9007199254740991. Default: the server image given
-  # by image.repository and version, otherwise the chart's appVersion.
+  # Image for `helm test`, which writes to counter 9007199254740991. Default: the image given by
+  # `image` and `version`, otherwise that of the installed operator.
   image: ''
   # Secret with the client certificate for `helm test` when `tls` is set. Default: the members'
   # Secret.

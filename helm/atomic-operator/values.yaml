@@ -1,7 +1,7 @@
 # Image of the operator, and the default image of the servers.
 image:
-  # Image name without a tag.
-  repository: ghcr.io/atomicraft/atomicraft
+  # Image name without a tag. Required: `npm run deploy` builds the image and sets this.
+  repository: ''
   # Image tag, and the default version of clusters. Default: the chart's appVersion.
   tag: ''
   # Image digest, such as sha256:9f86d0... If set, it selects the image, and the tag only names it.
@@ -10,6 +10,10 @@ image:
   pullPolicy: IfNotPresent
   # Image pull secrets, such as [{name: registry}].
   pullSecrets: []
+
+# Create the ConfigMap atomicraft-image, from which the chart atomic-cluster takes the image for
+# `helm test`. It is in watchNamespace, or else in kube-public, where all users may read it.
+shareImageName: true
 
 # Namespace to watch. Empty means all namespaces. Only then can the operator read nodes and
 # persistent volumes, and replace members whose node no longer exists.

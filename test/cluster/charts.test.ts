@@ -13,6 +13,7 @@ import { CLUSTER_CHART, OPERATOR_CHART, trimDocuments } from './support/helm.ts'
 
 const GOLDEN = join(import.meta.dirname, 'golden');
 const EXAMPLES = resolve(import.meta.dirname, '../../deploy/examples');
+const IMAGE = { repository: 'registry.example/atomicraft' };
 const INSTALL_MS = 600_000;
 
 type Render = { readonly chart: string; readonly values: object };
@@ -20,11 +21,17 @@ type Render = { readonly chart: string; readonly values: object };
 const RENDERS: Readonly<Record<string, Render>> = {
   'operator-of-one-namespace': {
     chart: OPERATOR_CHART,
-    values: { watchNamespace: 'counters', crds: { enabled: false }, aggregateRoles: false },
+    values: {
+      image: IMAGE,
+      watchNamespace: 'counters',
+      crds: { enabled: false },
+      aggregateRoles: false,
+    },
   },
   'operator-of-one-guarded-namespace': {
     chart: OPERATOR_CHART,
     values: {
+      image: IMAGE,
       watchNamespace: 'counters',
       crds: { enabled: false },
       aggregateRoles: false,
@@ -132,4 +139,8 @@ it('the cluster chart passes a pod template on, and its test pod runs as the sam
   const objects = parseAllDocuments(rendered).map((document): unknown => document.toJS());
   const { securityContext } = ALLOWED_OVERRIDES.podTemplate.spec;
   expect(objects).toMatchObject([{ spec: ALLOWED_OVERRIDES }, { spec: { securityContext } }]);
+});
+
+it('rejects an operator without an image, and names the command that builds one', async () => {
+  await expect(helm(['template', OPERATOR_CHART], {})).rejects.toThrow('npm run deploy');
 });

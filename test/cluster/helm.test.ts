@@ -13,7 +13,6 @@ const MINUTES = 60_000;
 const [REPOSITORY = '', TAG = ''] = PRODUCT_IMAGE.split(/:(?=[^:]*$)/);
 
 const operatorValues = [`--set=image.repository=${REPOSITORY}`, `--set=image.tag=${TAG}`];
-const clusterValues = [`--set=test.image=${PRODUCT_IMAGE}`];
 const cluster = new ClusterUnderTest(NAMESPACE);
 
 const canI = async (verb: string, what: string, namespace: string): Promise<string> => {
@@ -57,7 +56,12 @@ describe('the charts', () => {
   });
 
   it('match the plain manifests', async () => {
-    const args = ['-n', SYSTEM, '--skip-tests'];
+    const args = [
+      '-n',
+      SYSTEM,
+      '--skip-tests',
+      '--set=image.repository=registry.invalid/atomicraft',
+    ];
     const rendered = await helm('template', RELEASE, OPERATOR_CHART, ...args);
     const manifests = readFileSync(resolve(OPERATOR_CHART, '../../deploy/operator.yaml'), 'utf8');
     // The file starts with a comment and the Namespace, which the chart does not render.
@@ -66,7 +70,13 @@ describe('the charts', () => {
   });
 
   it('grant no cluster-wide permissions to an operator that watches one namespace', async () => {
-    const rendered = await helm('template', 'x', OPERATOR_CHART, '--set=watchNamespace=one');
+    const rendered = await helm(
+      'template',
+      'x',
+      OPERATOR_CHART,
+      ...operatorValues,
+      '--set=watchNamespace=one',
+    );
     expect(rendered).not.toContain('persistentvolumes]');
     expect(rendered).not.toContain('kind: ClusterRoleBinding');
   });
@@ -121,7 +131,7 @@ describe('Helm', () => {
   it(
     'installs a cluster, and its chart test passes',
     async () => {
-      await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE, ...clusterValues, '--wait');
+      await helm('install', 'counters', CLUSTER_CHART, '-n', NAMESPACE, '--wait');
       await cluster.ready(3);
       expect(await helm('test', 'counters', '-n', NAMESPACE)).toMatch(/Phase:\s+Succeeded/);
     },
@@ -134,7 +144,7 @@ describe('Helm', () => {
       await cluster.scale(5);
       await cluster.ready(5);
       const change = '--set=raft.snapshotInterval=10s';
-      await helm('upgrade', 'counters', CLUSTER_CHART, '-n', NAMESPACE, ...clusterValues, change);
+      await helm('upgrade', 'counters', CLUSTER_CHART, '-n', NAMESPACE, change);
       await cluster.eventually('the rolling update starts', async () => {
         return (await cluster.condition('Ready')) === 'False/Rolling';
       });

@@ -1,5 +1,5 @@
 {{- define "operator.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{ required "image.repository is not set, and there is no default image: use `npm run deploy -- --registry HOST/NAME`, or set image.repository and image.tag to an image that you built" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 

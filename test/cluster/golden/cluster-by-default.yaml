@@ -36,7 +36,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: ghcr.io/atomicraft/atomicraft:0.1.0
+      image: ""
       imagePullPolicy: IfNotPresent
       env:
         - name: ATOMIC_CONF

@@ -46,7 +46,7 @@ spec:
     - name: registry
   containers:
     - name: test
-      image: registry.example/atomicraft:2.0.0
+      image: "registry.example/atomicraft:2.0.0"
       imagePullPolicy: IfNotPresent
       env:
         - name: ATOMIC_CONF

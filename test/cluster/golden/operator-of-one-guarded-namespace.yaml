@@ -14,6 +14,25 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.1.0
 ---
+# Source: atomic-operator/templates/image.yaml
+# The chart atomic-cluster reads this to run its test with the installed image.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: atomicraft-image
+  namespace: counters
+  labels:
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: atomic-operator-0.1.0
+data:
+  image: registry.example/atomicraft:0.1.0
+
+---
 # Source: atomic-operator/templates/guard-policies.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -303,11 +322,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/atomicraft/atomicraft:0.1.0
+          image: registry.example/atomicraft:0.1.0
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=ghcr.io/atomicraft/atomicraft:0.1.0
+            - --image=registry.example/atomicraft:0.1.0
             - --namespace=counters
             - --lease-name=release
             - --workers=16
@@ -561,7 +580,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: ghcr.io/atomicraft/atomicraft:0.1.0
+      image: registry.example/atomicraft:0.1.0
       imagePullPolicy: IfNotPresent
       command:
         - node

@@ -36,6 +36,24 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: atomic-operator-0.1.0
 ---
+# Source: atomic-operator/templates/image.yaml
+# The chart atomic-cluster reads this to run its test with the installed image.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: atomicraft-image
+  namespace: kube-public
+  labels:
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: atomic-operator-0.1.0
+data:
+  image: registry.example/atomicraft:2.0.0
+---
 # Source: atomic-operator/templates/monitoring.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -2389,6 +2407,27 @@ subjects:
     name: release
     namespace: space
 ---
+# Source: atomic-operator/templates/image.yaml
+# Without this permission, a user who is limited to one namespace could not install that chart.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: atomicraft-image
+  namespace: kube-public
+  labels:
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: atomic-operator-0.1.0
+rules:
+  - apiGroups: ['']
+    resources: [configmaps]
+    resourceNames: [atomicraft-image]
+    verbs: [get]
+---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -2407,6 +2446,30 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, patch]
+---
+# Source: atomic-operator/templates/image.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: atomicraft-image
+  namespace: kube-public
+  labels:
+    app.kubernetes.io/name: atomic-operator
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: atomicraft
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: atomic-operator-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: atomicraft-image
+subjects:
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: system:authenticated
+
 ---
 # Source: atomic-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2995,6 +3058,8 @@ spec:
     runAsUser: 65532
     seccompProfile:
       type: RuntimeDefault
+  imagePullSecrets:
+    - name: r
   containers:
     - name: test
       image: registry.example/atomicraft:2.0.0

@@ -1,7 +1,5 @@
 {{- $name := .Values.nameOverride | default .Release.Name }}
 {{- $server := .Values.image | default dict }}
-{{- $repository := $server.repository | default "ghcr.io/atomicraft/atomicraft" }}
-{{- $image := printf "%s:%s" $repository (.Values.version | default .Chart.AppVersion) }}
 # Runs a write, a matching compare-exchange and a mismatching one through the client Service.
 apiVersion: v1
 kind: Pod
@@ -28,7 +26,7 @@ spec:
   {{- end }}
   containers:
     - name: test
-      image: {{ .Values.test.image | default $image }}
+      image: {{ include "cluster.testImage" . | quote }}
       imagePullPolicy: IfNotPresent
       env:
         - name: ATOMIC_CONF

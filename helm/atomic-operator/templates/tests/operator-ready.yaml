@@ -16,6 +16,9 @@ spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   securityContext: {{- include "operator.podSecurityContext" . | nindent 4 }}
+  {{- with .Values.image.pullSecrets }}
+  imagePullSecrets: {{- toYaml . | nindent 4 }}
+  {{- end }}
   containers:
     - name: test
       image: {{ include "operator.image" . }}

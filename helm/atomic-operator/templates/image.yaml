@@ -1,0 +1,42 @@
+{{- if .Values.shareImageName }}
+{{- $namespace := .Values.watchNamespace | default "kube-public" }}
+# The chart atomic-cluster reads this to run its test with the installed image.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: atomicraft-image
+  namespace: {{ $namespace }}
+  labels: {{- include "operator.labels" . | nindent 4 }}
+data:
+  image: {{ include "operator.image" . }}
+{{- if not .Values.watchNamespace }}
+---
+# Without this permission, a user who is limited to one namespace could not install that chart.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: atomicraft-image
+  namespace: {{ $namespace }}
+  labels: {{- include "operator.labels" . | nindent 4 }}
+rules:
+  - apiGroups: ['']
+    resources: [configmaps]
+    resourceNames: [atomicraft-image]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: atomicraft-image
+  namespace: {{ $namespace }}
+  labels: {{- include "operator.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: atomicraft-image
+subjects:
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: system:authenticated
+{{- end }}
+{{- end }}
