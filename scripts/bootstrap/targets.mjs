@@ -4,6 +4,7 @@ const JEST_NODE_OPTIONS = ['--experimental-vm-modules', '--disable-warning=Exper
 const TARGETS = {
   start: { program: 'node', args: ['scripts/start.ts'] },
   stop: { program: 'node', args: ['scripts/stop.ts'] },
+  deploy: { program: 'node', args: ['scripts/deploy.ts'] },
   test: { program: 'jest', args: [] },
   coverage: { program: 'jest', args: ['--config', 'jest.coverage.config.mjs'] },
   verify: { program: 'node', args: ['scripts/verify.ts'] },

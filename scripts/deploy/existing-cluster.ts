@@ -1,0 +1,157 @@
+import { BUILDER_NAMES, buildImage, findBuilder } from './builder.ts';
+import type { DeployFlags } from './flags.ts';
+import { referenceText, type ImageReference } from './image-reference.ts';
+import { findKindCluster, KIND_CONTEXT_PREFIX, KIND_REPOSITORY, loadIntoKind } from './kind.ts';
+import {
+  checkConnection,
+  checkHelm,
+  contextClients,
+  currentContext,
+  nodePlatforms,
+} from './kube-context.ts';
+import { checkManifestsFile, writeManifests } from './manifests.ts';
+import { OperatorRelease, RELEASE, type ClusterClients } from './operator-release.ts';
+import { checkRegistry, pushImage } from './registry.ts';
+import { print, shellWord, step } from './terminal.ts';
+
+/** Where the image goes: to the nodes of `kindCluster` if it is set, otherwise to the registry. */
+type Destination = { readonly repository: string; readonly kindCluster?: string };
+
+/** Builds the image, makes it available to the user's cluster, and installs the operator. */
+export async function deployToExistingCluster(
+  flags: DeployFlags,
+  signal: AbortSignal,
+): Promise<void> {
+  if (flags.manifests === undefined) await install(flags, signal);
+  else await prepareManifests(flags.manifests, flags, signal);
+}
+
+async function install(flags: DeployFlags, signal: AbortSignal): Promise<void> {
+  const context = await announceContext(flags, signal);
+  const destination = await findDestination(context, flags, signal);
+  const clients = contextClients(context, signal);
+  const release = new OperatorRelease(clients, flags);
+  await step('Checking the cluster', async () => {
+    await checkHelm(signal);
+    await checkConnection(context, clients);
+    await release.dryRun(destination.repository);
+  });
+  const platform = flags.platform ?? (await choosePlatform(clients));
+  const image = await publishImage(destination, { ...flags, platform }, signal);
+  await step(`Installing the operator in namespace ${flags.namespace}`, () =>
+    release.install(image, signal),
+  );
+  print(`\nThe operator runs ${referenceText(image)}.`);
+  await printNextSteps(flags, clients, image);
+}
+
+async function prepareManifests(
+  file: string,
+  flags: DeployFlags,
+  signal: AbortSignal,
+): Promise<void> {
+  checkManifestsFile(file);
+  // The manifests may be meant for a cluster that this machine cannot reach.
+  const destination =
+    flags.registry === undefined
+      ? await findDestination(await announceContext(flags, signal), flags, signal)
+      : { repository: flags.registry };
+  writeManifests(file, await publishImage(destination, flags, signal));
+  print('\nNothing has been installed. To install or upgrade the operator:');
+  print(`  kubectl${contextFlag('--context', flags)} apply --server-side -f ${shellWord(file)}`);
+}
+
+async function announceContext(flags: DeployFlags, signal: AbortSignal): Promise<string> {
+  const context = flags.context ?? (await currentContext(signal));
+  print(`Kubernetes context: ${context}`);
+  return context;
+}
+
+async function findDestination(
+  context: string,
+  { registry }: DeployFlags,
+  signal: AbortSignal,
+): Promise<Destination> {
+  const kindCluster = await findKindCluster(context, signal);
+  if (kindCluster !== undefined) return { repository: registry ?? KIND_REPOSITORY, kindCluster };
+  if (registry !== undefined) return { repository: registry };
+  const cause = context.startsWith(KIND_CONTEXT_PREFIX)
+    ? `kind is not installed, or "kind get clusters" does not list the cluster of ${context}`
+    : `the nodes of ${context} need a registry to pull the image from`;
+  throw new Error(`${cause}. Name a registry: npm run deploy -- --registry HOST/NAME`);
+}
+
+async function choosePlatform(clients: ClusterClients): Promise<string | undefined> {
+  const platforms = await nodePlatforms(clients);
+  if (platforms.length <= 1) return platforms[0];
+  throw new Error(
+    `the nodes have several platforms (${platforms.join(', ')}), and the image is built for one. ` +
+      'Choose it with --platform, and keep the pods on those nodes with ' +
+      `--set 'nodeSelector.kubernetes\\.io/arch=ARCH' and each cluster's spec.pod.nodeSelector.`,
+  );
+}
+
+async function publishImage(
+  { repository, kindCluster }: Destination,
+  flags: Omit<DeployFlags, 'platform'> & { readonly platform?: string | undefined },
+  signal: AbortSignal,
+): Promise<ImageReference> {
+  const { baseImage, platform } = flags;
+  const candidates = flags.builder === undefined ? BUILDER_NAMES : [flags.builder];
+  const builder = await findBuilder(candidates, signal);
+  const registry = { builder, repository, insecure: flags.insecureRegistry };
+  if (kindCluster === undefined) {
+    await step('Checking the registry', () => checkRegistry(registry, signal));
+  }
+  const image = await step(`Building the image with ${builder}`, () =>
+    buildImage(builder, { repository, baseImage, platform }, signal),
+  );
+  if (kindCluster === undefined) {
+    await step(`Pushing ${referenceText(image)}`, () => pushImage(registry, image, signal));
+  } else {
+    await step(`Loading ${referenceText(image)} into the kind cluster ${kindCluster}`, () =>
+      loadIntoKind({ builder, cluster: kindCluster }, image, signal),
+    );
+  }
+  return image;
+}
+
+async function printNextSteps(
+  flags: DeployFlags,
+  clients: ClusterClients,
+  image: ImageReference,
+): Promise<void> {
+  const kubectl = `kubectl${contextFlag('--context', flags)}`;
+  print('To test it:');
+  print(`  helm${contextFlag('--kube-context', flags)} test ${RELEASE} -n ${flags.namespace}`);
+  const clusters = await listClusters(clients);
+  if (clusters.length === 0) {
+    print('To create a cluster of three servers:');
+    print(`  ${kubectl} apply -f deploy/examples/minimal.yaml`);
+  }
+  const outdated = clusters.filter(({ version }) => version !== image.tag);
+  if (outdated.length > 0) print('Existing clusters keep their version. To update them:');
+  const patch = shellWord(JSON.stringify({ spec: { version: image.tag } }));
+  for (const { namespace, name } of outdated) {
+    print(`  ${kubectl} -n ${namespace} patch ac/${name} --type=merge -p ${patch}`);
+  }
+}
+
+type ClusterVersion = Readonly<Record<'namespace' | 'name' | 'version', string>>;
+
+/** Returns no clusters if the user may not list them in all namespaces. */
+async function listClusters(clients: ClusterClients): Promise<readonly ClusterVersion[]> {
+  const fields = '{.metadata.namespace} {.metadata.name} {.status.version}';
+  const format = `-o=jsonpath={range .items[*]}${fields}{"\\n"}{end}`;
+  const output = await clients
+    .kubectl('get', 'atomicclusters.atomicraft.dev', '--all-namespaces', format)
+    .catch(() => '');
+  return (output.match(/.+/g) ?? []).map((line) => {
+    const [namespace = '', name = '', version = ''] = line.split(' ');
+    return { namespace, name, version };
+  });
+}
+
+function contextFlag(flag: string, { context }: DeployFlags): string {
+  return context === undefined ? '' : ` ${flag} ${shellWord(context)}`;
+}

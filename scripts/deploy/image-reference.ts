@@ -1,0 +1,18 @@
+import { packageVersion } from '../../server/version.ts';
+
+const HASH_DIGITS = 12;
+
+export type ImageReference = { readonly repository: string; readonly tag: string };
+
+/**
+ * Names an image after its SHA-256 hash. With a fixed tag, Kubernetes would not restart the operator
+ * after a code change, and nodes would keep their cached image.
+ */
+export function contentReference(repository: string, hash: string): ImageReference {
+  const digits = hash.replace('sha256:', '').slice(0, HASH_DIGITS);
+  return { repository, tag: `${packageVersion()}-${digits}` };
+}
+
+export function referenceText({ repository, tag }: ImageReference): string {
+  return `${repository}:${tag}`;
+}
