@@ -3,7 +3,6 @@
 import { CommanderError } from 'commander';
 import { deployToExistingCluster } from './deploy/existing-cluster.ts';
 import { parseDeployFlags } from './deploy/flags.ts';
-import { deployLocally } from './deploy/local.ts';
 import { messageOf } from './deploy/terminal.ts';
 
 const EXIT_USAGE = 64;
@@ -21,8 +20,13 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 
 try {
   const flags = parseDeployFlags(process.argv.slice(2));
-  const deploy = flags.local ? deployLocally : deployToExistingCluster;
-  await deploy(flags, interruption.signal);
+  if (flags.local) {
+    // Loaded on demand, because its bundler and certificate libraries are slow to load.
+    const { deployLocally } = await import('./deploy/local.ts');
+    await deployLocally(flags, interruption.signal);
+  } else {
+    await deployToExistingCluster(flags, interruption.signal);
+  }
 } catch (error) {
   if (error instanceof CommanderError) {
     // Commander has printed the help or the error.
