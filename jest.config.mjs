@@ -11,6 +11,7 @@ export default {
   testPathIgnorePatterns: [
     '/node_modules/',
     '<rootDir>/test/cluster/',
+    '<rootDir>/test/local/',
     '<rootDir>/test/long/',
     '<rootDir>/test/packages/',
   ],

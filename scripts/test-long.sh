@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.." || exit
 source scripts/stages.sh
 
 readonly REPORTS=.cache/long
-readonly STAGES=(jest cluster simulation mutants faults fuzz)
+readonly STAGES=(jest cluster local simulation mutants faults fuzz)
 readonly SIMULATION_CPU_MINUTES=4
 
 start_mutants() {
@@ -26,6 +26,12 @@ stage_cluster() {
   if is_selected simulation; then start_simulations "$SIMULATION_CPU_MINUTES"; fi
   if is_selected mutants; then start_mutants; fi
   run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
+}
+
+# These tests start and stop the local Kubernetes cluster themselves.
+stage_local() {
+  run_tests local npm run --silent x -- jest --config jest.cluster.config.mjs \
+    --testMatch '<rootDir>/test/local/*.test.ts'
 }
 
 stage_simulation() {

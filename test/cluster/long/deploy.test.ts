@@ -1,0 +1,119 @@
+// Runs the README's steps for an existing cluster with buildah and a real registry. Only the
+// registry and the base image are substituted. The tests depend on their order.
+import { afterAll, beforeAll, expect } from '@jest/globals';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { clientCommand } from '../../../scripts/local-kubernetes/clients.ts';
+import { packBaseImage } from '../../../scripts/local-kubernetes/images.ts';
+import { ADMIN_KUBECONFIG } from '../../../scripts/local-kubernetes/paths.ts';
+import { countAndScale, readmeBlock, shell } from '../../support/readme-commands.ts';
+import { requires } from '../../support/requires.ts';
+import { externalKubeconfig } from '../support/cluster-access.ts';
+import { CLUSTER_CHART, helm } from '../support/helm.ts';
+import { kubectl } from '../support/kubectl.ts';
+import { REGISTRY_HOST, startLocalRegistry } from '../support/local-registry.ts';
+
+const SYSTEM = 'atomicraft-system';
+const TENANT = 'deploy-tenant';
+const REPOSITORY = `${REGISTRY_HOST}/team/atomicraft`;
+const CRDS = ['crd/atomicclusters.atomicraft.dev', 'crd/atomicclusterrecoveries.atomicraft.dev'];
+
+const onTestCluster = requires('expendableNodes');
+const resources = new AsyncDisposableStack();
+let folder: string;
+let baseImage: string;
+
+/** Runs commands as a user whose kubectl and Helm reach the test cluster. */
+function asUser(commands: string): Promise<string> {
+  return shell(commands, {
+    PATH: `${join(folder, 'bin')}:${process.env['PATH'] ?? ''}`,
+    KUBECONFIG: ADMIN_KUBECONFIG,
+    CONTAINERS_STORAGE_CONF: join(folder, 'storage.conf'),
+  });
+}
+
+const deployArguments = (): string => `${REPOSITORY} --base-image ${baseImage}`;
+const redeploy = (flags = ''): Promise<string> =>
+  asUser(`npm run deploy -- --registry ${deployArguments()} ${flags}`);
+
+const operator = (path: string): Promise<string> =>
+  kubectl('get', 'deployment/atomic-operator', '-n', SYSTEM, `-o=jsonpath={${path}}`);
+const operatorImage = (): Promise<string> => operator('.spec.template.spec.containers[0].image');
+
+function prepareUser(): void {
+  mkdirSync(join(folder, 'bin'));
+  for (const name of ['kubectl', 'helm'] as const) {
+    const script = `#!/bin/sh\nexec ${clientCommand(name, ['"$@"']).join(' ')}\n`;
+    writeFileSync(join(folder, 'bin', name), script, { mode: 0o755 });
+  }
+  // Another builder would not find the base image in buildah's store.
+  for (const name of ['docker', 'podman']) {
+    writeFileSync(join(folder, 'bin', name), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+  }
+  const store = `driver = "vfs"\ngraphroot = "${folder}/store"\nrunroot = "${folder}/run"`;
+  writeFileSync(join(folder, 'storage.conf'), `[storage]\n${store}\n`);
+}
+
+async function uninstall(): Promise<void> {
+  await helm('uninstall', 'atomic-operator', '-n', SYSTEM, '--ignore-not-found');
+  await kubectl('delete', ...CRDS, '--ignore-not-found');
+  await kubectl('delete', 'namespace', SYSTEM, TENANT, '--ignore-not-found');
+  await kubectl('delete', 'pvc', '--all', '--namespace=default');
+}
+
+beforeAll(async () => {
+  if (externalKubeconfig !== undefined) return;
+  folder = resources.adopt(mkdtempSync(join(tmpdir(), 'deploy-')), (path) => {
+    rmSync(path, { recursive: true, force: true });
+  });
+  prepareUser();
+  await shell('scripts/install-packages.sh buildah');
+  resources.use(await startLocalRegistry(folder));
+  await packBaseImage(join(folder, 'base.tar'));
+  baseImage = (await asUser(`buildah pull --quiet oci-archive:${folder}/base.tar`)).trim();
+  // Helm does not adopt the CRDs that other tests have applied.
+  await uninstall();
+  resources.defer(uninstall);
+});
+
+afterAll(() => resources.disposeAsync());
+
+onTestCluster("installs the operator, counts and scales with the README's commands", async () => {
+  const install = readmeBlock('--registry HOST/NAME').replace('HOST/NAME', deployArguments());
+  const { commands, output } = countAndScale();
+  const printed = await asUser(install + commands);
+  expect(printed.slice(-output.length)).toBe(output);
+  expect(await operatorImage()).toContain(`${REPOSITORY}:`);
+  await kubectl('wait', 'ac/counters', '--for=condition=Ready', '--timeout=5m');
+  expect(await kubectl('get', 'ac/counters', '-o=jsonpath={.status.readyReplicas}')).toBe('3');
+});
+
+onTestCluster('tests both charts with the installed image, also for a limited user', async () => {
+  expect(await helm('test', 'atomic-operator', '-n', SYSTEM)).toMatch(/Phase:\s+Succeeded/);
+  await kubectl('create', 'namespace', TENANT);
+  await kubectl('create', 'rolebinding', 'ann', '--clusterrole=admin', '--user=ann', '-n', TENANT);
+  const asTenant = ['--kube-as-user=ann', '-n', TENANT];
+  await helm('install', 'one', CLUSTER_CHART, '--set=replicas=1', '--wait', ...asTenant);
+  expect(await helm('get', 'hooks', 'one', ...asTenant)).toContain(await operatorImage());
+  expect(await helm('test', 'one', ...asTenant)).toMatch(/Phase:\s+Succeeded/);
+  await helm('uninstall', 'one', ...asTenant);
+});
+
+onTestCluster('keeps the tag of an unchanged image, and rolls out a changed one', async () => {
+  const first = await operatorImage();
+  await redeploy('--set replicas=2');
+  expect(await operatorImage()).toBe(first);
+
+  const change = `c=$(buildah from ${baseImage}); buildah config --env CHANGED=1 $c; buildah commit -q $c`;
+  baseImage = (await asUser(change)).trim();
+  const printed = await redeploy();
+  const second = await operatorImage();
+  expect(second).not.toBe(first);
+  expect(await operator('.status.updatedReplicas')).toBe('2');
+
+  const [patch = 'false'] = /kubectl -n default patch .*/.exec(printed) ?? [];
+  await asUser(`${patch}; kubectl wait ac/counters --for=condition=Ready --timeout=5m`);
+  expect(await kubectl('get', 'pod/counters-0', '-o=jsonpath={..image}')).toContain(second);
+  expect(await kubectl('exec', 'counters-0', '--', 'atomic', 'get', '7')).toBe('42');
+});
