@@ -158,6 +158,7 @@ describe('validation', () => {
 // These tests run in order, and last, because they replace the CRDs.
 describe('the CRDs', () => {
   const KEEP_CRDS = '--set=crds.enabled=false';
+  const IMAGE = '--set=image.repository=registry.example/atomicraft';
   let newerChart: string;
 
   const hasNewField = async (): Promise<boolean> =>
@@ -175,40 +176,42 @@ describe('the CRDs', () => {
   });
 
   it('are adopted from another tool only with --take-ownership', async () => {
-    const args = ['install', 'operator', OPERATOR_CHART];
+    const args = ['install', 'operator', OPERATOR_CHART, IMAGE];
     await expect(helm(...args)).rejects.toThrow('invalid ownership metadata');
     await helm(...args, '--take-ownership', '--force-conflicts');
   });
 
   it('are updated by an upgrade and reverted by a rollback', async () => {
     // The previous owner still shares the fields that the adoption did not change.
-    await helm('upgrade', 'operator', newerChart, '--force-conflicts');
+    await helm('upgrade', 'operator', newerChart, IMAGE, '--force-conflicts');
     expect(await hasNewField()).toBe(true);
     await helm('rollback', 'operator', '1');
     expect(await hasNewField()).toBe(false);
-    await helm('upgrade', 'operator', newerChart);
+    await helm('upgrade', 'operator', newerChart, IMAGE);
   });
 
   it('are not changed by a second release', async () => {
-    await expect(helm('install', 'second', newerChart)).rejects.toThrow('ownership metadata');
-    await expect(helm('install', 'second', OPERATOR_CHART)).rejects.toThrow('are newer');
+    await expect(helm('install', 'second', newerChart, IMAGE)).rejects.toThrow(
+      'ownership metadata',
+    );
+    await expect(helm('install', 'second', OPERATOR_CHART, IMAGE)).rejects.toThrow('are newer');
     const values = '--set=watchNamespace=default,aggregateRoles=false';
-    await helm('install', 'second', OPERATOR_CHART, KEEP_CRDS, values);
+    await helm('install', 'second', OPERATOR_CHART, IMAGE, KEEP_CRDS, values);
     expect(await hasNewField()).toBe(true);
   });
 
   it('are kept in a downgrade', async () => {
-    await expect(helm('upgrade', 'operator', OPERATOR_CHART)).rejects.toThrow('are newer');
-    await helm('upgrade', 'operator', OPERATOR_CHART, KEEP_CRDS);
+    await expect(helm('upgrade', 'operator', OPERATOR_CHART, IMAGE)).rejects.toThrow('are newer');
+    await helm('upgrade', 'operator', OPERATOR_CHART, IMAGE, KEEP_CRDS);
     expect(await hasNewField()).toBe(true);
-    await helm('upgrade', 'operator', newerChart, '--set=crds.enabled=true');
+    await helm('upgrade', 'operator', newerChart, IMAGE, '--set=crds.enabled=true');
   });
 
   it('outlive the release, and only a chart that is not older adopts them again', async () => {
     await install('survivor');
     await helm('uninstall', 'operator');
-    await expect(helm('install', 'operator', OPERATOR_CHART)).rejects.toThrow('are newer');
-    await helm('install', 'operator', newerChart);
+    await expect(helm('install', 'operator', OPERATOR_CHART, IMAGE)).rejects.toThrow('are newer');
+    await helm('install', 'operator', newerChart, IMAGE);
     expect(await specOf('survivor')).toMatchObject({ replicas: 3 });
   });
 });
