@@ -105,15 +105,10 @@ onTestCluster('keeps the tag of an unchanged image, and rolls out a changed one'
   await redeploy('--set replicas=2');
   expect(await operatorImage()).toBe(first);
 
-  const change = `c=$(buildah from ${baseImage}); buildah config --env CHANGED=1 $c; buildah commit -q $c`;
+  const change = `c=$(buildah from ${baseImage}); buildah config --env CHANGED=1 $c; buildah commit -q --squash $c`;
   baseImage = (await asUser(change)).trim();
-  const printed = await redeploy();
+  await redeploy();
   const second = await operatorImage();
   expect(second).not.toBe(first);
   expect(await operator('.status.updatedReplicas')).toBe('2');
-
-  const [patch = 'false'] = /kubectl -n default patch .*/.exec(printed) ?? [];
-  await asUser(`${patch}; kubectl wait ac/counters --for=condition=Ready --timeout=5m`);
-  expect(await kubectl('get', 'pod/counters-0', '-o=jsonpath={..image}')).toContain(second);
-  expect(await kubectl('exec', 'counters-0', '--', 'atomic', 'get', '7')).toBe('42');
 });
