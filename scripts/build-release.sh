@@ -12,7 +12,7 @@ if [ $# -ne 2 ]; then
   echo 'usage: scripts/build-release.sh TAG IMAGE_REPOSITORY' >&2
   exit 2
 fi
-readonly TAG=$1 REPOSITORY=$2 PLACEHOLDER=ghcr.io/atomicraft/atomicraft
+readonly TAG=$1 REPOSITORY=$2 PLACEHOLDER=registry.invalid/atomicraft
 
 # The tests check that the charts, the client and the Dockerfile have this version too.
 version=$(node --print 'require("./package.json").version')
@@ -35,7 +35,9 @@ npm run --silent build:image-files
 
 cp -R helm "$work"
 cp deploy/crd.yaml deploy/operator.yaml "$release"
-find "$work/helm" "$release/operator.yaml" -type f -exec sed -i "s|$PLACEHOLDER|$REPOSITORY|g" {} +
+sed -i "s|^  repository: ''$|  repository: $REPOSITORY|" "$work/helm/atomic-operator/values.yaml"
+# The leading comment says that the file is a template.
+sed -i -e '1,/^[^#]/{/^#/d}' -e "s|$PLACEHOLDER|$REPOSITORY|g" "$release/operator.yaml"
 helm package "$work"/helm/atomic-{operator,cluster} --destination "$release"
 
 # `npm sbom --omit=dev` also omits the production dependencies that a development dependency uses

@@ -1,6 +1,6 @@
 # Image of the operator, and the default image of the servers.
 image:
-  # Image name without a tag. Required: `npm run deploy` builds the image and sets this.
+  # Image name without a tag. If it is empty, you must set it; `npm run deploy` does so.
   repository: ''
   # Image tag, and the default version of clusters. Default: the chart's appVersion.
   tag: ''

@@ -68,6 +68,8 @@ export class OperatorRelease {
       ...set.map((value) => `--set=${value}`),
       `--set-string=image.repository=${image.repository}`,
       `--set-string=image.tag=${image.tag}`,
+      // A digest from an earlier installation would override the tag.
+      '--set-string=image.digest=',
       ...extra,
     ];
     try {

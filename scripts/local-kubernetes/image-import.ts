@@ -2,10 +2,9 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeAddresses, NODES_MAX } from './addresses.ts';
-import { run } from './command.ts';
-import { daemonPid, isDaemonStarted } from './daemon.ts';
+import { isDaemonStarted } from './daemon.ts';
 import { PRODUCT_IMAGE } from './images.ts';
-import { nodeDaemon } from './node.ts';
+import { importImage, nodeDaemon, tagImage } from './node.ts';
 import { IMAGES_FOLDER } from './paths.ts';
 
 /** Written by `packImages`. */
@@ -24,14 +23,8 @@ export function productImageHash(): string {
 export async function importProductImage(reference: string, signal: AbortSignal): Promise<void> {
   for (const node of nodeAddresses(NODES_MAX)) {
     if (!isDaemonStarted(nodeDaemon(node))) continue;
-    const pid = daemonPid(nodeDaemon(node));
-    if (pid === undefined) {
-      throw new Error(`node ${node.name} is off; run: npm run cluster:on -- ${node.name}`);
-    }
-    const namespaces = `/proc/${String(pid)}/ns`;
-    const enter = [`--mount=${namespaces}/mnt`, `--pid=${namespaces}/pid_for_children`];
-    const images = [...enter, 'ctr', '--namespace=k8s.io', 'images'];
-    await run('nsenter', [...images, 'import', '--all-platforms', ARCHIVE], { signal });
-    await run('nsenter', [...images, 'tag', '--force', PRODUCT_IMAGE, reference], { signal });
+    signal.throwIfAborted();
+    await importImage(node, ARCHIVE);
+    await tagImage(node, PRODUCT_IMAGE, reference);
   }
 }

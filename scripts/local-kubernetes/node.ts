@@ -41,10 +41,21 @@ export function startNode(node: NodeAddress, programs: string): void {
 
 /** Imports an OCI or Docker image archive into the containerd of a running node. */
 export async function importImage(node: NodeAddress, archive: string): Promise<void> {
+  await imagesCommand(node, ['import', archive]);
+}
+
+/** Gives an image on a running node an additional name. */
+export async function tagImage(node: NodeAddress, image: string, name: string): Promise<void> {
+  await imagesCommand(node, ['tag', '--force', image, name]);
+}
+
+async function imagesCommand(node: NodeAddress, args: readonly string[]): Promise<void> {
   const pid = daemonPid(nodeDaemon(node));
-  if (pid === undefined) throw new Error(`cannot import ${archive}: node ${node.name} is off`);
+  if (pid === undefined) {
+    throw new Error(`node ${node.name} is off; start it with: npm run cluster:on -- ${node.name}`);
+  }
   const socket = `/proc/${String(pid)}/root/run/containerd/containerd.sock`;
-  await run('ctr', [`--address=${socket}`, '--namespace=k8s.io', 'images', 'import', archive]);
+  await run('ctr', [`--address=${socket}`, '--namespace=k8s.io', 'images', ...args]);
 }
 
 /** Returns the folder of the cgroup `path` in each hierarchy. */
