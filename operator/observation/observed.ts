@@ -60,6 +60,8 @@ export type PodRejection = {
   readonly cause: 'template' | 'quota' | 'claim';
   /** The API server's message. */
   readonly message: string;
+  /** True if the spec now has other claim settings than the StatefulSet's claim template. */
+  readonly isClaimTemplateOutdated?: boolean;
 };
 
 export type Monitored = {

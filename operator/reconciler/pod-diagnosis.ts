@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util';
+import { bytesOf } from '../api/quantity.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { apiVersionOf, type KubernetesObject } from '../controller/kubernetes-object.ts';
@@ -5,6 +7,7 @@ import type { StatefulSetObject } from '../observation/kubernetes-objects.ts';
 import type { Observation } from '../observation/observe.ts';
 import type { ClaimView, PodRejection, PodView } from '../observation/observed.ts';
 import { isTemplatePending, missingPods, outdatedPods } from '../observation/template-state.ts';
+import { claimMetadata } from '../resources/custom-metadata.ts';
 import { claimName, peerServiceName, podName } from '../resources/names.ts';
 import { CORE_EVENTS, PODS, STATEFUL_SETS } from '../resources/resource-types.ts';
 
@@ -81,19 +84,21 @@ export class PodDiagnosis {
 
   async #podRejection(
     observation: Observation,
-    { spec }: StatefulSetObject,
+    statefulSet: StatefulSetObject,
   ): Promise<PodRejection | undefined> {
     const revision = observation.statefulSet?.updateRevision;
     const [missing] = missingPods(observation);
     const ordinal = missing ?? outdatedPods(observation)[0]?.ordinal;
     if (revision === undefined || ordinal === undefined) return undefined;
     const message = await this.#cached(`revision ${revision} ${missing ?? 'complete'}`, () =>
-      this.#dryRun(observation, spec?.template ?? {}, ordinal),
+      this.#dryRun(observation, statefulSet.spec?.template ?? {}, ordinal),
     );
     if (message !== undefined && !exceedsQuota(message)) return { cause: 'template', message };
     if (missing === undefined) return undefined;
     if (message !== undefined) return { cause: 'quota', message };
-    return this.#claimRejection(observation, missing);
+    const rejection = await this.#claimRejection(observation, missing);
+    const isClaimTemplateOutdated = !hasDesiredClaimTemplate(observation, statefulSet);
+    return rejection && { ...rejection, isClaimTemplateOutdated };
   }
 
   /** The StatefulSet controller creates a pod's claim first, and reports a failure in an event. */
@@ -156,6 +161,18 @@ export class PodDiagnosis {
     this.#current.set(subject, result);
     return result.message;
   }
+}
+
+function hasDesiredClaimTemplate(
+  { name, spec: { storage }, statefulSet }: Observation,
+  { spec }: StatefulSetObject,
+): boolean {
+  const { labels, annotations } = spec?.volumeClaimTemplates?.[0]?.metadata ?? {};
+  const desired = claimMetadata(name, storage);
+  return (
+    bytesOf(statefulSet?.claimSize) === bytesOf(storage.size) &&
+    isDeepStrictEqual([labels, annotations], [desired.labels, desired.annotations])
+  );
 }
 
 /** Returns a pod like the one that the StatefulSet controller creates from this template. */

@@ -13,7 +13,10 @@ type Stall = NonNullable<Plan['stalled']>;
 export function withObstacles(observed: Observed, plan: Plan): Plan {
   const { stalled } = plan;
   if (stalled?.reason === 'QuorumLost') {
-    return { ...plan, stalled: { ...stalled, message: quote(stalled.message, obstacleOf(observed)) } };
+    return {
+      ...plan,
+      stalled: { ...stalled, message: quote(stalled.message, obstacleOf(observed)) },
+    };
   }
   if (stalled !== undefined) return plan;
   const failed = failedTemplate(observed);
@@ -68,7 +71,7 @@ function rejectedPod(observed: Observed): Stall | undefined {
   const remedies = {
     template: 'correct the spec',
     quota: 'raise the quota, or lower the resources or replicas in the spec',
-    claim: storageRemedy(observed),
+    claim: `correct the claims' labels or annotations in the spec; ${storageRemedy(observed)}`,
   };
   return { reason: 'Rejected', message: `a pod cannot be created: ${message}; ${remedies[cause]}` };
 }

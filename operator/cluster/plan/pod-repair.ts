@@ -17,7 +17,29 @@ export function planPodRepair(observed: Observed): Plan | undefined {
   const isRejected =
     podRejection !== undefined ||
     isOverdue(observed, rejectedFact(statefulSet?.updateRevision ?? ''));
-  return broken.length > 0 || isRejected ? planTemplateFor(observed, broken) : undefined;
+  if (broken.length === 0 && !isRejected) return undefined;
+  return planTemplateFor(observed, broken) ?? planClaimTemplate(observed);
+}
+
+/**
+ * Replaces a claim template whose claims are rejected. It is immutable, so the StatefulSet is
+ * deleted without its pods and then recreated from the spec (presence.ts).
+ */
+function planClaimTemplate({
+  podRejection,
+  statefulSet,
+  templateHash,
+}: Observed): Plan | undefined {
+  if (podRejection?.isClaimTemplateOutdated !== true) return undefined;
+  if (statefulSet?.templateHash !== templateHash || statefulSet.deleting) return undefined;
+  return {
+    action: { type: 'orphanPods', uid: statefulSet.uid },
+    operation: {
+      type: 'Repair',
+      message: 'recreating the StatefulSet with the new claim settings',
+    },
+    requeueAfterMs: REQUEUE_SOON_MS,
+  };
 }
 
 /** Also restarts pods that run but never elect a leader. Requires that there is no leader. */

@@ -54,7 +54,7 @@ export function storageRemedy({ name, status, claims }: Observed): string {
     ? `${immutable} keep the pods and data with kubectl delete ac/${name} --cascade=orphan, and ` +
         'create the AtomicCluster again with its previous storage settings'
     : `${immutable} run kubectl delete ac/${name} --cascade=foreground, then delete its unbound ` +
-        `claim ${claimName(name, 0)}, which holds no data, and create the AtomicCluster again`;
+        `claim ${claimName(name, 0)} if there is one (it holds no data), and create the AtomicCluster again`;
 }
 
 /** Returns the claims in use that are smaller than the desired size. */

@@ -3,13 +3,14 @@ import { RESTRICTED_CONTAINER } from '../../../operator/resources/pod-security.t
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
 import { installCrds } from '../support/install.ts';
-import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
+import { apply, kubectl, kubectlError, restrictedNamespace } from '../support/kubectl.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'corrected-spec';
 /** A quota applies to a whole namespace, so its test has its own. */
 const QUOTA_NAMESPACE = 'corrected-quota';
 const NAMESPACES = [NAMESPACE, QUOTA_NAMESPACE];
+const POLICY_KINDS = 'validatingadmissionpolicybinding,validatingadmissionpolicy';
 const TIMEOUT_MS = 600_000;
 
 const SIDECAR = {
@@ -52,6 +53,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await kubectl('delete', 'namespace', ...NAMESPACES, '--wait=true');
+  await kubectl('delete', POLICY_KINDS, NAMESPACE, '--ignore-not-found');
   await Promise.all(operators.map((operator) => operator.stop()));
 }, TIMEOUT_MS);
 
@@ -112,6 +114,19 @@ describe('a corrected spec is applied', () => {
   );
 
   it.concurrent(
+    'after an admission policy rejects one of storage.labels',
+    async () => {
+      const cluster = new ClusterUnderTest(NAMESPACE, 'policy');
+      await forbidClaimLabel(cluster);
+      await cluster.apply({ replicas: 1, storage: { labels: { team: 'typo' } } });
+      await reports(cluster, 'Stalled/True/Rejected', 'unknown team');
+      await cluster.patch({ storage: { labels: { team: 'payments' } } });
+      await cluster.ready(1);
+    },
+    TIMEOUT_MS,
+  );
+
+  it.concurrent(
     'after following the remedies for storage settings that cannot be changed',
     async () => {
       const cluster = new ClusterUnderTest(NAMESPACE, 'storage');
@@ -139,6 +154,47 @@ describe('a corrected spec is applied', () => {
     TIMEOUT_MS,
   );
 });
+
+/** Installs a policy that rejects claims with the label `team: typo`, and waits until it applies. */
+async function forbidClaimLabel(cluster: ClusterUnderTest): Promise<void> {
+  const apiVersion = 'admissionregistration.k8s.io/v1';
+  const metadata = { name: NAMESPACE };
+  const claims = {
+    apiGroups: [''],
+    apiVersions: ['v1'],
+    operations: ['CREATE'],
+    resources: ['persistentvolumeclaims'],
+  };
+  const labels = { team: 'typo' };
+  const matchConstraints = { resourceRules: [claims], objectSelector: { matchLabels: labels } };
+  const validations = [{ expression: 'false', message: 'unknown team' }];
+  await apply(
+    {
+      apiVersion,
+      kind: 'ValidatingAdmissionPolicy',
+      metadata,
+      spec: { matchConstraints, validations },
+    },
+    {
+      apiVersion,
+      kind: 'ValidatingAdmissionPolicyBinding',
+      metadata,
+      spec: { policyName: NAMESPACE, validationActions: ['Deny'] },
+    },
+  );
+  const claim = {
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { name: 'probe', namespace: NAMESPACE, labels },
+    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+  };
+  await cluster.eventually('the policy applies', async () => {
+    const error = await kubectlError(claim, 'create', '--dry-run=server', '-f', '-').catch(
+      () => '',
+    );
+    return error.includes('unknown team');
+  });
+}
 
 /**
  * Creates a cluster whose server image does not exist and adds a running sidecar to its pod. The

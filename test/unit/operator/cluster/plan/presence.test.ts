@@ -63,6 +63,19 @@ describe('planPods', () => {
   });
 });
 
+describe('a claim that is rejected', () => {
+  const rejected = (isClaimTemplateOutdated: boolean) =>
+    observed(3, {
+      pods: [pod(0), pod(1)],
+      podRejection: { cause: 'claim', message: 'unknown team', isClaimTemplateOutdated },
+    });
+
+  it('is quoted, and gets a new claim template once the spec has changed', () => {
+    expect(plan(rejected(false)).stalled?.message).toContain('unknown team');
+    expect(plan(rejected(true)).action).toEqual({ type: 'orphanPods', uid: 'set' });
+  });
+});
+
 describe('planLineage', () => {
   it('stalls when a disk has another lineage', () => {
     const pods = [pod(0), pod(1), pod(2, { report: report(2, { lineage: 'other' }) })];
