@@ -3,7 +3,7 @@ import { plan } from '../../operator/cluster/plan/plan.ts';
 import { SimulationRandom } from '../simulation/random.ts';
 import { loseDiskOf } from './faults.ts';
 import { Schedule } from './schedule.ts';
-import { FAULTY_TEMPLATES } from './templates.ts';
+import type { FAULTY_TEMPLATES } from './templates.ts';
 
 type Spec = Observed['spec'];
 
@@ -49,36 +49,37 @@ export type Mistake = {
 
 /**
  * Starts an operation, sets a faulty template at a random step and corrects it at a later one.
- * Nobody helps the operator after that. Returns the failures, and the trace if `traced` is set.
+ * No administrator intervenes after that. Returns the failures, and the trace if `traced` is set.
  */
 export function runCorrection(
   { operation, template, seed }: Mistake,
   traced = false,
 ): { readonly failures: readonly string[]; readonly trace: readonly string[] } {
   const random = new SimulationRandom(seed, `${operation} ${template}`);
-  const replicas = random.pick([1, 2, 3, 3, 5]) ?? 3;
+  const oneOf = (...values: readonly number[]): number => random.pick(values) ?? 0;
+  const replicas = oneOf(1, 2, 3, 3, 5);
   const nodeBound = random.chance(0.5);
   const schedule = new Schedule({ seed, plan, replicas, nodeBound, traced, unattended: true });
   if (operation !== 'create') schedule.settle();
   const type = random.chance(0.15) ? 'OnDelete' : 'LeaderLast';
   edit(schedule, ({ updateStrategy }) => ({ updateStrategy: { ...updateStrategy, type } }));
-  schedule.killChance = random.pick([0, 0.05]) ?? 0;
+  schedule.killChance = oneOf(0, 0.05);
   OPERATIONS[operation](schedule);
-  run(schedule, random.pick([0, random.integer(1, 20)]) ?? 0);
+  run(schedule, oneOf(0, random.integer(1, 20)));
 
   schedule.note(`  MISTAKE ${template} with ${type}`);
   edit(schedule, () => ({ version: template, hibernate: false }));
   run(schedule, random.integer(0, 20));
   if (random.chance(0.3)) deletePods(schedule, random.integer(1, replicas));
-  run(schedule, random.pick([0, random.integer(1, 40), 120]) ?? 0);
+  run(schedule, oneOf(0, random.integer(1, 40), 120));
 
   schedule.note('  CORRECTION');
   const failures: string[] = [];
   const disks = schedule.world.disks.filter(({ lost }) => !lost);
   const version = random.pick(['v1', 'v3']);
-  // OnDelete leaves pods that run alone, so only the other strategy ends with all pods updated.
   edit(schedule, () => ({ version }));
   if (type === 'OnDelete') failures.push(...awaitRunningPods(schedule));
+  // OnDelete does not restart running pods, so LeaderLast has to finish the update.
   edit(schedule, ({ updateStrategy }) => ({
     updateStrategy: { ...updateStrategy, type: 'LeaderLast' },
   }));

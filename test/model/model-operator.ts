@@ -144,14 +144,15 @@ export class ModelOperator {
     if (observed.spec.hibernate) return observed;
     const desired = world.dryRun(observed.spec.version ?? '');
     const isRejected = isTemplatePending(observed) && desired?.cause === 'template';
-    const hasRevision = observed.statefulSet?.updateRevision !== undefined;
-    const live = hasRevision ? world.dryRun(this.#cache.set?.image ?? '') : undefined;
-    const blocksRoll = live?.cause === 'template' && outdatedPods(observed).length > 0;
-    return {
-      ...observed,
-      templateRejection: isRejected ? desired.message : undefined,
-      podRejection: blocksRoll || missingPods(observed).length > 0 ? live : undefined,
-    };
+    const templateRejection = isRejected ? desired.message : undefined;
+    return { ...observed, templateRejection, podRejection: this.#podRejection(observed) };
+  }
+
+  #podRejection(observed: Omit<Observed, 'facts'>): Observed['podRejection'] {
+    if (observed.statefulSet?.updateRevision === undefined) return undefined;
+    const rejection = this.#options.world.dryRun(this.#cache.set?.image ?? '');
+    const blocksRoll = rejection?.cause === 'template' && outdatedPods(observed).length > 0;
+    return blocksRoll || missingPods(observed).length > 0 ? rejection : undefined;
   }
 
   #observe(cluster: NonNullable<Objects['cluster']>): Omit<Observed, 'facts'> {

@@ -217,12 +217,15 @@ export class Schedule {
     return quantityBytes(claimSize) < size ? 'new volumes would be too small' : undefined;
   }
 
+  #isQuorumLost(image: string): boolean {
+    return this.checker.disaster || this.checker.isLost() || this.#isHopeless(image);
+  }
+
   #unjustified({ reason, message }: NonNullable<Plan['stalled']>): string | undefined {
     const { world } = this;
     const { cluster } = world.objects;
     const image = cluster?.spec.version ?? '';
-    const lost = this.checker.disaster || this.checker.isLost() || this.#isHopeless(image);
-    if (reason === 'QuorumLost' && lost) return undefined;
+    if (reason === 'QuorumLost' && this.#isQuorumLost(image)) return undefined;
     const blamesTemplate = ['RolloutFailed', 'Rejected', 'PodFailing'].includes(reason);
     if (blamesTemplate && world.brokenImages.has(image)) return undefined;
     if (reason === 'PodFailing' && this.#hasNoFirstDisk()) return undefined;
