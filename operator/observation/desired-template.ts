@@ -8,7 +8,7 @@ import {
 } from '../resources/stateful-set.ts';
 import type { StatefulSetObject } from './kubernetes-objects.ts';
 
-export type DesiredTemplate = {
+type DesiredTemplate = {
   readonly template: PodTemplate;
   readonly templateHash: string;
   /** Names the fields of the spec that the operator rejects. */

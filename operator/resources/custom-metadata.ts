@@ -48,8 +48,8 @@ export function claimMetadataPatch(
     const former = Object.keys(live[field] ?? {}).filter(
       (key) => key === ANNOTATIONS.customKeys || recorded.includes(`${field}:${key}`),
     );
-    const wanted = { ...Object.fromEntries(former.map((key) => [key, null])), ...desired[field] };
-    const changed = Object.entries(wanted).filter(([key, value]) => live[field]?.[key] !== value);
+    const target = { ...Object.fromEntries(former.map((key) => [key, null])), ...desired[field] };
+    const changed = Object.entries(target).filter(([key, value]) => live[field]?.[key] !== value);
     return changed.length === 0 ? [] : [[field, Object.fromEntries(changed)] as const];
   });
   return changes.length === 0 ? undefined : Object.fromEntries(changes);

@@ -120,10 +120,7 @@ describe('a platform that assigns user IDs and requires digests', () => {
 
   it.each([
     [OPERATOR_CHART, { image, platformAssignedUID: true, crds: { enabled: false } }],
-    [
-      CLUSTER_CHART,
-      { test: { image: `${image.repository}@${digest}` }, pod: { platformAssignedUID: true } },
-    ],
+    [CLUSTER_CHART, { image, pod: { platformAssignedUID: true } }],
   ])('admits every pod of %s', async (chart, values) => {
     const rendered = await helm(['template', 'release', chart], values);
     expect(rendered).toContain('runAsNonRoot: true');
@@ -136,7 +133,7 @@ describe('a platform that assigns user IDs and requires digests', () => {
 
 it('the cluster chart passes a pod template on, and its test pod runs as the same user', async () => {
   const rendered = await helm(['template', 'release', CLUSTER_CHART], ALLOWED_OVERRIDES);
-  const objects = parseAllDocuments(rendered).map((document): unknown => document.toJS());
+  const objects = parseAllDocuments(rendered).map((document) => document.toJS() as unknown);
   const { securityContext } = ALLOWED_OVERRIDES.podTemplate.spec;
   expect(objects).toMatchObject([{ spec: ALLOWED_OVERRIDES }, { spec: { securityContext } }]);
 });

@@ -30,12 +30,15 @@ function only<Shape extends z.ZodRawShape>(
   shape: Shape,
   reason: string = NOT_SUPPORTED,
 ) {
-  const others = Object.fromEntries(unchecked.map((name) => [name, z.unknown().optional()]));
+  // The wide type keeps these fields from hiding the types of those in `shape`.
+  const others: object = Object.fromEntries(
+    unchecked.map((name) => [name, z.unknown().optional()]),
+  );
   return z
     .strictObject(shape, {
       error: (issue) => (issue.code === 'unrecognized_keys' ? reason : undefined),
     })
-    .extend(others as object);
+    .extend(others);
 }
 
 const matches = (pattern: string, text: string) => new RegExp(pattern).test(text);
