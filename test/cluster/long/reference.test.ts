@@ -2,11 +2,13 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { ClusterUnderTest } from '../support/cluster-under-test.ts';
+import { helm, OPERATOR_CHART } from '../support/helm.ts';
 import { installCrds } from '../support/install.ts';
 import { apply, kubectl, restrictedNamespace } from '../support/kubectl.ts';
 import { OperatorProcess } from '../support/operator-process.ts';
 
 const NAMESPACE = 'reference-test';
+const OPERATOR_NAMESPACE = 'reference-test-operator';
 const MINUTES = 60_000;
 const SERVICE_MONITOR_CRD = {
   apiVersion: 'apiextensions.k8s.io/v1',
@@ -34,6 +36,7 @@ const trio = new ClusterUnderTest(NAMESPACE, 'trio');
 const operator = new OperatorProcess('reference', [
   `--namespace=${NAMESPACE}`,
   `--lease-namespace=${NAMESPACE}`,
+  `--pod-namespace=${OPERATOR_NAMESPACE}`,
 ]);
 let hasOwnMonitorCrd = false;
 
@@ -49,6 +52,13 @@ const podUids = (): Promise<readonly string[]> =>
 const podsOf = (selector: string): Promise<string> =>
   single.kubectl('get', 'pods', '-l', selector, '-o=jsonpath={.items[*].metadata.name}');
 
+/** Returns the `matchLabels` of a selector in the NetworkPolicy, in the syntax of kubectl. */
+async function policySelector(path: string): Promise<string> {
+  const labels = await field('netpol/single', `${path}.matchLabels`);
+  const pairs = Object.entries(JSON.parse(labels) as Record<string, string>);
+  return pairs.map((pair) => pair.join('=')).join(',');
+}
+
 const isDeleted = (cluster: ClusterUnderTest, object: string): Promise<void> =>
   cluster.eventually(`${object} is deleted`, async () => (await uid(object)) === '');
 
@@ -63,7 +73,7 @@ async function change(cluster: ClusterUnderTest, spec: object): Promise<void> {
 
 beforeAll(async () => {
   await installCrds();
-  await apply(restrictedNamespace(NAMESPACE));
+  await apply(restrictedNamespace(NAMESPACE), restrictedNamespace(OPERATOR_NAMESPACE));
   const crd = `crd/${SERVICE_MONITOR_CRD.metadata.name}`;
   hasOwnMonitorCrd = (await uid(crd)) === '';
   if (hasOwnMonitorCrd) await apply(SERVICE_MONITOR_CRD);
@@ -88,7 +98,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await operator.stop();
-  await kubectl('delete', 'namespace', NAMESPACE);
+  await kubectl('delete', 'namespace', NAMESPACE, OPERATOR_NAMESPACE);
   if (hasOwnMonitorCrd) await kubectl('delete', 'crd', SERVICE_MONITOR_CRD.metadata.name);
 }, 5 * MINUTES);
 
@@ -144,13 +154,33 @@ describe('a change of the spec', () => {
     expect(await field('svc/single', '.spec.type')).toBe('ClusterIP');
   });
 
-  it('restricts the sources of the NetworkPolicy to its own pods, and lifts that', async () => {
+  it("restricts the NetworkPolicy to the cluster's pods", async () => {
     await change(single, { networkPolicy: { allowedSources: [] } });
-    for (const path of ['.spec', '.spec.ingress[0].from[0]']) {
-      const labels = await field('netpol/single', `${path}.podSelector.matchLabels`);
-      const pairs = Object.entries(JSON.parse(labels) as Record<string, string>);
-      expect(await podsOf(pairs.map((pair) => pair.join('=')).join(','))).toBe('single-0');
+    for (const path of ['.spec.podSelector', '.spec.ingress[0].from[0].podSelector']) {
+      expect(await podsOf(await policySelector(path))).toBe('single-0');
     }
+  });
+
+  it("lets the pods of the operator's chart through the NetworkPolicy", async () => {
+    const [repository = '', tag = ''] = PRODUCT_IMAGE.split(':');
+    // This release only provides a pod: the namespace that it watches has no clusters.
+    const values = [
+      `--set=image.repository=${repository},image.tag=${tag}`,
+      `--set=watchNamespace=${OPERATOR_NAMESPACE},crds.enabled=false,aggregateRoles=false`,
+    ];
+    await helm('install', 'any-name', OPERATOR_CHART, '-n', OPERATOR_NAMESPACE, ...values);
+    const namespaces = await policySelector('.spec.ingress[0].from[1].namespaceSelector');
+    expect(await kubectl('get', 'ns', '-l', namespaces, '-o=name')).toBe(
+      `namespace/${OPERATOR_NAMESPACE}`,
+    );
+    const pods = await policySelector('.spec.ingress[0].from[1].podSelector');
+    await single.eventually("the operator's pod is selected", async () => {
+      return (await kubectl('get', 'pods', '-n', OPERATOR_NAMESPACE, '-l', pods, '-o=name')) !== '';
+    });
+    await helm('uninstall', 'any-name', '-n', OPERATOR_NAMESPACE);
+  });
+
+  it('opens the NetworkPolicy again when allowedSources is removed', async () => {
     await change(single, { networkPolicy: { allowedSources: null } });
     expect(await field('netpol/single', '.spec.ingress[0].from')).toBe('');
   });
@@ -232,8 +262,10 @@ describe('a cluster of three', () => {
     await trio.kubectl('exec', 'trio-2', '--', 'rm', '-rf', '/data/atomic');
     await trio.kill('trio-2', 'KILL');
     await trio.eventually('the loss is reported', async () => /is Manual/.test(await message()));
-    const { members = [] } = await trio.status();
-    expect(members[2]).toMatchObject({ state: 'DiskLost', votes: true });
+    await trio.eventually('the member is a voter without a disk', async () => {
+      const member = (await trio.status()).members?.[2];
+      return member?.state === 'DiskLost' && member.votes;
+    });
     await trio.patch({ storage: { onMemberDiskLoss: 'Replace' } });
     await trio.replaced(2, before);
   });
