@@ -129,7 +129,7 @@ describe('a new cluster', () => {
 
   it('holds at most mapEntriesMax counters', async () => {
     await single.operation('single-0', 'exchange', '2', '7');
-    await expect(single.client('single-0', 'exchange', '3', '7')).rejects.toThrow('map is full');
+    await expect(single.operation('single-0', 'exchange', '3', '7')).rejects.toThrow('map is full');
     expect(await single.operation('single-0', 'exchange', '2', '8')).toBe('7');
   });
 
@@ -235,6 +235,11 @@ describe('a deleted cluster', () => {
 describe('a cluster of three', () => {
   const message = async (): Promise<string> => (await trio.status()).operation?.message ?? '';
 
+  async function wipeDisk(pod: string): Promise<void> {
+    await trio.kubectl('exec', pod, '--', 'rm', '-rf', '/data/atomic');
+    await trio.kill(pod, 'KILL');
+  }
+
   beforeAll(() => trio.ready(3), 10 * MINUTES);
 
   it('updates only the pods that are deleted if the strategy is OnDelete', async () => {
@@ -257,26 +262,33 @@ describe('a cluster of three', () => {
   });
 
   it('only reports a lost disk while onMemberDiskLoss is Manual', async () => {
-    const before = await trio.incarnation(2);
     await change(trio, { storage: { onMemberDiskLoss: 'Manual' } });
-    await trio.kubectl('exec', 'trio-2', '--', 'rm', '-rf', '/data/atomic');
-    await trio.kill('trio-2', 'KILL');
+    await wipeDisk('trio-2');
     await trio.eventually('the loss is reported', async () => /is Manual/.test(await message()));
     await trio.eventually('the member is a voter without a disk', async () => {
       const member = (await trio.status()).members?.[2];
       return member?.state === 'DiskLost' && member.votes;
     });
-    await trio.patch({ storage: { onMemberDiskLoss: 'Replace' } });
-    await trio.replaced(2, before);
+    await trio.patch({ storage: { onMemberDiskLoss: 'Replace' }, replicas: 2 });
+    await trio.ready(2);
   });
 
   it('deletes the volume of a removed member after quarantineTTL', async () => {
-    await trio.scale(2);
     await trio.eventually('the volume is quarantined', async () => {
       return (await field('pvc/data-trio-2', '.metadata.annotations')).includes('quarantined-at');
     });
     await trio.patch({ storage: { retention: { quarantineTTL: '1s' } } });
     await isDeleted(trio, 'pvc/data-trio-2');
     expect(await uid('pvc/data-trio-1')).not.toBe('');
+  });
+
+  it('only reports a lost majority while disasterRecovery.mode is Disabled', async () => {
+    const recoveries = () => trio.kubectl('get', 'acr', '-o=name');
+    await change(trio, { disasterRecovery: { mode: 'Disabled', quorumLossGracePeriod: '1s' } });
+    await wipeDisk('trio-1');
+    await trio.conditionIs('RecoveryRequired', 'True/MajorityLost');
+    expect(await recoveries()).toBe('');
+    await trio.patch({ disasterRecovery: { mode: 'PlanOnly' } });
+    await trio.eventually('a recovery exists', async () => (await recoveries()) !== '');
   });
 });
