@@ -129,7 +129,11 @@ describe('a new cluster', () => {
 
   it('holds at most mapEntriesMax counters', async () => {
     await single.operation('single-0', 'exchange', '2', '7');
-    await expect(single.operation('single-0', 'exchange', '3', '7')).rejects.toThrow('map is full');
+    // The client retries until its timeout, and may not find the leader within a short one.
+    await single.eventually('a third counter is rejected', async () => {
+      const output = await single.client('single-0', 'exchange', '3', '7').catch(String);
+      return output.includes('map is full');
+    });
     expect(await single.operation('single-0', 'exchange', '2', '8')).toBe('7');
   });
 
