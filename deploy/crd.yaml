@@ -342,7 +342,7 @@ spec:
                       properties:
                         hosts:
                           default: Preferred
-                          description: "Required: one member per node; further members stay Pending and do not vote. Preferred: members share a node only if the scheduler finds no better place."
+                          description: "Required: one member per node; further members stay Pending and do not vote. On a running cluster it takes effect once the voters can run on different nodes. Preferred: members share a node only if the scheduler finds no better place."
                           type: string
                           enum:
                             - Preferred
@@ -1448,7 +1448,7 @@ spec:
                   description: Number of participating members.
                   type: integer
                 updatedReplicas:
-                  description: Number of pods at the current revision.
+                  description: Number of pods that have the template of the spec.
                   type: integer
                 voters:
                   description: Number of voters.

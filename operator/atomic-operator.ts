@@ -22,6 +22,7 @@ import { WorkQueue } from './controller/work-queue.ts';
 import type { OperatorOptions } from './flags.ts';
 import { GuardCheck } from './recovery/guard-check.ts';
 import { LABELS, OPERATOR } from './resources/names.ts';
+import { PODS } from './resources/resource-types.ts';
 
 const CONTROLLER = 'atomiccluster';
 /** Maximum backoff for a cluster whose reconciliation keeps failing. */
@@ -159,10 +160,16 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
     const key = object === undefined ? undefined : clusterKeyOf(object);
     if (key !== undefined) queue.add(key);
   };
+  const onPodChange = (key: string, change: Change<KubernetesObject>): void => {
+    const { old, current } = change;
+    if (old !== undefined && old.metadata.uid !== current?.metadata.uid) stores.podDeleted(old);
+    enqueueOwner(key, change);
+  };
   return [
     reflect(ATOMIC_CLUSTER, stores.clusters, {
       ...inNamespace,
       onChange: (key, change) => {
+        if (change.current === undefined) stores.clusterDeleted(key);
         if (needsReconcile(change)) queue.add(key);
       },
     }),
@@ -174,11 +181,13 @@ function reflectorsOf(components: Components): readonly Reflector<KubernetesObje
         if (key !== undefined && needsReconcile(change)) queue.add(key);
       },
     }),
-    ...stores
-      .owned()
-      .map(({ type, store }) =>
-        reflect(type, store, { ...inNamespace, labelSelector: MANAGED, onChange: enqueueOwner }),
-      ),
+    ...stores.owned().map(({ type, store }) =>
+      reflect(type, store, {
+        ...inNamespace,
+        labelSelector: MANAGED,
+        onChange: type === PODS ? onPodChange : enqueueOwner,
+      }),
+    ),
     ...stores.clusterWide().map(({ type, store }) => reflect(type, store, {})),
   ];
 }

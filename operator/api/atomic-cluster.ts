@@ -341,6 +341,7 @@ export const atomicClusterSpecSchema = z
               .meta({
                 description:
                   'Required: one member per node; further members stay Pending and do not vote. ' +
+                  'On a running cluster it takes effect once the voters can run on different nodes. ' +
                   'Preferred: members share a node only if the scheduler finds no better place.',
               }),
             zones: z
@@ -508,7 +509,7 @@ export const atomicClusterStatusSchema = z
     updatedReplicas: z
       .int()
       .optional()
-      .meta({ description: 'Number of pods at the current revision.' }),
+      .meta({ description: 'Number of pods that have the template of the spec.' }),
     voters: z.int().optional().meta({ description: 'Number of voters.' }),
     leader: z.string().max(63).optional().meta({ description: "Name of the leader's pod." }),
     term: z.int().optional().meta({ description: "The leader's term." }),
@@ -521,18 +522,12 @@ export const atomicClusterStatusSchema = z
       .int()
       .optional()
       .meta({ description: 'Log index of the current configuration.' }),
-    version: z
-      .string()
-      .max(128)
-      .optional()
-      .meta({
-        description: 'Last version that was fully rolled out; used if spec.version is unset.',
-      }),
-    imageDigest: z
-      .string()
-      .max(71)
-      .optional()
-      .meta({ description: 'Image digest that belongs to version, if the image is pinned by one.' }),
+    version: z.string().max(128).optional().meta({
+      description: 'Last version that was fully rolled out; used if spec.version is unset.',
+    }),
+    imageDigest: z.string().max(71).optional().meta({
+      description: 'Image digest that belongs to version, if the image is pinned by one.',
+    }),
     selector: z.string().max(1024).optional().meta({ description: 'Label selector of the pods.' }),
     endpoint: z
       .string()
@@ -608,3 +603,4 @@ export const atomicClusterStatusSchema = z
 export type AtomicClusterSpec = z.output<typeof atomicClusterSpecSchema>;
 export type AtomicClusterStatus = z.output<typeof atomicClusterStatusSchema>;
 export type MemberState = z.output<typeof memberSchema>;
+export type Termination = NonNullable<MemberState['lastTermination']>;

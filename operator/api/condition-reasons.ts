@@ -4,14 +4,21 @@
  */
 export const CONDITIONS = {
   Ready: {
-    meaning: 'A leader is serving, and every member participates and matches the spec.',
+    meaning:
+      'A leader serves reads and writes, every member is ready and participates, and the number of ' +
+      'members, their pods and their volumes match the spec.',
     reasons: {
       Running: 'The cluster matches the spec.',
       Creating: 'The group does not exist yet.',
       Scaling: 'Members are being added or removed.',
       Rolling: 'Members are being restarted with a new version or settings.',
       Replacing: 'A member that lost its disk is being replaced.',
-      MembersMissing: 'Some members are not participating.',
+      Growing: 'Volumes are being expanded.',
+      MembersMissing: 'Some members are not ready or not participating; the message says why.',
+      DiskFull: 'The disk of a member is full: increase spec.storage.size.',
+      ReadOnly: 'The leader is in read-only mode.',
+      TLSNotReady: 'The certificate cannot be used; see the TLSReady condition.',
+      SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node.',
       NoLeader: 'No leader is confirmed by a quorum.',
       QuorumLost:
         'A majority of the members has been unavailable for longer than the grace period.',
@@ -26,6 +33,8 @@ export const CONDITIONS = {
     meaning: 'A leader has just been confirmed by a quorum: reads and writes are served.',
     reasons: {
       Leader: 'A leader served a linearizable read.',
+      DiskFull: "The leader's disk is full: reads are served, but writes are rejected.",
+      ReadOnly: 'The leader is in read-only mode: reads are served, but writes are rejected.',
       NoLeader: 'No leader is confirmed by a quorum.',
       Creating: 'The group does not exist yet.',
       Hibernated: 'spec.hibernate has stopped the pods.',
@@ -33,10 +42,12 @@ export const CONDITIONS = {
     },
   },
   Degraded: {
-    meaning: 'The group tolerates fewer failures than its desired size should allow.',
+    meaning:
+      'A voter is missing, or the group tolerates fewer failures than its desired size allows.',
     reasons: {
       AllMembersParticipate: 'Every voter is participating.',
       MembersMissing: 'Some voters are not participating.',
+      TooFewVoters: 'Every voter is participating, but there are fewer than desired.',
       ToleranceZero:
         'A group of one or two voters tolerates no failure by design; the status is False.',
       NoLeader: 'No leader is confirmed by a quorum.',
@@ -50,17 +61,18 @@ export const CONDITIONS = {
     reasons: {
       Converged: 'The observed state matches the desired state.',
       Operation: 'An operation is in progress; see status.operation.',
-      Waiting: 'An operation is waiting for a precondition; the message names it.',
+      Waiting: 'The cluster does not match the spec yet; the message says what is missing.',
       Paused: 'spec.paused is set.',
       Stalled: "The operator needs an administrator's intervention.",
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   Stalled: {
     meaning: "The operator cannot continue without an administrator's intervention (kstatus).",
     reasons: {
       Progressing: 'Reconciliation is not blocked.',
-      SpecInvalid:
-        'The operator rejects a pod override, label or annotation; the pods keep their template.',
+      SpecInvalid: 'The operator rejects a field, which the message names; the pods keep their template.',
+      SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node and cannot be moved.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
       LineageInconsistent: 'Members belong to different clusters or lineages.',
       RolloutFailed: 'The new template failed and was rolled back; the message gives the cause.',
@@ -73,6 +85,7 @@ export const CONDITIONS = {
       OperatorConflict: 'Another operator has claimed this cluster.',
       ForeignObject: 'An object with a name that the cluster needs has another owner.',
       Rejected: 'Kubernetes rejected an object that the spec requires.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   QuorumLost: {
@@ -84,6 +97,7 @@ export const CONDITIONS = {
       WithinGracePeriod: 'No leader is known, but the grace period has not expired.',
       Hibernated: 'spec.hibernate has stopped the pods.',
       Creating: 'The group does not exist yet.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   RecoveryRequired: {
@@ -99,6 +113,7 @@ export const CONDITIONS = {
       PlanReady: 'A plan is waiting for approval; the message names it.',
       Running: 'An approved recovery is in progress; the message gives its name and state.',
       ReadOnly: 'The group is read-only until an administrator chooses Reopen or RollBack.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   LineageConsistent: {
@@ -113,14 +128,14 @@ export const CONDITIONS = {
     meaning: 'All pods run the template that the spec defines.',
     reasons: {
       UpToDate: 'All pods run the current revision.',
-      Outdated: 'Some pods run an older revision.',
+      Outdated: 'Some pods are missing or run an older revision.',
       SpecInvalid: 'The operator rejects the spec; the previous revision is active.',
       RolledBack: 'The last revision failed; the previous revision is active.',
       Unknown: 'The StatefulSet controller has not observed the StatefulSet yet.',
     },
   },
   StorageReady: {
-    meaning: 'Every member has a volume of the desired size.',
+    meaning: 'Every member has a usable volume of the desired size with free space.',
     reasons: {
       Bound: 'All volumes are bound.',
       Pending: 'Some volumes are not bound yet.',
@@ -129,14 +144,34 @@ export const CONDITIONS = {
       ExpansionRejected:
         'Kubernetes rejected a volume expansion: the storage class must allow it and the ' +
         'quota must suffice.',
+      DiskFull: 'The disk of a member is full: increase spec.storage.size.',
+      Lost: 'A volume, or the node that it is bound to, is gone.',
+      Corrupt: 'A server cannot start from its disk.',
       Unknown: 'No volume could be observed.',
     },
   },
+  OutOfResources: {
+    meaning:
+      'A member was terminated for lack of resources within the last hour, and its pod template ' +
+      'has not changed since. The message gives the remedy.',
+    reasons: {
+      NoTermination: 'No such termination was observed.',
+      OOMKilled: 'A container ran out of memory.',
+      Evicted: 'The kubelet evicted a pod.',
+      Preempted: 'A pod with a higher priority displaced a pod.',
+      Unknown: 'The operator could not observe the cluster.',
+    },
+  },
   SpreadDegraded: {
-    meaning: 'The failure of a single node would break the quorum.',
+    meaning:
+      'The failure of a single node would break the quorum, or a required spread is not satisfied.',
     reasons: {
       Spread: 'No node runs so many voters that its failure would break the quorum.',
+      ToleranceZero: 'A group of one or two voters tolerates no failure, wherever they run.',
       OneNode: 'One node runs so many voters that its failure would break the quorum.',
+      SharedNode: 'spread.hosts: Required is not applied, because voters share a node.',
+      Unschedulable: 'A pod stays Pending because no node satisfies the required spread.',
+      Unknown: 'The voters are not known, because there is no leader.',
     },
   },
   TLSReady: {
@@ -171,14 +206,16 @@ export const CONDITIONS = {
     reasons: {
       Paused: 'The operator only updates the status.',
       Active: 'The operator reconciles the cluster.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
   Hibernated: {
     meaning: 'The pods are stopped; disks and membership are kept.',
     reasons: {
       Hibernated: 'All pods have terminated.',
-      Hibernating: 'Pods are terminating.',
-      Awake: 'The cluster is running.',
+      Hibernating: 'Some pods have not stopped yet.',
+      Awake: 'spec.hibernate is not set.',
+      Unknown: 'The operator could not observe the cluster.',
     },
   },
 } as const satisfies Conditions;

@@ -200,7 +200,9 @@ function namespaceOf({ metadata }: KubernetesObject): string {
 }
 
 function nameOf({ metadata }: KubernetesObject, suffix: string): string {
-  return `${metadata.name.slice(0, NAME_LENGTH_MAX - suffix.length - 1)}.${suffix}`;
+  const prefix = metadata.name.slice(0, NAME_LENGTH_MAX - suffix.length - 1);
+  // Each label of a name must end in a letter or digit, also after truncation.
+  return `${prefix.replace(/[-.]+$/, '')}.${suffix}`;
 }
 
 /** Truncates text to at most `bytesMax` bytes of UTF-8, at a character boundary. */

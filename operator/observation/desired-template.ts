@@ -6,13 +6,16 @@ import {
   type PodSource,
   type PodTemplate,
 } from '../resources/stateful-set.ts';
-import type { StatefulSetObject } from './kubernetes-objects.ts';
+import { mustDeferHostSpread, withPreferredHosts } from './host-spread.ts';
+import type { ClusterObjects } from './kubernetes-objects.ts';
 
 type DesiredTemplate = {
   readonly template: PodTemplate;
   readonly templateHash: string;
   /** Names the fields of the spec that the operator rejects. */
-  readonly specRejection: string | undefined;
+  readonly specRejection?: string;
+  /** True if the template omits `spread.hosts: Required` for now. */
+  readonly hostSpreadDeferred?: boolean;
 };
 
 /**
@@ -21,13 +24,11 @@ type DesiredTemplate = {
  */
 export function desiredTemplate(
   source: PodSource,
-  statefulSet: StatefulSetObject | undefined,
+  objects: ClusterObjects,
 ): DesiredTemplate {
   const specRejection = overrideRejection(source.spec);
-  if (specRejection === undefined) {
-    const template = podTemplate(source);
-    return { template, templateHash: templateHash(template), specRejection };
-  }
+  if (specRejection === undefined) return acceptedTemplate(source, objects);
+  const { statefulSet } = objects;
   const { metadata, spec } = statefulSet?.spec?.template ?? {};
   const { labels = {}, annotations = {} } = metadata ?? {};
   // The planner creates no StatefulSet from a rejected spec, but volumes must remain readable.
@@ -40,4 +41,14 @@ export function desiredTemplate(
     templateHash: statefulSet?.metadata.annotations?.[ANNOTATIONS.template] ?? '',
     specRejection,
   };
+}
+
+function acceptedTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
+  const template = podTemplate(source);
+  const hash = templateHash(template);
+  // A template that failed keeps its hash while the rollback moves pods, so it is not retried.
+  const hasFailed = hash === objects.cluster.status?.failedTemplate;
+  if (hasFailed || !mustDeferHostSpread(objects, source.spec)) return { template, templateHash: hash };
+  const deferred = podTemplate({ ...source, spec: withPreferredHosts(source.spec) });
+  return { template: deferred, templateHash: templateHash(deferred), hostSpreadDeferred: true };
 }

@@ -36,6 +36,7 @@ export function groupView(cluster: ClusterName, status: ReplicaStatus): GroupVie
     commitIndex: status.committedIndex,
     configurationIndex: status.committedConfigurationIndex,
     stable: committed && status.outgoingPeers.length === 0,
+    readOnly: status.readonly,
     fence: status.fence,
     voters: peers.map((peer) => voterView(cluster, status, peer)),
     learners: followers

@@ -25,6 +25,7 @@ type TemplateMeta = Pick<ObjectMeta, 'labels' | 'annotations'>;
 
 export type PodSpec = {
   readonly nodeName?: string;
+  readonly affinity?: object;
   readonly containers?: readonly Container[];
   readonly volumes?: readonly {
     readonly name: string;
@@ -36,6 +37,7 @@ type Container = {
   readonly name: string;
   readonly image?: string;
   readonly args?: readonly string[];
+  readonly resources?: { readonly limits?: { readonly memory?: string } };
 };
 
 export type PodObject = KubernetesObject & {
@@ -49,7 +51,9 @@ export type PodObject = KubernetesObject & {
     readonly conditions?: readonly {
       readonly type: string;
       readonly status: string;
+      readonly reason?: string;
       readonly message?: string;
+      readonly lastTransitionTime?: string;
     }[];
     readonly initContainerStatuses?: readonly ContainerStatus[];
     readonly containerStatuses?: readonly ContainerStatus[];
@@ -62,9 +66,16 @@ export type ContainerStatus = {
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
     readonly running?: object;
-    readonly terminated?: { readonly exitCode: number; readonly message?: string };
+    readonly terminated?: ContainerExit;
   };
-  readonly lastState?: { readonly terminated?: object };
+  readonly lastState?: { readonly terminated?: ContainerExit };
+};
+
+type ContainerExit = {
+  readonly exitCode: number;
+  readonly reason?: string;
+  readonly message?: string;
+  readonly finishedAt?: string | null;
 };
 
 type ClaimSpec = {
@@ -142,10 +153,14 @@ export type ClusterObjects = {
   readonly cluster: AtomicClusterObject;
   readonly statefulSet: StatefulSetObject | undefined;
   readonly pods: readonly PodObject[];
+  /** Deleted pods that were terminated for lack of resources; the last one of each name. */
+  readonly terminatedPods?: readonly PodObject[];
   readonly claims: readonly ClaimObject[];
   /** Volumes by name; undefined in a single-namespace installation, which may not read them. */
   readonly volumes: Pick<ReadonlyMap<string, VolumeObject>, 'get'> | undefined;
   readonly nodes: HostNames | undefined;
+  /** Counts the nodes without a taint that repels pods; returns 0 if nodes may not be read. */
+  readonly countSchedulableNodes?: () => number;
   /** Nodes by object name, by which pods refer to them. */
   readonly nodesByName: Pick<ReadonlyMap<string, NodeObject>, 'get'> | undefined;
 };

@@ -8,6 +8,7 @@ import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
 import type { DiskCorruption, Observed, PodView } from './observed.ts';
+import { terminationsOf, withCauses } from './pod-causes.ts';
 import { desiredTls, transportOf } from './pod-tls.ts';
 import type { Replicas } from './replicas.ts';
 
@@ -49,7 +50,7 @@ export async function observe(
   const status = cluster.status ?? {};
   const tls = desiredTls(objects, spec, certificate);
   const source = { namespace, name, spec, image: image(spec, status), tls };
-  const desired = desiredTemplate(source, objects.statefulSet);
+  const desired = desiredTemplate(source, objects);
   const servers = await queryServers(objects, replicas);
   const observation: Observation = {
     namespace,
@@ -66,7 +67,8 @@ export async function observe(
     deleting: deletionTimestamp !== undefined,
     adoptClusterId: annotations?.[ANNOTATIONS.adoptClusterId],
     statefulSet: statefulSetView(objects.statefulSet),
-    pods: podViews(objects, servers, now),
+    pods: podViews(objects, servers, spec, now),
+    terminations: terminationsOf(objects),
     claims: objects.claims
       .flatMap((claim) => claimView(objects, claim) ?? [])
       .sort((a, b) => a.ordinal - b.ordinal),
@@ -140,22 +142,26 @@ function byLineage(a: string, b: string): number {
 function podViews(
   { cluster, pods }: ClusterObjects,
   { statuses, corruptions }: Servers,
+  spec: Observed['spec'],
   now: Date,
 ): readonly PodView[] {
   const { name, namespace = '' } = cluster.metadata;
   const clusterName: ClusterName = { namespace, name };
   return pods
-    .flatMap((pod) => podView(name, pod, now) ?? [])
-    .map((view) => {
+    .flatMap((pod) => {
+      const view = podView(name, pod, now);
+      if (view === undefined) return [];
       const status = statuses.get(view.ordinal);
       const corruption = corruptions.get(view.ordinal);
       const problem = corruption && `its disk cannot be used: ${corruption.reason}`;
-      return {
+      const reported = {
         ...view,
         corruption,
         problem: view.problem ?? problem,
         report: status && memberReport(clusterName, status),
+        diskFull: status?.diskFull,
       };
+      return [withCauses(reported, pod, spec)];
     })
     .sort((a, b) => a.ordinal - b.ordinal);
 }

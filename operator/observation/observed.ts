@@ -1,5 +1,5 @@
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
-import type { AtomicClusterSpec, AtomicClusterStatus } from '../api/atomic-cluster.ts';
+import type { AtomicClusterSpec, AtomicClusterStatus, Termination } from '../api/atomic-cluster.ts';
 import type { Transport } from '../resources/tls.ts';
 import type { CertificateView } from './pod-tls.ts';
 
@@ -15,6 +15,8 @@ export type Observed = {
   readonly adoptClusterId: string | undefined;
   /** Hash of the desired pod template. */
   readonly templateHash: string;
+  /** True if that template omits `spread.hosts: Required` for now (see host-spread.ts). */
+  readonly hostSpreadDeferred?: boolean;
   /** Names the fields of the spec that the operator rejects. The template then stays as it is. */
   readonly specRejection?: string | undefined;
   /** What the members' gRPC ports accept. Default: plaintext. */
@@ -25,6 +27,8 @@ export type Observed = {
   readonly podRejection?: PodRejection | undefined;
   readonly statefulSet: StatefulSetView | undefined;
   readonly pods: readonly PodView[];
+  /** The last termination for lack of resources that a current or deleted pod shows, by ordinal. */
+  readonly terminations?: ReadonlyMap<number, Termination>;
   readonly claims: readonly ClaimView[];
   /** The group as reported by a quorum-confirmed leader; undefined if there is none. */
   readonly group: GroupView | undefined;
@@ -105,6 +109,12 @@ export type PodView = {
   readonly report: MemberReport | undefined;
   /** Set if the server responds but cannot start from its disk. */
   readonly corruption: DiskCorruption | undefined;
+  /** True if the server reports a full disk, or is down after it exited because of one. */
+  readonly diskFull?: boolean | undefined;
+  /** True if the scheduler cannot place the pod because of `spec.disruption.spread`. */
+  readonly violatesSpread?: boolean;
+  /** Kubernetes' reason for terminating the pod, such as an eviction. */
+  readonly disruption?: string | undefined;
 };
 
 /** Describes a disk from which a server cannot start. */
@@ -160,6 +170,8 @@ export type GroupView = {
   readonly configurationIndex: number;
   /** True if the configuration is committed and not joint. */
   readonly stable: boolean;
+  /** True if the leader is in read-only mode. */
+  readonly readOnly?: boolean;
   readonly fence: number;
   readonly voters: readonly VoterView[];
   /** Members outside the configuration that the leader is catching up. */

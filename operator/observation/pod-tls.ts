@@ -16,6 +16,10 @@ export function isCertificateReason(reason: string): reason is CertificateView['
   return [...UNUSABLE, ...USABLE].some((one) => one === reason);
 }
 
+export function isUsable(certificate: CertificateView | undefined): boolean {
+  return USABLE.some((reason) => reason === certificate?.reason);
+}
+
 /**
  * Returns the desired TLS settings of the pods. While some pods use plaintext, the others must
  * accept both, so a running group migrates in two rolling restarts. An unusable Secret leaves the
@@ -32,7 +36,7 @@ export function desiredTls(
   // The first pods wait for the Secret, so that a new cluster never starts in plaintext.
   if (statefulSet === undefined) return { secretName, mode };
   const present = currentTls(statefulSet.spec?.template?.spec);
-  if (!USABLE.some((reason) => reason === certificate?.reason)) return present;
+  if (!isUsable(certificate)) return present;
   const allUseTls =
     present !== undefined && pods.every(({ spec }) => currentTls(spec) !== undefined);
   return { secretName, mode: allUseTls ? mode : 'prefer' };

@@ -40,7 +40,7 @@ const STATUS_GAUGES: readonly ClusterGauge[] = [
     name: 'atomic_cluster_desired_members',
     help: 'Desired number of members.',
     samples: ({ spec }) => [
-      { value: atomicClusterSpecSchema.shape.replicas.parse(spec?.replicas) },
+      { value: atomicClusterSpecSchema.shape.replicas.safeParse(spec?.replicas).data },
     ],
   },
   {

@@ -25,10 +25,12 @@ import type {
   ClaimObject,
   ClusterObjects,
   HostNames,
+  NodeObject,
   PodObject,
   StatefulSetObject,
   VolumeObject,
 } from '../observation/kubernetes-objects.ts';
+import { terminationOf } from '../observation/pod-causes.ts';
 
 const BY_CLUSTER = 'cluster';
 const BY_HOST = 'host';
@@ -55,6 +57,10 @@ function hostsOf({ metadata }: KubernetesObject): readonly string[] {
   return [hostOf(metadata)];
 }
 
+function isSchedulable({ spec }: NodeObject): boolean {
+  return (spec?.taints ?? []).every(({ effect }) => effect === 'PreferNoSchedule');
+}
+
 function hostNames(nodes: ObjectStore<KubernetesObject>): HostNames {
   return { has: (host) => nodes.byIndex(BY_HOST, host).length > 0 };
 }
@@ -70,6 +76,7 @@ export class ClusterStores {
   readonly recoveries = byCluster(clusterKeyOfRecovery);
   readonly statefulSets = byCluster<StatefulSetObject>();
   readonly pods = byCluster<PodObject>();
+  readonly #terminatedPods = byCluster<PodObject>();
   readonly claims = byCluster<ClaimObject>();
   /** Undefined in a single-namespace installation, which may not read cluster-scoped objects. */
   readonly nodes: ObjectStore<KubernetesObject> | undefined;
@@ -117,11 +124,28 @@ export class ClusterStores {
       pods: this.pods
         .byIndex(BY_CLUSTER, key)
         .filter(({ metadata }) => metadata.name.startsWith(podName(name, 0).slice(0, -1))),
+      terminatedPods: this.#terminatedPods.byIndex(BY_CLUSTER, key),
       claims: this.claims.byIndex(BY_CLUSTER, key),
       nodes: this.nodes && hostNames(this.nodes),
+      countSchedulableNodes: () => this.nodes?.list().filter(isSchedulable).length ?? 0,
       nodesByName: this.nodes,
       volumes: this.volumes,
     };
+  }
+
+  /**
+   * Keeps a deleted pod if it was terminated for lack of resources. The StatefulSet controller
+   * deletes an evicted pod at once, usually before a reconciliation can observe it.
+   */
+  podDeleted(pod: PodObject): void {
+    const hasCluster = this.clusters.get(clusterKeyOf(pod) ?? '') !== undefined;
+    if (hasCluster && terminationOf(pod) !== undefined) this.#terminatedPods.set(pod);
+  }
+
+  clusterDeleted(key: string): void {
+    for (const { metadata } of this.#terminatedPods.byIndex(BY_CLUSTER, key)) {
+      this.#terminatedPods.delete(keyText(metadata));
+    }
   }
 
   /** Returns the cluster's recoveries, excluding those of a former cluster of the same name. */

@@ -1,5 +1,12 @@
-import { ATOMIC_CLUSTER, type AtomicClusterStatus } from '../api/atomic-cluster.ts';
+import {
+  ATOMIC_CLUSTER,
+  atomicClusterSpecSchema,
+  atomicClusterStatusSchema,
+  type AtomicClusterStatus,
+} from '../api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../api/atomic-cluster-recovery.ts';
+import { invalidSpecText } from '../api/invalid-spec.ts';
+import { limiterFor } from '../api/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import type { Clock } from '../controller/clock.ts';
@@ -28,7 +35,7 @@ import {
 import { AuthSecret } from '../cluster/objects/auth-secret.ts';
 import { ClusterCertificate } from './cluster-certificate.ts';
 import type { ClusterStores } from './cluster-stores.ts';
-import { unknownConditions } from '../cluster/status/conditions.ts';
+import { invalidSpecStatus, unobservedStatus } from '../cluster/status/unobserved-status.ts';
 import { observedFacts, FactMemory } from '../observation/evidence.ts';
 import { eventMessageOf, withCallName } from '../cluster/execute/action-event.ts';
 import { execute } from '../cluster/execute/execute.ts';
@@ -56,7 +63,8 @@ const STALE_REQUEUE_MS = 200;
 const RETRY_MS = 1_000;
 /** Delay before a rejected volume expansion is retried; the storage class or quota may change. */
 const EXPANSION_RETRY_MS = 300_000;
-const NOTE_LENGTH_MAX = 500;
+
+const withinLimits = limiterFor(atomicClusterStatusSchema);
 
 export type ReconcilerOptions = {
   readonly api: KubernetesApi;
@@ -129,6 +137,7 @@ export class ClusterReconciler {
       return {};
     }
     try {
+      if (await this.#reportInvalidSpec(cluster)) return {};
       return await this.#reconciliation(cluster, this.#memoryOf(key, cluster), context);
     } catch (error) {
       if (error instanceof StaleObservation || (error instanceof ApiError && error.isConflict)) {
@@ -371,8 +380,7 @@ export class ClusterReconciler {
     type: ResourceType = ATOMIC_CLUSTER,
   ): void {
     const kind = { apiVersion: apiVersionOf(type), kind: type.kind };
-    const note = event.note.slice(0, NOTE_LENGTH_MAX);
-    this.#options.recorder.event({ regarding: { ...kind, ...object }, ...event, note });
+    this.#options.recorder.event({ regarding: { ...kind, ...object }, ...event });
   }
 
   async #updateStatus(cluster: AtomicClusterObject, observed: Observed, next: Plan): Promise<void> {
@@ -382,20 +390,37 @@ export class ClusterReconciler {
     await this.#write(cluster, status, observed.generation);
   }
 
+  /** Returns true if the spec cannot be parsed, after saying so in the status and in an event. */
+  async #reportInvalidSpec(cluster: AtomicClusterObject): Promise<boolean> {
+    const { error } = atomicClusterSpecSchema.safeParse(cluster.spec ?? {});
+    if (error === undefined) return false;
+    const { generation = 0 } = cluster.metadata;
+    await this.#write(
+      cluster,
+      invalidSpecStatus(cluster.status ?? {}, generation, error),
+      generation,
+    );
+    const note = invalidSpecText(error);
+    this.#record(cluster, { type: 'Warning', reason: 'SpecInvalid', action: 'Validate', note });
+    return true;
+  }
+
+  /** Records an event for each termination that the previous status did not have. */
+  #reportTerminations(cluster: AtomicClusterObject, members: AtomicClusterStatus['members']): void {
+    for (const { name, lastTermination: last } of members ?? []) {
+      const before = cluster.status?.members?.find((member) => member.name === name);
+      if (last === undefined || last.time === before?.lastTermination?.time) continue;
+      const note = `${name}: ${last.message}`;
+      this.#record(cluster, { type: 'Warning', reason: last.reason, action: 'Observe', note });
+    }
+  }
+
   /** Sets the conditions to Unknown when reconciliation fails. */
   async #reportUnknown(cluster: AtomicClusterObject, error: unknown): Promise<void> {
     const message = error instanceof Error ? error.message : String(error);
-    const unknown = unknownConditions(message.slice(0, NOTE_LENGTH_MAX));
-    const kept = (cluster.status?.conditions ?? []).filter(
-      ({ type }) => !unknown.some((one) => one.type === type),
-    );
     const { generation = 0 } = cluster.metadata;
     try {
-      await this.#write(
-        cluster,
-        { ...cluster.status, conditions: [...unknown, ...kept] },
-        generation,
-      );
+      await this.#write(cluster, unobservedStatus(cluster.status ?? {}, message), generation);
     } catch {
       // Ignore this failure; the caller reports the original error.
     }
@@ -412,9 +437,10 @@ export class ClusterReconciler {
     await writeStatus(this.#options.api, {
       type: ATOMIC_CLUSTER,
       object: cluster,
-      status: { ...status, conditions: [...conditions] } satisfies AtomicClusterStatus,
+      status: withinLimits({ ...status, conditions: [...conditions] }),
       fieldManager: `${OPERATOR}-status`,
     });
+    this.#reportTerminations(cluster, status.members);
   }
 
   #memoryOf(key: string, cluster: AtomicClusterObject): Memory {

@@ -42,7 +42,8 @@ export class RollSlots {
   #without(observed: Observed): Plan {
     const templateHash = observed.statefulSet?.templateHash ?? observed.templateHash;
     const next = plan({ ...observed, templateHash });
-    return next.action?.type === 'orphanPods' ? { requeueAfterMs: REQUEUE_IDLE_MS } : next;
+    const allowed = next.action?.type === 'orphanPods' ? { requeueAfterMs: REQUEUE_IDLE_MS } : next;
+    return { ...allowed, awaitsRollSlot: true };
   }
 
   #isInherited(key: string, observed: Observed): boolean {

@@ -1,10 +1,13 @@
 import {
   ATOMIC_CLUSTER_RECOVERY,
   recoverySpecSchema,
+  recoveryStatusSchema,
   type RecoverySpec,
   type RecoveryStatus,
 } from '../api/atomic-cluster-recovery.ts';
 import { durationMs } from '../api/duration.ts';
+import { invalidSpecText } from '../api/invalid-spec.ts';
+import { limiterFor } from '../api/limits.ts';
 import type { KubernetesApi } from '../controller/api-client.ts';
 import { ApiError } from '../controller/api-error.ts';
 import { timestamp } from '../controller/kubernetes-time.ts';
@@ -65,6 +68,8 @@ export type RecoveryContext = {
   readonly nowMs: number;
   readonly signal: AbortSignal;
 };
+
+const withinLimits = limiterFor(recoveryStatusSchema);
 
 /** The result that the rest of the cluster's reconciliation needs. */
 export type RecoveryOutcome = {
@@ -143,6 +148,8 @@ export class Recoveries {
     olderUnfinished?: string,
   ): Promise<RecoveryOutcome> {
     const { observation, replicas, reportState, signal } = context;
+    const { error } = recoverySpecSchema.safeParse(recovery.spec ?? {});
+    if (error !== undefined) return recordInvalidSpec(recovery, invalidSpecText(error), context);
     const { name } = recovery.metadata;
     const lastCall = this.#last?.of === name ? this.#last.call : undefined;
     const recoveryObservation = await observeRecovery(recovery, inventory, {
@@ -254,9 +261,25 @@ async function recordStep(
   return writeStatus(api, {
     type: ATOMIC_CLUSTER_RECOVERY,
     object: recovery,
-    status,
+    status: withinLimits(status),
     fieldManager: `${OPERATOR}-status`,
   });
+}
+
+/** Leaves a recovery in its state until its spec is corrected; the cluster is still reconciled. */
+async function recordInvalidSpec(
+  recovery: RecoveryObject,
+  message: string,
+  { api }: RecoveryContext,
+): Promise<RecoveryOutcome> {
+  const { generation: observedGeneration = 0 } = recovery.metadata;
+  const written = await writeStatus(api, {
+    type: ATOMIC_CLUSTER_RECOVERY,
+    object: recovery,
+    status: withinLimits({ ...recovery.status, observedGeneration, message }),
+    fieldManager: `${OPERATOR}-status`,
+  });
+  return { view: viewOf(written), requeueAfterMs: undefined };
 }
 
 /** @throws StaleObservation if the recovery's spec changed since this reconciliation began. */

@@ -9,7 +9,6 @@ import {
   commonLabels,
   CONTAINERS,
   GROUP,
-  HOST_LABEL,
   peerServiceName,
   PORTS,
   selectorLabels,
@@ -17,6 +16,7 @@ import {
 } from './names.ts';
 import { claimMetadata } from './custom-metadata.ts';
 import { RESTRICTED_CONTAINER, restrictedPod } from './pod-security.ts';
+import { affinityOf, spreadConstraints } from './spread.ts';
 import { serverLimitsOf, withOverride } from './template-override.ts';
 import { memberCertificateName, TLS_FOLDER, TLS_VOLUME, type PodTls } from './tls.ts';
 
@@ -62,7 +62,8 @@ export function podTemplate(source: PodSource): PodTemplate {
 
 function baseTemplate(source: PodSource): PodTemplate {
   const { name, spec, tls } = source;
-  const { pod, disruption } = spec;
+  const { pod } = spec;
+  const affinity = affinityOf(name, spec);
   return {
     metadata: {
       labels: { ...pod.labels, ...commonLabels(name) },
@@ -82,12 +83,9 @@ function baseTemplate(source: PodSource): PodTemplate {
       ...(spec.image.pullSecrets.length > 0 && { imagePullSecrets: spec.image.pullSecrets }),
       ...(pod.nodeSelector !== undefined && { nodeSelector: pod.nodeSelector }),
       ...(pod.tolerations.length > 0 && { tolerations: pod.tolerations }),
-      ...(pod.affinity !== undefined && { affinity: pod.affinity }),
+      ...(affinity !== undefined && { affinity }),
       ...(pod.priorityClassName !== undefined && { priorityClassName: pod.priorityClassName }),
-      topologySpreadConstraints: [
-        ...spreadOver(HOST_LABEL, disruption.spread.hosts, name),
-        ...spreadOver('topology.kubernetes.io/zone', disruption.spread.zones, name),
-      ],
+      topologySpreadConstraints: spreadConstraints(name, spec),
       containers: [serverContainer(source)],
       volumes: [
         secretVolume('auth', authSecretName(name)),
@@ -160,22 +158,6 @@ function graceSeconds(spec: AtomicClusterSpec): number {
   return Math.ceil(durationMs(spec.lifecycle.drainTimeout) / SECONDS) + STOP_MARGIN_SECONDS;
 }
 
-function spreadOver(
-  topologyKey: string,
-  policy: AtomicClusterSpec['disruption']['spread']['hosts'],
-  name: string,
-): readonly object[] {
-  if (policy === 'Ignored') return [];
-  return [
-    {
-      maxSkew: 1,
-      topologyKey,
-      whenUnsatisfiable: policy === 'Required' ? 'DoNotSchedule' : 'ScheduleAnyway',
-      labelSelector: { matchLabels: selectorLabels(name) },
-    },
-  ];
-}
-
 function secretVolume(name: string, secretName: string): object {
   return { name, secret: { secretName, defaultMode: SECRET_FILE_MODE } };
 }
@@ -204,6 +186,8 @@ function serverContainer({ namespace, name, spec, image, tls }: PodSource): obje
       { name: 'health', containerPort: PORTS.health },
     ],
     resources: withDefaultRequests(spec),
+    // The end of the log tells the operator about a full disk or an exhausted heap.
+    terminationMessagePolicy: 'FallbackToLogsOnError',
     startupProbe: {
       ...probeOf('startup'),
       periodSeconds: 1,

@@ -72,10 +72,13 @@ export type Plan = {
       | 'PodFailing'
       | 'QuorumLost'
       | 'OperatorConflict'
+      | 'SpreadUnsatisfied'
       | 'ForeignObject'
       | 'Rejected';
     readonly message: string;
   };
+  /** True if a template from an operator upgrade waits for other clusters to finish rolling. */
+  readonly awaitsRollSlot?: boolean;
   /** Delay before the next reconciliation if no watch event arrives earlier. */
   readonly requeueAfterMs: number;
 };

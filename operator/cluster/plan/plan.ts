@@ -11,7 +11,7 @@ import { withSpecRejection } from './rejected-spec.ts';
 import { planReplacement } from './replacement.ts';
 import { planRoll, planRollBack } from './roll.ts';
 import { planScale } from './scale.ts';
-import { planVolumes } from './volumes.ts';
+import { planFullDisks, planVolumes } from './volumes.ts';
 import { REQUEUE_IDLE_MS } from './waiting.ts';
 
 /** Planning steps in priority order, preconditions first. The first to return a plan wins. */
@@ -24,6 +24,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planRecovering,
   planRollBack,
   planWithoutLeader,
+  planFullDisks,
   planFence,
   planChangeInFlight,
   planPodRepair,

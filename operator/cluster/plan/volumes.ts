@@ -57,6 +57,11 @@ export function storageRemedy({ name, status, claims }: Observed): string {
         `claim ${claimName(name, 0)} if there is one (it holds no data), and create the AtomicCluster again`;
 }
 
+/** Expands volumes first if a disk is full, because other operations may wait for its member. */
+export function planFullDisks(observed: Observed): Plan | undefined {
+  return observed.pods.some(({ diskFull }) => diskFull) ? planExpansion(observed) : undefined;
+}
+
 /** Returns the claims in use that are smaller than the desired size. */
 export function undersizedClaims({
   claims,

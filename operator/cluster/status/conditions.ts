@@ -1,23 +1,17 @@
 import type { RecoveryState } from '../../api/atomic-cluster-recovery.ts';
-import type { ConditionType, ReasonOf } from '../../api/condition-reasons.ts';
-import { claimName } from '../../resources/names.ts';
+import type { ReasonOf } from '../../api/condition-reasons.ts';
+import { conditionOf } from '../../api/condition.ts';
+import { durationMs } from '../../api/duration.ts';
+import { claimName, ordinalOf, podName } from '../../resources/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
-import type { GroupView, Observed } from '../../observation/observed.ts';
-import { faultTolerance, participating, quorumOf } from '../../observation/membership.ts';
+import type { Observed } from '../../observation/observed.ts';
+import { faultTolerance, participating, podOf, quorumOf } from '../../observation/membership.ts';
+import { planLineage } from '../plan/presence.ts';
 import { undersizedClaims } from '../plan/volumes.ts';
-
-/** Messages copied from a recovery are truncated to this length to fit in a condition. */
-const MESSAGE_LENGTH_MAX = 2_048;
-
-/** A condition without its transition time. */
-export type ConditionState = {
-  readonly [T in ConditionType]: {
-    readonly type: T;
-    readonly status: 'True' | 'False' | 'Unknown';
-    readonly reason: ReasonOf<T>;
-    readonly message: string;
-  };
-}[ConditionType];
+import { falseCondition, type ConditionState } from './condition-state.ts';
+import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
+import { readOnlyText, shortfallOf } from './shortfall.ts';
+import { spreadDegraded } from './spread-condition.ts';
 
 /** Computes all conditions of a cluster that was observed successfully. */
 export function conditionsOf(observed: Observed, plan: Plan): readonly ConditionState[] {
@@ -29,9 +23,10 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
     stalled(plan),
     quorumLost(observed, plan),
     recoveryRequired(observed, plan),
-    lineageConsistent(observed, plan),
+    lineageConsistent(observed),
     membersUpToDate(observed),
     storageReady(observed, plan),
+    outOfResources(observed),
     spreadDegraded(observed),
     tlsReady(observed),
     monitored(observed),
@@ -40,17 +35,8 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
   ];
 }
 
-/** Returns the conditions for a cluster that could not be observed, which must not stay Ready. */
-export function unknownConditions(message: string): readonly ConditionState[] {
-  return [
-    { type: 'Ready', status: 'Unknown', reason: 'Unknown', message },
-    { type: 'Available', status: 'Unknown', reason: 'Unknown', message },
-    { type: 'Degraded', status: 'Unknown', reason: 'Unknown', message },
-  ];
-}
-
-/** Reason of Ready=False during each operation. Members stay ready while volumes expand. */
-const READY_DURING: Readonly<Record<Exclude<OperationType, 'Grow'>, ReasonOf<'Ready'>>> = {
+/** Reason of Ready=False during each operation. */
+const READY_DURING: Readonly<Record<OperationType, ReasonOf<'Ready'>>> = {
   Bootstrap: 'Creating',
   ScaleUp: 'Scaling',
   ScaleDown: 'Scaling',
@@ -59,43 +45,57 @@ const READY_DURING: Readonly<Record<Exclude<OperationType, 'Grow'>, ReasonOf<'Re
   RollBack: 'Rolling',
   Repair: 'MembersMissing',
   Hibernate: 'Hibernated',
+  Grow: 'Growing',
   Recover: 'Recovering',
 };
+
+/** Differences from the spec that remain for as long as the operator is paused. */
+const NEED_THE_OPERATOR: readonly ReasonOf<'Ready'>[] = [
+  'Scaling',
+  'Rolling',
+  'Growing',
+  'Hibernated',
+];
+
+const NO_LEADER = 'no leader is confirmed by a quorum';
+const QUORUM_LOST =
+  'a majority of the members has not participated for longer than the grace period';
+const HIBERNATE_SET = 'spec.hibernate is set';
 
 function ready(observed: Observed, plan: Plan): ConditionState {
   const { group, spec } = observed;
   const no = falseCondition('Ready');
   if (isHibernated(observed)) {
-    return no('Hibernated', 'the pods are stopped: to start them, set spec.hibernate: false');
+    return no('Hibernated', 'spec.hibernate is set: to start the pods, set it to false');
   }
-  if (plan.stalled?.reason === 'QuorumLost') return no('QuorumLost', plan.stalled.message);
-  if (plan.stalled !== undefined) return no('Stalled', plan.stalled.message);
-  if (plan.operation !== undefined && plan.operation.type !== 'Grow') {
-    const { type, message } = plan.operation;
-    return no(group === undefined ? withoutLeader(observed) : READY_DURING[type], message);
+  const blocked = blockedReadiness(observed, plan);
+  if (blocked !== undefined) return blocked;
+  if (group === undefined) {
+    const message = plan.operation?.message ?? NO_LEADER;
+    return no(withoutLeader(observed), withProblems(observed, message));
   }
-  if (group === undefined) return no(withoutLeader(observed), 'no leader is confirmed by a quorum');
-  const shortfall = shortfallOf(group, spec);
-  if (shortfall !== undefined) return no(...shortfall);
+  if (plan.operation !== undefined) {
+    return no(READY_DURING[plan.operation.type], plan.operation.message);
+  }
+  const shortfall = shortfallOf(observed, plan);
+  if (shortfall !== undefined) {
+    const isHeldUp = spec.paused && NEED_THE_OPERATOR.includes(shortfall.reason);
+    return no(isHeldUp ? 'Paused' : shortfall.reason, shortfall.message);
+  }
   const message = `${group.voters.length} members are participating`;
   return { type: 'Ready', status: 'True', reason: spec.paused ? 'Paused' : 'Running', message };
 }
 
-/**
- * Returns how the group differs from the spec while it has a leader and no operation is running.
- */
-function shortfallOf(
-  group: GroupView,
-  { replicas, paused }: Observed['spec'],
-): readonly [ReasonOf<'Ready'>, string] | undefined {
-  const voters = group.voters.length;
-  const present = participating(group).length;
-  if (present < voters) {
-    return ['MembersMissing', `${present} of ${voters} members are participating`];
+/** Returns Ready=False if the cluster needs an administrator. */
+function blockedReadiness(observed: Observed, plan: Plan): ConditionState | undefined {
+  const no = falseCondition('Ready');
+  const full = fullDisks(observed);
+  if (full !== undefined) {
+    const next = plan.stalled ?? plan.operation;
+    return no('DiskFull', next === undefined ? full : `${full}; ${next.message}`);
   }
-  if (voters === replicas) return undefined;
-  const text = `${voters} members are participating, ${replicas} are desired`;
-  return [paused ? 'Paused' : 'Scaling', text];
+  if (plan.stalled === undefined) return undefined;
+  return no(plan.stalled.reason === 'QuorumLost' ? 'QuorumLost' : 'Stalled', plan.stalled.message);
 }
 
 /** Also checks for a leader, because a paused operator does not stop the pods. */
@@ -107,42 +107,70 @@ function withoutLeader({ status }: Observed): 'Creating' | 'NoLeader' {
   return status.lineage === undefined ? 'Creating' : 'NoLeader';
 }
 
+/** Appends the members' problems to a message that names no pod. */
+function withProblems(observed: Observed, message: string): string {
+  const { pods, name } = observed;
+  if (pods.some(({ ordinal }) => message.includes(podName(name, ordinal)))) return message;
+  return [message, ...problemsOf(observed, pods)].join('; ');
+}
+
 function available(observed: Observed): ConditionState {
   const { group, spec, name } = observed;
-  if (group !== undefined) {
-    const message = `${name}-${group.leader ?? '?'} is the leader in term ${group.term}`;
-    return { type: 'Available', status: 'True', reason: 'Leader', message };
+  const no = falseCondition('Available');
+  if (group === undefined) {
+    if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
+    return no(withoutLeader(observed), withProblems(observed, NO_LEADER));
   }
-  const reason = spec.hibernate ? 'Hibernated' : withoutLeader(observed);
-  const message = spec.hibernate ? 'the pods are stopped' : 'no leader is confirmed by a quorum';
-  return { type: 'Available', status: 'False', reason, message };
+  if (group.leader !== undefined && podOf(observed, group.leader)?.diskFull === true) {
+    return no(
+      'DiskFull',
+      `the leader serves reads but rejects writes; ${fullDisks(observed) ?? ''}`,
+    );
+  }
+  const readOnly = readOnlyText(observed);
+  if (readOnly !== undefined) return no('ReadOnly', readOnly);
+  const message = `${name}-${group.leader ?? '?'} is the leader in term ${group.term}`;
+  return { type: 'Available', status: 'True', reason: 'Leader', message };
 }
 
 function degraded(observed: Observed): ConditionState {
   const { group, spec } = observed;
+  const type = 'Degraded';
   if (group === undefined) {
-    const reason = spec.hibernate ? 'Hibernated' : withoutLeader(observed);
-    const message = spec.hibernate ? 'the pods are stopped' : 'no leader is confirmed by a quorum';
-    return { type: 'Degraded', status: spec.hibernate ? 'False' : 'True', reason, message };
+    if (spec.hibernate) return falseCondition(type)('Hibernated', HIBERNATE_SET);
+    return { type, status: 'True', reason: withoutLeader(observed), message: NO_LEADER };
   }
-  const tolerance = faultTolerance(group);
+  const tolerance = Math.max(0, faultTolerance(group));
   const message = `${tolerance} more members may fail`;
-  const designed = spec.replicas - quorumOf(spec.replicas);
-  if (tolerance < designed) {
-    return { type: 'Degraded', status: 'True', reason: 'MembersMissing', message };
+  if (participating(group).length < group.voters.length) {
+    return { type, status: 'True', reason: 'MembersMissing', message };
   }
-  const reason = designed === 0 ? 'ToleranceZero' : 'AllMembersParticipate';
-  return { type: 'Degraded', status: 'False', reason, message };
+  if (tolerance < spec.replicas - quorumOf(spec.replicas)) {
+    const voters = `the group has ${group.voters.length} of ${spec.replicas} voters`;
+    return { type, status: 'True', reason: 'TooFewVoters', message: `${voters}; ${message}` };
+  }
+  const reason = tolerance === 0 ? 'ToleranceZero' : 'AllMembersParticipate';
+  return { type, status: 'False', reason, message };
 }
 
-function reconciling({ spec }: Observed, { operation, stalled, action }: Plan): ConditionState {
-  const no = falseCondition('Reconciling');
-  if (spec.paused) return no('Paused', 'spec.paused is set');
+function reconciling(observed: Observed, plan: Plan): ConditionState {
+  const { operation, stalled, action } = plan;
+  const type = 'Reconciling';
+  const no = falseCondition(type);
+  if (observed.spec.paused) return no('Paused', 'spec.paused is set');
   if (stalled !== undefined) return no('Stalled', stalled.message);
-  if (operation === undefined) return no('Converged', 'the cluster matches its spec');
-  const reason = action === undefined ? 'Waiting' : 'Operation';
-  const message = `${operation.type}: ${operation.message}`;
-  return { type: 'Reconciling', status: 'True', reason, message };
+  if (operation !== undefined) {
+    const reason = action === undefined ? 'Waiting' : 'Operation';
+    return { type, status: 'True', reason, message: `${operation.type}: ${operation.message}` };
+  }
+  const message = shortfallOf(observed, plan)?.message ?? remainingPods(observed);
+  if (message === undefined) return no('Converged', 'the cluster matches its spec');
+  return { type, status: 'True', reason: 'Waiting', message };
+}
+
+/** Describes the pods that hibernation has not stopped yet, if there are any. */
+function remainingPods({ spec, pods }: Observed): string | undefined {
+  return spec.hibernate && pods.length > 0 ? `${pods.length} pods have not stopped` : undefined;
 }
 
 function stalled({ stalled: why }: Plan): ConditionState {
@@ -157,12 +185,24 @@ function quorumLost(observed: Observed, plan: Plan): ConditionState {
   const { group, spec, status } = observed;
   const no = falseCondition('QuorumLost');
   if (group !== undefined) return no('QuorumPresent', 'a quorum is participating');
-  if (spec.hibernate) return no('Hibernated', 'the pods are stopped');
+  if (spec.hibernate) return no('Hibernated', HIBERNATE_SET);
   if (status.lineage === undefined) return no('Creating', 'the group does not exist yet');
-  if (plan.stalled?.reason !== 'QuorumLost')
+  if (!isQuorumLost(observed, plan))
     return no('WithinGracePeriod', 'no leader is known at present');
-  const { message } = plan.stalled;
+  const message = plan.stalled?.reason === 'QuorumLost' ? plan.stalled.message : QUORUM_LOST;
   return { type: 'QuorumLost', status: 'True', reason: 'MajorityMissing', message };
+}
+
+/**
+ * The plan alone cannot tell: it has no opinion while the operator is paused or repairs pods, and
+ * the grace period starts again when the operator restarts.
+ */
+function isQuorumLost({ group, spec, status, facts }: Observed, plan: Plan): boolean {
+  if (plan.stalled?.reason === 'QuorumLost') return true;
+  if (group !== undefined || spec.hibernate || status.lineage === undefined) return false;
+  const graceMs = durationMs(spec.disasterRecovery.quorumLossGracePeriod);
+  const isOverdue = (facts.get('noLeader')?.heldMs ?? -1) >= graceMs;
+  return isOverdue || conditionOf(status, 'QuorumLost')?.status === 'True';
 }
 
 /** Reason of RecoveryRequired in each state. A finished recovery has none: it no longer applies. */
@@ -186,32 +226,32 @@ const REQUIRED_DURING: Readonly<Record<RecoveryState, ReasonOf<'RecoveryRequired
   Failed: undefined,
 };
 
-function recoveryRequired({ recovery, name, namespace }: Observed, plan: Plan): ConditionState {
+function recoveryRequired(observed: Observed, plan: Plan): ConditionState {
+  const { recovery, name, namespace } = observed;
   const type = 'RecoveryRequired';
   const recoveryMessage =
     recovery === undefined ? '' : `${recovery.name} is ${recovery.state}: ${recovery.message}`;
   const reason = recovery === undefined ? undefined : REQUIRED_DURING[recovery.state];
   if (reason !== undefined) {
-    return { type, status: 'True', reason, message: recoveryMessage.slice(0, MESSAGE_LENGTH_MAX) };
+    return { type, status: 'True', reason, message: recoveryMessage };
   }
-  if (plan.stalled?.reason !== 'QuorumLost') {
+  if (!isQuorumLost(observed, plan)) {
     const message = 'a majority is participating, or is not known to be lost';
     return { type, status: 'False', reason: 'NotNeeded', message };
   }
   const advice = `restore members, or create a plan: kubectl atomic recover plan ${name} -n ${namespace}`;
-  const message = (recoveryMessage === '' ? advice : `${advice}; ${recoveryMessage}`).slice(
-    0,
-    MESSAGE_LENGTH_MAX,
-  );
+  const message = recoveryMessage === '' ? advice : `${advice}; ${recoveryMessage}`;
   return { type, status: 'True', reason: 'MajorityLost', message };
 }
 
-function lineageConsistent({ pods }: Observed, { stalled: why }: Plan): ConditionState {
+function lineageConsistent(observed: Observed): ConditionState {
   const type = 'LineageConsistent';
-  if (why?.reason === 'LineageInconsistent') {
+  // Checked here too, because a paused operator plans nothing.
+  const why = planLineage(observed)?.stalled;
+  if (why !== undefined) {
     return { type, status: 'False', reason: 'MultipleLineages', message: why.message };
   }
-  if (!pods.some(({ report }) => report !== undefined)) {
+  if (!observed.pods.some(({ report }) => report !== undefined)) {
     return { type, status: 'Unknown', reason: 'Unknown', message: 'no server responds' };
   }
   const message = 'all observed disks belong to the same lineage';
@@ -219,7 +259,7 @@ function lineageConsistent({ pods }: Observed, { stalled: why }: Plan): Conditio
 }
 
 function membersUpToDate(observed: Observed): ConditionState {
-  const { statefulSet, pods, status, templateHash, specRejection } = observed;
+  const { statefulSet, pods, status, templateHash, specRejection, hostSpreadDeferred } = observed;
   const type = 'MembersUpToDate';
   if (specRejection !== undefined) {
     return { type, status: 'False', reason: 'SpecInvalid', message: specRejection };
@@ -233,15 +273,36 @@ function membersUpToDate(observed: Observed): ConditionState {
     const message = 'the StatefulSet controller has not observed the StatefulSet yet';
     return { type, status: 'Unknown', reason: 'Unknown', message };
   }
-  const outdated = pods.filter((pod) => pod.revision !== revision).length;
-  if (outdated > 0 || statefulSet?.templateHash !== templateHash) {
-    const message = `${outdated} of ${pods.length} pods have an older template`;
+  if (statefulSet?.templateHash !== templateHash || hostSpreadDeferred === true) {
+    const message = 'the new pod template has not been applied yet';
+    return { type, status: 'False', reason: 'Outdated', message };
+  }
+  const updated = pods.filter((pod) => pod.revision === revision).length;
+  const desired = Math.max(pods.length, statefulSet.replicas);
+  if (updated < desired) {
+    const message = `${updated} of ${desired} pods have the current template`;
     return { type, status: 'False', reason: 'Outdated', message };
   }
   return { type, status: 'True', reason: 'UpToDate', message: `revision ${revision}` };
 }
 
-function storageReady(observed: Observed, { operation }: Plan): ConditionState {
+function storageReady(observed: Observed, plan: Plan): ConditionState {
+  const no = falseCondition('StorageReady');
+  const sizes = volumeSizes(observed, plan);
+  // The remedy for a full disk is an expansion, so its rejection matters more.
+  if (sizes.reason === 'ExpansionRejected') return sizes;
+  const full = fullDisks(observed);
+  if (full !== undefined) return no('DiskFull', full);
+  const { claims, pods, name } = observed;
+  const lost = claims.find(({ lost, quarantinedAt }) => lost && quarantinedAt === undefined);
+  if (lost !== undefined) {
+    return no('Lost', `the volume of ${claimName(name, lost.ordinal)}, or its node, is gone`);
+  }
+  const corrupt = pods.filter(({ corruption }) => corruption !== undefined);
+  return corrupt.length === 0 ? sizes : no('Corrupt', problemsOf(observed, corrupt).join('; '));
+}
+
+function volumeSizes(observed: Observed, { operation }: Plan): ConditionState {
   const { claims, spec, name, expansionRejection } = observed;
   const type = 'StorageReady';
   const used = claims.filter(({ ordinal }) => ordinal < spec.replicas);
@@ -274,27 +335,24 @@ function storageReady(observed: Observed, { operation }: Plan): ConditionState {
   return { type, status: 'False', reason: 'Pending', message };
 }
 
-function spreadDegraded({ group, pods }: Observed): ConditionState {
-  const type = 'SpreadDegraded';
-  const crowded = group === undefined ? undefined : crowdedNode(group, pods);
-  if (crowded === undefined) {
-    const message = 'no single node failure would break the quorum';
-    return { type, status: 'False', reason: 'Spread', message };
+function outOfResources(observed: Observed): ConditionState {
+  const type = 'OutOfResources';
+  const members = observed.status.members?.map(({ name }) => ordinalOf(observed.name, name)) ?? [];
+  const ordinals = new Set([...observed.pods.map(({ ordinal }) => ordinal), ...members]);
+  const terminations = [...ordinals]
+    .filter((ordinal) => ordinal !== undefined)
+    .flatMap((ordinal) => {
+      const termination = recentTermination(observed, ordinal);
+      return termination ? [{ ...termination, pod: podName(observed.name, ordinal) }] : [];
+    })
+    .sort((a, b) => b.time.localeCompare(a.time));
+  const [latest] = terminations;
+  if (latest === undefined) {
+    const message = 'no member was recently terminated for lack of resources';
+    return { type, status: 'False', reason: 'NoTermination', message };
   }
-  const message = `the failure of node ${crowded} would break the quorum`;
-  return { type, status: 'True', reason: 'OneNode', message };
-}
-
-function crowdedNode(group: GroupView, pods: Observed['pods']): string | undefined {
-  const voters = new Map<string, number>();
-  for (const { ordinal } of group.voters) {
-    const node = pods.find((pod) => pod.ordinal === ordinal)?.node;
-    if (node !== undefined) voters.set(node, (voters.get(node) ?? 0) + 1);
-  }
-  const tolerated = group.voters.length - quorumOf(group.voters.length);
-  // The Degraded condition already reports a group that tolerates no failure.
-  if (tolerated === 0) return undefined;
-  return [...voters].find(([, count]) => count > tolerated)?.[0];
+  const message = terminations.map((one) => `${one.pod} at ${one.time}: ${one.message}`).join('; ');
+  return { type, status: 'True', reason: latest.reason, message };
 }
 
 function tlsReady({ spec, certificate }: Observed): ConditionState {
@@ -331,19 +389,15 @@ function paused({ spec }: Observed): ConditionState {
   return { type: 'Paused', status: 'True', reason: 'Paused', message: 'spec.paused is set' };
 }
 
-function hibernated({ spec, pods }: Observed): ConditionState {
-  const type = 'Hibernated';
-  if (!spec.hibernate)
-    return { type, status: 'False', reason: 'Awake', message: 'the cluster is running' };
-  if (pods.length > 0) {
-    const message = `${pods.length} pods are terminating`;
-    return { type, status: 'False', reason: 'Hibernating', message };
-  }
-  return { type, status: 'True', reason: 'Hibernated', message: 'the pods are stopped' };
-}
-
-/** Returns a function that builds the condition `type` with the status False. */
-function falseCondition<T extends ConditionType>(type: T) {
-  return (reason: ReasonOf<T>, message: string) =>
-    ({ type, status: 'False', reason, message }) as const;
+function hibernated(observed: Observed): ConditionState {
+  const no = falseCondition('Hibernated');
+  if (!observed.spec.hibernate) return no('Awake', 'spec.hibernate is not set');
+  const remaining = remainingPods(observed);
+  if (remaining !== undefined) return no('Hibernating', remaining);
+  return {
+    type: 'Hibernated',
+    status: 'True',
+    reason: 'Hibernated',
+    message: 'the pods are stopped',
+  };
 }

@@ -3,7 +3,10 @@ import type { AtomicClusterStatus, MemberState } from '../../api/atomic-cluster.
 import { desiredVersion, namesVersion, type ImageVersion } from '../../resources/image.ts';
 import { PORTS, podName, selectorLabels } from '../../resources/names.ts';
 import type { Plan } from '../plan/action.ts';
-import { conditionsOf, type ConditionState } from './conditions.ts';
+import type { ConditionState } from './condition-state.ts';
+import { conditionsOf } from './conditions.ts';
+import { lastTermination, memberProblem } from './member-problems.ts';
+import { reportedPlan } from './shortfall.ts';
 import { clusterIdOf, lineageOf } from '../../observation/lineage.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import {
@@ -11,6 +14,7 @@ import {
   hasLostDisk,
   learnerOf,
   participating,
+  podOf,
   quorumOf,
   voterOf,
 } from '../../observation/membership.ts';
@@ -26,8 +30,10 @@ export type ComputedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
  * Computes the status of a cluster. It changes only when something happens; values that change
  * constantly, such as indexes, are exported as metrics instead.
  */
-export function statusOf(observed: Observed, plan: Plan): ComputedStatus {
-  const { name, namespace, status, group, pods, statefulSet } = observed;
+export function statusOf(raw: Observed, next: Plan): ComputedStatus {
+  const observed = withoutStoppedVoters(raw);
+  const plan = reportedPlan(observed, next);
+  const { name, namespace, status, group, pods } = observed;
   const clusterID = clusterIdOf(observed);
   return {
     observedGeneration: observed.generation,
@@ -35,7 +41,7 @@ export function statusOf(observed: Observed, plan: Plan): ComputedStatus {
     ...lineageStatus(observed),
     replicas: pods.length,
     readyReplicas: group === undefined ? 0 : participating(group).length,
-    updatedReplicas: pods.filter(({ revision }) => revision === statefulSet?.updateRevision).length,
+    updatedReplicas: updatedPods(observed),
     ...groupStatus(observed),
     ...(status.version !== undefined && { version: status.version }),
     selector: Object.entries(selectorLabels(name))
@@ -70,6 +76,25 @@ export function versionOf(
   };
 }
 
+/** The leader counts a member as participating for a few seconds after its server has stopped. */
+function withoutStoppedVoters(observed: Observed): Observed {
+  const { group } = observed;
+  if (group === undefined) return observed;
+  const voters = group.voters.map((voter) => {
+    const pod = podOf(observed, voter.ordinal);
+    const runs = pod !== undefined && (pod.ready || pod.report !== undefined);
+    return runs ? voter : { ...voter, participating: false };
+  });
+  return { ...observed, group: { ...group, voters } };
+}
+
+function updatedPods(observed: Observed): number {
+  const { pods, statefulSet, templateHash, hostSpreadDeferred, specRejection } = observed;
+  const isWithheld = hostSpreadDeferred === true || specRejection !== undefined;
+  if (statefulSet?.templateHash !== templateHash || isWithheld) return 0;
+  return pods.filter(({ revision }) => revision === statefulSet.updateRevision).length;
+}
+
 function lineageStatus(observed: Observed): Pick<AtomicClusterStatus, 'lineage'> {
   const id = lineageOf(observed);
   if (id === undefined || id === '') return {};
@@ -93,7 +118,7 @@ function groupStatus(observed: Observed): Partial<AtomicClusterStatus> {
     ...(group.leader !== undefined && { leader: podName(name, group.leader) }),
     term: group.term,
     quorum: quorumOf(voters),
-    faultTolerance: faultTolerance(group),
+    faultTolerance: Math.max(0, faultTolerance(group)),
     ...(isActiveLineage(observed) ? { configurationIndex: group.configurationIndex } : kept),
   };
 }
@@ -174,6 +199,19 @@ function memberOf(observed: Observed, ordinal: number): MemberState {
     state: stateOf(observed, ordinal, pod),
     votes: isActiveLineage(observed) ? isVoter : voted,
     ...nodeAndVersion(pod),
+    ...diagnosisOf(observed, ordinal),
+  };
+}
+
+function diagnosisOf(
+  observed: Observed,
+  ordinal: number,
+): Pick<MemberState, 'message' | 'lastTermination'> {
+  const message = memberProblem(observed, ordinal);
+  const termination = lastTermination(observed, ordinal);
+  return {
+    ...(message !== undefined && { message }),
+    ...(termination !== undefined && { lastTermination: termination }),
   };
 }
 
@@ -201,13 +239,17 @@ function stateOf(
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return 'Participating';
   if (pod?.corruption !== undefined) return 'DiskCorrupt';
-  if (pod?.report === undefined) return 'Unreachable';
+  if (pod?.report === undefined) return isUnscheduled(pod) ? 'Pending' : 'Unreachable';
   if (voter === undefined) {
     if (!pod.report.joined || learnerOf(observed, pod) !== undefined) return 'Joining';
     // `group` is set only when a leader responded; without it, removed members are unknown.
     return observed.group === undefined ? 'Lagging' : 'Removed';
   }
   return hasLostDisk(voter, pod) ? 'DiskLost' : 'Lagging';
+}
+
+function isUnscheduled(pod: PodView | undefined): boolean {
+  return pod !== undefined && pod.node === undefined;
 }
 
 function operationOf(
@@ -218,5 +260,5 @@ function operationOf(
   const { type, message } = operation;
   const before = status.operation;
   const startedAt = before?.type === type ? before.startedAt : `${now.slice(0, 19)}Z`;
-  return { operation: { type, message: message.slice(0, 1_024), startedAt } };
+  return { operation: { type, message, startedAt } };
 }

@@ -1,7 +1,6 @@
 import type { ReplicaStatus } from '../../../client/index.ts';
 import { GetReplicaResponse, GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { MemberState } from '../../api/atomic-cluster.ts';
-import { conditionOf } from '../../api/condition.ts';
 import { hasResponded } from '../../observation/group-view.ts';
 import type { AtomicClusterObject, PodObject } from '../../observation/kubernetes-objects.ts';
 import { quorumOf } from '../../observation/membership.ts';
@@ -37,7 +36,11 @@ type Disk = Pick<
 const EMPTY_STATUS = GetStatusResponse.decode(new Uint8Array());
 const EMPTY_REPORT = GetReplicaResponse.decode(new Uint8Array());
 /** Member states in which the server does not return its status. */
-const UNRESPONSIVE_STATES: readonly MemberState['state'][] = ['Unreachable', 'DiskCorrupt'];
+const UNRESPONSIVE_STATES: readonly MemberState['state'][] = [
+  'Pending',
+  'Unreachable',
+  'DiskCorrupt',
+];
 
 /**
  * Returns read-only replicas backed by the servers' status pages and completed from the
@@ -248,8 +251,7 @@ class ObservedGroup {
 
   #recordedLeader(): number | undefined {
     const { status } = this.#cluster;
-    const leads = conditionOf(status, 'Available')?.status === 'True';
-    if (status?.leader === undefined || !leads) return undefined;
+    if (status?.leader === undefined) return undefined;
     return ordinalOf(this.#name.name, status.leader);
   }
 

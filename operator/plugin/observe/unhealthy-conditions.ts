@@ -13,6 +13,7 @@ const UNHEALTHY_STATUS: Readonly<Partial<Record<ConditionType, string>>> = {
   Degraded: 'True',
   LineageConsistent: 'False',
   StorageReady: 'False',
+  OutOfResources: 'True',
   SpreadDegraded: 'True',
   MembersUpToDate: 'False',
   TLSReady: 'False',

@@ -21,6 +21,8 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
     `fix the cause shown above, or correct the spec: kubectl edit ac/${name} -n ${namespace}`,
   QuorumLost: () =>
     'restore the nodes and volumes of a majority; delete nothing while a member may still come back',
+  SpreadUnsatisfied: () =>
+    'reduce spec.replicas, move a member to a free node, or set spread.hosts to Preferred',
   OperatorConflict: () =>
     'run only one operator for this namespace: kubectl get deploy -A -l ' +
     'app.kubernetes.io/name=atomic-operator',

@@ -62,9 +62,10 @@ describe('volumes that are smaller than desired', () => {
     expect(plan({ ...lost, claims: growing })).toMatchObject({ stalled: { reason: 'QuorumLost' } });
   });
 
-  it('leave the cluster Ready and Reconciling', () => {
+  it('leave the cluster Available and Reconciling, but not Ready', () => {
     const seen = observed(3, withSize('5Gi'));
-    expect(conditionOf(seen, 'Ready')?.status).toBe('True');
+    expect(conditionOf(seen, 'Ready')).toMatchObject({ status: 'False', reason: 'Growing' });
+    expect(conditionOf(seen, 'Available')?.status).toBe('True');
     expect(conditionOf(seen, 'Reconciling')?.status).toBe('True');
   });
 

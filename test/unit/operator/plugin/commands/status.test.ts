@@ -40,7 +40,7 @@ describe('status of one cluster', () => {
     run.down.add('c0-2');
     await run.clock.advance(20 * SECOND_MS);
     expect(await linesOf('status', 'c0')).toEqual([
-      'demo/c0: MembersMissing, 2 of 3 members are participating',
+      'demo/c0: MembersMissing, 2 of 3 members are healthy; c0-2: it is not participating',
       'leader c0-0, term 1, quorum 2 of 3, fault tolerance 0, committed 3, version 1.0.0',
       '',
       '  POD   NODE    ROLE      STATE          APPLIED  LAG  VERSION',

@@ -1,0 +1,43 @@
+import type { z } from 'zod';
+import { structuralSchema } from './structural-schema.ts';
+
+type Limits = {
+  readonly maxLength?: number;
+  readonly maxItems?: number;
+  readonly items?: Limits;
+  readonly properties?: Readonly<Record<string, Limits>>;
+};
+
+const ELLIPSIS = ' ... ';
+
+/**
+ * Returns a function that shortens every string and list of a value to the limits in `schema`. A
+ * status quotes Kubernetes and users, and the API server rejects all of it if one field is too long.
+ */
+export function limiterFor<T>(schema: z.ZodType<T>): (value: T) => T {
+  const limits: Limits = structuralSchema(schema);
+  return (value) => limited(value, limits) as T;
+}
+
+function limited(value: unknown, limits: Limits = {}): unknown {
+  if (typeof value === 'string') return shortened(value, limits.maxLength ?? Infinity);
+  if (Array.isArray(value)) {
+    return value.slice(0, limits.maxItems).map((item) => limited(item, limits.items));
+  }
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, field]) => [key, limited(field, limits.properties?.[key])]),
+  );
+}
+
+/** Cuts out the middle, because a message begins with the cause and ends with the remedy. */
+function shortened(text: string, lengthMax: number): string {
+  if (text.length <= lengthMax) return wellFormed(text);
+  const half = Math.floor((lengthMax - ELLIPSIS.length) / 2);
+  return wellFormed(`${text.slice(0, half)}${ELLIPSIS}${text.slice(-half)}`);
+}
+
+/** The API server replaces unpaired surrogates, after which a status would never compare equal. */
+function wellFormed(text: string): string {
+  return text.replaceAll(/\p{Surrogate}/gu, '\uFFFD');
+}

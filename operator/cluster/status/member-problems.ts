@@ -1,0 +1,70 @@
+import type { Termination } from '../../api/atomic-cluster.ts';
+import { podOf, voterOf } from '../../observation/membership.ts';
+import type { Observed, PodView } from '../../observation/observed.ts';
+import { DISK_FULL } from '../../observation/pod-causes.ts';
+import { podName } from '../../resources/names.ts';
+
+/** How long a termination is reported after the member has recovered. */
+const TERMINATION_REPORTED_MS = 3_600_000;
+
+/** Returns why a member is not healthy, or undefined if it is. */
+export function memberProblem(observed: Observed, ordinal: number): string | undefined {
+  const pod = podOf(observed, ordinal);
+  if (pod === undefined) return observed.spec.hibernate ? undefined : 'it has no pod';
+  if (pod.problem !== undefined) return pod.problem;
+  if (pod.deleting) return `it is terminating${pod.disruption ? ` (${pod.disruption})` : ''}`;
+  if (pod.diskFull === true) return DISK_FULL;
+  return pod.ready ? participationProblem(observed, ordinal) : unreadyProblem(observed, pod);
+}
+
+function participationProblem(observed: Observed, ordinal: number): string | undefined {
+  const isMissing = voterOf(observed, ordinal)?.participating === false;
+  return isMissing ? 'it is not participating' : undefined;
+}
+
+function unreadyProblem(observed: Observed, { ordinal, sidecarProblem }: PodView): string {
+  if (sidecarProblem !== undefined) return sidecarProblem;
+  const termination = recentTermination(observed, ordinal);
+  if (termination === undefined) return 'its pod is not ready';
+  return `its pod is not ready; at ${termination.time}, ${termination.message}`;
+}
+
+/** Lists the problems of these members, each with the member's name. */
+export function problemsOf(
+  observed: Observed,
+  members: readonly { readonly ordinal: number }[],
+): readonly string[] {
+  return members.flatMap(({ ordinal }) => {
+    const problem = memberProblem(observed, ordinal);
+    return problem === undefined ? [] : [`${podName(observed.name, ordinal)}: ${problem}`];
+  });
+}
+
+/** Returns the member's last termination for lack of resources, which outlives its pod. */
+export function lastTermination(observed: Observed, ordinal: number): Termination | undefined {
+  const name = podName(observed.name, ordinal);
+  const recorded = observed.status.members?.find((one) => one.name === name)?.lastTermination;
+  const seen = observed.terminations?.get(ordinal);
+  if (recorded === undefined || seen === undefined) return recorded ?? seen;
+  return Date.parse(seen.time) > Date.parse(recorded.time) ? seen : recorded;
+}
+
+/** Returns the last termination unless it is old, or the member has a new template since. */
+export function recentTermination(observed: Observed, ordinal: number): Termination | undefined {
+  const termination = lastTermination(observed, ordinal);
+  if (termination === undefined) return undefined;
+  const { revision = termination.revision } = podOf(observed, ordinal) ?? {};
+  const ageMs = Date.parse(observed.now) - Date.parse(termination.time);
+  const applies = revision === termination.revision && ageMs < TERMINATION_REPORTED_MS;
+  return applies ? termination : undefined;
+}
+
+/** Describes the full disks with the remedy, or returns undefined if there is none. */
+export function fullDisks({ pods, name, spec }: Observed): string | undefined {
+  const full = pods.filter(({ diskFull }) => diskFull).map(({ ordinal }) => podName(name, ordinal));
+  if (full.length === 0) return undefined;
+  return (
+    `no disk space is left on ${full.join(', ')}: increase spec.storage.size (now ` +
+    `${spec.storage.size}); the storage class must allow volume expansion`
+  );
+}

@@ -1,0 +1,51 @@
+import type { z } from 'zod';
+import { invalidSpecText } from '../../api/invalid-spec.ts';
+import type { AtomicClusterStatus } from '../../api/atomic-cluster.ts';
+import { CONDITIONS } from '../../api/condition-reasons.ts';
+import type { NewCondition } from '../../controller/status-writer.ts';
+import type { ConditionState } from './condition-state.ts';
+
+export type UnobservedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
+  readonly conditions: readonly NewCondition[];
+};
+
+/** These conditions stay True until a leader is observed, so that their alerts keep firing. */
+const KEPT_WHILE_TRUE: readonly string[] = ['QuorumLost', 'RecoveryRequired'];
+
+/**
+ * Returns the status of a cluster that could not be observed. It withdraws the claims about the
+ * cluster's health, and keeps what later reconciliations need, such as the members.
+ */
+export function unobservedStatus(before: AtomicClusterStatus, message: string): UnobservedStatus {
+  const conditions = Object.keys(CONDITIONS).map((type): NewCondition => {
+    const old = before.conditions?.find((one) => one.type === type);
+    const isKept = old?.status === 'True' && KEPT_WHILE_TRUE.includes(type);
+    return isKept ? old : { type, status: 'Unknown', reason: 'Unknown', message };
+  });
+  return {
+    ...before,
+    leader: undefined,
+    readyReplicas: undefined,
+    faultTolerance: undefined,
+    conditions,
+  };
+}
+
+/** Returns the status of a cluster whose spec was stored under another version of the CRD. */
+export function invalidSpecStatus(
+  before: AtomicClusterStatus,
+  generation: number,
+  error: z.ZodError,
+): UnobservedStatus {
+  const message = invalidSpecText(error);
+  const known: readonly ConditionState[] = [
+    { type: 'Ready', status: 'False', reason: 'Stalled', message },
+    { type: 'Reconciling', status: 'False', reason: 'Stalled', message },
+    { type: 'Stalled', status: 'True', reason: 'SpecInvalid', message },
+  ];
+  const status = unobservedStatus(before, 'the cluster is not observed while its spec is invalid');
+  const conditions = status.conditions.map(
+    (condition) => known.find(({ type }) => type === condition.type) ?? condition,
+  );
+  return { ...status, observedGeneration: generation, operation: undefined, conditions };
+}

@@ -1,0 +1,55 @@
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import type { AtomicClusterSpec } from '../api/atomic-cluster.ts';
+import { HOST_LABEL, selectorLabels } from './names.ts';
+
+const ZONE_LABEL = 'topology.kubernetes.io/zone';
+const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+
+const affinitySchema = z.looseObject({
+  podAntiAffinity: z.looseObject({ [REQUIRED]: z.array(z.unknown()).nullish() }).nullish(),
+});
+
+/**
+ * Returns the `affinity` of the pods: the user's, plus one member per node if the spec requires it.
+ * A topology spread constraint cannot express that, as it only balances the nodes.
+ */
+export function affinityOf(
+  name: string,
+  { pod, disruption }: AtomicClusterSpec,
+): object | undefined {
+  const { data: affinity } = affinitySchema.safeParse(pod.affinity ?? {});
+  // A malformed affinity is passed on, so that Kubernetes reports the mistake.
+  if (disruption.spread.hosts !== 'Required' || affinity === undefined) return pod.affinity;
+  const terms = [...(affinity.podAntiAffinity?.[REQUIRED] ?? []), oneMemberPerNode(name)];
+  return { ...affinity, podAntiAffinity: { ...affinity.podAntiAffinity, [REQUIRED]: terms } };
+}
+
+/** Returns whether a pod's `affinity` keeps it away from the nodes of the other members. */
+export function requiresOwnNode(name: string, affinity: unknown): boolean {
+  const terms = affinitySchema.safeParse(affinity).data?.podAntiAffinity?.[REQUIRED] ?? [];
+  return terms.some((term) => isDeepStrictEqual(term, oneMemberPerNode(name)));
+}
+
+/** Returns the `topologySpreadConstraints` of the pods. */
+export function spreadConstraints(
+  name: string,
+  { disruption }: AtomicClusterSpec,
+): readonly object[] {
+  const { hosts, zones } = disruption.spread;
+  const over = (topologyKey: string, whenUnsatisfiable: string): object => ({
+    maxSkew: 1,
+    topologyKey,
+    whenUnsatisfiable,
+    labelSelector: { matchLabels: selectorLabels(name) },
+  });
+  return [
+    ...(hosts === 'Preferred' ? [over(HOST_LABEL, 'ScheduleAnyway')] : []),
+    ...(zones === 'Preferred' ? [over(ZONE_LABEL, 'ScheduleAnyway')] : []),
+    ...(zones === 'Required' ? [over(ZONE_LABEL, 'DoNotSchedule')] : []),
+  ];
+}
+
+function oneMemberPerNode(name: string): object {
+  return { topologyKey: HOST_LABEL, labelSelector: { matchLabels: selectorLabels(name) } };
+}

@@ -1,0 +1,143 @@
+import { describe, expect, it } from '@jest/globals';
+import type { Termination } from '../../../../../operator/api/atomic-cluster.ts';
+import { CONDITIONS, type ConditionType } from '../../../../../operator/api/condition-reasons.ts';
+import { plan } from '../../../../../operator/cluster/plan/plan.ts';
+import { statusOf } from '../../../../../operator/cluster/status/status.ts';
+import { unobservedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';
+import type { Observed, PodView } from '../../../../../operator/observation/observed.ts';
+import {
+  claim,
+  facts,
+  group,
+  observed,
+  pod,
+  report,
+  REVISION,
+  spec,
+} from '../../../../support/operator/observed.ts';
+
+const STARTING = { ready: false, report: undefined };
+const SINCE = '2030-01-01T00:00:00Z';
+
+function conditionOf(seen: Observed, type: ConditionType): string {
+  const found = statusOf(seen, plan(seen)).conditions.find((one) => one.type === type);
+  return found === undefined ? '' : `${found.status}/${found.reason}: ${found.message}`;
+}
+
+const withPod = (ordinal: number, view: Partial<PodView>): Partial<Observed> => ({
+  pods: [0, 1, 2].map((one) => pod(one, one === ordinal ? view : {})),
+});
+
+/** Returns the status that the operator writes for an observation. */
+function written(seen: Observed): Observed['status'] {
+  const status = statusOf(seen, plan(seen));
+  const conditions = status.conditions.map((one) => ({ ...one, lastTransitionTime: SINCE }));
+  return { ...status, conditions };
+}
+
+describe('a group with a leader', () => {
+  const rolling = {
+    ...observed().status,
+    operation: { type: 'Roll', message: '', startedAt: SINCE },
+  };
+  const certificate = { reason: 'SecretMissing', message: 'no Secret' } as const;
+  const onDelete = spec({ updateStrategy: { type: 'OnDelete' } });
+
+  it.each<[string, Partial<Observed>, RegExp]>([
+    ['the last pod of a roll starts', { ...withPod(0, STARTING), status: rolling }, /Rolling.*c-0/],
+    ['a pod is missing', { pods: [pod(0), pod(1)] }, /c-2/],
+    ['a pod terminates', withPod(1, { deleting: true, disruption: 'drain' }), /c-1.*drain/],
+    ['a removed pod terminates', { pods: [0, 1, 2, 3].map((one) => pod(one)) }, /Scaling.*c-3/],
+    ['a change is not committed', { group: group([0, 1, 2], { stable: false }) }, /Scaling/],
+    ['the fence precedes a new template', { fence: undefined, templateHash: 'new' }, /Rolling/],
+    ['a pod awaits deletion', { ...withPod(1, { revision: 'old' }), spec: onDelete }, /OnDelete/],
+    ['TLS cannot start', { spec: spec({ tls: { secretName: 's' } }), certificate }, /TLSNotReady/],
+    ['it is read-only', { group: group([0, 1, 2], { readOnly: true }) }, /ReadOnly/],
+    ['a disk is full', withPod(2, { diskFull: true }), /DiskFull.*c-2.*spec.storage.size/],
+  ])('is neither Ready nor converged while %s', (_, difference, ready) => {
+    const seen = observed(3, difference);
+    expect(conditionOf(seen, 'Ready')).toMatch(/^False/);
+    expect(conditionOf(seen, 'Ready')).toMatch(ready);
+    expect(conditionOf(seen, 'Reconciling')).toMatch(/^True/);
+  });
+
+  it('does not count a member whose server has stopped before the leader notices', () => {
+    expect(written(observed(3, withPod(1, STARTING)))).toMatchObject({
+      readyReplicas: 2,
+      faultTolerance: 0,
+    });
+  });
+
+  it("is unavailable if the leader's disk is full, but not if a follower's is", () => {
+    const available = (ordinal: number) =>
+      conditionOf(observed(3, withPod(ordinal, { diskFull: true })), 'Available');
+    expect(available(0)).toMatch(/^False\/DiskFull/);
+    expect(available(1)).toMatch(/^True/);
+  });
+
+  it('expands a full disk before an operation that waits for its member', () => {
+    const desired = spec({ replicas: 5, storage: { size: '2Gi' } });
+    const seen = observed(3, { ...withPod(1, { diskFull: true }), spec: desired });
+    expect(plan(seen).action?.type).toBe('growClaim');
+  });
+
+  it('reports a lost volume', () => {
+    const claims = [claim(0), claim(1, { lost: true }), claim(2)];
+    expect(conditionOf(observed(3, { claims }), 'StorageReady')).toMatch(/^False\/Lost.*data-c-1/);
+  });
+});
+
+describe('a paused operator', () => {
+  const paused = spec({ paused: true });
+
+  it.each<[ConditionType, Partial<Observed>, RegExp]>([
+    ['Ready', { templateHash: 'new' }, /^False\/Paused/],
+    ['QuorumLost', { group: undefined, facts: facts('noLeader') }, /^True/],
+    ['LineageConsistent', withPod(1, { report: report(1, { clusterId: 'other' }) }), /^False/],
+  ])('keeps %s true to the facts', (type, difference, expected) => {
+    expect(conditionOf(observed(3, { ...difference, spec: paused }), type)).toMatch(expected);
+  });
+});
+
+describe('without a leader', () => {
+  const lost = written(observed(3, { group: undefined, facts: facts('noLeader') }));
+
+  it('QuorumLost stays True after an operator restart, until there is a leader', () => {
+    expect(conditionOf(observed(3, { group: undefined, status: lost }), 'QuorumLost')).toMatch(
+      /^True/,
+    );
+    expect(conditionOf(observed(3, { status: lost }), 'QuorumLost')).toMatch(/^False/);
+  });
+
+  it('the spread is unknown', () => {
+    expect(conditionOf(observed(3, { group: undefined }), 'SpreadDegraded')).toMatch(/^Unknown/);
+  });
+});
+
+it('withdraws every claim of health when the cluster cannot be observed', () => {
+  const status = unobservedStatus(written(observed()), 'timeout');
+  expect(status.leader).toBeUndefined();
+  expect(status.members).toHaveLength(3);
+  expect(status.conditions.filter((one) => one.status !== 'Unknown')).toEqual([]);
+  for (const { reasons } of Object.values(CONDITIONS)) expect(reasons).toHaveProperty('Unknown');
+});
+
+describe('a termination', () => {
+  const termination: Termination = {
+    reason: 'Evicted',
+    message: 'low on memory',
+    time: SINCE,
+    revision: REVISION,
+  };
+  const status = written(observed(3, { terminations: new Map([[1, termination]]) }));
+
+  it.each<[string, Partial<Observed>, RegExp]>([
+    ['is reported after its pod is gone', {}, /^True\/Evicted: c-1 .*low on memory/],
+    ['expires', { now: '2030-01-01T01:00:01Z' }, /^False/],
+    ['is cleared by a new template', withPod(1, { revision: 'new' }), /^False/],
+  ])('%s', (_, difference, expected) => {
+    const seen = observed(3, { ...difference, status });
+    expect(conditionOf(seen, 'OutOfResources')).toMatch(expected);
+    expect(written(seen).members?.[1]?.lastTermination).toEqual(termination);
+  });
+});
