@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
+import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
 import { requires } from '../../support/requires.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
@@ -24,6 +25,14 @@ const rules = (
   parse(read(RULES)) as { readonly groups: readonly { readonly rules: readonly Rule[] }[] }
 ).groups.flatMap((group) => group.rules);
 const names = [...new Set(rules.map(({ alert }) => alert))];
+
+it('has an alert for each condition that can need attention', () => {
+  const intended = ['Paused', 'Hibernated'];
+  // These also make Ready False or Stalled True.
+  const implied = ['Degraded', 'Reconciling', 'LineageConsistent', 'MembersUpToDate'];
+  const without = Object.keys(CONDITIONS).filter((type) => !read(RULES).includes(`type="${type}"`));
+  expect(without.sort()).toEqual([...intended, ...implied].sort());
+});
 
 describe('each alert', () => {
   it('has a severity, a duration and a summary sentence', () => {

@@ -429,3 +429,128 @@ tests:
             exp_annotations:
               summary: Approval permissions are not enforced, so the operator will not run recoveries.
               runbook_url: docs/operations.md#atomicapprovalsunguarded
+
+  - name: each unhealthy condition raises an alert, and its healthy or disabled state does not
+    interval: 1m
+    input_series:
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="Available",status="False",reason="DiskFull"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="Available",status="False",reason="Hibernated"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="Ready",status="False",reason="Rolling"}'
+        values: 1x30 stale
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="Ready",status="False",reason="MembersMissing"}'
+        values: _x31 1x40
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="asleep",type="Ready",status="False",reason="Hibernated"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="SpreadDegraded",status="True",reason="OneNode"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="SpreadDegraded",status="False",reason="Spread"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="OutOfResources",status="True",reason="OOMKilled"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="OutOfResources",status="False",reason="NoTermination"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="StorageReady",status="False",reason="ExpansionRejected"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="StorageReady",status="True",reason="Bound"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="TLSReady",status="False",reason="CertificateInvalid"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="TLSReady",status="False",reason="Disabled"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="counters",type="Monitored",status="False",reason="Rejected"}'
+        values: 1x70
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="fine",type="Monitored",status="False",reason="Disabled"}'
+        values: 1x70
+    alert_rule_test:
+      - alertname: AtomicClusterRejectsWrites
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              {
+                severity: critical,
+                namespace: demo,
+                atomicraft_dev_cluster: counters,
+                reason: DiskFull,
+              }
+            exp_annotations:
+              summary: Cluster demo/counters serves reads but rejects writes (DiskFull).
+              runbook_url: docs/operations.md#atomicclusterrejectswrites
+      - { alertname: AtomicClusterNotReady, eval_time: 50m, exp_alerts: [] }
+      - alertname: AtomicClusterNotReady
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: Cluster demo/counters has not been ready for an hour.
+              runbook_url: docs/operations.md#atomicclusternotready
+      - { alertname: AtomicClusterSpreadDegraded, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicClusterSpreadDegraded
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              {
+                severity: warning,
+                namespace: demo,
+                atomicraft_dev_cluster: counters,
+                reason: OneNode,
+              }
+            exp_annotations:
+              summary: The members of demo/counters are not spread over enough nodes (OneNode).
+              runbook_url: docs/operations.md#atomicclusterspreaddegraded
+      - alertname: AtomicMemberOutOfResources
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              {
+                severity: warning,
+                namespace: demo,
+                atomicraft_dev_cluster: counters,
+                reason: OOMKilled,
+              }
+            exp_annotations:
+              summary: A member of demo/counters was terminated for lack of resources (OOMKilled).
+              runbook_url: docs/operations.md#atomicmemberoutofresources
+      - { alertname: AtomicStorageNotReady, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicStorageNotReady
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              {
+                severity: warning,
+                namespace: demo,
+                atomicraft_dev_cluster: counters,
+                reason: ExpansionRejected,
+              }
+            exp_annotations:
+              summary: A volume of demo/counters is not ready (ExpansionRejected).
+              runbook_url: docs/operations.md#atomicstoragenotready
+      - { alertname: AtomicTLSNotReady, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicTLSNotReady
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              {
+                severity: warning,
+                namespace: demo,
+                atomicraft_dev_cluster: counters,
+                reason: CertificateInvalid,
+              }
+            exp_annotations:
+              summary: The members of demo/counters do not use the certificate of the spec (CertificateInvalid).
+              runbook_url: docs/operations.md#atomictlsnotready
+      - { alertname: AtomicClusterNotMonitored, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicClusterNotMonitored
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              {
+                severity: warning,
+                namespace: demo,
+                atomicraft_dev_cluster: counters,
+                reason: Rejected,
+              }
+            exp_annotations:
+              summary: The ServiceMonitor of demo/counters could not be created (Rejected).
+              runbook_url: docs/operations.md#atomicclusternotmonitored
