@@ -3,16 +3,22 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
 import { ATOMIC_CLUSTER, atomicClusterSpecSchema } from '../../operator/api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../../operator/api/atomic-cluster-recovery.ts';
-import { specJsonSchema } from '../../operator/api/crd.ts';
+import { atomicClusterDefinition, specJsonSchema } from '../../operator/api/crd.ts';
 import { quantityBytes } from '../../operator/api/quantity.ts';
+import { conditionOf } from '../../operator/api/condition.ts';
 import type { ApiClient } from '../../operator/controller/api-client.ts';
 import { ApiError } from '../../operator/controller/api-error.ts';
+import { systemClock } from '../../operator/controller/clock.ts';
+import { EVENTS, type EventObject } from '../../operator/controller/event-recorder.ts';
 import type {
   KubernetesObject,
   ResourceType,
 } from '../../operator/controller/kubernetes-object.ts';
-import type { ClaimObject } from '../../operator/observation/kubernetes-objects.ts';
+import type { AtomicClusterObject, ClaimObject } from '../../operator/observation/kubernetes-objects.ts';
 import { CLAIMS } from '../../operator/resources/resource-types.ts';
+import { eventually } from '../../scripts/local-kubernetes/wait.ts';
+import { FakeMembers } from '../support/operator/fake-members.ts';
+import { RunningOperator } from '../support/operator/running-operator.ts';
 import { BareApiServer } from './support/bare-api-server.ts';
 
 const MINUTES = 60_000;
@@ -59,9 +65,15 @@ async function isAccepted(request: Promise<unknown>): Promise<boolean> {
   }
 }
 
+/** Creates a cluster and deletes it again, so that the operator of the later tests ignores it. */
+async function admit(spec: object): Promise<void> {
+  const { metadata } = await create(ATOMIC_CLUSTER, { spec });
+  await api.delete(ATOMIC_CLUSTER, metadata);
+}
+
 async function verdictsOn(spec: object): Promise<object> {
   return {
-    crd: await isAccepted(create(ATOMIC_CLUSTER, { spec })),
+    crd: await isAccepted(admit(spec)),
     operator: atomicClusterSpecSchema.safeParse(spec).success,
     chart: chartSchema.safeParse(spec).success,
   };
@@ -136,4 +148,71 @@ describe('a new object', () => {
   ])('of kind $type.kind reports that it has not been observed', async ({ type, spec }) => {
     expect(await create(type, { spec })).toMatchObject({ status: { observedGeneration: 0 } });
   });
+});
+
+describe('the operator', () => {
+  const DEFINITIONS = {
+    group: 'apiextensions.k8s.io',
+    version: 'v1',
+    plural: 'customresourcedefinitions',
+    kind: 'CustomResourceDefinition',
+  };
+  let operator: RunningOperator;
+
+  beforeAll(() => {
+    operator = new RunningOperator({ api, clock: systemClock, connect: new FakeMembers().connect });
+  });
+
+  afterAll(() => operator.stop());
+
+  /** Waits for a reason of Stalled and for a warning event, and returns the cluster's status. */
+  async function stalled({ metadata }: KubernetesObject, reason: string) {
+    const statusOf = async () =>
+      (await api.get<AtomicClusterObject>(ATOMIC_CLUSTER, metadata))?.status;
+    await eventually(`Stalled is ${reason}`, async () => {
+      const { items } = await api.list<EventObject>(EVENTS);
+      const hasEvent = items.some((one) => one.regarding.uid === metadata.uid && one.type === 'Warning');
+      return hasEvent && conditionOf(await statusOf(), 'Stalled')?.reason === reason;
+    });
+    return statusOf();
+  }
+
+  it(
+    'writes its status and events when Kubernetes rejects a spec with a very long message',
+    async () => {
+      const labels = { a: '\u{1F600}'.repeat(2_000), b: 'b'.repeat(4_000), c: 'c'.repeat(4_000) };
+      const cluster = await create(ATOMIC_CLUSTER, { spec: { pod: { labels } } });
+      const ready = conditionOf(await stalled(cluster, 'Rejected'), 'Ready');
+      expect(ready?.status).toBe('False');
+      expect(ready?.message).toContain('labels');
+    },
+    5 * MINUTES,
+  );
+
+  it(
+    'names the invalid field of a spec that an older CRD admitted',
+    async () => {
+      const lenient = JSON.stringify(atomicClusterDefinition(), (key, value: unknown) =>
+        key === 'pattern' ? undefined : value,
+      );
+      const key = { name: `${ATOMIC_CLUSTER.plural}.${ATOMIC_CLUSTER.group}` };
+      const withMemory = (memory: string) => ({ pod: { resources: { limits: { memory } } } });
+      await api.patch(DEFINITIONS, key, { body: JSON.parse(lenient) as object });
+      await eventually('1GB is admitted', () => isAccepted(admit(withMemory('1GB'))));
+      const { metadata } = await create(ATOMIC_CLUSTER, { spec: withMemory('1GB') });
+      await api.patch(DEFINITIONS, key, { body: atomicClusterDefinition() });
+
+      const status = await stalled({ metadata }, 'SpecInvalid');
+      expect(status?.observedGeneration).toBe(1);
+      expect(conditionOf(status, 'Available')?.status).toBe('Unknown');
+      expect(conditionOf(status, 'Ready')?.message).toContain(
+        'spec.pod.resources.limits.memory: must be a Kubernetes quantity',
+      );
+
+      await api.patch(ATOMIC_CLUSTER, metadata, { body: { spec: withMemory('1G') } });
+      const corrected = await stalled({ metadata }, 'Progressing');
+      expect(conditionOf(corrected, 'Ready')?.reason).toBe('Creating');
+    },
+    5 * MINUTES,
+  );
 });

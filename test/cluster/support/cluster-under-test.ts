@@ -94,6 +94,10 @@ export class ClusterUnderTest {
     return found === undefined ? '' : `${found.status}/${found.reason}`;
   }
 
+  async message(type: string): Promise<string> {
+    return (await this.status()).conditions?.find((one) => one.type === type)?.message ?? '';
+  }
+
   /**
    * Waits until the status reports Ready for the current generation with `voters` voters, and all
    * pods are ready. The pods are checked too because the status is stale while no operator runs.
@@ -167,12 +171,16 @@ export class ClusterUnderTest {
 
   /** Sends a signal from the host to the server process of a pod. */
   async kill(pod: string, signal: 'KILL' | 'STOP' | 'TERM'): Promise<void> {
-    const peer = `--peer=${pod}.${this.namespace}.svc:8100`;
-    const pids = processesWith(peer);
+    for (const pid of this.serverProcesses(pod)) process.kill(pid, `SIG${signal}`);
+    await Promise.resolve();
+  }
+
+  /** Returns the IDs of a pod's server processes on the host. @throws Error if there is none. */
+  serverProcesses(pod: string): readonly number[] {
+    const pids = processesWith(`--peer=${pod}.${this.namespace}.svc:8100`);
     if (pids.length === 0)
       throw new Error(`cannot find the server process of ${pod} on this machine`);
-    for (const pid of pids) process.kill(pid, `SIG${signal}`);
-    await Promise.resolve();
+    return pids;
   }
 
   /** Transfers leadership to a member; resolves when the status shows it as leader. */
@@ -217,7 +225,7 @@ export type PodObject = {
 };
 
 /** Returns the IDs of the host's processes whose command line contains `argument`. */
-function processesWith(argument: string): readonly number[] {
+export function processesWith(argument: string): readonly number[] {
   return readdirSync('/proc').flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];
     try {
