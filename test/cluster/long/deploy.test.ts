@@ -112,3 +112,15 @@ onTestCluster('keeps the tag of an unchanged image, and rolls out a changed one'
   expect(second).not.toBe(first);
   expect(await operator('.status.updatedReplicas')).toBe('2');
 });
+
+onTestCluster('writes manifests that install the operator with kubectl apply', async () => {
+  await uninstall();
+  const file = join(folder, 'operator.yaml');
+  const [apply = 'false'] = /kubectl apply .*/.exec(await redeploy(`--manifests ${file}`)) ?? [];
+  resources.defer(async () => {
+    await kubectl('delete', '--filename', file, '--ignore-not-found');
+  });
+  await asUser(apply);
+  await kubectl('rollout', 'status', 'deployment/atomic-operator', '-n', SYSTEM, '--timeout=5m');
+  expect(await operatorImage()).toContain(`${REPOSITORY}:`);
+});
