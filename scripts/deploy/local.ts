@@ -87,12 +87,14 @@ async function applyCounters({ kubectl }: ClusterClients, image: ImageReference)
     const patch = JSON.stringify({ spec: { version: image.tag } });
     await kubectl('patch', CLUSTER, '--type=merge', `--patch=${patch}`);
   }
-  await kubectl('wait', CLUSTER, '--for=condition=Ready', '--timeout=5m').catch(
-    explain(
-      'get the cluster "counters" ready',
-      `See: ${npmRun()} cluster:kubectl -- describe ${CLUSTER}\nKubernetes logs to ${LOGS_FOLDER}.`,
-    ),
+  const fail = explain(
+    'get the cluster "counters" ready',
+    `See: ${npmRun()} cluster:kubectl -- describe ${CLUSTER}\nKubernetes logs to ${LOGS_FOLDER}.`,
   );
+  // The status names a new version only once the servers run it.
+  for (const state of [`jsonpath={.status.version}=${image.tag}`, 'condition=Ready']) {
+    await kubectl('wait', CLUSTER, `--for=${state}`, '--timeout=5m').catch(fail);
+  }
 }
 
 function printNextSteps(): void {

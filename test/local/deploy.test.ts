@@ -81,8 +81,7 @@ it('keeps the data when it runs again, and updates the servers to the current im
     kubectl('get', 'ac/counters', '-o=jsonpath={.status.version}');
   const deployed = await version();
   await kubectl('patch', 'ac/counters', '--type=merge', '--patch={"spec":{"version":"test"}}');
-  await voters();
-  expect(await version()).toBe('test');
+  await kubectl('wait', 'ac/counters', '--for=jsonpath={.status.version}=test', '--timeout=5m');
 
   const printed = await shell(DEPLOY, userEnv);
   expect(await version()).toBe(deployed);
