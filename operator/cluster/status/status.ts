@@ -239,7 +239,7 @@ function stateOf(
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return 'Participating';
   if (pod?.corruption !== undefined) return 'DiskCorrupt';
-  if (pod?.report === undefined) return isUnscheduled(pod) ? 'Pending' : 'Unreachable';
+  if (pod?.report === undefined) return stateWithoutReport(pod);
   if (voter === undefined) {
     if (!pod.report.joined || learnerOf(observed, pod) !== undefined) return 'Joining';
     // `group` is set only when a leader responded; without it, removed members are unknown.
@@ -248,8 +248,8 @@ function stateOf(
   return hasLostDisk(voter, pod) ? 'DiskLost' : 'Lagging';
 }
 
-function isUnscheduled(pod: PodView | undefined): boolean {
-  return pod !== undefined && pod.node === undefined;
+function stateWithoutReport(pod: PodView | undefined): MemberState['state'] {
+  return pod !== undefined && pod.node === undefined ? 'Pending' : 'Unreachable';
 }
 
 function operationOf(
