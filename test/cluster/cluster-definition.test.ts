@@ -14,7 +14,10 @@ import type {
   KubernetesObject,
   ResourceType,
 } from '../../operator/controller/kubernetes-object.ts';
-import type { AtomicClusterObject, ClaimObject } from '../../operator/observation/kubernetes-objects.ts';
+import type {
+  AtomicClusterObject,
+  ClaimObject,
+} from '../../operator/observation/kubernetes-objects.ts';
 import { CLAIMS } from '../../operator/resources/resource-types.ts';
 import { eventually } from '../../scripts/local-kubernetes/wait.ts';
 import { FakeMembers } from '../support/operator/fake-members.ts';
@@ -171,7 +174,9 @@ describe('the operator', () => {
       (await api.get<AtomicClusterObject>(ATOMIC_CLUSTER, metadata))?.status;
     await eventually(`Stalled is ${reason}`, async () => {
       const { items } = await api.list<EventObject>(EVENTS);
-      const hasEvent = items.some((one) => one.regarding.uid === metadata.uid && one.type === 'Warning');
+      const hasEvent = items.some(
+        (one) => one.regarding.uid === metadata.uid && one.type === 'Warning',
+      );
       return hasEvent && conditionOf(await statusOf(), 'Stalled')?.reason === reason;
     });
     return statusOf();
@@ -180,11 +185,15 @@ describe('the operator', () => {
   it(
     'writes its status and events when Kubernetes rejects a spec with a very long message',
     async () => {
-      const labels = { a: '\u{1F600}'.repeat(2_000), b: 'b'.repeat(4_000), c: 'c'.repeat(4_000) };
-      const cluster = await create(ATOMIC_CLUSTER, { spec: { pod: { labels } } });
+      const nodeSelector = {
+        a: '\u{1F600}'.repeat(2_000),
+        b: 'b'.repeat(4_000),
+        c: 'c'.repeat(4_000),
+      };
+      const cluster = await create(ATOMIC_CLUSTER, { spec: { pod: { nodeSelector } } });
       const ready = conditionOf(await stalled(cluster, 'Rejected'), 'Ready');
       expect(ready?.status).toBe('False');
-      expect(ready?.message).toContain('labels');
+      expect(ready?.message).toContain('nodeSelector');
     },
     5 * MINUTES,
   );
