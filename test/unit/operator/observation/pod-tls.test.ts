@@ -62,6 +62,18 @@ describe('the TLS settings of pods', () => {
     expect(desired('Require', { template, pods }, GOOD)).toEqual(expected);
   });
 
+  it('continue from those of the running pods when the StatefulSet is recreated', () => {
+    const recreated = (live: Live['pods'], certificate: CertificateView) => {
+      const pods = live.map((tls) => ({ metadata: CLUSTER, spec: podSpec(tls) }));
+      return desiredTls({ statefulSet: undefined, pods }, specOf('Require'), certificate);
+    };
+    const missing: CertificateView = { reason: 'SecretMissing', message: '' };
+    expect(recreated([PLAIN, PLAIN], missing)).toEqual(PLAIN);
+    expect(recreated([REQUIRE, REQUIRE], missing)).toEqual(REQUIRE);
+    expect(recreated([PLAIN, PREFER], GOOD)).toEqual(PREFER);
+    expect(recreated([REQUIRE, REQUIRE], GOOD)).toEqual(REQUIRE);
+  });
+
   it('keep accepting plaintext in mode Prefer', () => {
     for (const tls of [PREFER, REQUIRE]) {
       expect(desired('Prefer', { template: tls, pods: [tls, tls] }, GOOD)).toEqual(PREFER);
