@@ -10,6 +10,7 @@ import { planRecovering } from './recovering.ts';
 import { withSpecRejection } from './rejected-spec.ts';
 import { planReplacement } from './replacement.ts';
 import { planRoll, planRollBack } from './roll.ts';
+import { planRoomForVoter } from './room.ts';
 import { planScale } from './scale.ts';
 import { planFullDisks, planVolumes } from './volumes.ts';
 import { REQUEUE_IDLE_MS } from './waiting.ts';
@@ -23,6 +24,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planPods,
   planRecovering,
   planRollBack,
+  planRoomForVoter,
   planWithoutLeader,
   planFullDisks,
   planFence,

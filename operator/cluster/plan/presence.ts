@@ -5,6 +5,7 @@ import { lineageStarted, lineageOf } from '../../observation/lineage.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { afterLast, podsNeeded } from '../../observation/membership.ts';
 import { planTemplateFix } from './pod-repair.ts';
+import { podLimit } from './room.ts';
 import { planExpansion } from './volumes.ts';
 import { REQUEUE_IDLE_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
@@ -30,7 +31,7 @@ export function planHibernation(observed: Observed): Plan | undefined {
  */
 export function planPods(observed: Observed): Plan | undefined {
   const { statefulSet } = observed;
-  const needed = podsNeeded(observed);
+  const needed = Math.min(podsNeeded(observed), podLimit(observed) ?? Infinity);
   const operation = {
     type: 'Repair',
     message: `the members need ${needed} pods`,

@@ -13,6 +13,7 @@ import {
   SPARE_VOTERS_MIN,
 } from '../../observation/membership.ts';
 import { membershipAction } from './membership-action.ts';
+import { podLimit } from './room.ts';
 import { gate, REQUEUE_SOON_MS, waiting } from './waiting.ts';
 
 /**
@@ -48,6 +49,9 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
     return gate('ScaleUp', `${text}: waiting for a quorum of ${next}`);
   }
   const pods = afterLast([...present, ...newMembers]);
+  if (pods > (podLimit(observed) ?? pods)) {
+    return gate('ScaleUp', 'waiting until every voter is scheduled');
+  }
   const operation = { type: 'ScaleUp', message: `adding ${names(name, newMembers)}` } as const;
   if ((statefulSet?.replicas ?? 0) < pods) {
     const action = { type: 'setReplicas', replicas: pods } as const;
