@@ -11,7 +11,7 @@ import { withSpecRejection } from './rejected-spec.ts';
 import { planReplacement } from './replacement.ts';
 import { planRoll, planRollBack } from './roll.ts';
 import { planRoomForVoter } from './room.ts';
-import { planScale } from './scale.ts';
+import { planScale, planScaleDownFirst } from './scale.ts';
 import { planFullDisks, planVolumes } from './volumes.ts';
 import { REQUEUE_IDLE_MS } from './waiting.ts';
 
@@ -31,6 +31,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planChangeInFlight,
   planPodRepair,
   planReplacement,
+  planScaleDownFirst,
   planRoll,
   planScale,
   planClaims,

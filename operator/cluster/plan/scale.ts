@@ -1,6 +1,6 @@
 import { durationMs } from '../../api/duration.ts';
 import type { Action, Plan } from './action.ts';
-import { claimLostFact } from '../../observation/evidence.ts';
+import { claimLostFact, notReadyFact } from '../../observation/evidence.ts';
 import type { DiskCorruption, GroupView, Observed, PodView } from '../../observation/observed.ts';
 import {
   afterLast,
@@ -13,6 +13,7 @@ import {
   SPARE_VOTERS_MIN,
 } from '../../observation/membership.ts';
 import { membershipAction } from './membership-action.ts';
+import { isOverdue } from './pod-repair.ts';
 import { podLimit } from './room.ts';
 import { gate, REQUEUE_SOON_MS, waiting } from './waiting.ts';
 
@@ -26,6 +27,26 @@ export function planScale(observed: Observed): Plan | undefined {
   if (group.voters.length < spec.replicas) return planGrowth(observed, group, fence);
   if (group.voters.length > spec.replicas) return planShrink(observed, group, fence);
   return planGap(observed, group, fence) ?? planSurplusPods(observed, group);
+}
+
+/**
+ * Plans a scale-down ahead of a rolling update that waits for a voter past the canary deadline. The
+ * surplus members may hold the node or the quota that this voter needs.
+ */
+export function planScaleDownFirst(observed: Observed): Plan | undefined {
+  const { group, spec, fence } = observed;
+  if (group === undefined || fence === undefined) return undefined;
+  const isStuck = group.voters.some(({ ordinal }) => {
+    const pod = podOf(observed, ordinal);
+    return pod !== undefined && isOverdue(observed, notReadyFact(pod));
+  });
+  if (!isStuck || group.voters.length < spec.replicas) return undefined;
+  const step =
+    group.voters.length > spec.replicas
+      ? planShrink(observed, group, fence)
+      : planSurplusPods(observed, group);
+  // A scale-down that has to wait must not block the update, which may be what repairs the voter.
+  return step?.action === undefined ? undefined : step;
 }
 
 /** Returns the next group size. Steps of two keep it odd, so that no step weakens the group. */

@@ -1,10 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MemberState } from '../../../../../operator/api/atomic-cluster.ts';
 import { plan } from '../../../../../operator/cluster/plan/plan.ts';
+import { notReadyFact } from '../../../../../operator/observation/evidence.ts';
 import type { Observed } from '../../../../../operator/observation/observed.ts';
 import {
   brokenPod,
   emptyReport,
+  facts,
   group,
   observed,
   pod,
@@ -84,5 +86,25 @@ describe('a new member that took the node of a restarted voter', () => {
       pods: [pod(0), pod(1), pod(2), pending(3), newMember(4)],
     });
     expect(plan(four).action).toMatchObject({ type: 'addPeer', ordinal: 4 });
+  });
+});
+
+describe('a rolling update whose pods do not all fit', () => {
+  const stuck = observed(5, {
+    spec: spec({ replicas: 3 }),
+    group: group([0, absent(1), 2, 3, 4]),
+    pods: [pod(0, { revision: 'old' }), pending(1), pod(2), pod(3), pod(4)],
+    facts: facts(notReadyFact(pending(1))),
+  });
+
+  it('lets a scale-down make room', () => {
+    expect(plan(stuck).action).toMatchObject({ type: 'changePeers', voters: [0, 1, 2] });
+    const base = { ...stuck, group: group([0, absent(1), 2]) };
+    const pods = base.pods.with(1, brokenPod(1));
+    expect(plan({ ...base, pods }).action).toEqual(stop(3));
+  });
+
+  it('keeps all voters while a member is only restarting', () => {
+    expect(plan({ ...stuck, facts: facts() }).action).toBeUndefined();
   });
 });
