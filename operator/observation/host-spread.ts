@@ -16,7 +16,19 @@ export function mustDeferHostSpread(objects: ClusterObjects, spec: AtomicCluster
     ({ name }) => objects.pods.find(({ metadata }) => metadata.name === name)?.spec?.nodeName ?? [],
   );
   const areApart = voters.length <= 1 || new Set(nodes).size === voters.length;
-  return !areApart && !canMoveApart(objects, voters.length);
+  return !areApart && (restrictsNodes(spec) || !canMoveApart(objects, voters.length));
+}
+
+/** Only the scheduler knows how many nodes satisfy a node selector or an affinity. */
+function restrictsNodes({ pod, podTemplate }: AtomicClusterSpec): boolean {
+  const override = podTemplate?.spec;
+  const rules = [
+    pod.nodeSelector,
+    pod.affinity,
+    override?.['nodeSelector'],
+    override?.['affinity'],
+  ];
+  return rules.some((rule) => rule !== undefined);
 }
 
 /** Returns the spec that the pod template is built from while the rule is deferred. */

@@ -54,6 +54,15 @@ describe('hosts: Required', () => {
     expect(mustDeferHostSpread(cluster, spec(REQUIRED))).toBe(isDeferred);
   });
 
+  it.each([
+    { pod: { nodeSelector: { disk: 'ssd' } } },
+    { pod: { affinity: { nodeAffinity: {} } } },
+    { podTemplate: { spec: { nodeSelector: { disk: 'ssd' } } } },
+  ])('waits if %j may leave too few nodes', (restriction) => {
+    const cluster = objects(shared, known(3, 'zone'));
+    expect(mustDeferHostSpread(cluster, spec({ ...REQUIRED, ...restriction }))).toBe(true);
+  });
+
   it("adds to the user's affinity", () => {
     const own = { topologyKey: 'rack' };
     const affinity = (...terms: readonly unknown[]) => ({
