@@ -55,7 +55,14 @@ function notesOf({
   cluster,
 }: ClusterObservation): readonly string[] {
   const { spec } = observed;
+  // The plan cannot repeat the operator's dry runs, so it does not know what Kubernetes rejects.
+  const rejection = cluster.status?.conditions?.find(
+    ({ type, status, reason }) => type === 'Stalled' && status === 'True' && reason === 'Rejected',
+  );
   return [
+    ...(rejection === undefined
+      ? []
+      : [`some steps cannot run until this is resolved: ${rejection.message}`]),
     ...(spec.paused ? ['spec.paused is set: no step runs until the cluster is resumed'] : []),
     ...(spec.updateStrategy.type === 'OnDelete'
       ? ['updateStrategy is OnDelete: a pod gets the new template only when you delete it']

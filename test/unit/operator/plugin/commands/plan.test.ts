@@ -97,6 +97,21 @@ describe('plan', () => {
     expect(lines).toContain('4 steps, assuming nothing else changes; nothing was changed');
   });
 
+  it('notes what Kubernetes has rejected', async () => {
+    await run.stop();
+    const stalled = {
+      type: 'Stalled',
+      status: 'True',
+      reason: 'Rejected',
+      message: 'no PriorityClass with name typo was found',
+      lastTransitionTime: '2030-01-01T00:00:00Z',
+    } as const;
+    run.changeCluster({ status: { ...run.kubernetes.cluster(0)?.status, conditions: [stalled] } });
+    expect(await planned('--version', '2.0.0')).toContain(
+      `note: some steps cannot run until this is resolved: ${stalled.message}`,
+    );
+  });
+
   it('uses the recorded status without permission to read status pages', async () => {
     run.denied.add('get pods/proxy');
     expect((await planned('--replicas', '5')).slice(-3)).toEqual([
