@@ -324,14 +324,8 @@ export class ModelOperator {
     switch (action.type) {
       case 'bootstrap':
         return group.bootstrap(this.#server(0), action.clusterId, nowMs);
-      case 'joinFresh': {
-        const pod = this.#cache.pods.find((one) => one.ordinal === action.ordinal);
-        const corrupt = pod && world.inspectedBy(pod);
-        if (corrupt?.incarnation === action.incarnation) return wipe(corrupt);
-        const server = this.#server(action.ordinal);
-        group.joinFresh(server, action.incarnation, nowMs);
-        return group.stop(server.podUid);
-      }
+      case 'joinFresh':
+        return this.#joinFresh(action);
       case 'claimFence': {
         const operationId = `claim-${this.#instance}-${String(action.fence)}`;
         group.claim(this.#server(observed.group?.leader), { ...action, operationId });
@@ -355,6 +349,16 @@ export class ModelOperator {
           world.participating(),
         );
     }
+  }
+
+  #joinFresh({ ordinal, incarnation }: ActionOf<'joinFresh'>): void {
+    const { world } = this.#options;
+    const pod = this.#cache.pods.find((one) => one.ordinal === ordinal);
+    const corrupt = pod && world.inspectedBy(pod);
+    if (corrupt?.incarnation === incarnation) return wipe(corrupt);
+    const server = this.#server(ordinal);
+    world.group.joinFresh(server, incarnation, world.nowMs);
+    world.group.stop(server.podUid);
   }
 
   #terminatePod({ type, uid }: ActionOf<PodAction>): void {

@@ -64,11 +64,14 @@ export class SafetyChecker {
       case 'deleteClaim':
         return this.#checkClaim(action.ordinal);
       case 'bootstrap':
-        if (this.#world.group.founded.length > 0) this.#report('a second group is bootstrapped');
-        return;
+        return this.#checkBootstrap();
       default:
         return;
     }
+  }
+
+  #checkBootstrap(): void {
+    if (this.#world.group.founded.length > 0) this.#report('a second group is bootstrapped');
   }
 
   /** Checks the invariants of the group. Called after every step. */
