@@ -102,7 +102,8 @@ describe('Helm', () => {
         ['list', 'secrets', 'no'],
         ['watch', 'secrets', 'no'],
         ['update', 'secrets', 'no'],
-        ['create', 'pods', 'no'],
+        // Needed for dry runs of pod templates.
+        ['create', 'pods', 'yes'],
         ['create', 'pods/exec', 'no'],
         ['delete', 'statefulsets.apps', 'yes'],
         ['patch', 'atomicclusters.atomicraft.dev', 'no'],

@@ -137,7 +137,7 @@ describe('a recovery', () => {
       spec: { clusterName: 'counters' },
       status: { state: 'Completed' },
     });
-    expect(recovery.status).toBeUndefined();
+    expect(recovery.status).toEqual({ observedGeneration: 0 });
     const key = { namespace: NAMESPACE, name: recovery.metadata.name };
     const body = { spec: { approvedPlanHash: 'abc' }, status: { state: 'Planned' } };
     const patch = { body, subresource: 'status' };
