@@ -2784,6 +2784,63 @@ spec:
           annotations:
             summary: The event loop of {{ $labels.namespace }}/{{ $labels.pod }} lags by {{ $value | humanizeDuration }} (p99), which risks an election timeout.
             runbook_url: docs/operations.md#atomiceventlooplags
+        - alert: AtomicClusterRejectsWrites
+          expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Available", status="False", reason=~"DiskFull|ReadOnly"}) == 1
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} serves reads but rejects writes ({{ $labels.reason }}).
+            runbook_url: docs/operations.md#atomicclusterrejectswrites
+        # Covers every other cause. It omits the reason, whose changes would restart the timer.
+        - alert: AtomicClusterNotReady
+          expr: max by (namespace, atomicraft_dev_cluster) (atomic_cluster_condition{type="Ready", status!="True", reason!="Hibernated"}) == 1
+          for: 60m
+          labels:
+            severity: warning
+          annotations:
+            summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has not been ready for an hour.
+            runbook_url: docs/operations.md#atomicclusternotready
+        - alert: AtomicClusterSpreadDegraded
+          expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="SpreadDegraded", status="True"}) == 1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} are not spread over enough nodes ({{ $labels.reason }}).
+            runbook_url: docs/operations.md#atomicclusterspreaddegraded
+        - alert: AtomicMemberOutOfResources
+          expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="OutOfResources", status="True"}) == 1
+          for: 0m
+          labels:
+            severity: warning
+          annotations:
+            summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} was terminated for lack of resources ({{ $labels.reason }}).
+            runbook_url: docs/operations.md#atomicmemberoutofresources
+        - alert: AtomicStorageNotReady
+          expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="StorageReady", status="False"}) == 1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A volume of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not ready ({{ $labels.reason }}).
+            runbook_url: docs/operations.md#atomicstoragenotready
+        - alert: AtomicTLSNotReady
+          expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="TLSReady", status="False", reason!="Disabled"}) == 1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: The members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} do not use the certificate of the spec ({{ $labels.reason }}).
+            runbook_url: docs/operations.md#atomictlsnotready
+        - alert: AtomicClusterNotMonitored
+          expr: max by (namespace, atomicraft_dev_cluster, reason) (atomic_cluster_condition{type="Monitored", status="False", reason!="Disabled"}) == 1
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: The ServiceMonitor of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} could not be created ({{ $labels.reason }}).
+            runbook_url: docs/operations.md#atomicclusternotmonitored
     - name: atomicraft-operator
       rules:
         - alert: AtomicOperatorDown
