@@ -71,7 +71,8 @@ export const CONDITIONS = {
     meaning: "The operator cannot continue without an administrator's intervention (kstatus).",
     reasons: {
       Progressing: 'Reconciliation is not blocked.',
-      SpecInvalid: 'The operator rejects a field, which the message names; the pods keep their template.',
+      SpecInvalid:
+        'The operator rejects a field, which the message names; the pods keep their template.',
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node and cannot be moved.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
       LineageInconsistent: 'Members belong to different clusters or lineages.',

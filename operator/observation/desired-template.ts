@@ -22,10 +22,7 @@ type DesiredTemplate = {
  * Returns the pod template that a cluster should run. While the spec has a rejected override, that
  * is the template which the StatefulSet already has, so that no member restarts and repairs go on.
  */
-export function desiredTemplate(
-  source: PodSource,
-  objects: ClusterObjects,
-): DesiredTemplate {
+export function desiredTemplate(source: PodSource, objects: ClusterObjects): DesiredTemplate {
   const specRejection = overrideRejection(source.spec);
   if (specRejection === undefined) return acceptedTemplate(source, objects);
   const { statefulSet } = objects;
@@ -48,7 +45,8 @@ function acceptedTemplate(source: PodSource, objects: ClusterObjects): DesiredTe
   const hash = templateHash(template);
   // A template that failed keeps its hash while the rollback moves pods, so it is not retried.
   const hasFailed = hash === objects.cluster.status?.failedTemplate;
-  if (hasFailed || !mustDeferHostSpread(objects, source.spec)) return { template, templateHash: hash };
+  if (hasFailed || !mustDeferHostSpread(objects, source.spec))
+    return { template, templateHash: hash };
   const deferred = podTemplate({ ...source, spec: withPreferredHosts(source.spec) });
   return { template: deferred, templateHash: templateHash(deferred), hostSpreadDeferred: true };
 }

@@ -13,7 +13,9 @@ const NEW_LINEAGE = `${LINEAGE}.0123456789abcdef`;
 type ConfigMap = KubernetesObject & { readonly data: Readonly<Record<string, string>> };
 
 function connectionOf(cluster: ReturnType<typeof observed>): ConfigMap {
-  const found = desiredObjects(cluster, owner, 'system').filter(({ type }) => type.kind === 'ConfigMap');
+  const found = desiredObjects(cluster, owner, 'system').filter(
+    ({ type }) => type.kind === 'ConfigMap',
+  );
   expect(found).toHaveLength(1);
   return found[0]?.object as ConfigMap;
 }

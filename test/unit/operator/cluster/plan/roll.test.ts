@@ -222,11 +222,22 @@ describe('a missing member and a new template', () => {
   });
 
   it('repairs a broken pod while a recovery waits for it', () => {
-    const recovery = { name: 'r', state: 'Resetting', message: '', lineage: 'lineage', newLineage: 'lineage.0123456789abcdef' } as const;
+    const recovery = {
+      name: 'r',
+      state: 'Resetting',
+      message: '',
+      lineage: 'lineage',
+      newLineage: 'lineage.0123456789abcdef',
+    } as const;
     const pods = [pod(0, { revision: NEW }), brokenPod(1), pod(2)];
     const recovering = { recovery, pods, group: undefined };
-    expect(plan(observed(3, { ...recovering, ...pending })).action).toEqual({ type: 'applyTemplate' });
-    expect(plan(observed(3, { ...recovering, ...applied })).action).toMatchObject({ type: 'deletePod', ordinal: 1 });
+    expect(plan(observed(3, { ...recovering, ...pending })).action).toEqual({
+      type: 'applyTemplate',
+    });
+    expect(plan(observed(3, { ...recovering, ...applied })).action).toMatchObject({
+      type: 'deletePod',
+      ordinal: 1,
+    });
     const running = { ...recovering, ...applied, pods: [pod(0), pod(1), pod(2)] };
     expect(plan(forLong(observed(3, running))).action).toBeUndefined();
   });

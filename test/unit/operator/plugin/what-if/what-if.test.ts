@@ -169,7 +169,9 @@ describe('whatIf with a missing member', () => {
   it('blocks a scale-up without a quorum of the larger group', () => {
     const { steps: found, blockedBy } = whatIf(scaled(3, 5, { pods, group: missing }));
     expect(found.map(({ type }) => type)).toEqual(['wait']);
-    expect(blockedBy).toBe('only 2 of 3 voters are participating: waiting for a quorum of 5; pod c-2: ImagePullBackOff');
+    expect(blockedBy).toBe(
+      'only 2 of 3 voters are participating: waiting for a quorum of 5; pod c-2: ImagePullBackOff',
+    );
   });
 
   it('blocks a rolling update before it applies the template', () => {
