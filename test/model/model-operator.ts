@@ -19,7 +19,7 @@ import { statusOf } from '../../operator/cluster/status/status.ts';
 import type { SafetyChecker } from './safety-checker.ts';
 import { hashOf, type Objects, type PodObject, type World } from './kubernetes.ts';
 import { Rejected, wipe, type Server } from './raft-group.ts';
-import { realPod } from './templates.ts';
+import { realPod } from './real-pod.ts';
 
 /** Thrown to simulate the termination of the operator's process. */
 export class Killed extends Error {

@@ -44,6 +44,7 @@ export class SafetyChecker {
 
   /** Checks an action after its preconditions pass and before it takes effect. */
   checkAction(action: Action): void {
+    if ('voters' in action) return this.#checkChange(action.voters);
     switch (action.type) {
       case 'deletePod':
       case 'evictPod':
@@ -51,10 +52,6 @@ export class SafetyChecker {
       case 'setReplicas':
       case 'createStatefulSet':
         return this.#checkReplicas(action);
-      case 'addPeer':
-      case 'removePeer':
-      case 'changePeers':
-        return this.#checkChange(action.voters);
       case 'joinFresh':
         return this.#checkDisk(action.ordinal, action.type, action.incarnation);
       case 'growClaim':

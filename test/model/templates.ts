@@ -1,6 +1,3 @@
-import type { PodObject as RealPod } from '../../operator/observation/kubernetes-objects.ts';
-import type { PodObject } from './kubernetes.ts';
-
 /**
  * The faulty pod templates of the model, which identifies a template by its image. Each has the
  * text with which Kubernetes reports the fault, if it does.
@@ -28,37 +25,3 @@ export const FAULTY_TEMPLATES = {
 
 /** Templates whose server container never starts. */
 export const NOT_STARTING: ReadonlySet<string> = new Set(['broken', 'hanging', 'failing-init']);
-
-/** Returns the pod as the API server shows it, with an injected sidecar before the server. */
-export function realPod(pod: PodObject): RealPod {
-  const { ordinal, uid, revision, node, ready, deleting, problem, image } = pod;
-  const scheduling = node === undefined && problem !== undefined;
-  const conditions = [
-    { type: 'Ready', status: ready ? 'True' : 'False' },
-    ...(scheduling ? [{ type: 'PodScheduled', status: 'False', message: problem }] : []),
-  ];
-  return {
-    metadata: {
-      name: `c-${String(ordinal)}`,
-      uid,
-      labels: { 'controller-revision-hash': revision },
-      ...(deleting && { deletionTimestamp: '2100-01-01T00:00:00Z' }),
-    },
-    spec: node === undefined ? {} : { nodeName: node },
-    status: { conditions, ...(node !== undefined && containersOf(pod, image)) },
-  };
-}
-
-function containersOf({ running }: PodObject, image: string): RealPod['status'] {
-  const waiting = (reason: string) => ({ waiting: { reason } });
-  const setup =
-    image === 'failing-init' ? waiting('CrashLoopBackOff') : { terminated: { exitCode: 0 } };
-  const starting = waiting(image === 'broken' ? FAULTY_TEMPLATES.broken : 'ContainerCreating');
-  return {
-    initContainerStatuses: [{ name: 'setup', state: setup }],
-    containerStatuses: [
-      { name: 'istio-proxy', ready: image !== 'unready-sidecar', state: { running: {} } },
-      { name: 'server', state: running ? { running: {} } : starting },
-    ],
-  };
-}

@@ -1,5 +1,5 @@
 import { quantityBytes } from '../../api/quantity.ts';
-import type { Action } from '../../cluster/plan/action.ts';
+import type { Action, MembershipAction } from '../../cluster/plan/action.ts';
 import type {
   ClaimView,
   GroupView,
@@ -20,10 +20,14 @@ type ObjectAction = Extract<Action, { readonly ordinal: number; readonly uid: st
  */
 export function apply(action: Action, observed: Observed): Observed {
   if ('ordinal' in action && 'uid' in action) return applyToObject(action, observed);
+  if ('voters' in action) return withVoters(observed, action.voters);
   return applyToCluster(action, observed);
 }
 
-function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observed): Observed {
+function applyToCluster(
+  action: Exclude<Action, ObjectAction | MembershipAction>,
+  observed: Observed,
+): Observed {
   switch (action.type) {
     case 'recordClusterId':
       return withClusterId(observed, action.clusterId);
@@ -41,10 +45,6 @@ function applyToCluster(action: Exclude<Action, ObjectAction>, observed: Observe
         corruption: undefined,
         problem: undefined,
       });
-    case 'addPeer':
-    case 'removePeer':
-    case 'changePeers':
-      return withVoters(observed, action.voters);
     case 'transferLeader':
       return withLeader(observed, action.to);
     case 'applyTemplate':
