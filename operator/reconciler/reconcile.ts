@@ -371,7 +371,14 @@ export class ClusterReconciler {
   ): void {
     const name = action.type.replace(/^./, (letter) => letter.toUpperCase());
     const reason = type === 'Normal' ? name : `${name}Failed`;
-    this.#record(cluster, { type, reason, action: name, note: withCallName(action, note) });
+    // A rollback that succeeds still means that the spec is not applied.
+    const severity = action.type === 'rollBack' ? 'Warning' : type;
+    this.#record(cluster, {
+      type: severity,
+      reason,
+      action: name,
+      note: withCallName(action, note),
+    });
   }
 
   #record(

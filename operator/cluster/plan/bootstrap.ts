@@ -38,7 +38,10 @@ function planFirstPods(observed: Observed): Plan {
   const replicas = podsOfClaims(observed);
   return {
     action: { type: 'createStatefulSet', replicas },
-    operation: { type: 'Bootstrap', message: `starting ${replicas} pods` },
+    operation: {
+      type: 'Bootstrap',
+      message: replicas === 1 ? 'starting the first pod' : `starting ${replicas} pods`,
+    },
     requeueAfterMs: REQUEUE_SOON_MS,
   };
 }

@@ -48,6 +48,12 @@ export function planTemplateFix(observed: Observed): Plan | undefined {
   return isStuck ? planTemplateFor(observed, observed.pods) : planPodRepair(observed);
 }
 
+/** Describes the restart of a pod. After a rollback, the pod gets the previous template. */
+export function restartMessage({ name, status, templateHash }: Observed, ordinal: number): string {
+  const template = status.failedTemplate === templateHash ? 'previous' : 'new';
+  return `restarting ${name}-${ordinal} with the ${template} template`;
+}
+
 /** Returns whether a fact has held for the canary deadline. */
 export function isOverdue({ facts, spec }: Observed, fact: string): boolean {
   return (facts.get(fact)?.heldMs ?? 0) >= durationMs(spec.updateStrategy.canaryDeadline);
@@ -76,7 +82,7 @@ function planTemplateFor(observed: Observed, affected: readonly PodView[]): Plan
   const { ordinal, uid } = outdated;
   return {
     action: { type: 'deletePod', ordinal, uid },
-    operation: { type, message: `restarting ${observed.name}-${ordinal} with the new template` },
+    operation: { type, message: restartMessage(observed, ordinal) },
     requeueAfterMs: REQUEUE_LATER_MS,
   };
 }

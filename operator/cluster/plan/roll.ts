@@ -12,7 +12,7 @@ import {
 } from '../../observation/membership.ts';
 import { isTemplatePending, outdatedPods } from '../../observation/template-state.ts';
 import { obstacleOf } from './obstacles.ts';
-import { isOverdue } from './pod-repair.ts';
+import { isOverdue, restartMessage } from './pod-repair.ts';
 import { gate, QUOTA_DELAY_MS, REQUEUE_LATER_MS, REQUEUE_SOON_MS } from './waiting.ts';
 
 const SECONDS = 1_000;
@@ -238,11 +238,11 @@ function planLeader(observed: Observed, group: GroupView, revision: string): Pla
 }
 
 function planRestart(
-  { name }: Observed,
+  observed: Observed,
   { ordinal, uid }: PodView,
   type: 'evictPod' | 'deletePod',
 ): Plan {
   const action: Action = { type, ordinal, uid };
-  const message = `restarting ${name}-${ordinal} with the new template`;
+  const message = restartMessage(observed, ordinal);
   return { action, operation: { type: 'Roll', message }, requeueAfterMs: REQUEUE_LATER_MS };
 }

@@ -141,7 +141,7 @@ function degraded(observed: Observed): ConditionState {
     return { type, status: 'True', reason: withoutLeader(observed), message: NO_LEADER };
   }
   const tolerance = Math.max(0, faultTolerance(group));
-  const message = `${tolerance} more members may fail`;
+  const message = `${tolerance} more ${tolerance === 1 ? 'member' : 'members'} may fail`;
   if (participating(group).length < group.voters.length) {
     return { type, status: 'True', reason: 'MembersMissing', message };
   }

@@ -33,7 +33,7 @@ describe('explain', () => {
   it('reports that a settled cluster matches its spec', async () => {
     const lines = await explained();
     expect(lines[0]).toBe('demo/c0: Running, the cluster matches its spec');
-    expect(section('Events:', lines).join('\n')).toContain('starting 1 pods');
+    expect(section('Events:', lines).join('\n')).toContain('starting the first pod');
   });
 
   it('prints the blocker, its age, what is awaited and the suggested actions', async () => {
