@@ -35,11 +35,15 @@ async function startMember(peer: string, index: number) {
 }
 
 const members = await Promise.all(voters.map(startMember));
-let leader;
-while (!(leader = members.find(({ node }) => node.isLeader()))) await setTimeout(50);
 
-// After readIndex, the local state includes every write that was acknowledged before the call.
-await leader.node.readIndex();
+// readIndex succeeds only on a leader that a majority has confirmed, so retry during elections.
+// Afterwards its state includes every write that was acknowledged before the call.
+let leader;
+while (leader === undefined) {
+  await setTimeout(50);
+  const confirmed = members.map((member) => member.node.readIndex().then(() => member));
+  leader = await Promise.any(confirmed).catch(() => undefined);
+}
 const runs = Number(leader.map.get('runs') ?? 0) + 1;
 await leader.node.apply({ data: Buffer.from(JSON.stringify(['runs', String(runs)])) });
 
