@@ -142,7 +142,7 @@ describe('a recovery', () => {
     const body = { spec: { approvedPlanHash: 'abc' }, status: { state: 'Planned' } };
     const patch = { body, subresource: 'status' };
     const patched = await api.patch<Recovery>(ATOMIC_CLUSTER_RECOVERY, key, patch);
-    expect(patched.status).toEqual({ state: 'Planned' });
+    expect(patched.status).toEqual({ observedGeneration: 0, state: 'Planned' });
     expect(patched.spec?.approvedPlanHash).toBe('');
   });
 
