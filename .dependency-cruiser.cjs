@@ -2,6 +2,7 @@
 
 const CORE = '^server/raft/core/';
 const ENCODING = '^server/raft/encoding/';
+const COUNTERS = '^proto/counters/';
 const GENERATED = '^proto/gen/';
 const MODEL = '^proto/model/';
 const SECURITY = '^proto/security/';
@@ -96,6 +97,13 @@ module.exports = {
       { pathNot: [CORE, MODEL] },
     ),
     layer({
+      name: 'counters',
+      comment:
+        'The encoding of operations is shared by clients and servers and depends on neither.',
+      from: COUNTERS,
+      allowed: [],
+    }),
+    layer({
       name: 'security',
       comment: 'TLS and secret handling is shared by clients and servers and depends on neither.',
       from: SECURITY,
@@ -161,7 +169,7 @@ module.exports = {
       name: 'atomic',
       comment: 'The counters use the Raft library only through its public entry point.',
       from: '^server/atomic/',
-      allowed: [RAFT_API, GENERATED, MODEL],
+      allowed: [RAFT_API, COUNTERS, GENERATED, MODEL],
       packages: GRPC_PACKAGES,
     }),
     forbid(
@@ -174,7 +182,7 @@ module.exports = {
       name: 'client',
       comment: 'The client shares only proto/ with the server.',
       from: '^client/',
-      allowed: [GENERATED, MODEL, SECURITY, 'node_modules/'],
+      allowed: [COUNTERS, GENERATED, MODEL, SECURITY, 'node_modules/'],
     }),
     forbid(
       'client-package-is-small',

@@ -18,3 +18,4 @@ plugins:
       - enumsAsLiterals=true
       - outputJsonMethods=false
       - useJsTypeOverride=true
+      - useOptionals=messages

@@ -54,6 +54,9 @@ export function encodeBatch(
   }
   return {
     number: wire.number,
+    operations: NO_BYTES,
+    transaction: false,
+    requestId: '',
     kinds,
     ids: ids.bytes,
     expectedValues: expected.bytes,
@@ -74,10 +77,10 @@ export function encodeBatch(
 /** Resolves every operation of the batch. Returns false if the result has the wrong length. */
 export function completeBatch(batch: Batch, result: BatchResult): boolean {
   const { operations } = batch;
-  const { statuses, oldValues } = result;
+  const { statuses, values } = result;
   if (statuses.length !== operations.length) return false;
-  if (oldValues.length !== operations.length * INT64_BYTES) return false;
-  const column = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.length);
+  if (values.length !== operations.length * INT64_BYTES) return false;
+  const column = new DataView(values.buffer, values.byteOffset, values.length);
   for (let at = 0; at < operations.length; at++) {
     const operation = operations[at];
     if (operation === undefined) break;

@@ -4,12 +4,15 @@ import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
+  ExchangeRequest,
+  CompareExchangeRequest,
+  GetRequest,
   Consistency,
   MaintenanceServiceClient,
   OutcomeDetail_Outcome,
   type BackupResponse,
   type BatchResult,
-  type OperationBatch,
+  OperationBatch,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { HashClient } from '../../server/atomic/grpc/hash-client.ts';
@@ -25,7 +28,7 @@ const LOST = new RaftError('EPERM', 'lost leadership', { outcome: 'unknown' });
 const ANY = Consistency.CONSISTENCY_UNSPECIFIED;
 
 function batchOf(number: number, operations: readonly Write[]): OperationBatch {
-  return { number, ...writes(operations), consistency: ANY, timeoutMs: 0, firstWriteId: undefined };
+  return { ...OperationBatch.create({ number }), ...writes(operations) };
 }
 
 function readsOf(number: number, ids: readonly bigint[]): OperationBatch {
@@ -39,19 +42,27 @@ describe('atomic.v1.AtomicService', () => {
     const { atomic } = rig;
     const id = -(2n ** 63n);
     const value = 2n ** 63n - 1n;
-    const exchanged = called((done) => atomic.exchange({ id, value }, done));
+    const exchanged = called((done) =>
+      atomic.exchange(ExchangeRequest.create({ id, value }), done),
+    );
     expect(await exchanged).toEqual({ oldValue: 0n });
     const wrong = { id, expectedValue: 0n, newValue: 1n };
-    expect(await called((done) => atomic.compareExchange(wrong, done))).toEqual({
+    expect(
+      await called((done) => atomic.compareExchange(CompareExchangeRequest.create(wrong), done)),
+    ).toEqual({
       exchanged: false,
       oldValue: value,
     });
     const right = { id, expectedValue: value, newValue: 0n };
-    expect(await called((done) => atomic.compareExchange(right, done))).toEqual({
+    expect(
+      await called((done) => atomic.compareExchange(CompareExchangeRequest.create(right), done)),
+    ).toEqual({
       exchanged: true,
       oldValue: value,
     });
-    const read = await called((done) => atomic.get({ id, consistency: ANY }, done));
+    const read = await called((done) =>
+      atomic.get(GetRequest.create({ id, consistency: ANY }), done),
+    );
     expect(read).toEqual({ value: 0n });
   });
 
@@ -59,9 +70,11 @@ describe('atomic.v1.AtomicService', () => {
     await using rig = await AtomicGrpc.start(22_011);
     const { atomic } = rig;
     const calls = [
-      called((done) => atomic.get({ consistency: ANY }, done)),
-      called((done) => atomic.exchange({ id: 1n }, done)),
-      called((done) => atomic.compareExchange({ id: 1n, newValue: 1n }, done)),
+      called((done) => atomic.get(GetRequest.create({ consistency: ANY }), done)),
+      called((done) => atomic.exchange(ExchangeRequest.create({ id: 1n }), done)),
+      called((done) =>
+        atomic.compareExchange(CompareExchangeRequest.create({ id: 1n, newValue: 1n }), done),
+      ),
     ];
     for (const call of calls) {
       expect((await failureOf(call)).code).toBe(status.INVALID_ARGUMENT);
@@ -73,7 +86,7 @@ describe('atomic.v1.AtomicService', () => {
     await using rig = await AtomicGrpc.start(22_012);
     rig.node.stepDown(OTHER);
     const { code, detail } = await failureOf(
-      called((done) => rig.atomic.exchange({ id: 1n, value: 1n }, done)),
+      called((done) => rig.atomic.exchange(ExchangeRequest.create({ id: 1n, value: 1n }), done)),
     );
     expect(code).toBe(status.FAILED_PRECONDITION);
     expect(detail).toMatchObject({
@@ -87,7 +100,7 @@ describe('atomic.v1.AtomicService', () => {
     await using rig = await AtomicGrpc.start(22_013);
     rig.node.applyError = LOST;
     const { code, detail } = await failureOf(
-      called((done) => rig.atomic.exchange({ id: 1n, value: 1n }, done)),
+      called((done) => rig.atomic.exchange(ExchangeRequest.create({ id: 1n, value: 1n }), done)),
     );
     expect(code).toBe(status.UNKNOWN);
     expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_UNKNOWN);
@@ -101,9 +114,11 @@ describe('atomic.v1.AtomicService', () => {
       return metadata;
     };
     const write = { id: 1n, value: 5n };
-    await called((done) => rig.atomic.exchange(write, naming('Atomic'), done));
+    await called((done) =>
+      rig.atomic.exchange(ExchangeRequest.create(write), naming('Atomic'), done),
+    );
     const rejected = [
-      called((done) => rig.atomic.exchange(write, naming('Other'), done)),
+      called((done) => rig.atomic.exchange(ExchangeRequest.create(write), naming('Other'), done)),
       called((done) => rig.atomic.registerSession({}, naming('Other'), done)),
       once(rig.atomic.session(naming('Other')), 'data'),
     ];
@@ -126,7 +141,9 @@ describe('atomic.v1.AtomicService', () => {
     const writeId = { sessionId, sequence: 1, lowestPending: 1 };
     for (let attempt = 0; attempt < 2; attempt++) {
       const request = { id: 1n, value: 5n, writeId };
-      expect(await called((done) => rig.atomic.exchange(request, done))).toEqual({ oldValue: 0n });
+      expect(
+        await called((done) => rig.atomic.exchange(ExchangeRequest.create(request), done)),
+      ).toEqual({ oldValue: 0n });
     }
   });
 });
@@ -157,8 +174,8 @@ describe('Session', () => {
     });
     await allArrived;
     expect([...(results.get(1)?.statuses ?? [])]).toEqual([1, 2]);
-    expect(int64Values(results.get(1)?.oldValues ?? new Uint8Array())).toEqual([0n, 5n]);
-    expect(int64Values(results.get(2)?.oldValues ?? new Uint8Array())).toEqual([5n]);
+    expect(int64Values(results.get(1)?.values ?? new Uint8Array())).toEqual([0n, 5n]);
+    expect(int64Values(results.get(2)?.values ?? new Uint8Array())).toEqual([5n]);
     expect(results.get(3)?.failure?.status).toBe(status.INVALID_ARGUMENT);
     expect(results.get(4)?.failure?.status).toBe(status.INVALID_ARGUMENT);
     expect(rig.node.proposed).toHaveLength(1);
@@ -254,7 +271,7 @@ describe('Session', () => {
     await gone;
     rig.node.release();
     const { value } = await called<{ value?: bigint | undefined }>((done) =>
-      rig.atomic.get({ id: 1n, consistency: ANY }, done),
+      rig.atomic.get(GetRequest.create({ id: 1n, consistency: ANY }), done),
     );
     expect(value).toBe(5n);
     expect(rig.core.operationsInFlight).toBe(0);

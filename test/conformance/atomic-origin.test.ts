@@ -2,10 +2,10 @@ import { Metadata, status, type ClientUnaryCall } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import {
-  Consistency,
+  ExchangeRequest,
   OutcomeDetail_Outcome,
   type BatchResult,
-  type OperationBatch,
+  OperationBatch,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
@@ -43,9 +43,7 @@ function metadataWith(seen: Readonly<Record<string, string>>): Metadata {
 }
 
 function exchangeOf(number: number): OperationBatch {
-  const consistency = Consistency.CONSISTENCY_UNSPECIFIED;
-  const columns = writes([['exchange', 1n, 5n]]);
-  return { number, ...columns, consistency, timeoutMs: 0, firstWriteId: undefined };
+  return { ...OperationBatch.create({ number }), ...writes([['exchange', 1n, 5n]]) };
 }
 
 describe('the origin metadata of counter responses', () => {
@@ -53,7 +51,7 @@ describe('the origin metadata of counter responses', () => {
   const write = { id: 1n, value: 5n };
 
   it.each([
-    ['atomic.v1', () => rig.atomic.exchange(write, ignored)],
+    ['atomic.v1', () => rig.atomic.exchange(ExchangeRequest.create(write), ignored)],
     ['braft’s service', () => rig.braft.exchange(write, ignored)],
     ['RegisterSession', () => rig.atomic.registerSession({}, ignored)],
     ['a stream, before the first request', () => rig.atomic.session().on('error', ignored)],
@@ -63,9 +61,13 @@ describe('the origin metadata of counter responses', () => {
 
   it('is also sent with a rejection, and follows changes', async () => {
     rig.node.stepDown(undefined);
-    expect(await receivedOrigin(rig.atomic.exchange(write, ignored))).toEqual(ALL);
+    expect(
+      await receivedOrigin(rig.atomic.exchange(ExchangeRequest.create(write), ignored)),
+    ).toEqual(ALL);
     rig.node.currentOrigin = { lineage: NEW, clusterId: '', incarnation: '', superseded: DISK };
-    expect(await receivedOrigin(rig.atomic.exchange(write, ignored))).toEqual([NEW, DISK]);
+    expect(
+      await receivedOrigin(rig.atomic.exchange(ExchangeRequest.create(write), ignored)),
+    ).toEqual([NEW, DISK]);
   });
 
   it('is cached while the origin is unchanged', () => {
@@ -84,7 +86,9 @@ describe('a client that has seen', () => {
   ])('%s is rejected before anything is proposed', async (_, seen) => {
     const stream = rig.atomic.session(metadataWith(seen));
     const calls = [
-      called((done) => rig.atomic.exchange(write, metadataWith(seen), done)),
+      called((done) =>
+        rig.atomic.exchange(ExchangeRequest.create(write), metadataWith(seen), done),
+      ),
       called((done) => rig.atomic.registerSession({}, metadataWith(seen), done)),
       once(stream, 'data'),
     ];
@@ -107,7 +111,9 @@ describe('a client that has seen', () => {
     ['the previous lineage', { 'atomic-lineage': OLD }],
   ])('%s is served', async (_, seen) => {
     rig.node.currentOrigin = { lineage: NEW, clusterId: CLUSTER, incarnation: DISK };
-    const exchanged = called((done) => rig.atomic.exchange(write, metadataWith(seen), done));
+    const exchanged = called((done) =>
+      rig.atomic.exchange(ExchangeRequest.create(write), metadataWith(seen), done),
+    );
     expect(await exchanged).toEqual({ oldValue: 0n });
   });
 
@@ -117,7 +123,9 @@ describe('a client that has seen', () => {
     const writeId = { sessionId: 1, sequence: 1, lowestPending: 1 };
     const stream = rig.atomic.session(seen);
     const calls = [
-      called((done) => rig.atomic.exchange({ ...write, writeId }, seen, done)),
+      called((done) =>
+        rig.atomic.exchange(ExchangeRequest.create({ ...write, writeId }), seen, done),
+      ),
       once(stream, 'data'),
     ];
     expect(await receivedOrigin(stream)).toContain(NEW);

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
-import { AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
+import { GetRequest, AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
 import { connect, AtomicError } from '../../client/index.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 
@@ -107,7 +107,7 @@ describe('three real servers', () => {
       credentials.createInsecure(),
     );
     const result = await new Promise<bigint | undefined>((resolve) => {
-      stale.get({ id: 7n, consistency: 0 }, (error, response) => {
+      stale.get(GetRequest.create({ id: 7n, consistency: 0 }), (error, response) => {
         resolve(error === null ? response.value : undefined);
       });
     });

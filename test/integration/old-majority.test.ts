@@ -10,7 +10,12 @@ import {
   ReplicaClient,
   type AtomicClient,
 } from '../../client/index.ts';
-import { AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
+import {
+  ExchangeRequest,
+  GetRequest,
+  CompareExchangeRequest,
+  AtomicServiceClient,
+} from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceClient as BraftServiceClient } from '../../proto/gen/example/atomic.ts';
 import { called } from '../support/atomic-grpc.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
@@ -187,10 +192,15 @@ describe('an old majority that keeps running after the group was recovered witho
       const braft = new BraftServiceClient(address, credentials.createInsecure());
       const write = { id: 1n, value: 5n };
       const calls = [
-        called((done) => atomic.get({ id: 1n, consistency: 0 }, done)),
-        called((done) => atomic.get({ id: 1n, consistency: 2 }, done)),
-        called((done) => atomic.exchange(write, done)),
-        called((done) => atomic.compareExchange({ id: 1n, expectedValue: 3n, newValue: 4n }, done)),
+        called((done) => atomic.get(GetRequest.create({ id: 1n, consistency: 0 }), done)),
+        called((done) => atomic.get(GetRequest.create({ id: 1n, consistency: 2 }), done)),
+        called((done) => atomic.exchange(ExchangeRequest.create(write), done)),
+        called((done) =>
+          atomic.compareExchange(
+            CompareExchangeRequest.create({ id: 1n, expectedValue: 3n, newValue: 4n }),
+            done,
+          ),
+        ),
         called((done) => atomic.registerSession({}, done)),
       ];
       await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/superseded|no leader/)));

@@ -13,7 +13,7 @@ import {
   OutcomeDetail,
   OutcomeDetail_Outcome,
   type BackupResponse,
-  type BatchResult,
+  BatchResult,
   type OperationBatch,
   type SessionRequest,
   type SessionResponse,
@@ -50,11 +50,11 @@ export type FakeServerOptions = {
 /** Replicated state of a fake group: the counters and the cached results of exactly-once writes. */
 export class FakeState {
   readonly values = new Map<bigint, bigint>();
-  readonly results = new Map<string, { statuses: Uint8Array; oldValues: Uint8Array }>();
+  readonly results = new Map<string, { statuses: Uint8Array; values: Uint8Array }>();
   readonly sessions = new Set<number>();
   nextSession = 1;
 
-  apply(batch: OperationBatch): { statuses: Uint8Array; oldValues: Uint8Array } {
+  apply(batch: OperationBatch): { statuses: Uint8Array; values: Uint8Array } {
     const id = batch.firstWriteId;
     const key = id === undefined ? undefined : `${id.sessionId}/${id.sequence}`;
     const stored = key === undefined ? undefined : this.results.get(key);
@@ -64,11 +64,11 @@ export class FakeState {
     return result;
   }
 
-  #execute(batch: OperationBatch): { statuses: Uint8Array; oldValues: Uint8Array } {
+  #execute(batch: OperationBatch): { statuses: Uint8Array; values: Uint8Array } {
     const { kinds } = batch;
     const statuses = new Uint8Array(kinds.length);
-    const oldValues = new Uint8Array(kinds.length * 8);
-    const column = new DataView(oldValues.buffer);
+    const values = new Uint8Array(kinds.length * 8);
+    const column = new DataView(values.buffer);
     for (const [at, kind] of kinds.entries()) {
       const id = int64At(batch.ids, at);
       const old = this.values.get(id) ?? 0n;
@@ -77,7 +77,7 @@ export class FakeState {
       statuses[at] = matches ? 1 : 2;
       if (kind !== 1 && matches) this.values.set(id, int64At(batch.newValues, at));
     }
-    return { statuses, oldValues };
+    return { statuses, values };
   }
 }
 
@@ -264,9 +264,10 @@ export class FakeAtomicServer implements AsyncDisposable {
 
   #resultOf(batch: OperationBatch, reply: Reply): BatchResult | undefined {
     const { number } = batch;
-    const empty = { number, statuses: new Uint8Array(0), oldValues: new Uint8Array(0) };
-    if (reply.type === 'apply') return { number, ...this.state.apply(batch) };
-    if (reply.type === 'fail') return { ...empty, failure: detailOf(reply.failure) };
+    const empty = { number, statuses: new Uint8Array(0), values: new Uint8Array(0) };
+    if (reply.type === 'apply') return BatchResult.create({ number, ...this.state.apply(batch) });
+    if (reply.type === 'fail')
+      return BatchResult.create({ ...empty, failure: detailOf(reply.failure) });
     if (reply.type !== 'applyThenUnknown') return undefined;
     this.state.apply(batch);
     const failure = detailOf({
@@ -274,7 +275,7 @@ export class FakeAtomicServer implements AsyncDisposable {
       status: status.UNKNOWN,
       reason: 'ERAFTTIMEDOUT',
     });
-    return { ...empty, failure };
+    return BatchResult.create({ ...empty, failure });
   }
 }
 

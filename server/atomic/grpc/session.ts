@@ -110,14 +110,8 @@ export class SessionStream {
       return;
     }
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
-    const succeeded = ({
-      statuses,
-      oldValues,
-    }: {
-      statuses: Uint8Array;
-      oldValues: Uint8Array;
-    }) => {
-      this.#finish({ number, statuses, oldValues });
+    const succeeded = ({ statuses, values }: { statuses: Uint8Array; values: Uint8Array }) => {
+      this.#finish({ number, statuses, values, ttls: NO_BYTES });
     };
     const failed = (failure: Failure) => {
       this.#fail(number, failure);
@@ -160,7 +154,7 @@ export class SessionStream {
 
   #fail(number: number, failure: Failure): void {
     const detail = detailOf(failure);
-    this.#finish({ number, statuses: NO_BYTES, oldValues: NO_BYTES, failure: detail });
+    this.#finish({ number, statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES, failure: detail });
   }
 
   #finish(result: BatchResult): void {

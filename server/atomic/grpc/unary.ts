@@ -68,8 +68,8 @@ export class UnaryOperations {
 
 function callbacks(resolve: (result: UnaryResult) => void): Omit<BatchRequest, 'deadline'> {
   return {
-    succeeded: ({ statuses, oldValues }) => {
-      const view = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
+    succeeded: ({ statuses, values }) => {
+      const view = new DataView(values.buffer, values.byteOffset, values.byteLength);
       resolve({ ok: true, done: statuses[0] === DONE, oldValue: view.getBigInt64(0, true) });
     },
     failed: (failure) => {

@@ -40,8 +40,8 @@ export function logBatch(
   },
 ): void {
   const { sections, index, results } = applied;
-  const { oldValues, statuses } = results;
-  const old = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
+  const { values, statuses } = results;
+  const old = new DataView(values.buffer, values.byteOffset, values.byteLength);
   let position = 0;
   for (const [number, section] of sections.entries()) {
     const { data, count, idsAt, newAt } = section;

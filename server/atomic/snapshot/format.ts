@@ -105,8 +105,8 @@ export function decodeHeader(payload: Uint8Array): SnapshotHeader {
 export function encodeSession(session: Session): Uint8Array {
   const { blocks } = session;
   let bytes = SESSION_HEADER_BYTES;
-  for (const { statuses, oldValues } of blocks) {
-    bytes += RESULTS_HEADER_BYTES + statuses.length + oldValues.length;
+  for (const { statuses, values } of blocks) {
+    bytes += RESULTS_HEADER_BYTES + statuses.length + values.length;
   }
   const payload = new Uint8Array(bytes);
   const view = new DataView(payload.buffer);
@@ -115,13 +115,13 @@ export function encodeSession(session: Session): Uint8Array {
   writeSafeInteger(view, 16, session.lastIndex);
   view.setUint32(24, blocks.length, true);
   let at = SESSION_HEADER_BYTES;
-  for (const { firstSequence, statuses, oldValues } of blocks) {
+  for (const { firstSequence, statuses, values } of blocks) {
     writeSafeInteger(view, at, firstSequence);
     view.setUint32(at + 8, statuses.length, true);
     at += RESULTS_HEADER_BYTES;
     payload.set(statuses, at);
-    payload.set(oldValues, at + statuses.length);
-    at += statuses.length + oldValues.length;
+    payload.set(values, at + statuses.length);
+    at += statuses.length + values.length;
   }
   return encodeBlock(SESSION_BLOCK, payload);
 }
@@ -139,11 +139,11 @@ export function decodeSession(payload: Uint8Array): Session {
     }
     const count = view.getUint32(at + 8, true);
     const statusesAt = at + RESULTS_HEADER_BYTES;
-    const oldValuesAt = statusesAt + count;
+    const valuesAt = statusesAt + count;
     const firstSequence = safeInteger(view, at);
-    at = oldValuesAt + count * INT64_BYTES;
-    const statuses = payload.slice(statusesAt, oldValuesAt);
-    blocks.push({ firstSequence, statuses, oldValues: payload.slice(oldValuesAt, at) });
+    at = valuesAt + count * INT64_BYTES;
+    const statuses = payload.slice(statusesAt, valuesAt);
+    blocks.push({ firstSequence, statuses, values: payload.slice(valuesAt, at) });
   }
   if (at !== payload.length) throw new SnapshotFormatError('the length of a session is wrong');
   return {

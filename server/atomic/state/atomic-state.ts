@@ -93,7 +93,7 @@ export class AtomicState {
 
   #record(session: Session, firstSequence: number, kept: ReturnType<Results['columns']>): void {
     const statuses = kept.statuses.slice();
-    this.sessions.record(session, { firstSequence, statuses, oldValues: kept.oldValues.slice() });
+    this.sessions.record(session, { firstSequence, statuses, values: kept.values.slice() });
   }
 
   #execute(section: Section, run: Run, results: Results | undefined): void {

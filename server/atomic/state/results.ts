@@ -9,27 +9,27 @@ export class Results {
   /** DONE or MISMATCH; 0 while not applied. */
   readonly statuses: Uint8Array;
   /** The value before each operation: an int64 column. */
-  readonly oldValues: Uint8Array;
+  readonly values: Uint8Array;
   /** Sections that were not executed because their session has expired. Usually there are none. */
   #expired: Set<number> | undefined;
 
   constructor(operations: number) {
     this.statuses = new Uint8Array(operations);
-    this.oldValues = new Uint8Array(operations * INT64_BYTES);
+    this.values = new Uint8Array(operations * INT64_BYTES);
   }
 
   set(at: number, status: number, oldLow: number, oldHigh: number): void {
     this.statuses[at] = status;
-    writeWord(this.oldValues, at * INT64_BYTES, oldLow);
-    writeWord(this.oldValues, at * INT64_BYTES + 4, oldHigh);
+    writeWord(this.values, at * INT64_BYTES, oldLow);
+    writeWord(this.values, at * INT64_BYTES + 4, oldHigh);
   }
 
   /** Copies the stored results of an earlier execution. */
   copyFrom(kept: ResultColumns, from: number, to: { at: number; count: number }): void {
     const { at, count } = to;
     this.statuses.set(kept.statuses.subarray(from, from + count), at);
-    const bytes = kept.oldValues.subarray(from * INT64_BYTES, (from + count) * INT64_BYTES);
-    this.oldValues.set(bytes, at * INT64_BYTES);
+    const bytes = kept.values.subarray(from * INT64_BYTES, (from + count) * INT64_BYTES);
+    this.values.set(bytes, at * INT64_BYTES);
   }
 
   /** Returns a view of `count` results without copying them. */
@@ -37,7 +37,7 @@ export class Results {
     if (count === this.statuses.length) return this;
     return {
       statuses: this.statuses.subarray(at, at + count),
-      oldValues: this.oldValues.subarray(at * INT64_BYTES, (at + count) * INT64_BYTES),
+      values: this.values.subarray(at * INT64_BYTES, (at + count) * INT64_BYTES),
     };
   }
 
@@ -52,4 +52,4 @@ export class Results {
 }
 
 /** Statuses and old values of consecutive operations. */
-export type ResultColumns = { readonly statuses: Uint8Array; readonly oldValues: Uint8Array };
+export type ResultColumns = { readonly statuses: Uint8Array; readonly values: Uint8Array };

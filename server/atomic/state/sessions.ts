@@ -135,8 +135,8 @@ export class Sessions {
   }
 
   #count(session: Session, block: ResultBlock, change: 'add' | 'subtract'): void {
-    const { firstSequence, statuses, oldValues } = block;
-    const view = new DataView(oldValues.buffer, oldValues.byteOffset, oldValues.byteLength);
+    const { firstSequence, statuses, values } = block;
+    const view = new DataView(values.buffer, values.byteOffset, values.byteLength);
     for (let at = 0; at < statuses.length; at++) {
       this.#resultHash[change](
         session.id | 0,

@@ -23,7 +23,7 @@ function applyBatch(machine: AtomicStateMachine, index: number, operations: read
   const data = encodeBatch([writes(operations)]);
   const entry = new OneEntry(index, { data, context: { results, applied: false } });
   machine.onApply(entry);
-  return { statuses: [...results.statuses], old: int64Values(results.oldValues) };
+  return { statuses: [...results.statuses], old: int64Values(results.values) };
 }
 
 describe('results', () => {

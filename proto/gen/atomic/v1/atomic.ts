@@ -22,26 +22,40 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { Duration } from "../../google/protobuf/duration.ts";
 
 export const protobufPackage = "atomic.v1";
 
 export const protobufFileName = "atomic/v1/atomic.proto";
 
 /**
- * The replicated counters: a map from int64 ids to int64 values. An absent id reads as 0.
+ * Replicated, linearizable counters. Every member of the group serves every call.
  *
- * Errors: FAILED_PRECONDITION (with an OutcomeDetail naming the leader), RESOURCE_EXHAUSTED and
- * UNAVAILABLE mean that nothing was proposed. UNKNOWN means that a write may have been applied.
+ * Keys. A request names its key with either `name` (1 to 512 bytes of UTF-8) or `id`. There is one
+ * key space: the canonical decimal form of an int64 ("7" or "-3", but not "07") is that id. Values
+ * are int64 and never wrap. An absent key reads as 0.
  *
- * Metadata: `atomic-group` selects the group of a call and defaults to the server's first group. An
+ * Retries. A gRPC status does not show whether a write was applied: client libraries and proxies
+ * report UNAVAILABLE when a connection breaks during a call. Without `request_id`, a retry can
+ * therefore apply a write twice. With it, a retry within the request window (2 minutes by default)
+ * returns the first result. Use a new id, such as a UUID, for each write (Google AIP-155). It has at
+ * most 64 bytes; reusing it with other arguments fails with INVALID_ARGUMENT.
+ *
+ * Errors. An error from the server has no response headers (trailers-only), so gRPC retry policies
+ * apply to it. Its `atomic-outcome-bin` trailer is an OutcomeDetail that describes that attempt.
+ *
+ * Time to live. A TTL is rounded up to whole milliseconds and is at most 100 years. It is measured
+ * in group time, which stands still while there is no leader, so keys may expire late but not early.
+ *
+ * Metadata. `atomic-group` selects the group of a call and defaults to the server's first group. An
  * unknown group fails with NOT_FOUND.
  *
- * The initial metadata of every response holds `atomic-lineage`, `atomic-cluster-id` and
- * `atomic-incarnation`, percent-encoded. The lineage identifies the group's sequence of resets, and
- * the incarnation identifies the server's disk (see GetReplicaResponse). A server that knows that
- * it was superseded by a reset reports the new lineage, with `atomic-superseded` in place of
- * `atomic-incarnation`. If a client sends the lineage and cluster id that it last saw, a server of
- * an older lineage rejects the call without executing it.
+ * The headers of a response, or the trailers of an error, hold `atomic-lineage`,
+ * `atomic-cluster-id` and `atomic-incarnation`, percent-encoded. The lineage identifies the group's
+ * sequence of resets, and the incarnation identifies the server's disk (see GetReplicaResponse). A
+ * server that knows that it was superseded by a reset reports the new lineage, with
+ * `atomic-superseded` in place of `atomic-incarnation`. If a client sends the lineage and cluster id
+ * that it last saw, a server of an older lineage rejects the call without executing it.
  */
 
 /** How fresh a read must be. */
@@ -53,8 +67,8 @@ export const Consistency = {
   /** CONSISTENCY_LEASE - Served under the leader lease if it is enabled and valid. Requires bounded clock drift. */
   CONSISTENCY_LEASE: 2,
   /**
-   * CONSISTENCY_MEMBER - Linearizable, but served by any member. The member asks the leader for a read index, waits
-   * until it has applied that index, and reads its own state.
+   * CONSISTENCY_MEMBER - Linearizable. Unlike the other levels, a follower also serves it during an upgrade from a
+   * version in which followers redirect to the leader.
    */
   CONSISTENCY_MEMBER: 3,
   UNRECOGNIZED: -1,
@@ -70,10 +84,13 @@ export namespace Consistency {
   export type UNRECOGNIZED = typeof Consistency.UNRECOGNIZED;
 }
 
-/** Makes a write exactly-once: a retry with the same sequence number returns the stored result. */
+/**
+ * Makes a write exactly-once: a retry with the same sequence number returns the stored result.
+ * It requires a registered session; `request_id` is the simpler alternative.
+ */
 export interface WriteId {
   sessionId: number;
-  /** Starts at 1 and increases by one with each write of the session. */
+  /** Starts at 1 and increases by one with each operation of the session. */
   sequence: number;
   /**
    * The lowest sequence number whose result the client has not received. The server may discard the
@@ -82,30 +99,91 @@ export interface WriteId {
   lowestPending: number;
 }
 
+export interface AddRequest {
+  id?: bigint | undefined;
+  name: string;
+  /** 1 if absent. */
+  delta?:
+    | bigint
+    | undefined;
+  /** Inclusive bounds of the result. */
+  min?: bigint | undefined;
+  max?:
+    | bigint
+    | undefined;
+  /** Set only if the key has no TTL, so repeated calls form a fixed window. */
+  ttl?: Duration | undefined;
+  requestId: string;
+}
+
+export interface AddResponse {
+  /** The value after the call. */
+  value?:
+    | bigint
+    | undefined;
+  /** False if the result would be outside the bounds; nothing has changed then. */
+  applied?:
+    | boolean
+    | undefined;
+  /** The remaining TTL, if the key has one. */
+  ttl?:
+    | Duration
+    | undefined;
+  /** Whether the key exists after the call. */
+  exists?: boolean | undefined;
+}
+
 export interface GetRequest {
   id?: bigint | undefined;
   consistency: Consistency;
+  name: string;
 }
 
 export interface GetResponse {
   value?: bigint | undefined;
+  exists?:
+    | boolean
+    | undefined;
+  /** The remaining TTL, if the key has one. */
+  ttl?: Duration | undefined;
 }
 
 export interface ExchangeRequest {
   id?: bigint | undefined;
   value?: bigint | undefined;
   writeId?: WriteId | undefined;
+  name: string;
+  /** Replaces the key's TTL. If absent, the key keeps its TTL. */
+  ttl?:
+    | Duration
+    | undefined;
+  /** Stores the value only if the key does not exist. */
+  ifAbsent: boolean;
+  requestId: string;
 }
 
 export interface ExchangeResponse {
-  oldValue?: bigint | undefined;
+  oldValue?:
+    | bigint
+    | undefined;
+  /** False if `if_absent` is set and the key exists. */
+  applied?:
+    | boolean
+    | undefined;
+  /** Whether the key existed before the call. Absent until all members are upgraded. */
+  existed?: boolean | undefined;
 }
 
 export interface CompareExchangeRequest {
-  id?: bigint | undefined;
+  id?:
+    | bigint
+    | undefined;
+  /** An absent key equals 0. */
   expectedValue?: bigint | undefined;
   newValue?: bigint | undefined;
   writeId?: WriteId | undefined;
+  name: string;
+  requestId: string;
 }
 
 export interface CompareExchangeResponse {
@@ -114,7 +192,122 @@ export interface CompareExchangeResponse {
     | boolean
     | undefined;
   /** The value before the call. */
-  oldValue?: bigint | undefined;
+  oldValue?:
+    | bigint
+    | undefined;
+  /** Whether the key existed before the call. Absent until all members are upgraded. */
+  existed?: boolean | undefined;
+}
+
+export interface DeleteRequest {
+  id?: bigint | undefined;
+  name: string;
+  /** Deletes the key only if it has this value. An absent key equals 0. */
+  expectedValue?: bigint | undefined;
+  requestId: string;
+}
+
+export interface DeleteResponse {
+  /** The value before the call. */
+  oldValue?:
+    | bigint
+    | undefined;
+  /** False if the value differs from `expected_value`. */
+  applied?:
+    | boolean
+    | undefined;
+  /** Whether the key existed before the call. */
+  existed?: boolean | undefined;
+}
+
+export interface ExpireRequest {
+  id?: bigint | undefined;
+  name: string;
+  /** The new TTL. If absent, the key no longer expires. */
+  ttl?: Duration | undefined;
+  requestId: string;
+}
+
+export interface ExpireResponse {
+  value?:
+    | bigint
+    | undefined;
+  /** False if there is no such key; the call does not create it. */
+  exists?:
+    | boolean
+    | undefined;
+  /** The remaining TTL, if the key has one. */
+  ttl?: Duration | undefined;
+}
+
+export interface TransactionRequest {
+  operations: Operation[];
+  requestId: string;
+}
+
+/** One operation of a transaction. Its own `request_id` and `write_id` must be empty. */
+export interface Operation {
+  request?:
+    | { $case: "add"; add: AddRequest }
+    | { $case: "get"; get: GetRequest }
+    | { $case: "exchange"; exchange: ExchangeRequest }
+    | { $case: "compareExchange"; compareExchange: CompareExchangeRequest }
+    | { $case: "delete"; delete: DeleteRequest }
+    | { $case: "expire"; expire: ExpireRequest }
+    | undefined;
+}
+
+export interface TransactionResponse {
+  /** False if a bound or a condition of one operation failed; nothing has changed then. */
+  applied?:
+    | boolean
+    | undefined;
+  /** The position of that operation, from 0. */
+  failedIndex?:
+    | number
+    | undefined;
+  /**
+   * One per operation. If the transaction was not applied, the failed operation reports the state
+   * that it found, and the others report the unchanged state of their keys.
+   */
+  results: OperationResult[];
+}
+
+export interface OperationResult {
+  response?:
+    | { $case: "add"; add: AddResponse }
+    | { $case: "get"; get: GetResponse }
+    | { $case: "exchange"; exchange: ExchangeResponse }
+    | { $case: "compareExchange"; compareExchange: CompareExchangeResponse }
+    | { $case: "delete"; delete: DeleteResponse }
+    | { $case: "expire"; expire: ExpireResponse }
+    | undefined;
+}
+
+export interface ListRequest {
+  /** Selects the keys whose name starts with this text. An id matches by its decimal form. */
+  prefix: string;
+  /** `next_page_token` of the previous page, from any member. Empty for the first page. */
+  pageToken: string;
+  /** The preferred number of counters in a page: 100 if 0, and at most 1,000. */
+  pageSize: number;
+}
+
+export interface ListResponse {
+  /** May be empty even if more pages follow, because each page examines a limited number of keys. */
+  counters: Counter[];
+  /** Empty on the last page. */
+  nextPageToken: string;
+}
+
+export interface Counter {
+  /** For an id, its decimal form. */
+  name: string;
+  value?:
+    | bigint
+    | undefined;
+  /** The remaining TTL, if the key has one. It may be up to about a second too long. */
+  ttl?: Duration | undefined;
 }
 
 export interface RegisterSessionRequest {
@@ -124,13 +317,21 @@ export interface RegisterSessionResponse {
   sessionId: number;
 }
 
+export interface CloseSessionRequest {
+  sessionId: number;
+}
+
+export interface CloseSessionResponse {
+}
+
 export interface SessionRequest {
   batches: OperationBatch[];
 }
 
 /**
- * A batch of either only reads or only writes. A batch of writes goes into one log entry, is
- * proposed entirely or not at all, and is applied in order.
+ * A batch of operations. A batch that contains a write goes into one log entry, is proposed entirely
+ * or not at all, and is applied in order. The operations are either in `operations` or, as in format
+ * version 1, in the columns `kinds` to `new_values`.
  *
  * The columns hold one element per operation. Int64 columns use 8 bytes per element, little-endian.
  * This is the encoding of a packed `repeated sfixed64`, so a client may declare them as that type.
@@ -138,7 +339,7 @@ export interface SessionRequest {
 export interface OperationBatch {
   /** Chosen by the client, unique within the stream. */
   number: number;
-  /** One byte per operation: 1 get, 2 exchange, 3 compare-exchange. */
+  /** One byte per operation: 1 get, 2 exchange, 3 compare-exchange. Either all or none are gets. */
   kinds: Uint8Array;
   /** Int64 column. */
   ids: Uint8Array;
@@ -157,6 +358,12 @@ export interface OperationBatch {
     | undefined;
   /** Timeout in milliseconds. 0 selects the server's default. */
   timeoutMs: number;
+  /** The operations as rows; see proto/counters/rows.ts for the encoding. */
+  operations: Uint8Array;
+  /** Applies the operations all or nothing. */
+  transaction: boolean;
+  /** Identifies the whole batch, which then has at most 128 operations. */
+  requestId: string;
 }
 
 export interface SessionResponse {
@@ -166,12 +373,22 @@ export interface SessionResponse {
 export interface BatchResult {
   /** The number of the request's batch. */
   number: number;
-  /** One byte per operation: 1 done, 2 compare-exchange found a different value. */
+  /**
+   * One byte per operation; see proto/counters/results.ts. A batch that was sent as columns gets
+   * only 1 (done) and 2 (compare-exchange found a different value).
+   */
   statuses: Uint8Array;
-  /** Int64 column: the previous value, or the current value for a get. */
-  oldValues: Uint8Array;
+  /** Int64 column: the value after a get, add or expire, and the value before any other operation. */
+  values: Uint8Array;
   /** Set when the batch failed; the columns are then empty. */
-  failure?: OutcomeDetail | undefined;
+  failure?:
+    | OutcomeDetail
+    | undefined;
+  /**
+   * Int64 column: the remaining TTL in milliseconds at the same moment as `values`; -1 if the key
+   * has no TTL, and -2 if it does not exist.
+   */
+  ttls: Uint8Array;
 }
 
 /**
@@ -194,7 +411,7 @@ export interface OutcomeDetail {
 
 export const OutcomeDetail_Outcome = {
   OUTCOME_UNSPECIFIED: 0,
-  /** OUTCOME_NOT_PROPOSED - Definitely not executed: safe to retry. */
+  /** OUTCOME_NOT_PROPOSED - This attempt was not executed. An earlier attempt of a retried call may have been. */
   OUTCOME_NOT_PROPOSED: 1,
   /** OUTCOME_UNKNOWN - May have been executed, or may be executed later: retry only idempotent operations. */
   OUTCOME_UNKNOWN: 2,
@@ -330,8 +547,241 @@ export const WriteId: MessageFns<WriteId> = {
   },
 };
 
+function createBaseAddRequest(): AddRequest {
+  return { id: undefined, name: "", delta: undefined, min: undefined, max: undefined, ttl: undefined, requestId: "" };
+}
+
+export const AddRequest: MessageFns<AddRequest> = {
+  encode(message: AddRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== undefined) {
+      if (BigInt.asIntN(64, message.id) !== message.id) {
+        throw new globalThis.Error("value provided for field message.id of type int64 too large");
+      }
+      writer.uint32(8).int64(message.id);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.delta !== undefined) {
+      if (BigInt.asIntN(64, message.delta) !== message.delta) {
+        throw new globalThis.Error("value provided for field message.delta of type int64 too large");
+      }
+      writer.uint32(24).int64(message.delta);
+    }
+    if (message.min !== undefined) {
+      if (BigInt.asIntN(64, message.min) !== message.min) {
+        throw new globalThis.Error("value provided for field message.min of type int64 too large");
+      }
+      writer.uint32(32).int64(message.min);
+    }
+    if (message.max !== undefined) {
+      if (BigInt.asIntN(64, message.max) !== message.max) {
+        throw new globalThis.Error("value provided for field message.max of type int64 too large");
+      }
+      writer.uint32(40).int64(message.max);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(50).fork()).join();
+    }
+    if (message.requestId !== "") {
+      writer.uint32(58).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AddRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAddRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.delta = reader.int64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.min = reader.int64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.max = reader.int64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<AddRequest>, I>>(base?: I): AddRequest {
+    return AddRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AddRequest>, I>>(object: I): AddRequest {
+    const message = createBaseAddRequest();
+    message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
+    message.name = object.name ?? "";
+    message.delta = (object.delta !== undefined && object.delta !== null) ? BigInt(object.delta) : undefined;
+    message.min = (object.min !== undefined && object.min !== null) ? BigInt(object.min) : undefined;
+    message.max = (object.max !== undefined && object.max !== null) ? BigInt(object.max) : undefined;
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseAddResponse(): AddResponse {
+  return { value: undefined, applied: undefined, ttl: undefined, exists: undefined };
+}
+
+export const AddResponse: MessageFns<AddResponse> = {
+  encode(message: AddResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.value !== undefined) {
+      if (BigInt.asIntN(64, message.value) !== message.value) {
+        throw new globalThis.Error("value provided for field message.value of type int64 too large");
+      }
+      writer.uint32(8).int64(message.value);
+    }
+    if (message.applied !== undefined) {
+      writer.uint32(16).bool(message.applied);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(26).fork()).join();
+    }
+    if (message.exists !== undefined) {
+      writer.uint32(32).bool(message.exists);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AddResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAddResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.value = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.exists = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<AddResponse>, I>>(base?: I): AddResponse {
+    return AddResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<AddResponse>, I>>(object: I): AddResponse {
+    const message = createBaseAddResponse();
+    message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
+    message.applied = object.applied ?? undefined;
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.exists = object.exists ?? undefined;
+    return message;
+  },
+};
+
 function createBaseGetRequest(): GetRequest {
-  return { id: undefined, consistency: 0 };
+  return { id: undefined, consistency: 0, name: "" };
 }
 
 export const GetRequest: MessageFns<GetRequest> = {
@@ -344,6 +794,9 @@ export const GetRequest: MessageFns<GetRequest> = {
     }
     if (message.consistency !== 0) {
       writer.uint32(16).int32(message.consistency);
+    }
+    if (message.name !== "") {
+      writer.uint32(26).string(message.name);
     }
     return writer;
   },
@@ -377,6 +830,14 @@ export const GetRequest: MessageFns<GetRequest> = {
             message.consistency = reader.int32() as any;
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -396,12 +857,13 @@ export const GetRequest: MessageFns<GetRequest> = {
     const message = createBaseGetRequest();
     message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
     message.consistency = object.consistency ?? 0;
+    message.name = object.name ?? "";
     return message;
   },
 };
 
 function createBaseGetResponse(): GetResponse {
-  return { value: undefined };
+  return { value: undefined, exists: undefined, ttl: undefined };
 }
 
 export const GetResponse: MessageFns<GetResponse> = {
@@ -411,6 +873,12 @@ export const GetResponse: MessageFns<GetResponse> = {
         throw new globalThis.Error("value provided for field message.value of type int64 too large");
       }
       writer.uint32(8).int64(message.value);
+    }
+    if (message.exists !== undefined) {
+      writer.uint32(16).bool(message.exists);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -436,6 +904,22 @@ export const GetResponse: MessageFns<GetResponse> = {
             message.value = reader.int64() as bigint;
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.exists = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -454,12 +938,22 @@ export const GetResponse: MessageFns<GetResponse> = {
   fromPartial<I extends Exact<DeepPartial<GetResponse>, I>>(object: I): GetResponse {
     const message = createBaseGetResponse();
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
+    message.exists = object.exists ?? undefined;
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
     return message;
   },
 };
 
 function createBaseExchangeRequest(): ExchangeRequest {
-  return { id: undefined, value: undefined, writeId: undefined };
+  return {
+    id: undefined,
+    value: undefined,
+    writeId: undefined,
+    name: "",
+    ttl: undefined,
+    ifAbsent: false,
+    requestId: "",
+  };
 }
 
 export const ExchangeRequest: MessageFns<ExchangeRequest> = {
@@ -478,6 +972,18 @@ export const ExchangeRequest: MessageFns<ExchangeRequest> = {
     }
     if (message.writeId !== undefined) {
       WriteId.encode(message.writeId, writer.uint32(26).fork()).join();
+    }
+    if (message.name !== "") {
+      writer.uint32(34).string(message.name);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(42).fork()).join();
+    }
+    if (message.ifAbsent !== false) {
+      writer.uint32(48).bool(message.ifAbsent);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(58).string(message.requestId);
     }
     return writer;
   },
@@ -519,6 +1025,38 @@ export const ExchangeRequest: MessageFns<ExchangeRequest> = {
             message.writeId = WriteId.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.ifAbsent = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -541,12 +1079,16 @@ export const ExchangeRequest: MessageFns<ExchangeRequest> = {
     message.writeId = (object.writeId !== undefined && object.writeId !== null)
       ? WriteId.fromPartial(object.writeId)
       : undefined;
+    message.name = object.name ?? "";
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.ifAbsent = object.ifAbsent ?? false;
+    message.requestId = object.requestId ?? "";
     return message;
   },
 };
 
 function createBaseExchangeResponse(): ExchangeResponse {
-  return { oldValue: undefined };
+  return { oldValue: undefined, applied: undefined, existed: undefined };
 }
 
 export const ExchangeResponse: MessageFns<ExchangeResponse> = {
@@ -556,6 +1098,12 @@ export const ExchangeResponse: MessageFns<ExchangeResponse> = {
         throw new globalThis.Error("value provided for field message.oldValue of type int64 too large");
       }
       writer.uint32(8).int64(message.oldValue);
+    }
+    if (message.applied !== undefined) {
+      writer.uint32(16).bool(message.applied);
+    }
+    if (message.existed !== undefined) {
+      writer.uint32(24).bool(message.existed);
     }
     return writer;
   },
@@ -581,6 +1129,22 @@ export const ExchangeResponse: MessageFns<ExchangeResponse> = {
             message.oldValue = reader.int64() as bigint;
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.existed = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -601,12 +1165,14 @@ export const ExchangeResponse: MessageFns<ExchangeResponse> = {
     message.oldValue = (object.oldValue !== undefined && object.oldValue !== null)
       ? BigInt(object.oldValue)
       : undefined;
+    message.applied = object.applied ?? undefined;
+    message.existed = object.existed ?? undefined;
     return message;
   },
 };
 
 function createBaseCompareExchangeRequest(): CompareExchangeRequest {
-  return { id: undefined, expectedValue: undefined, newValue: undefined, writeId: undefined };
+  return { id: undefined, expectedValue: undefined, newValue: undefined, writeId: undefined, name: "", requestId: "" };
 }
 
 export const CompareExchangeRequest: MessageFns<CompareExchangeRequest> = {
@@ -631,6 +1197,12 @@ export const CompareExchangeRequest: MessageFns<CompareExchangeRequest> = {
     }
     if (message.writeId !== undefined) {
       WriteId.encode(message.writeId, writer.uint32(34).fork()).join();
+    }
+    if (message.name !== "") {
+      writer.uint32(42).string(message.name);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(50).string(message.requestId);
     }
     return writer;
   },
@@ -680,6 +1252,22 @@ export const CompareExchangeRequest: MessageFns<CompareExchangeRequest> = {
             message.writeId = WriteId.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -707,12 +1295,14 @@ export const CompareExchangeRequest: MessageFns<CompareExchangeRequest> = {
     message.writeId = (object.writeId !== undefined && object.writeId !== null)
       ? WriteId.fromPartial(object.writeId)
       : undefined;
+    message.name = object.name ?? "";
+    message.requestId = object.requestId ?? "";
     return message;
   },
 };
 
 function createBaseCompareExchangeResponse(): CompareExchangeResponse {
-  return { exchanged: undefined, oldValue: undefined };
+  return { exchanged: undefined, oldValue: undefined, existed: undefined };
 }
 
 export const CompareExchangeResponse: MessageFns<CompareExchangeResponse> = {
@@ -725,6 +1315,9 @@ export const CompareExchangeResponse: MessageFns<CompareExchangeResponse> = {
         throw new globalThis.Error("value provided for field message.oldValue of type int64 too large");
       }
       writer.uint32(16).int64(message.oldValue);
+    }
+    if (message.existed !== undefined) {
+      writer.uint32(24).bool(message.existed);
     }
     return writer;
   },
@@ -758,6 +1351,14 @@ export const CompareExchangeResponse: MessageFns<CompareExchangeResponse> = {
             message.oldValue = reader.int64() as bigint;
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.existed = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -779,6 +1380,1050 @@ export const CompareExchangeResponse: MessageFns<CompareExchangeResponse> = {
     message.oldValue = (object.oldValue !== undefined && object.oldValue !== null)
       ? BigInt(object.oldValue)
       : undefined;
+    message.existed = object.existed ?? undefined;
+    return message;
+  },
+};
+
+function createBaseDeleteRequest(): DeleteRequest {
+  return { id: undefined, name: "", expectedValue: undefined, requestId: "" };
+}
+
+export const DeleteRequest: MessageFns<DeleteRequest> = {
+  encode(message: DeleteRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== undefined) {
+      if (BigInt.asIntN(64, message.id) !== message.id) {
+        throw new globalThis.Error("value provided for field message.id of type int64 too large");
+      }
+      writer.uint32(8).int64(message.id);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.expectedValue !== undefined) {
+      if (BigInt.asIntN(64, message.expectedValue) !== message.expectedValue) {
+        throw new globalThis.Error("value provided for field message.expectedValue of type int64 too large");
+      }
+      writer.uint32(24).int64(message.expectedValue);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(34).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.expectedValue = reader.int64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<DeleteRequest>, I>>(base?: I): DeleteRequest {
+    return DeleteRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DeleteRequest>, I>>(object: I): DeleteRequest {
+    const message = createBaseDeleteRequest();
+    message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
+    message.name = object.name ?? "";
+    message.expectedValue = (object.expectedValue !== undefined && object.expectedValue !== null)
+      ? BigInt(object.expectedValue)
+      : undefined;
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteResponse(): DeleteResponse {
+  return { oldValue: undefined, applied: undefined, existed: undefined };
+}
+
+export const DeleteResponse: MessageFns<DeleteResponse> = {
+  encode(message: DeleteResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.oldValue !== undefined) {
+      if (BigInt.asIntN(64, message.oldValue) !== message.oldValue) {
+        throw new globalThis.Error("value provided for field message.oldValue of type int64 too large");
+      }
+      writer.uint32(8).int64(message.oldValue);
+    }
+    if (message.applied !== undefined) {
+      writer.uint32(16).bool(message.applied);
+    }
+    if (message.existed !== undefined) {
+      writer.uint32(24).bool(message.existed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.oldValue = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.existed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<DeleteResponse>, I>>(base?: I): DeleteResponse {
+    return DeleteResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<DeleteResponse>, I>>(object: I): DeleteResponse {
+    const message = createBaseDeleteResponse();
+    message.oldValue = (object.oldValue !== undefined && object.oldValue !== null)
+      ? BigInt(object.oldValue)
+      : undefined;
+    message.applied = object.applied ?? undefined;
+    message.existed = object.existed ?? undefined;
+    return message;
+  },
+};
+
+function createBaseExpireRequest(): ExpireRequest {
+  return { id: undefined, name: "", ttl: undefined, requestId: "" };
+}
+
+export const ExpireRequest: MessageFns<ExpireRequest> = {
+  encode(message: ExpireRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== undefined) {
+      if (BigInt.asIntN(64, message.id) !== message.id) {
+        throw new globalThis.Error("value provided for field message.id of type int64 too large");
+      }
+      writer.uint32(8).int64(message.id);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(26).fork()).join();
+    }
+    if (message.requestId !== "") {
+      writer.uint32(34).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExpireRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExpireRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ExpireRequest>, I>>(base?: I): ExpireRequest {
+    return ExpireRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ExpireRequest>, I>>(object: I): ExpireRequest {
+    const message = createBaseExpireRequest();
+    message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : undefined;
+    message.name = object.name ?? "";
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseExpireResponse(): ExpireResponse {
+  return { value: undefined, exists: undefined, ttl: undefined };
+}
+
+export const ExpireResponse: MessageFns<ExpireResponse> = {
+  encode(message: ExpireResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.value !== undefined) {
+      if (BigInt.asIntN(64, message.value) !== message.value) {
+        throw new globalThis.Error("value provided for field message.value of type int64 too large");
+      }
+      writer.uint32(8).int64(message.value);
+    }
+    if (message.exists !== undefined) {
+      writer.uint32(16).bool(message.exists);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExpireResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExpireResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.value = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.exists = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ExpireResponse>, I>>(base?: I): ExpireResponse {
+    return ExpireResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ExpireResponse>, I>>(object: I): ExpireResponse {
+    const message = createBaseExpireResponse();
+    message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
+    message.exists = object.exists ?? undefined;
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    return message;
+  },
+};
+
+function createBaseTransactionRequest(): TransactionRequest {
+  return { operations: [], requestId: "" };
+}
+
+export const TransactionRequest: MessageFns<TransactionRequest> = {
+  encode(message: TransactionRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.operations) {
+      Operation.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.requestId !== "") {
+      writer.uint32(18).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TransactionRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTransactionRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.operations.push(Operation.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<TransactionRequest>, I>>(base?: I): TransactionRequest {
+    return TransactionRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TransactionRequest>, I>>(object: I): TransactionRequest {
+    const message = createBaseTransactionRequest();
+    message.operations = object.operations?.map((e) => Operation.fromPartial(e)) || [];
+    message.requestId = object.requestId ?? "";
+    return message;
+  },
+};
+
+function createBaseOperation(): Operation {
+  return { request: undefined };
+}
+
+export const Operation: MessageFns<Operation> = {
+  encode(message: Operation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.request?.$case) {
+      case "add":
+        AddRequest.encode(message.request.add, writer.uint32(10).fork()).join();
+        break;
+      case "get":
+        GetRequest.encode(message.request.get, writer.uint32(18).fork()).join();
+        break;
+      case "exchange":
+        ExchangeRequest.encode(message.request.exchange, writer.uint32(26).fork()).join();
+        break;
+      case "compareExchange":
+        CompareExchangeRequest.encode(message.request.compareExchange, writer.uint32(34).fork()).join();
+        break;
+      case "delete":
+        DeleteRequest.encode(message.request.delete, writer.uint32(42).fork()).join();
+        break;
+      case "expire":
+        ExpireRequest.encode(message.request.expire, writer.uint32(50).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Operation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOperation();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.request = { $case: "add", add: AddRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.request = { $case: "get", get: GetRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.request = { $case: "exchange", exchange: ExchangeRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.request = {
+              $case: "compareExchange",
+              compareExchange: CompareExchangeRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.request = { $case: "delete", delete: DeleteRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.request = { $case: "expire", expire: ExpireRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<Operation>, I>>(base?: I): Operation {
+    return Operation.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Operation>, I>>(object: I): Operation {
+    const message = createBaseOperation();
+    switch (object.request?.$case) {
+      case "add": {
+        if (object.request?.add !== undefined && object.request?.add !== null) {
+          message.request = { $case: "add", add: AddRequest.fromPartial(object.request.add) };
+        }
+        break;
+      }
+      case "get": {
+        if (object.request?.get !== undefined && object.request?.get !== null) {
+          message.request = { $case: "get", get: GetRequest.fromPartial(object.request.get) };
+        }
+        break;
+      }
+      case "exchange": {
+        if (object.request?.exchange !== undefined && object.request?.exchange !== null) {
+          message.request = { $case: "exchange", exchange: ExchangeRequest.fromPartial(object.request.exchange) };
+        }
+        break;
+      }
+      case "compareExchange": {
+        if (object.request?.compareExchange !== undefined && object.request?.compareExchange !== null) {
+          message.request = {
+            $case: "compareExchange",
+            compareExchange: CompareExchangeRequest.fromPartial(object.request.compareExchange),
+          };
+        }
+        break;
+      }
+      case "delete": {
+        if (object.request?.delete !== undefined && object.request?.delete !== null) {
+          message.request = { $case: "delete", delete: DeleteRequest.fromPartial(object.request.delete) };
+        }
+        break;
+      }
+      case "expire": {
+        if (object.request?.expire !== undefined && object.request?.expire !== null) {
+          message.request = { $case: "expire", expire: ExpireRequest.fromPartial(object.request.expire) };
+        }
+        break;
+      }
+    }
+    return message;
+  },
+};
+
+function createBaseTransactionResponse(): TransactionResponse {
+  return { applied: undefined, failedIndex: undefined, results: [] };
+}
+
+export const TransactionResponse: MessageFns<TransactionResponse> = {
+  encode(message: TransactionResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.applied !== undefined) {
+      writer.uint32(8).bool(message.applied);
+    }
+    if (message.failedIndex !== undefined) {
+      writer.uint32(16).uint32(message.failedIndex);
+    }
+    for (const v of message.results) {
+      OperationResult.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TransactionResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTransactionResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.applied = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.failedIndex = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.results.push(OperationResult.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<TransactionResponse>, I>>(base?: I): TransactionResponse {
+    return TransactionResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<TransactionResponse>, I>>(object: I): TransactionResponse {
+    const message = createBaseTransactionResponse();
+    message.applied = object.applied ?? undefined;
+    message.failedIndex = object.failedIndex ?? undefined;
+    message.results = object.results?.map((e) => OperationResult.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseOperationResult(): OperationResult {
+  return { response: undefined };
+}
+
+export const OperationResult: MessageFns<OperationResult> = {
+  encode(message: OperationResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.response?.$case) {
+      case "add":
+        AddResponse.encode(message.response.add, writer.uint32(10).fork()).join();
+        break;
+      case "get":
+        GetResponse.encode(message.response.get, writer.uint32(18).fork()).join();
+        break;
+      case "exchange":
+        ExchangeResponse.encode(message.response.exchange, writer.uint32(26).fork()).join();
+        break;
+      case "compareExchange":
+        CompareExchangeResponse.encode(message.response.compareExchange, writer.uint32(34).fork()).join();
+        break;
+      case "delete":
+        DeleteResponse.encode(message.response.delete, writer.uint32(42).fork()).join();
+        break;
+      case "expire":
+        ExpireResponse.encode(message.response.expire, writer.uint32(50).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OperationResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOperationResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.response = { $case: "add", add: AddResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.response = { $case: "get", get: GetResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.response = { $case: "exchange", exchange: ExchangeResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.response = {
+              $case: "compareExchange",
+              compareExchange: CompareExchangeResponse.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.response = { $case: "delete", delete: DeleteResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.response = { $case: "expire", expire: ExpireResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<OperationResult>, I>>(base?: I): OperationResult {
+    return OperationResult.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<OperationResult>, I>>(object: I): OperationResult {
+    const message = createBaseOperationResult();
+    switch (object.response?.$case) {
+      case "add": {
+        if (object.response?.add !== undefined && object.response?.add !== null) {
+          message.response = { $case: "add", add: AddResponse.fromPartial(object.response.add) };
+        }
+        break;
+      }
+      case "get": {
+        if (object.response?.get !== undefined && object.response?.get !== null) {
+          message.response = { $case: "get", get: GetResponse.fromPartial(object.response.get) };
+        }
+        break;
+      }
+      case "exchange": {
+        if (object.response?.exchange !== undefined && object.response?.exchange !== null) {
+          message.response = { $case: "exchange", exchange: ExchangeResponse.fromPartial(object.response.exchange) };
+        }
+        break;
+      }
+      case "compareExchange": {
+        if (object.response?.compareExchange !== undefined && object.response?.compareExchange !== null) {
+          message.response = {
+            $case: "compareExchange",
+            compareExchange: CompareExchangeResponse.fromPartial(object.response.compareExchange),
+          };
+        }
+        break;
+      }
+      case "delete": {
+        if (object.response?.delete !== undefined && object.response?.delete !== null) {
+          message.response = { $case: "delete", delete: DeleteResponse.fromPartial(object.response.delete) };
+        }
+        break;
+      }
+      case "expire": {
+        if (object.response?.expire !== undefined && object.response?.expire !== null) {
+          message.response = { $case: "expire", expire: ExpireResponse.fromPartial(object.response.expire) };
+        }
+        break;
+      }
+    }
+    return message;
+  },
+};
+
+function createBaseListRequest(): ListRequest {
+  return { prefix: "", pageToken: "", pageSize: 0 };
+}
+
+export const ListRequest: MessageFns<ListRequest> = {
+  encode(message: ListRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.prefix !== "") {
+      writer.uint32(10).string(message.prefix);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(18).string(message.pageToken);
+    }
+    if (message.pageSize !== 0) {
+      writer.uint32(24).uint32(message.pageSize);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.pageSize = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ListRequest>, I>>(base?: I): ListRequest {
+    return ListRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ListRequest>, I>>(object: I): ListRequest {
+    const message = createBaseListRequest();
+    message.prefix = object.prefix ?? "";
+    message.pageToken = object.pageToken ?? "";
+    message.pageSize = object.pageSize ?? 0;
+    return message;
+  },
+};
+
+function createBaseListResponse(): ListResponse {
+  return { counters: [], nextPageToken: "" };
+}
+
+export const ListResponse: MessageFns<ListResponse> = {
+  encode(message: ListResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.counters) {
+      Counter.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.counters.push(Counter.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<ListResponse>, I>>(base?: I): ListResponse {
+    return ListResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<ListResponse>, I>>(object: I): ListResponse {
+    const message = createBaseListResponse();
+    message.counters = object.counters?.map((e) => Counter.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseCounter(): Counter {
+  return { name: "", value: undefined, ttl: undefined };
+}
+
+export const Counter: MessageFns<Counter> = {
+  encode(message: Counter, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.value !== undefined) {
+      if (BigInt.asIntN(64, message.value) !== message.value) {
+        throw new globalThis.Error("value provided for field message.value of type int64 too large");
+      }
+      writer.uint32(16).int64(message.value);
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Counter {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCounter();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.int64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<Counter>, I>>(base?: I): Counter {
+    return Counter.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Counter>, I>>(object: I): Counter {
+    const message = createBaseCounter();
+    message.name = object.name ?? "";
+    message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
     return message;
   },
 };
@@ -884,6 +2529,107 @@ export const RegisterSessionResponse: MessageFns<RegisterSessionResponse> = {
   },
 };
 
+function createBaseCloseSessionRequest(): CloseSessionRequest {
+  return { sessionId: 0 };
+}
+
+export const CloseSessionRequest: MessageFns<CloseSessionRequest> = {
+  encode(message: CloseSessionRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sessionId !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.sessionId)) !== BigInt(message.sessionId)) {
+        throw new globalThis.Error("value provided for field BigInt(message.sessionId) of type uint64 too large");
+      }
+      writer.uint32(8).uint64(BigInt(message.sessionId));
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CloseSessionRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCloseSessionRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sessionId = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<CloseSessionRequest>, I>>(base?: I): CloseSessionRequest {
+    return CloseSessionRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<CloseSessionRequest>, I>>(object: I): CloseSessionRequest {
+    const message = createBaseCloseSessionRequest();
+    message.sessionId = object.sessionId ?? 0;
+    return message;
+  },
+};
+
+function createBaseCloseSessionResponse(): CloseSessionResponse {
+  return {};
+}
+
+export const CloseSessionResponse: MessageFns<CloseSessionResponse> = {
+  encode(_: CloseSessionResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CloseSessionResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCloseSessionResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<CloseSessionResponse>, I>>(base?: I): CloseSessionResponse {
+    return CloseSessionResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<CloseSessionResponse>, I>>(_: I): CloseSessionResponse {
+    const message = createBaseCloseSessionResponse();
+    return message;
+  },
+};
+
 function createBaseSessionRequest(): SessionRequest {
   return { batches: [] };
 }
@@ -949,6 +2695,9 @@ function createBaseOperationBatch(): OperationBatch {
     consistency: 0,
     firstWriteId: undefined,
     timeoutMs: 0,
+    operations: new Uint8Array(0),
+    transaction: false,
+    requestId: "",
   };
 }
 
@@ -977,6 +2726,15 @@ export const OperationBatch: MessageFns<OperationBatch> = {
     }
     if (message.timeoutMs !== 0) {
       writer.uint32(64).uint32(message.timeoutMs);
+    }
+    if (message.operations.length !== 0) {
+      writer.uint32(74).bytes(message.operations);
+    }
+    if (message.transaction !== false) {
+      writer.uint32(80).bool(message.transaction);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(90).string(message.requestId);
     }
     return writer;
   },
@@ -1058,6 +2816,30 @@ export const OperationBatch: MessageFns<OperationBatch> = {
             message.timeoutMs = reader.uint32();
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.operations = reader.bytes();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.transaction = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1085,6 +2867,9 @@ export const OperationBatch: MessageFns<OperationBatch> = {
       ? WriteId.fromPartial(object.firstWriteId)
       : undefined;
     message.timeoutMs = object.timeoutMs ?? 0;
+    message.operations = object.operations ?? new Uint8Array(0);
+    message.transaction = object.transaction ?? false;
+    message.requestId = object.requestId ?? "";
     return message;
   },
 };
@@ -1145,7 +2930,13 @@ export const SessionResponse: MessageFns<SessionResponse> = {
 };
 
 function createBaseBatchResult(): BatchResult {
-  return { number: 0, statuses: new Uint8Array(0), oldValues: new Uint8Array(0), failure: undefined };
+  return {
+    number: 0,
+    statuses: new Uint8Array(0),
+    values: new Uint8Array(0),
+    failure: undefined,
+    ttls: new Uint8Array(0),
+  };
 }
 
 export const BatchResult: MessageFns<BatchResult> = {
@@ -1156,11 +2947,14 @@ export const BatchResult: MessageFns<BatchResult> = {
     if (message.statuses.length !== 0) {
       writer.uint32(18).bytes(message.statuses);
     }
-    if (message.oldValues.length !== 0) {
-      writer.uint32(26).bytes(message.oldValues);
+    if (message.values.length !== 0) {
+      writer.uint32(26).bytes(message.values);
     }
     if (message.failure !== undefined) {
       OutcomeDetail.encode(message.failure, writer.uint32(34).fork()).join();
+    }
+    if (message.ttls.length !== 0) {
+      writer.uint32(42).bytes(message.ttls);
     }
     return writer;
   },
@@ -1199,7 +2993,7 @@ export const BatchResult: MessageFns<BatchResult> = {
               break;
             }
 
-            message.oldValues = reader.bytes();
+            message.values = reader.bytes();
             continue;
           }
           case 4: {
@@ -1208,6 +3002,14 @@ export const BatchResult: MessageFns<BatchResult> = {
             }
 
             message.failure = OutcomeDetail.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.ttls = reader.bytes();
             continue;
           }
         }
@@ -1229,10 +3031,11 @@ export const BatchResult: MessageFns<BatchResult> = {
     const message = createBaseBatchResult();
     message.number = object.number ?? 0;
     message.statuses = object.statuses ?? new Uint8Array(0);
-    message.oldValues = object.oldValues ?? new Uint8Array(0);
+    message.values = object.values ?? new Uint8Array(0);
     message.failure = (object.failure !== undefined && object.failure !== null)
       ? OutcomeDetail.fromPartial(object.failure)
       : undefined;
+    message.ttls = object.ttls ?? new Uint8Array(0);
     return message;
   },
 };
@@ -1714,7 +3517,20 @@ export const BackupResponse: MessageFns<BackupResponse> = {
 
 export type AtomicServiceService = typeof AtomicServiceService;
 export const AtomicServiceService = {
-  /** Reads one id. */
+  /**
+   * Adds to a counter, unless the result would be outside the bounds. Fails with OUT_OF_RANGE if
+   * the result does not fit in an int64.
+   */
+  add: {
+    path: "/atomic.v1.AtomicService/Add" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: AddRequest): Buffer => Buffer.from(AddRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): AddRequest => AddRequest.decode(value),
+    responseSerialize: (value: AddResponse): Buffer => Buffer.from(AddResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): AddResponse => AddResponse.decode(value),
+  },
+  /** Reads a counter. */
   get: {
     path: "/atomic.v1.AtomicService/Get" as const,
     requestStream: false as const,
@@ -1746,6 +3562,49 @@ export const AtomicServiceService = {
       Buffer.from(CompareExchangeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CompareExchangeResponse => CompareExchangeResponse.decode(value),
   },
+  /** Deletes a counter and returns its value. Succeeds even if the memory budget is used up. */
+  delete: {
+    path: "/atomic.v1.AtomicService/Delete" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DeleteRequest): Buffer => Buffer.from(DeleteRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DeleteRequest => DeleteRequest.decode(value),
+    responseSerialize: (value: DeleteResponse): Buffer => Buffer.from(DeleteResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DeleteResponse => DeleteResponse.decode(value),
+  },
+  /** Sets or clears the TTL of a counter. */
+  expire: {
+    path: "/atomic.v1.AtomicService/Expire" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ExpireRequest): Buffer => Buffer.from(ExpireRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ExpireRequest => ExpireRequest.decode(value),
+    responseSerialize: (value: ExpireResponse): Buffer => Buffer.from(ExpireResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ExpireResponse => ExpireResponse.decode(value),
+  },
+  /** Runs up to 128 operations in order, all or nothing. */
+  transaction: {
+    path: "/atomic.v1.AtomicService/Transaction" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: TransactionRequest): Buffer => Buffer.from(TransactionRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): TransactionRequest => TransactionRequest.decode(value),
+    responseSerialize: (value: TransactionResponse): Buffer => Buffer.from(TransactionResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): TransactionResponse => TransactionResponse.decode(value),
+  },
+  /**
+   * Returns one page of counters, in no particular order. A key that exists during the whole scan
+   * is returned at least once.
+   */
+  list: {
+    path: "/atomic.v1.AtomicService/List" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListRequest): Buffer => Buffer.from(ListRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListRequest => ListRequest.decode(value),
+    responseSerialize: (value: ListResponse): Buffer => Buffer.from(ListResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListResponse => ListResponse.decode(value),
+  },
   /** Streams batches of operations. Results are returned as batches complete, in any order. */
   session: {
     path: "/atomic.v1.AtomicService/Session" as const,
@@ -1768,23 +3627,68 @@ export const AtomicServiceService = {
       Buffer.from(RegisterSessionResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RegisterSessionResponse => RegisterSessionResponse.decode(value),
   },
+  /** Releases a session and its stored results. Closing an unknown session succeeds. */
+  closeSession: {
+    path: "/atomic.v1.AtomicService/CloseSession" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CloseSessionRequest): Buffer => Buffer.from(CloseSessionRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CloseSessionRequest => CloseSessionRequest.decode(value),
+    responseSerialize: (value: CloseSessionResponse): Buffer =>
+      Buffer.from(CloseSessionResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CloseSessionResponse => CloseSessionResponse.decode(value),
+  },
 } as const;
 
 export interface AtomicServiceServer extends UntypedServiceImplementation {
-  /** Reads one id. */
+  /**
+   * Adds to a counter, unless the result would be outside the bounds. Fails with OUT_OF_RANGE if
+   * the result does not fit in an int64.
+   */
+  add: handleUnaryCall<AddRequest, AddResponse>;
+  /** Reads a counter. */
   get: handleUnaryCall<GetRequest, GetResponse>;
   /** Stores a value and returns the previous one. */
   exchange: handleUnaryCall<ExchangeRequest, ExchangeResponse>;
   /** Stores new_value if the current value equals expected_value. */
   compareExchange: handleUnaryCall<CompareExchangeRequest, CompareExchangeResponse>;
+  /** Deletes a counter and returns its value. Succeeds even if the memory budget is used up. */
+  delete: handleUnaryCall<DeleteRequest, DeleteResponse>;
+  /** Sets or clears the TTL of a counter. */
+  expire: handleUnaryCall<ExpireRequest, ExpireResponse>;
+  /** Runs up to 128 operations in order, all or nothing. */
+  transaction: handleUnaryCall<TransactionRequest, TransactionResponse>;
+  /**
+   * Returns one page of counters, in no particular order. A key that exists during the whole scan
+   * is returned at least once.
+   */
+  list: handleUnaryCall<ListRequest, ListResponse>;
   /** Streams batches of operations. Results are returned as batches complete, in any order. */
   session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
   /** Opens a session for exactly-once writes. The session id is the index of a log entry. */
   registerSession: handleUnaryCall<RegisterSessionRequest, RegisterSessionResponse>;
+  /** Releases a session and its stored results. Closing an unknown session succeeds. */
+  closeSession: handleUnaryCall<CloseSessionRequest, CloseSessionResponse>;
 }
 
 export interface AtomicServiceClient extends Client {
-  /** Reads one id. */
+  /**
+   * Adds to a counter, unless the result would be outside the bounds. Fails with OUT_OF_RANGE if
+   * the result does not fit in an int64.
+   */
+  add(request: AddRequest, callback: (error: ServiceError | null, response: AddResponse) => void): ClientUnaryCall;
+  add(
+    request: AddRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: AddResponse) => void,
+  ): ClientUnaryCall;
+  add(
+    request: AddRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: AddResponse) => void,
+  ): ClientUnaryCall;
+  /** Reads a counter. */
   get(request: GetRequest, callback: (error: ServiceError | null, response: GetResponse) => void): ClientUnaryCall;
   get(
     request: GetRequest,
@@ -1829,6 +3733,70 @@ export interface AtomicServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CompareExchangeResponse) => void,
   ): ClientUnaryCall;
+  /** Deletes a counter and returns its value. Succeeds even if the memory budget is used up. */
+  delete(
+    request: DeleteRequest,
+    callback: (error: ServiceError | null, response: DeleteResponse) => void,
+  ): ClientUnaryCall;
+  delete(
+    request: DeleteRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DeleteResponse) => void,
+  ): ClientUnaryCall;
+  delete(
+    request: DeleteRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DeleteResponse) => void,
+  ): ClientUnaryCall;
+  /** Sets or clears the TTL of a counter. */
+  expire(
+    request: ExpireRequest,
+    callback: (error: ServiceError | null, response: ExpireResponse) => void,
+  ): ClientUnaryCall;
+  expire(
+    request: ExpireRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ExpireResponse) => void,
+  ): ClientUnaryCall;
+  expire(
+    request: ExpireRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ExpireResponse) => void,
+  ): ClientUnaryCall;
+  /** Runs up to 128 operations in order, all or nothing. */
+  transaction(
+    request: TransactionRequest,
+    callback: (error: ServiceError | null, response: TransactionResponse) => void,
+  ): ClientUnaryCall;
+  transaction(
+    request: TransactionRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: TransactionResponse) => void,
+  ): ClientUnaryCall;
+  transaction(
+    request: TransactionRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: TransactionResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Returns one page of counters, in no particular order. A key that exists during the whole scan
+   * is returned at least once.
+   */
+  list(request: ListRequest, callback: (error: ServiceError | null, response: ListResponse) => void): ClientUnaryCall;
+  list(
+    request: ListRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListResponse) => void,
+  ): ClientUnaryCall;
+  list(
+    request: ListRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListResponse) => void,
+  ): ClientUnaryCall;
   /** Streams batches of operations. Results are returned as batches complete, in any order. */
   session(): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(options: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;
@@ -1848,6 +3816,22 @@ export interface AtomicServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RegisterSessionResponse) => void,
+  ): ClientUnaryCall;
+  /** Releases a session and its stored results. Closing an unknown session succeeds. */
+  closeSession(
+    request: CloseSessionRequest,
+    callback: (error: ServiceError | null, response: CloseSessionResponse) => void,
+  ): ClientUnaryCall;
+  closeSession(
+    request: CloseSessionRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CloseSessionResponse) => void,
+  ): ClientUnaryCall;
+  closeSession(
+    request: CloseSessionRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CloseSessionResponse) => void,
   ): ClientUnaryCall;
 }
 

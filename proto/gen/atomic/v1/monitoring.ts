@@ -53,11 +53,11 @@ export interface ActivitySample {
   intervalMs: number;
   appliedOperations: number;
   /** Time from proposing to applying on this server. The count is 0 if it was not the leader. */
-  writes:
+  writes?:
     | LatencySummary
     | undefined;
   /** Linearizable and lease reads. */
-  reads:
+  reads?:
     | LatencySummary
     | undefined;
   /** Longest event loop delay in the interval. */

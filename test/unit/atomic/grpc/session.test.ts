@@ -23,6 +23,9 @@ const write = (count: number): SessionRequest => ({
     expectedValues: new Uint8Array(8),
     newValues: new Uint8Array(8),
     consistency: Consistency.CONSISTENCY_LINEARIZABLE,
+    operations: new Uint8Array(0),
+    transaction: false,
+    requestId: '',
     firstWriteId: undefined,
   })),
 });
@@ -42,7 +45,7 @@ function stream() {
     deadlineAfter: () => 1_000,
     write: ({ succeeded }: Pick<WriteRequest, 'succeeded'>) => {
       seen.executed++;
-      succeeded({ statuses: Uint8Array.of(1), oldValues: new Uint8Array(8) });
+      succeeded({ statuses: Uint8Array.of(1), values: new Uint8Array(8) });
     },
   };
   const call = Object.assign(new EventEmitter(), {

@@ -46,8 +46,8 @@ function settled(
 ): Promise<Outcome> {
   return new Promise((resolve) => {
     start({
-      succeeded: ({ oldValues }) => {
-        resolve({ old: int64Values(oldValues) });
+      succeeded: ({ values }) => {
+        resolve({ old: int64Values(values) });
       },
       failed: resolve,
     });

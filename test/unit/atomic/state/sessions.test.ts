@@ -29,7 +29,7 @@ class Log {
     this.machine.onApply(
       new OneEntry(++this.#index, { data, context: { results, applied: false } }),
     );
-    return results.isExpired(0) ? 'expired' : int64Values(results.oldValues);
+    return results.isExpired(0) ? 'expired' : int64Values(results.values);
   }
 
   get(id: bigint): bigint | undefined {

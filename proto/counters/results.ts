@@ -1,0 +1,63 @@
+import { FIELD_BYTES } from './rows.ts';
+import { readInt64, readSigned } from './words.ts';
+
+// The status of an operation, as sent in `BatchResult.statuses` and stored for retries. Only DONE
+// changes anything.
+
+export const DONE = 1;
+/** A bound, a comparison or `ifAbsent` failed. */
+export const NOT_APPLIED = 2;
+/** The sum does not fit in an int64. */
+export const OVERFLOW = 3;
+/** The key is new and does not fit in the memory budget. */
+export const MEMORY_FULL = 4;
+/** Another operation of the transaction failed. */
+export const CANCELLED = 5;
+
+// These statuses apply to all operations of a batch. The service reports them as a failure of the
+// batch, so clients do not receive them.
+
+/** The session is unknown, or no longer holds the result for this sequence number. */
+export const SESSION_UNKNOWN = 6;
+/** The request ID was used with other operations within the request window. */
+export const REQUEST_ID_REUSED = 7;
+/** The request ID is new and does not fit in the request table. */
+export const REQUEST_TABLE_FULL = 8;
+/** As SESSION_UNKNOWN, for the session of the member that forwarded the batch. */
+export const FORWARDER_UNKNOWN = 9;
+
+/** Values of the `ttls` column that are not a remaining time. They are those of Redis's PTTL. */
+export const NO_TTL = -1;
+export const KEY_ABSENT = -2;
+
+/**
+ * The results of consecutive operations. `values` and `ttls` are int64 columns that describe the key
+ * after a get, add or expire, and before any other operation. `ttls` is empty if the operations were
+ * written in format version 1, which does not record whether a key existed.
+ */
+export type ResultColumns = {
+  readonly statuses: Uint8Array;
+  readonly values: Uint8Array;
+  readonly ttls: Uint8Array;
+};
+
+/** One row of `ResultColumns`. */
+export type Result = {
+  readonly status: number;
+  readonly value: bigint;
+  /** Undefined if the result does not record it. */
+  readonly exists: boolean | undefined;
+  /** The remaining TTL, if the key has one. */
+  readonly ttlMs: number | undefined;
+};
+
+/** Returns the result of the operation at `index`. */
+export function resultAt({ statuses, values, ttls }: ResultColumns, index: number): Result {
+  const ttl = ttls.length === 0 ? undefined : readSigned(ttls, index * FIELD_BYTES);
+  return {
+    status: statuses[index] ?? 0,
+    value: readInt64(values, index * FIELD_BYTES),
+    exists: ttl === undefined ? undefined : ttl !== KEY_ABSENT,
+    ttlMs: ttl === undefined || ttl < 0 ? undefined : ttl,
+  };
+}

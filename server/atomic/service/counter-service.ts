@@ -1,0 +1,54 @@
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
+import type { ReadConsistency } from '../../raft/index.ts';
+import type { Failure } from '../grpc/failure.ts';
+import type { WriteBatch } from '../state/write-batch.ts';
+
+/** A call in progress. Either `succeeded` or `failed` is called, exactly once. */
+export type Call<Value> = {
+  /** Milliseconds on the service's clock. */
+  readonly deadline: number;
+  readonly succeeded: (value: Value) => void;
+  readonly failed: (failure: Failure) => void;
+};
+
+export type WriteCall = Call<ResultColumns> & { readonly batch: WriteBatch };
+
+/** `rows` holds only gets. */
+export type ReadCall = Call<ResultColumns> & {
+  readonly rows: Rows;
+  readonly consistency: ReadConsistency;
+};
+
+export type ListCall = Call<CounterPage> & {
+  readonly prefix: string;
+  /** The hash position at which the page starts, from 0 to 2^32 - 1. */
+  readonly position: number;
+  /** The preferred number of counters. */
+  readonly pageSize: number;
+};
+
+export type CounterPage = {
+  /** An ID appears in its decimal form. */
+  readonly counters: readonly {
+    readonly name: string;
+    readonly value: bigint;
+    readonly ttlMs: number | undefined;
+  }[];
+  /** The position of the next page, or undefined after the last one. */
+  readonly nextPosition: number | undefined;
+};
+
+/**
+ * The counters of one group, independent of the protocol. Adapters validate the arguments. A
+ * rejection may be reported synchronously.
+ */
+export type CounterService = {
+  /** Operations can fail individually; see the statuses in proto/counters/results.ts. */
+  write(call: WriteCall): void;
+  read(call: ReadCall): void;
+  list(call: ListCall): void;
+  /** Opens a session for exactly-once writes and returns its ID. */
+  registerSession(call: Call<number>): void;
+  closeSession(call: Call<void> & { readonly sessionId: number }): void;
+};

@@ -1,0 +1,16 @@
+import type { Rows } from '../../../proto/counters/rows.ts';
+import type { WriteId } from './write-id.ts';
+
+/** One caller's operations that are applied together, in order, within one log entry. */
+export type WriteBatch = {
+  /** Valid rows, which may include gets. */
+  readonly rows: Rows;
+  /** Applies the operations all or nothing. */
+  readonly transaction?: boolean | undefined;
+  /** The caller's own sequence numbers. */
+  readonly writeId?: WriteId | undefined;
+  /** The caller's ID for the whole batch: 1 to 64 bytes of UTF-8. */
+  readonly requestId?: string | undefined;
+  /** Sequence numbers in the session of the member that received the batch from the caller. */
+  readonly forwarderId?: WriteId | undefined;
+};

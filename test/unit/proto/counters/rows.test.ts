@@ -1,0 +1,117 @@
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { columnsFromRows, rowsFromColumns } from '../../../../proto/counters/columns.ts';
+import {
+  INT64_MAX,
+  INT64_MIN,
+  TTL_MS_MAX,
+  canonicalKey,
+  type Operation,
+} from '../../../../proto/counters/operation.ts';
+import { RowError, decodeRows, parseRows } from '../../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { checkOperation } from '../../../../proto/counters/validation.ts';
+
+const int64 = fc.bigInt({ min: INT64_MIN, max: INT64_MAX });
+const optional = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined });
+const key = fc.oneof(int64, int64.map(String), fc.string({ unit: 'binary', minLength: 1 }));
+const ttlMs = optional(fc.integer({ min: 1, max: TTL_MS_MAX }));
+const bound = optional(int64);
+const operation: fc.Arbitrary<Operation> = fc.oneof(
+  fc.record({ type: fc.constant('get'), key }),
+  fc.record({ type: fc.constant('add'), key, delta: int64, min: bound, max: bound, ttlMs }),
+  fc.record({ type: fc.constant('exchange'), key, value: int64, ttlMs, ifAbsent: fc.boolean() }),
+  fc.record({ type: fc.constant('compareExchange'), key, expectedValue: int64, newValue: int64 }),
+  fc.record({ type: fc.constant('delete'), key, expectedValue: bound }),
+  fc.record({ type: fc.constant('expire'), key, ttlMs }),
+);
+const valid = operation.filter((each) => checkOperation(each) === undefined);
+
+describe('canonicalKey', () => {
+  it.each(['0', '7', '-3', String(INT64_MIN), String(INT64_MAX)])('reads %s as an ID', (name) => {
+    expect(canonicalKey(name)).toBe(BigInt(name));
+  });
+
+  it.each(['07', '-0', '+1', '1.0', ' 1', '1\n', String(INT64_MAX + 1n)])('keeps %j', (name) => {
+    expect(canonicalKey(name)).toBe(name);
+  });
+});
+
+describe('rows', () => {
+  it('decode to the operations that were encoded', () => {
+    fc.assert(
+      fc.property(fc.array(valid), (operations) => {
+        const decoded = decodeRows(parseRows(encodeRows(operations).bytes));
+        expect(decoded).toEqual(
+          operations.map((each) => ({ ...each, key: canonicalKey(each.key) })),
+        );
+      }),
+    );
+  });
+
+  it('hold a batch that is larger than the initial buffer', () => {
+    const get: Operation = { type: 'get', key: 'n'.repeat(512) };
+    const operations = Array.from({ length: 100 }, () => get);
+    expect(decodeRows(encodeRows(operations))).toEqual(operations);
+  });
+
+  it('are rejected when truncated', () => {
+    fc.assert(
+      fc.property(valid, fc.nat(), (each, cut) => {
+        const { bytes } = encodeRows([each]);
+        const truncated = bytes.subarray(0, 1 + (cut % (bytes.length - 1)));
+        expect(() => parseRows(truncated)).toThrow(RowError);
+      }),
+    );
+  });
+
+  it.each<[Operation, string]>([
+    [{ type: 'get', key: '' }, 'key'],
+    [{ type: 'get', key: 'é'.repeat(257) }, 'key'],
+    [{ type: 'add', key: 'a', delta: 1n, min: 1n, max: -1n }, 'min'],
+    [{ type: 'expire', key: 'a', ttlMs: 0 }, 'ttlMs'],
+    [{ type: 'expire', key: 'a', ttlMs: -1 }, 'ttlMs'],
+    [{ type: 'expire', key: 'a', ttlMs: TTL_MS_MAX + 1 }, 'ttlMs'],
+  ])('follow the same rules as operations: case %#', (invalid, field) => {
+    expect(checkOperation(invalid)?.field).toBe(field);
+    expect(() => parseRows(encodeRows([invalid]).bytes)).toThrow(RowError);
+  });
+
+  it.each([
+    ['an unknown kind', [7, 1, 0, 1, 0, 0x61], 'kind 7'],
+    ['an unknown flag', [1, 1, 1, 1, 0, 0x61], 'flags 257'],
+    ['a name that is not UTF-8', [1, 1, 0, 1, 0, 0xff], 'UTF-8'],
+    ['an ID that is encoded as a name', [1, 1, 0, 1, 0, 0x37], 'decimal'],
+  ])('are rejected with %s', (_, bytes, text) => {
+    expect(() => parseRows(Uint8Array.from(bytes))).toThrow(text);
+  });
+});
+
+describe('columns', () => {
+  it.each<[Operation[]]>([
+    [[{ type: 'get', key: -1n }]],
+    [
+      [
+        { type: 'exchange', key: 1n, value: INT64_MIN, ifAbsent: false },
+        { type: 'compareExchange', key: 2n, expectedValue: 3n, newValue: 4n },
+      ],
+    ],
+  ])('hold the operations of format version 1: case %#', (operations) => {
+    const columns = columnsFromRows(encodeRows(operations));
+    expect(columns && decodeRows(rowsFromColumns(columns))).toEqual(operations);
+  });
+
+  it.each<[Operation[]]>([
+    [[{ type: 'get', key: 'a' }]],
+    [[{ type: 'add', key: 1n, delta: 1n }]],
+    [[{ type: 'exchange', key: 1n, value: 1n, ttlMs: 1 }]],
+    [
+      [
+        { type: 'exchange', key: 1n, value: 1n },
+        { type: 'get', key: 1n },
+      ],
+    ],
+  ])('cannot hold newer operations: case %#', (operations) => {
+    expect(columnsFromRows(encodeRows(operations))).toBeUndefined();
+  });
+});
