@@ -9,8 +9,14 @@ export const OUTCOME_TRAILER = 'atomic-outcome-bin';
 export type Failure = {
   readonly outcome: 'notProposed' | 'unknown';
   readonly status: status;
-  /** The Raft error code, SESSION_EXPIRED or INTERNAL. */
-  readonly reason: RaftErrorCode | 'SESSION_EXPIRED' | 'INTERNAL';
+  /** A Raft error code, or a reason of the counter service. */
+  readonly reason:
+    | RaftErrorCode
+    | 'SESSION_EXPIRED'
+    | 'FORWARDER_EXPIRED'
+    | 'REQUEST_ID_REUSED'
+    | 'UPGRADE_PENDING'
+    | 'INTERNAL';
   readonly message: string;
   /** Peer ID of the leader, if it is known and is not this node. */
   readonly leader?: string | undefined;
@@ -51,6 +57,38 @@ export const SESSION_EXPIRED: Failure = notProposed({
     'the session is unknown or no longer holds the result for this sequence number: register a ' +
     'new session',
 });
+
+/** This attempt changed nothing, but an earlier attempt with the same numbers may have. */
+export const FORWARDER_EXPIRED: Failure = notProposed({
+  status: status.FAILED_PRECONDITION,
+  reason: 'FORWARDER_EXPIRED',
+  message: "the forwarding member's session is unknown: the member must register a new session",
+});
+
+export const REQUEST_ID_REUSED: Failure = notProposed({
+  status: status.INVALID_ARGUMENT,
+  reason: 'REQUEST_ID_REUSED',
+  message: 'request_id: already used with different arguments; use a new ID for each request',
+});
+
+export const REQUEST_TABLE_FULL: Failure = exhausted(
+  'ENOSPC',
+  'request_id: the request table is full; retry later, or raise request_capacity_mib or lower ' +
+    'request_window_s at the servers',
+);
+
+/** Returns the failure of a request that needs format version 2 before it is active. */
+export function upgradePending(oldMembers: readonly string[]): Failure {
+  const remedy =
+    oldMembers.length === 0 ? 'try again shortly' : `upgrade or remove ${oldMembers.join(', ')}`;
+  return notProposed({
+    status: status.FAILED_PRECONDITION,
+    reason: 'UPGRADE_PENDING',
+    message:
+      'add, delete, expiry, names, transactions and request IDs are enabled only after every ' +
+      `member has confirmed that it supports them: ${remedy}`,
+  });
+}
 
 export const WRITE_TIMED_OUT: Failure = {
   outcome: 'unknown',

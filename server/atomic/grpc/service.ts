@@ -76,9 +76,14 @@ export function createAtomicCalls(groups: ServedGroups) {
       done: Respond<RegisterSessionResponse>,
     ) => {
       groups.serve(call, done, (core, reply) => {
-        void core.registerSession().then((registered) => {
-          if (typeof registered === 'number') reply(null, { sessionId: registered });
-          else reply(grpcErrorOf(registered));
+        core.registerSession({
+          deadline: deadlineOf(call, core),
+          succeeded: (sessionId) => {
+            reply(null, { sessionId });
+          },
+          failed: (failure) => {
+            reply(grpcErrorOf(failure));
+          },
         });
       });
     },

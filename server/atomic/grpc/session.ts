@@ -7,8 +7,9 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { checkColumns, rowsFromColumns } from '../../../proto/counters/columns.ts';
+import { GET } from '../../../proto/counters/rows.ts';
 import type { ReadConsistency } from '../../raft/index.ts';
-import { allGets } from '../service/admission.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import { STOPPING, detailOf, grpcErrorOf, invalid, type Failure } from './failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
@@ -117,18 +118,18 @@ export class SessionStream {
       this.#fail(number, failure);
       if (failure.reason === 'EBUSY') this.#countBusyRejection(kinds.length);
     };
-    if (kinds.length > 0 && allGets(kinds)) {
-      if (batch.ids.length !== kinds.length * 8) {
-        failed(invalid('ids: expected 8 bytes for each kind'));
-        return;
-      }
-      const consistency = consistencyOf(batch.consistency);
-      this.#core.read({ ids: batch.ids, consistency, deadline, succeeded, failed });
+    const problem = checkColumns(batch);
+    if (problem !== undefined) {
+      failed(invalid(problem));
       return;
     }
-    const { ids, expectedValues, newValues, firstWriteId: writeId } = batch;
-    const columns = { kinds, ids, expectedValues, newValues, writeId };
-    this.#core.write({ columns, deadline, succeeded, failed });
+    const rows = rowsFromColumns(batch);
+    if (kinds[0] === GET) {
+      const consistency = consistencyOf(batch.consistency);
+      this.#core.read({ rows, consistency, deadline, succeeded, failed });
+      return;
+    }
+    this.#core.write({ batch: { rows, writeId: batch.firstWriteId }, deadline, succeeded, failed });
   }
 
   #countBusyRejection(operations: number): void {

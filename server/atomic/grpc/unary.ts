@@ -1,11 +1,11 @@
-import { COMPARE_EXCHANGE, EXCHANGE, type WriteKind } from '../../../proto/model/operation-kind.ts';
+import type { Operation } from '../../../proto/counters/operation.ts';
+import { DONE, type ResultColumns } from '../../../proto/counters/results.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type { ReadConsistency } from '../../raft/index.ts';
-import { DONE } from '../state/results.ts';
-import { INT64_BYTES } from '../state/int64.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import type { Failure } from './failure.ts';
 import type { WriteId } from '../state/write-id.ts';
-import type { BatchRequest } from '../service/batching.ts';
+import type { Call } from '../service/counter-service.ts';
 
 /** Result of a single operation. */
 export type UnaryResult =
@@ -29,44 +29,32 @@ export class UnaryOperations {
   ): Promise<UnaryResult> {
     const { deadline, consistency } = options;
     return new Promise((resolve) => {
-      this.#core.read({ ids: column(id), consistency, deadline, ...callbacks(resolve) });
+      const rows = encodeRows([{ type: 'get', key: id }]);
+      this.#core.read({ rows, consistency, deadline, ...callbacks(resolve) });
     });
   }
 
   exchange(id: bigint, value: bigint, options: CallOptions): Promise<UnaryResult> {
-    return this.#write({ kind: EXCHANGE, id, expectedValue: 0n, newValue: value }, options);
+    return this.#write({ type: 'exchange', key: id, value }, options);
   }
 
   compareExchange(
     request: { readonly id: bigint; readonly expectedValue: bigint; readonly newValue: bigint },
     options: CallOptions,
   ): Promise<UnaryResult> {
-    return this.#write({ kind: COMPARE_EXCHANGE, ...request }, options);
+    const { id: key, expectedValue, newValue } = request;
+    return this.#write({ type: 'compareExchange', key, expectedValue, newValue }, options);
   }
 
-  #write(
-    write: {
-      readonly kind: WriteKind;
-      readonly id: bigint;
-      readonly expectedValue: bigint;
-      readonly newValue: bigint;
-    },
-    { deadline, writeId }: CallOptions,
-  ): Promise<UnaryResult> {
-    const columns = {
-      kinds: Uint8Array.of(write.kind),
-      ids: column(write.id),
-      expectedValues: column(write.expectedValue),
-      newValues: column(write.newValue),
-      writeId,
-    };
+  #write(operation: Operation, { deadline, writeId }: CallOptions): Promise<UnaryResult> {
+    const batch = { rows: encodeRows([operation]), writeId };
     return new Promise((resolve) => {
-      this.#core.write({ columns, deadline, ...callbacks(resolve) });
+      this.#core.write({ batch, deadline, ...callbacks(resolve) });
     });
   }
 }
 
-function callbacks(resolve: (result: UnaryResult) => void): Omit<BatchRequest, 'deadline'> {
+function callbacks(resolve: (result: UnaryResult) => void): Omit<Call<ResultColumns>, 'deadline'> {
   return {
     succeeded: ({ statuses, values }) => {
       const view = new DataView(values.buffer, values.byteOffset, values.byteLength);
@@ -76,12 +64,4 @@ function callbacks(resolve: (result: UnaryResult) => void): Omit<BatchRequest, '
       resolve({ ok: false, failure });
     },
   };
-}
-
-const INT64 = new DataView(new ArrayBuffer(INT64_BYTES));
-const INT64_CONTENT = new Uint8Array(INT64.buffer);
-
-function column(value: bigint): Uint8Array {
-  INT64.setBigInt64(0, value, true);
-  return INT64_CONTENT.slice();
 }

@@ -1,4 +1,3 @@
-import { GET, isWriteKind } from '../../../proto/model/operation-kind.ts';
 import { sectionBytes, type WriteColumns } from '../state/command.ts';
 import type { CounterMap } from '../state/counter-map.ts';
 import { INT64_BYTES } from '../state/int64.ts';
@@ -98,20 +97,16 @@ export class Admission {
     this.#release(1);
   }
 
-  /** Admits a batch of reads, or returns why it is rejected. `ids` is an int64 column. */
-  admitRead(ids: Uint8Array): Failure | undefined {
-    const operations = ids.length / INT64_BYTES;
-    if (!Number.isInteger(operations) || operations === 0) {
-      return invalid('ids: expected 8 bytes for each read');
-    }
+  /** Admits a batch of reads, or returns why it is rejected. */
+  admitRead(operations: number): Failure | undefined {
     const rejection = this.#checkCapacity(operations, 0);
     if (rejection !== undefined) return rejection;
     this.#operations += operations;
     return undefined;
   }
 
-  releaseRead(ids: Uint8Array): void {
-    this.#release(ids.length / INT64_BYTES);
+  releaseRead(operations: number): void {
+    this.#release(operations);
   }
 
   #release(operations: number): void {
@@ -121,6 +116,7 @@ export class Admission {
 
   #checkCapacity(operations: number, bytes: number): Failure | undefined {
     const { batchOperationsMax, inFlightOperationsMax, inFlightBytesMax } = this.#limits;
+    if (operations === 0) return invalid('operations: the batch is empty');
     if (operations > batchOperationsMax) {
       return invalid(
         `the batch has ${operations} operations, but the limit is ${batchOperationsMax}`,
@@ -154,32 +150,12 @@ export class Admission {
   }
 }
 
-/** Returns true if every operation of a batch is a get. */
-export function allGets(kinds: Uint8Array): boolean {
-  for (const kind of kinds) if (kind !== GET) return false;
-  return true;
-}
-
-function allWrites(kinds: Uint8Array): boolean {
-  for (const kind of kinds) if (!isWriteKind(kind)) return false;
-  return true;
-}
-
 function writeBytes({ kinds, writeId }: WriteColumns): number {
   return sectionBytes(kinds.length, writeId);
 }
 
 function checkWrite(columns: WriteColumns): Failure | undefined {
-  const { kinds, ids, expectedValues, newValues, writeId } = columns;
-  if (kinds.length === 0) return invalid('kinds: the batch is empty');
-  if (!allWrites(kinds)) {
-    return invalid('kinds: expected only gets, or only exchanges (2) and compare-exchanges (3)');
-  }
-  const bytes = kinds.length * INT64_BYTES;
-  if (ids.length !== bytes) return invalid(`ids: ${ids.length} bytes instead of ${bytes}`);
-  if (expectedValues.length !== bytes || newValues.length !== bytes) {
-    return invalid(`expected_values and new_values: expected ${bytes} bytes each`);
-  }
+  const { kinds, writeId } = columns;
   if (writeId === undefined) return undefined;
   const { sessionId, sequence, lowestPending } = writeId;
   const lastSequence = sequence + kinds.length;

@@ -1,17 +1,13 @@
+import { DONE, KEY_ABSENT, NO_TTL, type ResultColumns } from '../../../proto/counters/results.ts';
+import { RowReader } from '../../../proto/counters/row-reader.ts';
+import { FIELD_BYTES, type Rows } from '../../../proto/counters/rows.ts';
+import { readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
 import type { ReadConsistency } from '../../raft/index.ts';
-import { Results, DONE, type ResultColumns } from '../state/results.ts';
 import type { CounterMap } from '../state/counter-map.ts';
-import { INT64_BYTES } from '../state/int64.ts';
-import type { BatcherDependencies, BatchRequest } from './batching.ts';
+import type { BatcherDependencies } from './batching.ts';
+import type { ReadCall } from './counter-service.ts';
 import type { Waiting } from './deadlines.ts';
 import { DEADLINE_PASSED, failureOfRead, type Failure } from '../grpc/failure.ts';
-
-/** A batch of reads from one client. */
-export type ReadRequest = BatchRequest & {
-  /** An int64 column. */
-  readonly ids: Uint8Array;
-  readonly consistency: ReadConsistency;
-};
 
 /** Confirms all reads of one event loop turn with a single ReadIndex (dissertation §6.4). */
 export class ReadBatcher {
@@ -27,7 +23,7 @@ export class ReadBatcher {
   }
 
   /** Queues an admitted request. */
-  add(request: ReadRequest): void {
+  add(request: ReadCall): void {
     const { consistency } = request;
     if (this.#turn[consistency].length === 0) {
       this.#deps.clock.afterPendingInput(() => {
@@ -59,11 +55,11 @@ export class ReadBatcher {
 
 /** An in-flight read request. It notifies its client exactly once. */
 class PendingRead implements Waiting {
-  readonly #request: ReadRequest;
+  readonly #request: ReadCall;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
   #notified = false;
 
-  constructor(request: ReadRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
+  constructor(request: ReadCall, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
     this.#request = request;
     this.#deps = deps;
     deps.deadlines.add(this);
@@ -87,25 +83,29 @@ class PendingRead implements Waiting {
   respondFrom(counters: CounterMap): number {
     if (this.#notified) return 0;
     this.#finish();
-    const results = readColumn(this.#request.ids, counters);
+    const results = readRows(this.#request.rows, counters);
     this.#request.succeeded(results);
     return results.statuses.length;
   }
 
   #finish(): void {
     this.#notified = true;
-    this.#deps.admission.releaseRead(this.#request.ids);
+    this.#deps.admission.releaseRead(this.#request.rows.count);
     this.#deps.deadlines.remove(this);
   }
 }
 
-function readColumn(ids: Uint8Array, counters: CounterMap): ResultColumns {
-  const count = ids.length / INT64_BYTES;
-  const view = new DataView(ids.buffer, ids.byteOffset, ids.byteLength);
-  const results = new Results(count);
-  for (let at = 0; at < count; at++) {
-    counters.find(view.getInt32(at * 8, true), view.getInt32(at * 8 + 4, true));
-    results.set(at, DONE, counters.valueLow, counters.valueHigh);
+function readRows({ bytes, count }: Rows, counters: CounterMap): ResultColumns {
+  const values = new Uint8Array(count * FIELD_BYTES);
+  const ttls = new Uint8Array(count * FIELD_BYTES);
+  const row = new RowReader(bytes);
+  for (let at = 0; row.next(); at += FIELD_BYTES) {
+    const exists =
+      !row.hasName && counters.find(readWord(bytes, row.keyAt), readWord(bytes, row.keyAt + 4));
+    writeSigned(ttls, at, exists ? NO_TTL : KEY_ABSENT);
+    if (!exists) continue;
+    writeWord(values, at, counters.valueLow);
+    writeWord(values, at + 4, counters.valueHigh);
   }
-  return results;
+  return { statuses: new Uint8Array(count).fill(DONE), values, ttls };
 }

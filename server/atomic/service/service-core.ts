@@ -1,20 +1,25 @@
+import { columnsFromRows } from '../../../proto/counters/columns.ts';
+import { GET } from '../../../proto/counters/rows.ts';
 import type { Clock, LogIndex } from '../../raft/index.ts';
 import { encodeRegisterSession, type WriteColumns } from '../state/command.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
 import { Admission, DEFAULT_SERVICE_LIMITS, type ServiceLimits } from './admission.ts';
 import { Backpressure } from '../grpc/backpressure.ts';
+import type { Call, CounterService, ListCall, ReadCall, WriteCall } from './counter-service.ts';
+import type { WriteBatch } from '../state/write-batch.ts';
 import { DeadlineSweep } from './deadlines.ts';
 import {
   STOPPING,
   DEADLINE_PASSED,
   failureOfWrite,
   notLeader,
+  upgradePending,
   type Failure,
 } from '../grpc/failure.ts';
 import type { ServiceNode } from './service-node.ts';
 import { OriginMetadata } from '../grpc/origin.ts';
-import { ReadBatcher, type ReadRequest } from './reads.ts';
-import { WriteBatcher, type WriteRequest } from './writes.ts';
+import { ReadBatcher } from './reads.ts';
+import { WriteBatcher } from './writes.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 
 export type AtomicServiceOptions = {
@@ -44,7 +49,7 @@ const HELD_MS_MAX = 250;
  * The protocol-independent counter service of one group. It admits requests, combines those that
  * arrive in one event loop turn into one log entry or one read round, and returns the results.
  */
-export class AtomicServiceCore {
+export class AtomicServiceCore implements CounterService {
   /** The origin (lineage, cluster ID and incarnation) that is sent with every response. */
   readonly origin: OriginMetadata;
   readonly #options: AtomicServiceOptions;
@@ -120,22 +125,27 @@ export class AtomicServiceCore {
    * Proposes the writes with all others of this event loop turn. A rejection is reported
    * synchronously.
    */
-  write(request: WriteRequest): void {
-    const rejection = this.#admitWrite(request.columns, request.deadline);
-    if (rejection !== undefined) request.failed(rejection);
-    else this.#writes.add(request);
+  write({ batch, deadline, succeeded, failed }: WriteCall): void {
+    const columns = columnsOf(batch);
+    if (columns === undefined) {
+      failed(upgradePending([]));
+      return;
+    }
+    const rejection = this.#admitWrite(columns, deadline);
+    if (rejection !== undefined) failed(rejection);
+    else this.#writes.add({ columns, deadline, succeeded, failed });
   }
 
   /**
    * Reads once the state is confirmed to be recent enough. A rejection is reported synchronously.
    */
-  read(request: ReadRequest): void {
+  read(request: ReadCall): void {
     const rejection =
       this.#checkAvailable(request.deadline) ??
       (request.consistency === 'member' || this.#options.node.isLeader()
         ? undefined
         : notLeader(this.leader())) ??
-      this.#admission.admitRead(request.ids);
+      this.#admission.admitRead(request.rows.count);
     if (rejection !== undefined) request.failed(rejection);
     else this.#reads.add(request);
   }
@@ -146,8 +156,33 @@ export class AtomicServiceCore {
     else this.#backpressure.hold(operations, this.clock.now() + HELD_MS_MAX, resume);
   }
 
-  /** Opens a session for exactly-once writes. */
-  async registerSession(): Promise<LogIndex | Failure> {
+  list(call: ListCall): void {
+    call.failed(upgradePending([]));
+  }
+
+  registerSession(call: Call<number>): void {
+    void this.#register().then((registered) => {
+      if (typeof registered === 'number') call.succeeded(registered);
+      else call.failed(registered);
+    });
+  }
+
+  /** Format version 1 cannot close a session; the table evicts it later. */
+  closeSession(call: Call<void> & { readonly sessionId: number }): void {
+    call.succeeded();
+  }
+
+  /** Opens a session for the writes that a member forwards, and returns its ID. */
+  registerForwarder(call: Call<number>): void {
+    call.failed(upgradePending([]));
+  }
+
+  /** Returns whether format version 2 is in use, is about to be, or waits for an upgrade. */
+  activation(): 'active' | 'imminent' | 'blocked' {
+    return 'blocked';
+  }
+
+  async #register(): Promise<LogIndex | Failure> {
     const { node, stateMachine, checkTerm = true } = this.#options;
     const term = stateMachine.leaderTerm;
     if (this.#stopped) return STOPPING;
@@ -199,4 +234,13 @@ export class AtomicServiceCore {
     if (this.#stopped) return STOPPING;
     return deadline <= this.#options.clock.now() ? DEADLINE_PASSED : undefined;
   }
+}
+
+/** Converts a batch to format version 1, or returns undefined if that cannot express it. */
+function columnsOf(batch: WriteBatch): WriteColumns | undefined {
+  const { rows, transaction, requestId, forwarderId, writeId } = batch;
+  if (transaction === true || requestId !== undefined || forwarderId !== undefined)
+    return undefined;
+  const columns = rows.bytes[0] === GET ? undefined : columnsFromRows(rows);
+  return columns && { ...columns, writeId };
 }

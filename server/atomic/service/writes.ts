@@ -1,7 +1,9 @@
-import { Results, type ResultColumns } from '../state/results.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { Results } from '../state/results.ts';
 import { encodeBatch, type WriteColumns } from '../state/command.ts';
 import type { Proposal } from '../proposal.ts';
-import type { BatcherDependencies, BatchRequest } from './batching.ts';
+import type { BatcherDependencies } from './batching.ts';
+import type { Call } from './counter-service.ts';
 import type { Waiting } from './deadlines.ts';
 import {
   RESULT_LOST,
@@ -12,8 +14,10 @@ import {
   type Failure,
 } from '../grpc/failure.ts';
 
+const NO_BYTES = new Uint8Array(0);
+
 /** A batch of writes from one client. */
-export type WriteRequest = BatchRequest & { readonly columns: WriteColumns };
+type WriteRequest = Call<ResultColumns> & { readonly columns: WriteColumns };
 
 export type WriteBatcherDependencies = BatcherDependencies & {
   readonly checkTerm: boolean;
@@ -140,7 +144,10 @@ function distribute(writes: readonly PendingWrite[], results: Results): void {
   let at = 0;
   for (const [section, write] of writes.entries()) {
     if (results.isExpired(section)) write.fail(SESSION_EXPIRED);
-    else write.succeed(results.columns(at, write.operations));
+    else {
+      const { statuses, values } = results.columns(at, write.operations);
+      write.succeed({ statuses, values, ttls: NO_BYTES });
+    }
     at += write.operations;
   }
 }

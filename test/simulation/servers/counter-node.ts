@@ -134,7 +134,10 @@ export class CounterNode {
     const rejection = this.#service.origin.checkCaller(caller, isNumbered);
     if (rejection !== undefined) return failed(rejection);
     if (request.type === 'registerSession') {
-      const registered = await this.#service.registerSession();
+      const registered = await new Promise<number | Failure>((resolve) => {
+        const deadline = this.#service.deadlineAfter(REQUEST_TIMEOUT_MS);
+        this.#service.registerSession({ deadline, succeeded: resolve, failed: resolve });
+      });
       if (typeof registered !== 'number') return failed(registered);
       return { type: 'registered', sessionId: registered };
     }

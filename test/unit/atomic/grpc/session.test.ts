@@ -12,7 +12,7 @@ import type { AtomicServiceCore } from '../../../../server/atomic/service/servic
 import { OUTCOME_TRAILER } from '../../../../server/atomic/grpc/failure.ts';
 import { SessionStream, type SessionCall } from '../../../../server/atomic/grpc/session.ts';
 import { MESSAGE_BATCHES_MAX } from '../../../../server/atomic/service/session-request.ts';
-import type { WriteRequest } from '../../../../server/atomic/service/writes.ts';
+import type { WriteCall } from '../../../../server/atomic/service/counter-service.ts';
 
 const write = (count: number): SessionRequest => ({
   batches: Array.from({ length: count }, () => ({
@@ -43,9 +43,9 @@ function stream() {
     onClose: () => () => undefined,
     checkMessage: () => undefined,
     deadlineAfter: () => 1_000,
-    write: ({ succeeded }: Pick<WriteRequest, 'succeeded'>) => {
+    write: ({ succeeded }: Pick<WriteCall, 'succeeded'>) => {
       seen.executed++;
-      succeeded({ statuses: Uint8Array.of(1), values: new Uint8Array(8) });
+      succeeded({ ttls: new Uint8Array(0), statuses: Uint8Array.of(1), values: new Uint8Array(8) });
     },
   };
   const call = Object.assign(new EventEmitter(), {

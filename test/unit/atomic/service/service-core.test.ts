@@ -1,6 +1,8 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
-import type { ResultColumns } from '../../../../server/atomic/state/results.ts';
+import { rowsFromColumns } from '../../../../proto/counters/columns.ts';
+import type { ResultColumns } from '../../../../proto/counters/results.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import type { WriteColumns } from '../../../../server/atomic/state/command.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
 import type { Failure } from '../../../../server/atomic/grpc/failure.ts';
@@ -26,14 +28,23 @@ class Rig {
   write(columns: WriteColumns, timeoutMs = 10_000): Promise<Outcome> {
     const deadline = this.clock.now() + timeoutMs;
     return settled((calls) => {
-      this.core.write({ columns, deadline, ...calls });
+      const batch = { rows: rowsFromColumns(columns), writeId: columns.writeId };
+      this.core.write({ batch, deadline, ...calls });
+    });
+  }
+
+  registerSession(): Promise<number | Failure> {
+    const deadline = this.core.deadlineAfter(10_000);
+    return new Promise((resolve) => {
+      this.core.registerSession({ deadline, succeeded: resolve, failed: resolve });
     });
   }
 
   read(ids: Uint8Array, timeoutMs = 10_000): Promise<Outcome> {
     const deadline = this.clock.now() + timeoutMs;
     return settled((calls) => {
-      this.core.read({ ids, consistency: 'linearizable', deadline, ...calls });
+      const rows = encodeRows(int64Values(ids).map((key) => ({ type: 'get', key })));
+      this.core.read({ rows, consistency: 'linearizable', deadline, ...calls });
     });
   }
 }
@@ -119,26 +130,6 @@ const WRITE_ROWS: readonly Row[] = [
     rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
   ['empty batch', (rig) => rig.write(writes([])), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
-  [
-    'a get among writes',
-    (rig) => rig.write({ ...ONE, kinds: Uint8Array.of(1) }),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
-  ],
-  [
-    'ids too short',
-    (rig) => rig.write({ ...ONE, ids: empty }),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
-  ],
-  [
-    'expected values missing',
-    (rig) => rig.write({ ...ONE, expectedValues: empty }),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
-  ],
-  [
-    'new values missing',
-    (rig) => rig.write({ ...ONE, newValues: empty }),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
-  ],
   [
     'sequence 0',
     (rig) => rig.write({ ...ONE, writeId: { sessionId: 1, sequence: 0, lowestPending: 0 } }),
@@ -341,11 +332,6 @@ const READ_ROWS: readonly Row[] = [
     rejection(status.FAILED_PRECONDITION, 'EPERM', OTHER),
   ],
   ['no ids', (rig) => rig.read(empty), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
-  [
-    'ids truncated',
-    (rig) => rig.read(ID.subarray(1)),
-    rejection(status.INVALID_ARGUMENT, 'EINVAL'),
-  ],
   ['too many', (rig) => rig.read(new Uint8Array(40)), rejection(status.INVALID_ARGUMENT, 'EINVAL')],
   [
     'too much in flight',
@@ -431,7 +417,7 @@ describe('batching', () => {
 
   it('fails the write of an expired session and serves the other writes of the entry', async () => {
     const rig = new Rig();
-    const session = await rig.core.registerSession();
+    const session = await rig.registerSession();
     expect(session).toBe(1);
     const outcomes = await Promise.all([
       rig.write(ONE),
@@ -459,7 +445,7 @@ describe('batching', () => {
 
   it('counts session registrations against the in-flight limit and frees their capacity', async () => {
     const rig = new Rig({ inFlightOperationsMax: 2 });
-    const results = await Promise.all([1, 2, 3].map(() => rig.core.registerSession()));
+    const results = await Promise.all([1, 2, 3].map(() => rig.registerSession()));
     expect(results.slice(0, 2)).toEqual([1, 2]);
     expect(results[2]).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
     expect(rig.core.operationsInFlight).toBe(0);
