@@ -1,0 +1,104 @@
+import { status } from '@grpc/grpc-js';
+import { notProposed, type Failure } from '../grpc/failure.ts';
+import type { Call, CounterService } from '../service/counter-service.ts';
+import type { WriteId } from '../state/write-id.ts';
+import type { Reservation } from './forwarder-session.ts';
+import type { LeaderService } from './transport.ts';
+
+/** One delivery of a call to the local service or to the leader's. */
+export type Attempt = {
+  readonly service: LeaderService;
+  readonly forwarderId: WriteId | undefined;
+  /** Returns whether the caller is still waiting for this attempt's result. */
+  readonly succeeded: () => boolean;
+  readonly failed: (failure: Failure) => void;
+};
+
+/** The constant description of a call. */
+export type CallRequest = {
+  /**
+   * - `write`: gets numbers in the forwarder session.
+   * - `repeatable`: goes to the leader, and is safe to repeat as it is.
+   * - `read`: tries the local service, then the leader's.
+   * - `list`: uses only the local service.
+   */
+  readonly kind: 'write' | 'repeatable' | 'read' | 'list';
+  readonly operations: number;
+  readonly bytes: number;
+  readonly caller: Pick<Call<never>, 'deadline' | 'failed'>;
+  readonly send: (attempt: Attempt) => void;
+};
+
+/** The service that decides whether the group uses format version 2 and executes calls. */
+export type LocalService = CounterService &
+  LeaderService & { activation(): 'active' | 'imminent' | 'blocked' };
+
+/** A call from its arrival at the router until its caller has a result. */
+export class RoutedCall {
+  readonly request: CallRequest;
+  /** Held calls are sent in order of arrival. */
+  readonly arrival: number;
+  /** The attempt in flight. Undefined while the call is held. */
+  attempt: Attempt | undefined;
+  reservation: Reservation | undefined;
+  /** Why the previous attempt failed, if there was one. */
+  lastFailure: Failure | undefined;
+  #hadUnknownOutcome = false;
+
+  constructor(request: CallRequest, arrival: number) {
+    this.request = request;
+    this.arrival = arrival;
+  }
+
+  /** Whether the attempt in flight or an earlier one may have changed the state. */
+  get mayBeApplied(): boolean {
+    const { kind } = this.request;
+    if (kind === 'read' || kind === 'list') return false;
+    return this.#hadUnknownOutcome || this.attempt !== undefined;
+  }
+
+  endAttempt(failure: Failure): void {
+    this.attempt = undefined;
+    this.lastFailure = failure;
+    this.#hadUnknownOutcome ||= failure.outcome === 'unknown';
+  }
+
+  canRetryAfter(failure: Failure): boolean {
+    // No other member would be asked, and this one will not start again.
+    if (this.request.kind === 'list' && failure.reason === 'ESHUTDOWN') return false;
+    return isTransient(failure);
+  }
+
+  /** Converts the failure of one attempt, or of the router, to that of the whole call. */
+  failureFor(failure: Failure): Failure {
+    if (!this.mayBeApplied || failure.outcome === 'unknown') return failure;
+    const message = `the write was sent and may still be applied: ${failure.message}`;
+    return { outcome: 'unknown', status: status.UNKNOWN, reason: failure.reason, message };
+  }
+
+  deadlineFailure(): Failure {
+    const cause = this.lastFailure?.message ?? 'the group has no leader that is ready';
+    return notProposed({
+      status: status.DEADLINE_EXCEEDED,
+      reason: 'ETIMEDOUT',
+      message: `the deadline has passed${this.attempt === undefined ? ` (${cause})` : ''}`,
+    });
+  }
+}
+
+/** Returns the callbacks with which a service completes an attempt for `caller`. */
+export function replyTo<Value>(caller: Call<Value>, attempt: Attempt): Call<Value> {
+  return {
+    deadline: caller.deadline,
+    succeeded: (value) => {
+      if (attempt.succeeded()) caller.succeeded(value);
+    },
+    failed: attempt.failed,
+  };
+}
+
+/** Whether a later attempt, possibly at another leader, can succeed without the caller's help. */
+export function isTransient({ outcome, status: code, reason }: Failure): boolean {
+  if (outcome === 'unknown' || code === status.UNAVAILABLE) return true;
+  return reason === 'EPERM' || reason === 'EBUSY' || reason === 'ETRANSFERLEADERSHIP';
+}
