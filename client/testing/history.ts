@@ -1,40 +1,111 @@
 import { performance } from 'node:perf_hooks';
 import { z } from 'zod';
+import { canonicalKey, type Key, type Operation } from '../../proto/counters/operation.ts';
 
-/** An operation that a client invoked on one register. */
+/** An operation that a client invoked on one key. */
 export type HistoryCall =
   | { readonly kind: 'get' }
-  | { readonly kind: 'exchange'; readonly newValue: bigint }
+  | {
+      readonly kind: 'add';
+      readonly delta: bigint;
+      readonly min?: bigint | undefined;
+      readonly max?: bigint | undefined;
+      readonly ttlMs?: number | undefined;
+    }
+  | {
+      readonly kind: 'exchange';
+      readonly newValue: bigint;
+      readonly ttlMs?: number | undefined;
+      readonly ifAbsent?: boolean | undefined;
+    }
   | {
       readonly kind: 'compareExchange';
       readonly expectedValue: bigint;
       readonly newValue: bigint;
-    };
+    }
+  | { readonly kind: 'delete'; readonly expectedValue?: bigint | undefined }
+  | { readonly kind: 'expire'; readonly ttlMs?: number | undefined };
+
+export type RegisterCall = Extract<HistoryCall, { kind: 'get' | 'exchange' | 'compareExchange' }>;
 
 /**
  * Result of a call. `failed` had no effect. `ambiguous` may have taken effect at any time after it
  * was invoked.
  */
 export type HistoryResult =
-  | { readonly outcome: 'ok'; readonly oldValue: bigint; readonly exchanged: boolean }
+  | {
+      readonly outcome: 'ok';
+      /** The value before the call. For an applied add, this is the new value less the delta. */
+      readonly oldValue: bigint;
+      /** False if a bound or a condition failed, or the transaction was cancelled. */
+      readonly exchanged: boolean;
+      /** Whether the key existed before the call, if the response shows it. */
+      readonly existed?: boolean | undefined;
+      /** True if another operation of the transaction failed. */
+      readonly cancelled?: boolean | undefined;
+    }
   | { readonly outcome: 'failed' }
   | { readonly outcome: 'ambiguous' };
 
-/** One recorded call. All times in a history come from the same clock, in any unit. */
+/** One recorded call. All times in a history come from the same clock, in milliseconds. */
 export type HistoryOperation = {
   readonly process: number;
-  readonly key: bigint;
+  /** The canonical key: an ID is a bigint, never its decimal form. */
+  readonly key: Key;
   readonly call: HistoryCall;
   readonly invokedAt: number;
   readonly returnedAt: number;
   readonly result: HistoryResult;
+  /** The operations of a transaction share this number and their times, and are listed in order. */
+  readonly transaction?: number | undefined;
 };
 
-/** Recorded operations and the initial values of the registers (0 unless listed). */
+/** Recorded operations and initial values. A key that is unlisted or listed with 0 is absent. */
 export type History = {
-  readonly initialValues: ReadonlyMap<bigint, bigint>;
+  readonly initialValues: ReadonlyMap<Key, bigint>;
   readonly operations: readonly HistoryOperation[];
 };
+
+/** Converts an operation of the client library to a call. */
+export function callOf(operation: Operation): HistoryCall {
+  switch (operation.type) {
+    case 'get':
+      return { kind: 'get' };
+    case 'add': {
+      const { delta, min, max, ttlMs } = operation;
+      return { kind: 'add', delta, min, max, ttlMs };
+    }
+    case 'exchange': {
+      const { value: newValue, ttlMs, ifAbsent } = operation;
+      return { kind: 'exchange', newValue, ttlMs, ifAbsent };
+    }
+    case 'compareExchange': {
+      const { expectedValue, newValue } = operation;
+      return { kind: 'compareExchange', expectedValue, newValue };
+    }
+    case 'delete':
+      return { kind: 'delete', expectedValue: operation.expectedValue };
+    case 'expire':
+      return { kind: 'expire', ttlMs: operation.ttlMs };
+  }
+}
+
+/** Converts a response, whose value is the new one after an applied add and otherwise the old. */
+export function observedResult(
+  call: HistoryCall,
+  response: {
+    readonly applied: boolean;
+    readonly cancelled: boolean;
+    readonly value: bigint;
+    readonly exists: boolean | undefined;
+  },
+): HistoryResult {
+  const { applied: exchanged, cancelled, value, exists: existed } = response;
+  if (call.kind === 'add' && exchanged) {
+    return { outcome: 'ok', oldValue: value - call.delta, exchanged };
+  }
+  return { outcome: 'ok', oldValue: value, exchanged, existed, cancelled };
+}
 
 /** A call that was invoked and has not returned. */
 export type OpenCall = Omit<HistoryOperation, 'returnedAt' | 'result'>;
@@ -47,10 +118,11 @@ const TICK_MS = 1e-5;
  */
 export class HistoryRecorder {
   readonly #now: () => number;
-  readonly #initialValues = new Map<bigint, bigint>();
+  readonly #initialValues = new Map<Key, bigint>();
   readonly #operations: HistoryOperation[] = [];
   readonly #open = new Set<OpenCall>();
   #last = -Infinity;
+  #transactions = 0;
 
   /** @param now - a monotonic clock in milliseconds. */
   constructor(now: () => number = () => performance.now()) {
@@ -61,13 +133,13 @@ export class HistoryRecorder {
     return this.#operations.length;
   }
 
-  /** Records the initial value of a register. */
-  startsWith(key: bigint, value: bigint): void {
-    this.#initialValues.set(key, value);
+  /** Records the initial value of a key that has no TTL. */
+  startsWith(key: Key, value: bigint): void {
+    this.#initialValues.set(canonicalKey(key), value);
   }
 
-  invoke(process: number, key: bigint, call: HistoryCall): OpenCall {
-    const open = { process, key, call, invokedAt: this.#tick() };
+  invoke(process: number, key: Key, call: HistoryCall): OpenCall {
+    const open = { process, key: canonicalKey(key), call, invokedAt: this.#tick() };
     this.#open.add(open);
     return open;
   }
@@ -75,6 +147,28 @@ export class HistoryRecorder {
   return(open: OpenCall, result: HistoryResult): void {
     this.#open.delete(open);
     this.#operations.push({ ...open, returnedAt: this.#tick(), result });
+  }
+
+  invokeTransaction(
+    process: number,
+    calls: readonly { readonly key: Key; readonly call: HistoryCall }[],
+  ): readonly OpenCall[] {
+    const invokedAt = this.#tick();
+    const transaction = ++this.#transactions;
+    return calls.map(({ key, call }) => {
+      const open = { process, key: canonicalKey(key), call, invokedAt, transaction };
+      this.#open.add(open);
+      return open;
+    });
+  }
+
+  /** Records the end of a transaction. `resultAt` returns the result of each of its operations. */
+  returnTransaction(calls: readonly OpenCall[], resultAt: (index: number) => HistoryResult): void {
+    const returnedAt = this.#tick();
+    for (const [index, open] of calls.entries()) {
+      this.#open.delete(open);
+      this.#operations.push({ ...open, returnedAt, result: resultAt(index) });
+    }
   }
 
   history(): History {
@@ -112,18 +206,42 @@ const int64 = z
   .regex(/^-?\d{1,19}$/, 'expected a 64-bit integer as a decimal string')
   .transform((text) => BigInt(text));
 
+const key = z.string().min(1).transform(canonicalKey);
+const ttlMs = z.number().optional();
+
 const operationSchema = z.object({
   process: z.number(),
-  key: int64,
+  key,
   call: z.discriminatedUnion('kind', [
     z.object({ kind: z.literal('get') }),
-    z.object({ kind: z.literal('exchange'), newValue: int64 }),
+    z.object({
+      kind: z.literal('add'),
+      delta: int64,
+      min: int64.optional(),
+      max: int64.optional(),
+      ttlMs,
+    }),
+    z.object({
+      kind: z.literal('exchange'),
+      newValue: int64,
+      ttlMs,
+      ifAbsent: z.boolean().optional(),
+    }),
+    z.object({ kind: z.literal('delete'), expectedValue: int64.optional() }),
+    z.object({ kind: z.literal('expire'), ttlMs }),
     z.object({ kind: z.literal('compareExchange'), expectedValue: int64, newValue: int64 }),
   ]),
   invokedAt: z.number(),
   returnedAt: z.number(),
+  transaction: z.number().optional(),
   result: z.discriminatedUnion('outcome', [
-    z.object({ outcome: z.literal('ok'), oldValue: int64, exchanged: z.boolean().default(false) }),
+    z.object({
+      outcome: z.literal('ok'),
+      oldValue: int64,
+      exchanged: z.boolean().default(false),
+      existed: z.boolean().optional(),
+      cancelled: z.boolean().optional(),
+    }),
     z.object({ outcome: z.literal('failed') }),
     z.object({ outcome: z.literal('ambiguous') }),
   ]),
@@ -131,7 +249,7 @@ const operationSchema = z.object({
 
 const historySchema = z.object({
   version: z.literal(1, 'expected version 1'),
-  initialValues: z.array(z.tuple([int64, int64])),
+  initialValues: z.array(z.tuple([key, int64])),
   operations: z.array(operationSchema),
 });
 

@@ -1,6 +1,19 @@
-import type { HistoryOperation } from './history.ts';
+import type { HistoryOperation, RegisterCall } from './history.ts';
 
-/** Result of checking one register. */
+/** A get, exchange or compare-exchange that involves no TTL, existence or transaction. */
+export type RegisterOperation = HistoryOperation & {
+  readonly call: RegisterCall;
+};
+
+export function isRegisterOperation(operation: HistoryOperation): operation is RegisterOperation {
+  const { call, result, transaction } = operation;
+  if (transaction !== undefined) return false;
+  if (result.outcome === 'ok' && result.existed !== undefined) return false;
+  if (call.kind === 'exchange') return call.ttlMs === undefined && call.ifAbsent !== true;
+  return call.kind === 'get' || call.kind === 'compareExchange';
+}
+
+/** Result of checking one register, or one set of connected keys. */
 export type Linearizability =
   | { readonly type: 'linearizable' }
   | {
@@ -19,7 +32,7 @@ type Step = {
   readonly before: number;
   /** The resulting value. Equal to `before` if the operation changes nothing. */
   readonly after: number;
-  readonly operation: HistoryOperation;
+  readonly operation: RegisterOperation;
 };
 
 /**
@@ -48,7 +61,7 @@ const NOTHING: ReadonlySet<Step> = new Set();
  * after its call, or omitted.
  */
 export function checkRegister(
-  operations: readonly HistoryOperation[],
+  operations: readonly RegisterOperation[],
   options: { initialValue: bigint; stepsMax: number },
 ): Linearizability {
   const search = new RegisterSearch(options.initialValue, options.stepsMax);
@@ -59,10 +72,10 @@ export function checkRegister(
   return { type: 'linearizable' };
 }
 
-type Event = { readonly type: 'invoke' | 'return'; readonly operation: HistoryOperation };
+type Event = { readonly type: 'invoke' | 'return'; readonly operation: RegisterOperation };
 
 /** Returns calls and returns in time order. Calls come first in a tie, which allows more orders. */
-function eventsOf(operations: readonly HistoryOperation[]): Event[] {
+function eventsOf(operations: readonly RegisterOperation[]): Event[] {
   const relevant = operations.filter(
     ({ call, result }) =>
       result.outcome === 'ok' || (result.outcome === 'ambiguous' && call.kind !== 'get'),
@@ -82,7 +95,7 @@ class RegisterSearch {
   #steps = 0;
   #candidates: Candidate[];
   /** Successful operations that have been invoked and have not returned. */
-  readonly #open = new Map<HistoryOperation, Step>();
+  readonly #open = new Map<RegisterOperation, Step>();
   /** Ambiguous writes that at least one candidate has not used, by the value they write. */
   readonly #ambiguous = new Map<number, Set<Step>>();
   #before: Candidate[] = [];
@@ -92,7 +105,7 @@ class RegisterSearch {
     this.#candidates = [{ value: this.#intern(initialValue), done: NOTHING, used: NOTHING }];
   }
 
-  invoke(operation: HistoryOperation): void {
+  invoke(operation: RegisterOperation): void {
     const step = this.#stepOf(operation);
     if (operation.result.outcome === 'ambiguous') {
       const alike = this.#ambiguous.get(step.after) ?? new Set();
@@ -105,7 +118,7 @@ class RegisterSearch {
   }
 
   /** Processes a return. Returns false if no candidate remains or the step limit is reached. */
-  return(operation: HistoryOperation): boolean {
+  return(operation: RegisterOperation): boolean {
     const target = this.#open.get(operation);
     if (target === undefined) return true;
     this.#before = this.#candidates;
@@ -120,7 +133,7 @@ class RegisterSearch {
     return this.#candidates.length > 0;
   }
 
-  verdict(operation: HistoryOperation): Linearizability {
+  verdict(operation: RegisterOperation): Linearizability {
     if (this.#steps > this.#stepsMax) return { type: 'undecided' };
     const values = [...this.#values.keys()];
     const possible = new Set(this.#before.map(({ value }) => values[value] ?? 0n));
@@ -224,7 +237,7 @@ class RegisterSearch {
     }));
   }
 
-  #stepOf(operation: HistoryOperation): Step {
+  #stepOf(operation: RegisterOperation): Step {
     const { call, result } = operation;
     const old = result.outcome === 'ok' ? this.#intern(result.oldValue) : ANY;
     switch (call.kind) {

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { AtomicClient } from '../atomic-client.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-import { HistoryRecorder, type History, type HistoryCall, type HistoryResult } from './history.ts';
+import { HistoryRecorder, type History, type RegisterCall, type HistoryResult } from './history.ts';
 import { Latencies, type LatencySummary } from './latencies.ts';
 import type { CompareExchangeResult } from '../pipeline/operation.ts';
 
@@ -176,7 +176,7 @@ class Load {
 
   #recordSuccess(
     register: number,
-    call: HistoryCall,
+    call: RegisterCall,
     result: Extract<HistoryResult, { outcome: 'ok' }>,
     start: number,
   ): void {
@@ -200,7 +200,7 @@ class Load {
     await pauseFor(FAILURE_PAUSE_MS, this.#options.stop);
   }
 
-  #nextCall(register: number): HistoryCall {
+  #nextCall(register: number): RegisterCall {
     const { mix } = this.#options;
     const total = mix.get + mix.exchange + mix.cas;
     // A CAS-only mix skips `Math.random`, which costs more than the rest of this function.
@@ -211,7 +211,7 @@ class Load {
     return { kind: 'compareExchange', expectedValue: this.#seen[register] ?? 0n, newValue };
   }
 
-  #begin(id: bigint, call: HistoryCall): Promise<bigint | CompareExchangeResult> {
+  #begin(id: bigint, call: RegisterCall): Promise<bigint | CompareExchangeResult> {
     if (call.kind === 'compareExchange') return this.#client.compareExchange(id, call);
     return call.kind === 'get' ? this.#client.get(id) : this.#client.exchange(id, call.newValue);
   }

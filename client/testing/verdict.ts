@@ -1,9 +1,11 @@
-import type { History, HistoryOperation } from './history.ts';
-import { checkRegister } from './linearizability.ts';
+import type { Key } from '../../proto/counters/operation.ts';
+import { checkCounters, type SearchOptions } from './counter-search.ts';
+import type { History, HistoryCall, HistoryOperation } from './history.ts';
+import { checkRegister, isRegisterOperation, type RegisterOperation } from './linearizability.ts';
 
-/** A consistency violation in one register's history, with a readable reason. */
+/** A consistency violation in one key's history, with a readable reason. */
 export type Violation = {
-  readonly key: bigint;
+  readonly key: Key;
   readonly rule: 'inventedValue' | 'lostUpdate' | 'inconsistentResult' | 'notLinearizable';
   readonly reason: string;
   /** The operations involved, usually the offending one and its neighbours in time. */
@@ -11,40 +13,52 @@ export type Violation = {
 };
 
 export type Verdict = {
-  /** True only if the check completed for every register and found no violation. */
+  /** True only if the check completed for every key and found no violation. */
   readonly ok: boolean;
   readonly registers: number;
   readonly operations: number;
   readonly ambiguous: number;
   readonly violations: readonly Violation[];
-  /** Registers for which the search reached its step limit. */
-  readonly undecided: readonly bigint[];
+  /** Keys for which the search reached its step limit. */
+  readonly undecided: readonly Key[];
 };
 
-/** Default step limit of the search for one register. */
+/** Default step limit of the search for one set of connected keys. */
 const STEPS_MAX = 5_000_000;
 /** Number of operations reported before and after an offending one. */
 const NEIGHBOURS = 5;
+/** Twice the largest rate by which NTP adjusts a monotonic clock. */
+const CLOCK_RATE_ERROR = 0.001;
 
 /**
- * Checks that each register's history is linearizable. Self-contradictory results, values that were
- * never written and lost writes are reported under their own rules.
+ * Checks that the history is linearizable. Keys are checked separately unless transactions connect
+ * them. A key may expire only after its TTL has elapsed since the call that set the TTL began; late
+ * expiry is not a violation. For keys with only gets, exchanges and compare-exchanges,
+ * self-contradictory results, values that were never written and lost writes are reported under
+ * their own rules.
  *
- * @param options.stepsMax - search steps per register before it is reported as undecided.
+ * @param options.stepsMax - search steps per set of keys before it is reported as undecided.
+ * @param options.clockRateError - the fraction by which a server's clock may be faster than the
+ * history's.
  */
-export function checkHistory(history: History, options: { stepsMax?: number } = {}): Verdict {
+export function checkHistory(
+  history: History,
+  options: { stepsMax?: number; clockRateError?: number } = {},
+): Verdict {
+  const { stepsMax = STEPS_MAX, clockRateError = CLOCK_RATE_ERROR } = options;
+  const search = { initialValues: history.initialValues, stepsMax, clockRateError };
   const violations: Violation[] = [];
-  const undecided: bigint[] = [];
-  const registers = byKey(history.operations);
-  for (const [key, operations] of registers) {
-    const initialValue = history.initialValues.get(key) ?? 0n;
-    const found = findViolation(operations, { key, initialValue, ...options });
+  const undecided: Key[] = [];
+  for (const [key, operations] of byConnectedKeys(history.operations)) {
+    const found = findViolation(key, operations, search);
     if (found === 'undecided') undecided.push(key);
     else if (found !== undefined) violations.push(found);
   }
+  const keys = new Set<Key>();
+  for (const { key } of history.operations) keys.add(key);
   return {
     ok: violations.length === 0 && undecided.length === 0,
-    registers: registers.size,
+    registers: keys.size,
     operations: history.operations.length,
     ambiguous: history.operations.filter(({ result }) => result.outcome === 'ambiguous').length,
     violations,
@@ -54,60 +68,97 @@ export function checkHistory(history: History, options: { stepsMax?: number } = 
 
 /** Formats an operation with its client, arguments and result as one line. */
 export function operationText(operation: HistoryOperation): string {
-  return `client ${operation.process}: ${callText(operation)}`;
+  const { process, transaction } = operation;
+  const within = transaction === undefined ? '' : `, transaction ${transaction}`;
+  return `client ${process}${within}: ${callText(operation)}`;
 }
 
-/** Like `operationText`, without the client. */
+/** Like `operationText`, without the client. The value after the arrow is the one it found. */
 export function callText({ key, call, result }: HistoryOperation): string {
-  const invocation =
-    call.kind === 'get'
-      ? `get(${key})`
-      : call.kind === 'exchange'
-        ? `exchange(${key}, ${call.newValue})`
-        : `compareExchange(${key}, ${call.expectedValue} -> ${call.newValue})`;
+  const invocation = `${call.kind}(${[key, ...argumentTexts(call)].join(', ')})`;
   if (result.outcome !== 'ok') return `${invocation} ${result.outcome}`;
-  const done = call.kind === 'compareExchange' ? ` ${result.exchanged ? 'done' : 'mismatch'}` : '';
-  return `${invocation} -> ${result.oldValue}${done}`;
+  const found = `${invocation} -> ${result.existed === false ? 'absent' : result.oldValue}`;
+  if (result.cancelled === true) return `${found} cancelled`;
+  if (call.kind === 'compareExchange') return `${found} ${result.exchanged ? 'done' : 'mismatch'}`;
+  return result.exchanged ? found : `${found} not applied`;
 }
 
-function byKey(operations: readonly HistoryOperation[]): Map<bigint, HistoryOperation[]> {
-  const registers = new Map<bigint, HistoryOperation[]>();
+function argumentTexts(call: HistoryCall): string[] {
+  if (call.kind === 'compareExchange') return [`${call.expectedValue} -> ${call.newValue}`];
+  return Object.entries<bigint | number | boolean | string | undefined>(call).flatMap(
+    ([name, value]) => {
+      if (name === 'kind' || value === undefined || value === false) return [];
+      return name === 'newValue' || name === 'delta' ? `${value}` : `${name} ${value}`;
+    },
+  );
+}
+
+/** Partitions the operations into sets that no transaction connects, each under one of its keys. */
+function byConnectedKeys(operations: readonly HistoryOperation[]): Map<Key, HistoryOperation[]> {
+  const parents = new Map<Key, Key>();
+  const rootOf = (key: Key): Key => {
+    let root = key;
+    for (let up = parents.get(root); up !== undefined; up = parents.get(root)) root = up;
+    if (root !== key) parents.set(key, root);
+    return root;
+  };
+  const firstKeys = new Map<number, Key>();
+  for (const { key, transaction } of operations) {
+    if (transaction === undefined) continue;
+    const first = firstKeys.get(transaction) ?? key;
+    firstKeys.set(transaction, first);
+    if (rootOf(key) !== rootOf(first)) parents.set(rootOf(key), rootOf(first));
+  }
+  const sets = new Map<Key, HistoryOperation[]>();
   for (const operation of operations) {
-    const known = registers.get(operation.key);
-    if (known === undefined) registers.set(operation.key, [operation]);
+    const root = rootOf(operation.key);
+    const known = sets.get(root);
+    if (known === undefined) sets.set(root, [operation]);
     else known.push(operation);
   }
-  return registers;
+  return sets;
 }
 
-type Register = { readonly key: bigint; readonly initialValue: bigint; readonly stepsMax?: number };
+type Register = { readonly key: Key; readonly initialValue: bigint };
 
 function findViolation(
+  key: Key,
   operations: readonly HistoryOperation[],
-  register: Register,
+  search: SearchOptions,
 ): Violation | 'undecided' | undefined {
-  const { key, initialValue, stepsMax = STEPS_MAX } = register;
-  const byRule =
-    inconsistentResult(key, operations) ??
-    inventedValue(operations, register) ??
-    lostUpdate(operations, register);
+  const initialValue = search.initialValues.get(key) ?? 0n;
+  const isRegister = operations.every(isRegisterOperation);
+  const byRule = isRegister ? brokenRule(operations, { key, initialValue }) : undefined;
   if (byRule !== undefined) return byRule;
-  const found = checkRegister(operations, { initialValue, stepsMax });
+  const found = isRegister
+    ? checkRegister(operations, { initialValue, stepsMax: search.stepsMax })
+    : checkCounters(operations, search);
   if (found.type === 'linearizable') return undefined;
   if (found.type === 'undecided') return 'undecided';
   const possible = found.possibleValues.slice(0, 10).join(' or ');
   return {
-    key,
+    key: found.operation.key,
     rule: 'notLinearizable',
     reason: `no order of the operations explains "${operationText(found.operation)}"; the register could have held ${possible}`,
     operations: around(operations, found.operation),
   };
 }
 
+function brokenRule(
+  operations: readonly RegisterOperation[],
+  register: Register,
+): Violation | undefined {
+  return (
+    inconsistentResult(register.key, operations) ??
+    inventedValue(operations, register) ??
+    lostUpdate(operations, register)
+  );
+}
+
 /** Finds a compare-exchange whose `exchanged` flag contradicts its `oldValue`. */
 function inconsistentResult(
-  key: bigint,
-  operations: readonly HistoryOperation[],
+  key: Key,
+  operations: readonly RegisterOperation[],
 ): Violation | undefined {
   const wrong = operations.find(({ call, result }) => {
     if (call.kind !== 'compareExchange' || result.outcome !== 'ok') return false;
@@ -120,7 +171,7 @@ function inconsistentResult(
 
 /** Finds a value that was observed before any write of it had been invoked. */
 function inventedValue(
-  operations: readonly HistoryOperation[],
+  operations: readonly RegisterOperation[],
   { key, initialValue }: Register,
 ): Violation | undefined {
   const firstWritten = new Map<bigint, number>([[initialValue, -Infinity]]);
@@ -141,7 +192,7 @@ function inventedValue(
 
 /** Finds a value that acknowledged writes replaced more often than it can have been written. */
 function lostUpdate(
-  operations: readonly HistoryOperation[],
+  operations: readonly RegisterOperation[],
   { key, initialValue }: Register,
 ): Violation | undefined {
   const balance = new Map<bigint, number>([[initialValue, 1]]);
@@ -175,7 +226,7 @@ function lostUpdate(
 /**
  * Returns the value that the operation wrote or may have written, or undefined if there is none.
  */
-function valueWritten({ call, result }: HistoryOperation): bigint | undefined {
+function valueWritten({ call, result }: RegisterOperation): bigint | undefined {
   if (call.kind === 'get' || result.outcome === 'failed') return undefined;
   if (call.kind === 'compareExchange' && result.outcome === 'ok' && !result.exchanged) {
     return undefined;

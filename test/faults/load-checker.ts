@@ -5,6 +5,7 @@ import {
   type HistoryOperation,
 } from '../../client/testing/history.ts';
 import { checkHistory } from '../../client/testing/verdict.ts';
+import type { Key } from '../../proto/counters/operation.ts';
 
 /** Time after which a read from a healthy group is considered hung. */
 const READ_TIMEOUT_MS = 60_000;
@@ -35,7 +36,9 @@ export class LoadChecker {
    */
   async check({ initialValues, operations }: History): Promise<LoadViolation | undefined> {
     const before = new Map([...this.#values, ...initialValues]);
-    const reads = await this.#readAll([...before.keys(), ...operations.map(({ key }) => key)]);
+    const reads = await this.#readAll(
+      [...before.keys(), ...operations.map(({ key }) => key)].filter(isId),
+    );
     const history = {
       initialValues: before,
       operations: [...this.#pending, ...operations, ...reads],
@@ -50,7 +53,7 @@ export class LoadChecker {
     }
     this.#pending = pendingWrites(history.operations);
     for (const { key, result } of reads) {
-      if (result.outcome === 'ok') this.#values.set(key, result.oldValue);
+      if (result.outcome === 'ok' && isId(key)) this.#values.set(key, result.oldValue);
     }
     return undefined;
   }
@@ -67,6 +70,11 @@ export class LoadChecker {
   }
 }
 
+/** Loads use IDs as registers, and names for the other operations. */
+function isId(key: Key): key is bigint {
+  return typeof key === 'bigint';
+}
+
 /**
  * Returns the writes with unknown outcome whose value has not been observed. An observed write
  * cannot take effect again.
@@ -80,7 +88,8 @@ function pendingWrites(operations: readonly HistoryOperation[]): readonly Histor
   return operations.filter(
     ({ key, call, result }) =>
       result.outcome === 'ambiguous' &&
-      call.kind !== 'get' &&
+      isId(key) &&
+      'newValue' in call &&
       !seen.has(`${key}: ${call.newValue}`),
   );
 }

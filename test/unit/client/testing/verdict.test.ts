@@ -331,7 +331,7 @@ describe('HistoryRecorder', () => {
   it.each([
     ['{}', 'version 1'],
     ['{"version":1,"initialValues":[],"operations":[{}]}', 'operations[0].process'],
-    ['{"version":1,"initialValues":[["x","1"]],"operations":[]}', '64-bit integer'],
+    ['{"version":1,"initialValues":[["1","x"]],"operations":[]}', '64-bit integer'],
   ])('names the invalid field in %s', (text, message) => {
     expect(() => historyFromJson(text)).toThrow(message);
   });
