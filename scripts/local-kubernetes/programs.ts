@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
-import { isNotInstalled, run } from './command.ts';
+import { run } from './command.ts';
+import { installCondaPackages } from './conda.ts';
 import { CLUSTER_FOLDER, PROGRAMS_FOLDER } from './paths.ts';
 
 /** The conda-forge packages that are installed if a program is not on the PATH. */
@@ -57,12 +57,12 @@ export async function findPrograms(
 ): Promise<string> {
   const onPath = await Promise.all(names.map(findOnPath));
   const missing = names.filter((_, at) => onPath[at] === undefined);
-  if (missing.length > 0) await installCondaPackages(missing, print);
+  const installed = missing.length > 0 ? await installPrograms(missing, print) : '';
   mkdirSync(PROGRAMS_FOLDER, { recursive: true });
   for (const [at, name] of names.entries()) {
     const link = join(PROGRAMS_FOLDER, name);
     rmSync(link, { force: true });
-    symlinkSync(onPath[at] ?? join(condaPrefix(), 'bin', name), link);
+    symlinkSync(onPath[at] ?? join(installed, name), link);
   }
   return PROGRAMS_FOLDER;
 }
@@ -79,32 +79,14 @@ async function findOnPath(name: ProgramName): Promise<string | undefined> {
   return undefined;
 }
 
-/** The name depends on the versions, so that a change of versions causes a new installation. */
-function condaPrefix(): string {
-  const hash = createHash('sha256').update(CONDA_PACKAGES.join()).digest('hex');
-  return join(CLUSTER_FOLDER, `conda-${hash.slice(0, 12)}`);
-}
-
-async function installCondaPackages(
+async function installPrograms(
   missing: readonly ProgramName[],
   print: (line: string) => void,
-): Promise<void> {
-  const prefix = condaPrefix();
-  const marker = join(prefix, 'installed');
-  if (existsSync(marker)) return;
-  print(`installing ${CONDA_PACKAGES.join(' ')} with micromamba`);
-  rmSync(prefix, { recursive: true, force: true });
-  const flags = ['--yes', '--quiet', `--prefix=${prefix}`, '--override-channels'];
-  try {
-    await run('micromamba', ['create', ...flags, '--channel=conda-forge', ...CONDA_PACKAGES]);
-  } catch (error) {
-    const reason = isNotInstalled(error) ? 'micromamba is not on the PATH' : String(error);
-    const list = missing.map((name) => `\n  - ${name} ${VERSION_CHECKS[name].description}`);
-    throw new Error(
-      `cannot install Kubernetes from conda-forge: ${reason}\n` +
-        `Install micromamba, or put these programs on the PATH:${list.join('')}`,
-      { cause: error },
-    );
-  }
-  writeFileSync(marker, '');
+): Promise<string> {
+  const list = missing.map((name) => `\n  - ${name} ${VERSION_CHECKS[name].description}`);
+  return installCondaPackages(CONDA_PACKAGES, {
+    folder: CLUSTER_FOLDER,
+    alternative: `put these programs on the PATH:${list.join('')}`,
+    print,
+  });
 }
