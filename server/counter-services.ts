@@ -4,7 +4,7 @@ import { createBraftService } from './atomic/grpc/braft.ts';
 import { ServedGroups } from './atomic/grpc/groups.ts';
 import { createMaintenanceService } from './atomic/grpc/maintenance.ts';
 import { createAtomicCalls, createAtomicStreams } from './atomic/grpc/service.ts';
-import { ATOMIC_SERVICE } from './atomic/service/session-request.ts';
+import { ATOMIC_SERVICE } from './atomic/grpc/definition.ts';
 import type { GroupServer } from './group-server.ts';
 import type { GrpcPort } from './grpc/grpc-port.ts';
 import { REQUIRED_ROLE } from './grpc/service-roles.ts';

@@ -6,7 +6,7 @@ import { AtomicServiceService as BraftServiceService } from '../proto/gen/exampl
 import type { GetReplicaRequest, JoinFreshRequest } from '../proto/gen/raft/v1/cli.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { grpcErrorOf as counterErrorOf, notProposed } from './atomic/grpc/failure.ts';
-import { ATOMIC_SERVICE } from './atomic/service/session-request.ts';
+import { ATOMIC_SERVICE } from './atomic/grpc/definition.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart } from './data-dir/fresh-start.ts';
 import { HealthPort } from './observability/health-port.ts';

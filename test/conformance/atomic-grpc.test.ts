@@ -16,7 +16,7 @@ import {
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { HashClient } from '../../server/atomic/grpc/hash-client.ts';
-import { sessionRequestFrom } from '../../server/atomic/service/session-request.ts';
+import { sessionRequestFrom } from '../../server/atomic/grpc/definition.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { RaftError } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';

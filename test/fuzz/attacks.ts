@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { ATOMIC_SERVICE } from '../../server/atomic/service/session-request.ts';
+import { ATOMIC_SERVICE } from '../../server/atomic/grpc/definition.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import { METHODS } from './methods.ts';
 import { framesTo, sessionRequests } from './sample-messages.ts';

@@ -13,7 +13,7 @@ import type { ReadConsistency } from '../../raft/index.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import { STOPPING, detailOf, grpcErrorOf, invalid, type Failure } from './failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
-import { MESSAGE_BATCHES_MAX } from '../service/session-request.ts';
+import { MESSAGE_BATCHES_MAX } from './definition.ts';
 
 /** The part of a grpc-js duplex call that a session uses. */
 export type SessionCall = {

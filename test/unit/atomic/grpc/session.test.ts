@@ -11,7 +11,7 @@ import {
 import type { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
 import { OUTCOME_TRAILER } from '../../../../server/atomic/grpc/failure.ts';
 import { SessionStream, type SessionCall } from '../../../../server/atomic/grpc/session.ts';
-import { MESSAGE_BATCHES_MAX } from '../../../../server/atomic/service/session-request.ts';
+import { MESSAGE_BATCHES_MAX } from '../../../../server/atomic/grpc/definition.ts';
 import type { WriteCall } from '../../../../server/atomic/service/counter-service.ts';
 
 const write = (count: number): SessionRequest => ({
