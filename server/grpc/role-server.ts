@@ -13,6 +13,7 @@ import { STREAM_FRAMES } from '../raft/transport/peer/frame-stream.ts';
 import { addHttp2Options, detachHttp2Server } from './grpc-internals.ts';
 import { IdleSessions } from './idle-sessions.ts';
 import { handlersFor, type CallerRole, type RestrictedService } from './caller-role.ts';
+import { withLimitedTimeout } from './timeout-header.ts';
 import { UnaryCalls, type UnaryHandlers } from './unary-calls.ts';
 import type { UnfinishedMessages } from './unfinished-messages.ts';
 
@@ -91,13 +92,15 @@ export class RoleServer {
     http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       // An unhandled error event would crash the process.
       stream.on('error', () => undefined);
-      // grpc-js throws if it receives a stream that is already closed.
       if (stream.destroyed || stream.closed) return;
       idle.called(stream);
-      if (this.#unaryCalls.tryHandle(stream, headers)) return;
-      serve(stream, headers);
-      if (headers[':path'] === STREAM_FRAMES.path) onPeerStream(stream);
-      else unfinished.watch(stream);
+      this.#unaryCalls.handle(stream, headers, () => {
+        // grpc-js throws if it receives a stream that is already closed.
+        if (stream.destroyed || stream.closed) return;
+        serve(stream, withLimitedTimeout(headers));
+        if (headers[':path'] === STREAM_FRAMES.path) onPeerStream(stream);
+        else unfinished.watch(stream);
+      });
     });
   }
 

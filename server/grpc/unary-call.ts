@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { status, type Metadata, type MethodDefinition, type StatusObject } from '@grpc/grpc-js';
+import { timeoutMsOf } from './timeout-header.ts';
 import { PREFIX_BYTES } from './unfinished-messages.ts';
 
 /** The view of a unary call that handlers receive. */
@@ -8,29 +9,21 @@ export type HandledCall<Request> = {
   readonly metadata: Pick<Metadata, 'get'>;
   /** The caller's timeout from the grpc-timeout header, if any. */
   readonly timeoutMs: number | undefined;
-  /** Sets the metadata that is sent before the response. */
+  /** Sets the metadata that is sent before a successful response. */
   sendMetadata(metadata: Metadata): void;
 };
 
+type CallError = Pick<StatusObject, 'code' | 'details'> & Partial<StatusObject>;
 type UnaryCallback = (error: StatusObject | null, response?: unknown) => void;
 export type UnaryHandler = (call: HandledCall<never>, respond: UnaryCallback) => void;
 export type UnaryMethod = MethodDefinition<unknown, unknown> & { readonly handler: UnaryHandler };
 
-/** Far above any valid request. Nothing else limits the buffer of an unfinished unary call. */
+/** A larger request goes to grpc-js, whose buffers count against the port's memory budget. */
 const REQUEST_BYTES_MAX = 1_024;
-
-const TIMEOUT = /^(\d{1,8})([HMSmun])$/;
-const UNIT_MS: Readonly<Record<string, number>> = {
-  H: 3_600_000,
-  M: 60_000,
-  S: 1_000,
-  m: 1,
-  u: 0.001,
-  n: 0.000_001,
-};
 
 const RESPONSE_HEADERS = { ':status': 200, 'content-type': 'application/grpc+proto' } as const;
 const WITH_TRAILERS = { waitForTrailers: true } as const;
+const TRAILERS_ONLY = { endStream: true } as const;
 const OK_TRAILERS = { 'grpc-status': '0' } as const;
 
 const NOTHING = Buffer.alloc(0);
@@ -41,7 +34,7 @@ export function isPlain(headers: IncomingHttpHeaders): boolean {
   return (
     type.startsWith('application/grpc') &&
     (encoding === undefined || encoding === 'identity') &&
-    (timeout === undefined || TIMEOUT.test(String(timeout)))
+    (timeout === undefined || timeoutMsOf(headers) !== undefined)
   );
 }
 
@@ -54,42 +47,39 @@ export class UnaryCall implements HandledCall<never> {
   readonly #method: UnaryMethod;
   #received: Buffer = NOTHING;
   #responseHeaders: OutgoingHttpHeaders = RESPONSE_HEADERS;
-  #hasResponded = false;
 
-  constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, method: UnaryMethod) {
+  /** @param handOver - passes the stream, with its data unread, to grpc-js. */
+  constructor(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    method: UnaryMethod,
+    handOver: () => void,
+  ) {
     this.#stream = stream;
     this.#headers = headers;
     this.#method = method;
-    stream.on('data', (chunk: Buffer) => {
-      this.#receive(chunk);
-    });
-    stream.on('end', () => {
+    const serve = (): void => {
       this.#serve();
-    });
+    };
+    const receive = (chunk: Buffer): void => {
+      // Copy, because the chunk is a view that would keep the whole socket read buffer alive.
+      this.#received = Buffer.concat([this.#received, chunk]);
+      if (this.#received.length <= REQUEST_BYTES_MAX) return;
+      stream.pause().off('data', receive).off('end', serve).unshift(this.#received);
+      handOver();
+    };
+    stream.on('data', receive).on('end', serve);
   }
 
   get timeoutMs(): number | undefined {
-    const [, amount, unit = ''] = TIMEOUT.exec(String(this.#headers['grpc-timeout'])) ?? [];
-    return amount === undefined ? undefined : Number(amount) * (UNIT_MS[unit] ?? 0);
+    return timeoutMsOf(this.#headers);
   }
 
   sendMetadata(metadata: Metadata): void {
     this.#responseHeaders = { ...RESPONSE_HEADERS, ...metadata.toHttp2Headers() };
   }
 
-  #receive(chunk: Buffer): void {
-    if (this.#hasResponded) return;
-    // Copy, because the chunk is a view that would keep the whole socket read buffer alive.
-    this.#received = Buffer.concat([this.#received, chunk]);
-    if (this.#received.length <= REQUEST_BYTES_MAX) return;
-    this.#reject(
-      status.RESOURCE_EXHAUSTED,
-      `the request is larger than ${REQUEST_BYTES_MAX} bytes`,
-    );
-  }
-
   #serve(): void {
-    if (this.#hasResponded) return;
     const message = messageIn(this.#received);
     if (message === undefined) {
       this.#reject(status.INTERNAL, 'expected exactly one uncompressed message');
@@ -99,13 +89,16 @@ export class UnaryCall implements HandledCall<never> {
       // The method's deserializer returns the request type of its handler.
       this.request = this.#method.requestDeserialize(message) as never;
     } catch {
-      this.#reject(status.INTERNAL, 'cannot decode the request');
+      this.#reject(
+        status.INTERNAL,
+        `cannot decode the request; generate the client from the .proto file of ${this.#method.path}`,
+      );
       return;
     }
     try {
       this.#method.handler(this, (error, response) => {
-        if (error !== null) this.#send(trailersOf(error));
-        else this.#send(OK_TRAILERS, framed(this.#method.responseSerialize(response)));
+        if (error !== null) this.#fail(error);
+        else this.#succeed(framed(this.#method.responseSerialize(response)));
       });
     } catch {
       this.#reject(status.UNKNOWN, 'internal error');
@@ -113,16 +106,25 @@ export class UnaryCall implements HandledCall<never> {
   }
 
   #reject(code: status, details: string): void {
-    this.#send(trailersOf({ code, details }));
+    this.#fail({ code, details });
   }
 
-  #send(trailers: OutgoingHttpHeaders, message?: Buffer): void {
+  /** gRPC clients retry a call only if they have received no headers before its status. */
+  #fail(error: CallError): void {
+    if (this.#canRespond()) this.#stream.respond(trailersOf(error), TRAILERS_ONLY);
+  }
+
+  #canRespond(): boolean {
     const stream = this.#stream;
-    this.#hasResponded = true;
-    if (stream.destroyed || stream.closed) return;
+    return !stream.destroyed && !stream.closed && !stream.headersSent;
+  }
+
+  #succeed(message: Buffer): void {
+    if (!this.#canRespond()) return;
+    const stream = this.#stream;
     stream.respond(this.#responseHeaders, WITH_TRAILERS);
     stream.once('wantTrailers', () => {
-      stream.sendTrailers(trailers);
+      stream.sendTrailers(OK_TRAILERS);
     });
     stream.end(message);
   }
@@ -143,10 +145,9 @@ function framed(message: Uint8Array): Buffer {
   return frame;
 }
 
-function trailersOf(
-  error: Pick<StatusObject, 'code' | 'details'> & Partial<StatusObject>,
-): OutgoingHttpHeaders {
+function trailersOf(error: CallError): OutgoingHttpHeaders {
   return {
+    ...RESPONSE_HEADERS,
     ...error.metadata?.toHttp2Headers(),
     'grpc-status': String(error.code),
     'grpc-message': encodeURI(error.details),

@@ -7,7 +7,7 @@ export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
 
 /**
  * The unary fast path: serves simple unary calls directly from their HTTP/2 streams, which takes a
- * third less CPU than grpc-js. Streaming and compressed calls still go to grpc-js.
+ * third less CPU than grpc-js. Streaming, compressed and large calls still go to grpc-js.
  */
 export class UnaryCalls {
   readonly #methods = new Map<string, UnaryMethod>();
@@ -19,11 +19,10 @@ export class UnaryCalls {
     }
   }
 
-  /** Handles a call, or returns false if grpc-js must handle it. */
-  tryHandle(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
+  /** Handles a call, or calls `handOver` as soon as it is clear that grpc-js must handle it. */
+  handle(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, handOver: () => void): void {
     const method = this.#methods.get(headers[':path'] ?? '');
-    if (method === undefined || !isPlain(headers)) return false;
-    new UnaryCall(stream, headers, method);
-    return true;
+    if (method === undefined || !isPlain(headers)) handOver();
+    else new UnaryCall(stream, headers, method, handOver);
   }
 }

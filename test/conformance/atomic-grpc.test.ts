@@ -45,7 +45,7 @@ describe('atomic.v1.AtomicService', () => {
     const exchanged = called((done) =>
       atomic.exchange(ExchangeRequest.create({ id, value }), done),
     );
-    expect(await exchanged).toEqual({ oldValue: 0n });
+    expect(await exchanged).toEqual({ oldValue: 0n, applied: true });
     const wrong = { id, expectedValue: 0n, newValue: 1n };
     expect(
       await called((done) => atomic.compareExchange(CompareExchangeRequest.create(wrong), done)),
@@ -63,7 +63,7 @@ describe('atomic.v1.AtomicService', () => {
     const read = await called((done) =>
       atomic.get(GetRequest.create({ id, consistency: ANY }), done),
     );
-    expect(read).toEqual({ value: 0n });
+    expect(read).toEqual({ value: 0n, exists: true });
   });
 
   it('rejects a request that lacks a field', async () => {
@@ -143,7 +143,7 @@ describe('atomic.v1.AtomicService', () => {
       const request = { id: 1n, value: 5n, writeId };
       expect(
         await called((done) => rig.atomic.exchange(ExchangeRequest.create(request), done)),
-      ).toEqual({ oldValue: 0n });
+      ).toEqual({ oldValue: 0n, applied: true });
     }
   });
 });

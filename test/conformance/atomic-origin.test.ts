@@ -1,4 +1,4 @@
-import { Metadata, status, type ClientUnaryCall } from '@grpc/grpc-js';
+import { Metadata, status, type ClientUnaryCall, type StatusObject } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import {
@@ -33,6 +33,17 @@ function originValues(metadata: Metadata): readonly unknown[] {
 
 async function receivedOrigin(call: Pick<ClientUnaryCall, 'once'>): Promise<readonly unknown[]> {
   const [metadata] = (await once(call as ClientUnaryCall, 'metadata')) as [Metadata];
+  expect(metadata.get('atomic-api-version')).toEqual(['2']);
+  return originValues(metadata);
+}
+
+/** Returns the origin in the trailers of a call that must fail without sending headers. */
+async function originOfError(call: Pick<ClientUnaryCall, 'once'>): Promise<readonly unknown[]> {
+  const { metadata } = await new Promise<StatusObject>((resolve, reject) => {
+    call.once('metadata', () => reject(new Error('the error is not trailers-only')));
+    call.once('status', resolve);
+  });
+  expect(metadata.get('atomic-api-version')).toEqual(['2']);
   return originValues(metadata);
 }
 
@@ -59,14 +70,14 @@ describe('the origin metadata of counter responses', () => {
     expect(await receivedOrigin(call())).toEqual(ALL);
   });
 
-  it('is also sent with a rejection, and follows changes', async () => {
+  it('is sent in the trailers of an error, and follows changes', async () => {
     rig.node.stepDown(undefined);
     expect(
-      await receivedOrigin(rig.atomic.exchange(ExchangeRequest.create(write), ignored)),
+      await originOfError(rig.atomic.exchange(ExchangeRequest.create(write), ignored)),
     ).toEqual(ALL);
     rig.node.currentOrigin = { lineage: NEW, clusterId: '', incarnation: '', superseded: DISK };
     expect(
-      await receivedOrigin(rig.atomic.exchange(ExchangeRequest.create(write), ignored)),
+      await originOfError(rig.atomic.exchange(ExchangeRequest.create(write), ignored)),
     ).toEqual([NEW, DISK]);
   });
 
@@ -114,7 +125,7 @@ describe('a client that has seen', () => {
     const exchanged = called((done) =>
       rig.atomic.exchange(ExchangeRequest.create(write), metadataWith(seen), done),
     );
-    expect(await exchanged).toEqual({ oldValue: 0n });
+    expect(await exchanged).toEqual({ oldValue: 0n, applied: true });
   });
 
   it('the previous lineage cannot use sessions, whose ids may now belong to other clients', async () => {
@@ -126,10 +137,12 @@ describe('a client that has seen', () => {
       called((done) =>
         rig.atomic.exchange(ExchangeRequest.create({ ...write, writeId }), seen, done),
       ),
+      called((done) => rig.atomic.closeSession({ sessionId: 1 }, seen, done)),
       once(stream, 'data'),
     ];
-    expect(await receivedOrigin(stream)).toContain(NEW);
-    for (const { code, detail } of await Promise.all(calls.map(failureOf))) {
+    const failures = Promise.all(calls.map(failureOf));
+    expect(await originOfError(stream)).toContain(NEW);
+    for (const { code, detail } of await failures) {
       expect(code).toBe(status.UNAVAILABLE);
       expect(detail?.outcome).toBe(OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED);
       expect(detail?.message).toContain('old sessions are invalid');

@@ -39,7 +39,7 @@ export class AtomicGrpc implements AsyncDisposable {
   static async start(port: number, maintained?: MaintainedGroup): Promise<AtomicGrpc> {
     const rig = new AtomicGrpc(port);
     const server = rig.#server;
-    const groups = new ServedGroups(new Map([['Atomic', rig.core]]));
+    const groups = new ServedGroups(new Map([['Atomic', { core: rig.core, service: rig.core }]]));
     addServedGroups(server, groups);
     if (maintained !== undefined) {
       const maintenance = createMaintenanceService(new Map([['Atomic', maintained]]));

@@ -1,4 +1,7 @@
 import { status } from '@grpc/grpc-js';
+import type { Operation } from '../../../proto/counters/operation.ts';
+import { DONE, resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type {
   AtomicResponse,
   AtomicServiceServer,
@@ -6,10 +9,14 @@ import type {
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
-import { deadlineOf, type Respond, type UnaryCall, rejectInvalid } from './call.ts';
-import { grpcErrorOf, type Failure } from './failure.ts';
+import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
+import { invalid, type Failure } from './failure.ts';
 import type { ServedGroups } from './groups.ts';
-import { UnaryOperations, type UnaryResult } from './unary.ts';
+import { failureOfResult } from './operation-failure.ts';
+
+type BraftOperation = Extract<Operation, { type: 'get' | 'exchange' | 'compareExchange' }> & {
+  readonly key: bigint;
+};
 
 /** Status codes that are reported to braft's clients as a redirect to the leader. */
 const REDIRECTS: ReadonlySet<status> = new Set([status.FAILED_PRECONDITION, status.UNAVAILABLE]);
@@ -21,61 +28,69 @@ const REDIRECTS: ReadonlySet<status> = new Set([status.FAILED_PRECONDITION, stat
  */
 export function createBraftService(groups: ServedGroups) {
   return {
-    get: (call: UnaryCall<GetRequest>, done: Respond<AtomicResponse>) => {
-      const { id } = call.request;
-      if (id === undefined) {
-        rejectInvalid(done, 'id: required');
-        return;
-      }
-      groups.serve(call, done, (core, reply) => {
-        const options = { deadline: deadlineOf(call, core), consistency: 'linearizable' } as const;
-        respondWith(new UnaryOperations(core).get(id, options), reply, ({ oldValue }) => {
-          return { success: true, id, oldValue, newValue: oldValue };
-        });
-      });
-    },
-    exchange: (call: UnaryCall<ExchangeRequest>, done: Respond<AtomicResponse>) => {
-      const { id, value } = call.request;
-      if (id === undefined || value === undefined) {
-        rejectInvalid(done, 'id and value: required');
-        return;
-      }
-      groups.serve(call, done, (core, reply) => {
-        const options = { deadline: deadlineOf(call, core) };
-        const writing = new UnaryOperations(core).exchange(id, value, options);
-        respondWith(writing, reply, ({ oldValue }) => {
-          return { success: true, id, oldValue, newValue: value };
-        });
-      });
-    },
-    compareExchange: (call: UnaryCall<CompareExchangeRequest>, done: Respond<AtomicResponse>) => {
-      const { id, expectedValue, newValue } = call.request;
-      if (id === undefined || expectedValue === undefined || newValue === undefined) {
-        rejectInvalid(done, 'id, expected_value and new_value: required');
-        return;
-      }
-      groups.serve(call, done, (core, reply) => {
-        const options = { deadline: deadlineOf(call, core) };
-        const request = { id, expectedValue, newValue };
-        const writing = new UnaryOperations(core).compareExchange(request, options);
-        respondWith(writing, reply, ({ done: success, oldValue }) => {
-          return { success, id, oldValue, newValue: success ? newValue : oldValue };
-        });
-      });
-    },
+    get: handlerOf(groups, 'id', ({ id }: GetRequest) => {
+      return id === undefined ? undefined : { type: 'get', key: id };
+    }),
+    exchange: handlerOf(groups, 'id and value', ({ id, value }: ExchangeRequest) => {
+      if (id === undefined || value === undefined) return undefined;
+      return { type: 'exchange', key: id, value };
+    }),
+    compareExchange: handlerOf(
+      groups,
+      'id, expected_value and new_value',
+      ({ id, expectedValue, newValue }: CompareExchangeRequest) => {
+        if (id === undefined || expectedValue === undefined || newValue === undefined)
+          return undefined;
+        return { type: 'compareExchange', key: id, expectedValue, newValue };
+      },
+    ),
   } satisfies AtomicServiceServer;
 }
 
-function respondWith(
-  operation: Promise<UnaryResult>,
-  done: Respond<AtomicResponse>,
-  responseOf: (result: Extract<UnaryResult, { ok: true }>) => AtomicResponse,
-): void {
-  void operation.then((result) => {
-    if (result.ok) done(null, responseOf(result));
-    else if (isRedirect(result.failure)) done(null, redirectTo(result.failure.leader));
-    else done(grpcErrorOf(result.failure));
-  });
+/** @param operationOf - returns undefined if one of `requiredFields` is missing. */
+function handlerOf<Request extends object>(
+  groups: ServedGroups,
+  requiredFields: string,
+  operationOf: (request: Request) => BraftOperation | undefined,
+) {
+  return (call: UnaryCall<Request>, done: Respond<AtomicResponse>): void => {
+    groups.serve(call, done, ({ core }, reply) => {
+      const operation = operationOf(call.request);
+      if (operation === undefined) {
+        reply.failed(invalid(`${requiredFields}: required`));
+        return;
+      }
+      const succeeded = (columns: ResultColumns): void => {
+        const result = resultAt(columns, 0);
+        const failure = failureOfResult(result);
+        if (failure !== undefined) reply.failed(failure);
+        else reply.succeeded(responseOf(operation, result.status === DONE, result.value));
+      };
+      const failed = (failure: Failure): void => {
+        if (isRedirect(failure)) reply.succeeded(redirectTo(failure.leader));
+        else reply.failed(failure);
+      };
+      const rows = encodeRows([operation]);
+      const deadline = deadlineOf(call, core);
+      if (operation.type === 'get') {
+        core.read({ rows, consistency: 'linearizable', deadline, succeeded, failed });
+      } else {
+        core.write({ batch: { rows }, deadline, succeeded, failed });
+      }
+    });
+  };
+}
+
+function responseOf(operation: BraftOperation, success: boolean, oldValue: bigint): AtomicResponse {
+  const id = operation.key;
+  switch (operation.type) {
+    case 'get':
+      return { success, id, oldValue, newValue: oldValue };
+    case 'exchange':
+      return { success, id, oldValue, newValue: operation.value };
+    case 'compareExchange':
+      return { success, id, oldValue, newValue: success ? operation.newValue : oldValue };
+  }
 }
 
 function isRedirect({ outcome, status: code }: Failure): boolean {

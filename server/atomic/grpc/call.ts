@@ -1,7 +1,6 @@
 import type { Metadata, StatusObject } from '@grpc/grpc-js';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import type { CallMetadata } from './origin.ts';
-import { grpcErrorOf, invalid } from './failure.ts';
 
 /** A call's time limit, as an absolute deadline or as a timeout in milliseconds. */
 type TimedCall =
@@ -33,8 +32,4 @@ function timeLeftMs(call: TimedCall): number | undefined {
   const at = typeof deadline === 'number' ? deadline : deadline.getTime();
   // The deadline is wall-clock time, so convert it to a duration, which is valid on any clock.
   return Number.isFinite(at) ? at - Date.now() : undefined;
-}
-
-export function rejectInvalid(done: Respond<never>, message: string): void {
-  done(grpcErrorOf(invalid(message)));
 }

@@ -170,5 +170,7 @@ export function grpcErrorOf(failure: Failure): StatusObject {
   const metadata = new Metadata();
   const detail = OutcomeDetail.encode(detailOf(failure)).finish();
   metadata.set(OUTCOME_TRAILER, Buffer.from(detail));
+  // A negative delay stops a retry policy (gRFC A6). Space does not free up within its attempts.
+  if (failure.reason === 'ENOSPC') metadata.set('grpc-retry-pushback-ms', '-1');
   return { code: failure.status, details: failure.message, metadata };
 }

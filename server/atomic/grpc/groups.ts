@@ -1,11 +1,18 @@
 import { status, type Metadata, type StatusObject } from '@grpc/grpc-js';
 import type { Respond, UnaryCall } from './call.ts';
+import type { Call, CounterService } from '../service/counter-service.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
-import { grpcErrorOf, notProposed } from './failure.ts';
+import { grpcErrorOf, notProposed, type Failure } from './failure.ts';
 import type { CallMetadata } from './origin.ts';
 
 /** Metadata key that selects the group of a call. */
 export const GROUP_METADATA = 'atomic-group';
+
+/** One group. `service` serves calls at any member, and `core` only those that this member can. */
+export type ServedGroup = { readonly core: AtomicServiceCore; readonly service: CounterService };
+
+/** Ends a unary call. Either function must be called, exactly once. */
+export type Reply<Response> = Omit<Call<Response>, 'deadline'>;
 
 /** The part of a streaming call needed to select its group, send metadata and reject it. */
 export type ServedStream = {
@@ -19,10 +26,10 @@ export type ServedStream = {
  * none) goes to the first group.
  */
 export class ServedGroups {
-  readonly #cores: ReadonlyMap<string, AtomicServiceCore>;
+  readonly #groups: ReadonlyMap<string, ServedGroup>;
 
-  constructor(cores: ReadonlyMap<string, AtomicServiceCore>) {
-    this.#cores = cores;
+  constructor(groups: ReadonlyMap<string, ServedGroup>) {
+    this.#groups = groups;
   }
 
   /**
@@ -32,48 +39,64 @@ export class ServedGroups {
   serve<Response>(
     call: UnaryCall<object>,
     done: Respond<Response>,
-    handler: (core: AtomicServiceCore, respond: Respond<Response>) => void,
+    handler: (group: ServedGroup, reply: Reply<Response>) => void,
   ): void {
-    const core = this.#find(call.metadata);
-    if (core === undefined) {
+    const group = this.#find(call.metadata);
+    if (group === undefined) {
       done(this.#unknownGroup(call.metadata));
       return;
     }
-    // Send the metadata together with the response; sending it earlier would cost an extra packet.
-    const respond: Respond<Response> = (...response) => {
-      call.sendMetadata(core.origin.current());
-      done(...response);
+    const { origin } = group.core;
+    const succeeded = (response: Response): void => {
+      // Headers that are sent earlier would cost a packet and prevent gRPC clients from retrying.
+      call.sendMetadata(origin.current());
+      done(null, response);
+    };
+    const failed = (failure: Failure): void => {
+      done(trailersOnlyError(failure, group));
     };
     const isNumbered = 'writeId' in call.request && call.request.writeId !== undefined;
-    const rejection = core.origin.checkCaller(call.metadata, isNumbered);
-    if (rejection === undefined) handler(core, respond);
-    else respond(grpcErrorOf(rejection));
+    const closesSession = 'sessionId' in call.request;
+    const rejection = origin.checkCaller(call.metadata, isNumbered || closesSession);
+    if (rejection === undefined) handler(group, { succeeded, failed });
+    else failed(rejection);
   }
 
   /** Passes a stream to `handler` with the stream's group, or rejects the stream. */
-  open(call: ServedStream, handler: (core: AtomicServiceCore) => void): void {
-    const core = this.#find(call.metadata);
-    if (core === undefined) {
+  open(call: ServedStream, handler: (group: ServedGroup) => void): void {
+    const group = this.#find(call.metadata);
+    if (group === undefined) {
       call.emit('error', this.#unknownGroup(call.metadata));
       return;
     }
-    call.sendMetadata(core.origin.current());
-    const rejection = core.origin.checkCaller(call.metadata, true);
-    if (rejection === undefined) handler(core);
-    else call.emit('error', grpcErrorOf(rejection));
+    const { origin } = group.core;
+    const rejection = origin.checkCaller(call.metadata, true);
+    if (rejection !== undefined) {
+      call.emit('error', trailersOnlyError(rejection, group));
+      return;
+    }
+    call.sendMetadata(origin.current());
+    handler(group);
   }
 
   /** Returns the call's group, or undefined if this server does not serve it. */
-  #find(metadata: CallMetadata): AtomicServiceCore | undefined {
+  #find(metadata: CallMetadata): ServedGroup | undefined {
     const [named] = metadata.get(GROUP_METADATA);
-    const [first] = this.#cores.values();
-    return named === undefined ? first : this.#cores.get(String(named));
+    const [first] = this.#groups.values();
+    return named === undefined ? first : this.#groups.get(String(named));
   }
 
   #unknownGroup(metadata: CallMetadata): StatusObject {
     const [named = ''] = metadata.get(GROUP_METADATA);
-    const known = [...this.#cores.keys()].join(', ');
+    const known = [...this.#groups.keys()].join(', ');
     const message = `there is no group ${String(named)} on this server; it has ${known}`;
     return grpcErrorOf(notProposed({ status: status.NOT_FOUND, reason: 'ENOENT', message }));
   }
+}
+
+/** An error has no response headers, so its trailers carry the origin. */
+function trailersOnlyError(failure: Failure, { core }: ServedGroup): StatusObject {
+  const error = grpcErrorOf(failure);
+  error.metadata.merge(core.origin.current());
+  return error;
 }

@@ -4,8 +4,9 @@ import { notProposed, type Failure } from './failure.ts';
 import { percentEncoded } from '../../../proto/model/lineage-path.ts';
 
 /**
- * Metadata keys for the origin of a response, sent in its initial metadata. Clients send the
- * lineage and cluster ID that they last saw under the same keys. All values are percent-encoded.
+ * Metadata keys for the origin of a response, sent in its headers or, for an error, its trailers.
+ * Clients send the lineage and cluster ID that they last saw under the same keys.
+ * All values are percent-encoded.
  */
 const KEYS = {
   lineage: 'atomic-lineage',
@@ -13,6 +14,9 @@ const KEYS = {
   incarnation: 'atomic-incarnation',
   superseded: 'atomic-superseded',
 } as const;
+
+/** Tells clients that Session accepts rows. Servers of version 1 do not send this key. */
+const API_VERSION = { key: 'atomic-api-version', value: '2' } as const;
 
 /** Read access to a call's metadata. */
 export type CallMetadata = Pick<Metadata, 'get'>;
@@ -39,7 +43,7 @@ const SESSIONS_INVALIDATED: Failure = notProposed({
 export class OriginMetadata {
   readonly #origin: () => NodeOrigin;
   #cachedOrigin: NodeOrigin = { clusterId: '', lineage: '', incarnation: '' };
-  #metadata = new Metadata();
+  #metadata = versionMetadata();
 
   constructor(origin: () => NodeOrigin) {
     this.#origin = origin;
@@ -59,7 +63,7 @@ export class OriginMetadata {
       origin.superseded === superseded;
     if (same) return this.#metadata;
     this.#cachedOrigin = origin;
-    this.#metadata = new Metadata();
+    this.#metadata = versionMetadata();
     for (const name of ['lineage', 'clusterId', 'incarnation', 'superseded'] as const) {
       const value = origin[name] ?? '';
       if (value !== '') this.#metadata.set(KEYS[name], percentEncoded(value));
@@ -85,6 +89,12 @@ export class OriginMetadata {
     const message = `${text}, and the caller has seen ${originText(seen)}`;
     return notProposed({ status: status.FAILED_PRECONDITION, reason: 'ESTALE', message });
   }
+}
+
+function versionMetadata(): Metadata {
+  const metadata = new Metadata();
+  metadata.set(API_VERSION.key, API_VERSION.value);
+  return metadata;
 }
 
 function originOf(metadata: CallMetadata): Origin {

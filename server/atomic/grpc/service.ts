@@ -1,25 +1,40 @@
-import type {
-  AtomicServiceServer,
-  CompareExchangeRequest,
-  CompareExchangeResponse,
-  ExchangeRequest,
-  ExchangeResponse,
-  GetRequest,
-  GetResponse,
-  RegisterSessionRequest,
-  RegisterSessionResponse,
-} from '../../../proto/gen/atomic/v1/atomic.ts';
+import type { Operation } from '../../../proto/counters/operation.ts';
+import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type * as api from '../../../proto/gen/atomic/v1/atomic.ts';
+import type { Call, CounterService } from '../service/counter-service.ts';
+import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
+import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
+import { invalid, type Failure } from './failure.ts';
 import type { ServedGroups, ServedStream } from './groups.ts';
-import { deadlineOf, type Respond, type UnaryCall, rejectInvalid } from './call.ts';
-import { grpcErrorOf } from './failure.ts';
-import { SessionStream, consistencyOf, type SessionCall } from './session.ts';
-import { UnaryOperations, type UnaryResult } from './unary.ts';
+import {
+  ADD,
+  COMPARE_EXCHANGE,
+  DELETE,
+  EXCHANGE,
+  EXPIRE,
+  GET,
+  durationOf,
+  operationOf,
+  type Mapping,
+  type OperationRequest,
+} from './messages.ts';
+import { failureOfResult } from './operation-failure.ts';
+import { SessionStream, type SessionCall } from './session.ts';
+import { operationsOf, pathOf, transactionResponseOf } from './transaction.ts';
+
+/** Serves one unary call. It may throw ArgumentError before it has called `service`. */
+type Method<Request, Response> = (
+  request: Request,
+  service: CounterService,
+  call: Call<Response>,
+) => void;
 
 /** Creates the streaming handler (Session) of atomic.v1.AtomicService. */
 export function createAtomicStreams(groups: ServedGroups) {
   return {
     session: (call: SessionCall & ServedStream) => {
-      groups.open(call, (core) => new SessionStream(call, core));
+      groups.open(call, (group) => new SessionStream(call, group));
     },
   };
 }
@@ -27,76 +42,134 @@ export function createAtomicStreams(groups: ServedGroups) {
 /** Creates the unary handlers of atomic.v1.AtomicService. */
 export function createAtomicCalls(groups: ServedGroups) {
   return {
-    get: (call: UnaryCall<GetRequest>, done: Respond<GetResponse>) => {
-      const { id } = call.request;
-      if (id === undefined) {
-        rejectInvalid(done, 'id: required');
-        return;
-      }
-      groups.serve(call, done, (core, reply) => {
-        const consistency = consistencyOf(call.request.consistency);
-        const options = { deadline: deadlineOf(call, core), consistency };
-        const reading = new UnaryOperations(core).get(id, options);
-        respondWith(reading, reply, ({ oldValue: value }) => ({ value }));
-      });
-    },
-    exchange: (call: UnaryCall<ExchangeRequest>, done: Respond<ExchangeResponse>) => {
-      const { id, value, writeId } = call.request;
-      if (id === undefined || value === undefined) {
-        rejectInvalid(done, 'id and value: required');
-        return;
-      }
-      groups.serve(call, done, (core, reply) => {
-        const options = { deadline: deadlineOf(call, core), writeId };
-        const writing = new UnaryOperations(core).exchange(id, value, options);
-        respondWith(writing, reply, ({ oldValue }) => ({ oldValue }));
-      });
-    },
-    compareExchange: (
-      call: UnaryCall<CompareExchangeRequest>,
-      done: Respond<CompareExchangeResponse>,
-    ) => {
-      const { id, expectedValue, newValue, writeId } = call.request;
-      if (id === undefined || expectedValue === undefined || newValue === undefined) {
-        rejectInvalid(done, 'id, expected_value and new_value: required');
-        return;
-      }
-      groups.serve(call, done, (core, reply) => {
-        const options = { deadline: deadlineOf(call, core), writeId };
-        const request = { id, expectedValue, newValue };
-        const writing = new UnaryOperations(core).compareExchange(request, options);
-        respondWith(writing, reply, (result) => ({
-          exchanged: result.done,
-          oldValue: result.oldValue,
-        }));
-      });
-    },
-    registerSession: (
-      call: UnaryCall<RegisterSessionRequest>,
-      done: Respond<RegisterSessionResponse>,
-    ) => {
-      groups.serve(call, done, (core, reply) => {
-        core.registerSession({
-          deadline: deadlineOf(call, core),
-          succeeded: (sessionId) => {
-            reply(null, { sessionId });
-          },
-          failed: (failure) => {
-            reply(grpcErrorOf(failure));
-          },
-        });
-      });
-    },
-  } satisfies Partial<AtomicServiceServer>;
+    add: handlerOf(groups, single(ADD)),
+    get: handlerOf(groups, single(GET)),
+    exchange: handlerOf(groups, single(EXCHANGE)),
+    compareExchange: handlerOf(groups, single(COMPARE_EXCHANGE)),
+    delete: handlerOf(groups, single(DELETE)),
+    expire: handlerOf(groups, single(EXPIRE)),
+    transaction: handlerOf(groups, transaction),
+    list: handlerOf(groups, list),
+    registerSession: handlerOf(groups, registerSession),
+    closeSession: handlerOf(groups, closeSession),
+  } satisfies Partial<api.AtomicServiceServer>;
 }
 
-function respondWith<Response>(
-  operation: Promise<UnaryResult>,
-  done: Respond<Response>,
-  responseOf: (result: Extract<UnaryResult, { ok: true }>) => Response,
+function handlerOf<Request extends object, Response>(
+  groups: ServedGroups,
+  method: Method<Request, Response>,
+) {
+  return (call: UnaryCall<Request>, done: Respond<Response>): void => {
+    groups.serve(call, done, ({ core, service }, { succeeded, failed }) => {
+      try {
+        method(call.request, service, { deadline: deadlineOf(call, core), succeeded, failed });
+      } catch (error) {
+        if (!(error instanceof ArgumentError)) throw error;
+        failed(invalid(error.message));
+      }
+    });
+  };
+}
+
+/** Returns the method that runs one operation. */
+function single<Request extends OperationRequest, Response>(
+  mapping: Mapping<Request, Response>,
+): Method<Request, Response> {
+  return (request, service, call) => {
+    const { deadline, failed } = call;
+    const operation = operationOf(mapping, request);
+    const rows = encodeRows([operation]);
+    const succeeded = (columns: ResultColumns): void => {
+      const result = resultAt(columns, 0);
+      const failure = failureOfResult(result);
+      if (failure === undefined) call.succeeded(mapping.responseOf(result));
+      else failed(failure);
+    };
+    if (operation.type === 'get') {
+      const consistency = consistencyOf(request.consistency);
+      service.read({ rows, consistency, deadline, succeeded, failed });
+      return;
+    }
+    const requestId = requestIdOf(request.requestId);
+    const writeId = writeIdOf(request.writeId, rows.count);
+    service.write({ batch: { rows, requestId, writeId }, deadline, succeeded, failed });
+  };
+}
+
+function transaction(
+  request: api.TransactionRequest,
+  service: CounterService,
+  call: Call<api.TransactionResponse>,
 ): void {
-  void operation.then((result) => {
-    if (result.ok) done(null, responseOf(result));
-    else done(grpcErrorOf(result.failure));
+  const { deadline, failed } = call;
+  const operations = operationsOf(request);
+  const requestId = requestIdOf(request.requestId);
+  const rows = encodeRows(operations);
+  const succeeded = (columns: ResultColumns): void => {
+    const failure = firstFailureOf(operations, columns);
+    if (failure === undefined) call.succeeded(transactionResponseOf(operations, columns));
+    else failed(failure);
+  };
+  if (requestId === undefined && operations.every(({ type }) => type === 'get')) {
+    service.read({ rows, consistency: 'linearizable', deadline, succeeded, failed });
+  } else {
+    service.write({ batch: { rows, transaction: true, requestId }, deadline, succeeded, failed });
+  }
+}
+
+function firstFailureOf(
+  operations: readonly Operation[],
+  columns: ResultColumns,
+): Failure | undefined {
+  for (const [index, { type }] of operations.entries()) {
+    const failure = failureOfResult(resultAt(columns, index), pathOf(index, type));
+    if (failure !== undefined) return failure;
+  }
+  return undefined;
+}
+
+function list(
+  request: api.ListRequest,
+  service: CounterService,
+  call: Call<api.ListResponse>,
+): void {
+  service.list({
+    ...call,
+    ...listQueryOf(request),
+    succeeded: ({ counters, nextPosition }) => {
+      call.succeeded({
+        counters: counters.map(({ name, value, ttlMs }) => {
+          return { name, value, ttl: durationOf(ttlMs) };
+        }),
+        nextPageToken: nextPosition?.toString() ?? '',
+      });
+    },
+  });
+}
+
+function registerSession(
+  _request: api.RegisterSessionRequest,
+  service: CounterService,
+  call: Call<api.RegisterSessionResponse>,
+): void {
+  service.registerSession({
+    ...call,
+    succeeded: (sessionId) => {
+      call.succeeded({ sessionId });
+    },
+  });
+}
+
+function closeSession(
+  { sessionId }: api.CloseSessionRequest,
+  service: CounterService,
+  call: Call<api.CloseSessionResponse>,
+): void {
+  service.closeSession({
+    ...call,
+    sessionId,
+    succeeded: () => {
+      call.succeeded({});
+    },
   });
 }

@@ -1,16 +1,17 @@
 import process from 'node:process';
 import type { StatusObject } from '@grpc/grpc-js';
-import {
-  Consistency,
-  type BatchResult,
-  type OperationBatch,
-  type SessionRequest,
-  type SessionResponse,
+import type {
+  BatchResult,
+  OperationBatch,
+  SessionRequest,
+  SessionResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
-import { checkColumns, rowsFromColumns } from '../../../proto/counters/columns.ts';
-import { GET } from '../../../proto/counters/rows.ts';
-import type { ReadConsistency } from '../../raft/index.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import type { CounterService } from '../service/counter-service.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
+import { consistencyOf } from './arguments.ts';
+import { bytesOf, failureOfColumnResults, parseBatch, usesColumns } from './batch.ts';
+import type { ServedGroup } from './groups.ts';
 import { STOPPING, detailOf, grpcErrorOf, invalid, type Failure } from './failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
 import { MESSAGE_BATCHES_MAX } from './definition.ts';
@@ -44,6 +45,7 @@ export const REJECTIONS_BEFORE_PAUSE = 8_192;
 export class SessionStream {
   readonly #call: SessionCall;
   readonly #core: AtomicServiceCore;
+  readonly #service: CounterService;
   #results: BatchResult[] = [];
   #waiting = 0;
   /** Operations rejected as busy since the stream last waited for capacity. */
@@ -56,9 +58,10 @@ export class SessionStream {
   #closeReason: Failure | undefined;
   #closed = false;
 
-  constructor(call: SessionCall, core: AtomicServiceCore) {
+  constructor(call: SessionCall, { core, service }: ServedGroup) {
     this.#call = call;
     this.#core = core;
+    this.#service = service;
     const origin = core.origin.current();
     call.on('data', ({ batches }: SessionRequest) => {
       if (this.#closed) return;
@@ -105,31 +108,39 @@ export class SessionStream {
 
   #handleBatch(batch: OperationBatch, rejection: Failure | undefined): void {
     this.#waiting++;
-    const { number, kinds } = batch;
-    if (rejection !== undefined) {
-      this.#fail(number, rejection);
+    const { number } = batch;
+    const parsed = rejection ?? parseBatch(batch);
+    if ('outcome' in parsed) {
+      this.#fail(number, parsed);
       return;
     }
+    const { rows } = parsed;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
-    const succeeded = ({ statuses, values }: { statuses: Uint8Array; values: Uint8Array }) => {
-      this.#finish({ number, statuses, values, ttls: NO_BYTES });
+    const succeeded = (results: ResultColumns): void => {
+      this.#succeed(batch, results);
     };
-    const failed = (failure: Failure) => {
+    const failed = (failure: Failure): void => {
       this.#fail(number, failure);
-      if (failure.reason === 'EBUSY') this.#countBusyRejection(kinds.length);
+      if (failure.reason === 'EBUSY') this.#countBusyRejection(rows.count);
     };
-    const problem = checkColumns(batch);
-    if (problem !== undefined) {
-      failed(invalid(problem));
-      return;
-    }
-    const rows = rowsFromColumns(batch);
-    if (kinds[0] === GET) {
+    if (parsed.isRead) {
       const consistency = consistencyOf(batch.consistency);
-      this.#core.read({ rows, consistency, deadline, succeeded, failed });
+      this.#service.read({ rows, consistency, deadline, succeeded, failed });
+    } else {
+      this.#service.write({ batch: parsed, deadline, succeeded, failed });
+    }
+  }
+
+  #succeed(batch: OperationBatch, results: ResultColumns): void {
+    const { number } = batch;
+    const { statuses, values, ttls } = results;
+    if (!usesColumns(batch)) {
+      this.#finish({ number, statuses, values, ttls });
       return;
     }
-    this.#core.write({ batch: { rows, writeId: batch.firstWriteId }, deadline, succeeded, failed });
+    const failure = failureOfColumnResults(results);
+    if (failure === undefined) this.#finish({ number, statuses, values, ttls: NO_BYTES });
+    else this.#fail(number, failure);
   }
 
   #countBusyRejection(operations: number): void {
@@ -184,21 +195,5 @@ export class SessionStream {
     // Every accepted batch has a result, so a batch without one was not proposed.
     if (this.#closeReason === undefined) this.#call.end();
     else this.#call.emit('error', grpcErrorOf(this.#closeReason));
-  }
-}
-
-function bytesOf({ kinds, ids, expectedValues, newValues }: OperationBatch): number {
-  return kinds.length + ids.length + expectedValues.length + newValues.length;
-}
-
-/** Converts a request's consistency level. The default is linearizable. */
-export function consistencyOf(consistency: Consistency): ReadConsistency {
-  switch (consistency) {
-    case Consistency.CONSISTENCY_LEASE:
-      return 'lease';
-    case Consistency.CONSISTENCY_MEMBER:
-      return 'member';
-    default:
-      return 'linearizable';
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { EventEmitter } from 'node:events';
-import type { SessionResponse } from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { OperationBatch, type SessionResponse } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { Backpressure } from '../../../../server/atomic/grpc/backpressure.ts';
 import { AtomicServiceCore } from '../../../../server/atomic/service/service-core.ts';
 import { DeadlineSweep } from '../../../../server/atomic/service/deadlines.ts';
@@ -25,7 +25,7 @@ class Call extends EventEmitter {
 
   async send(length: number): Promise<void> {
     const columns = writes(Array.from({ length }, () => ['exchange', 1n, 5n] as const));
-    this.emit('data', { batches: [{ ...columns, number: 1, timeoutMs: 0 }] });
+    this.emit('data', { batches: [{ ...OperationBatch.create({ number: 1 }), ...columns }] });
     await settled();
   }
 }
@@ -42,7 +42,7 @@ function stream() {
   const limits = { inFlightOperationsMax: 2 };
   const core = new AtomicServiceCore({ node, stateMachine, clock, limits });
   const call = new Call();
-  new SessionStream(call, core);
+  new SessionStream(call, { core, service: core });
   return { node, clock, core, call };
 }
 

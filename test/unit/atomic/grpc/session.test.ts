@@ -56,7 +56,8 @@ function stream() {
     const [bytes] = metadata.get(OUTCOME_TRAILER);
     seen.outcomes.push(OutcomeDetail.decode(bytes as Buffer).outcome);
   });
-  new SessionStream(call as unknown as SessionCall, core as unknown as AtomicServiceCore);
+  const service = core as unknown as AtomicServiceCore;
+  new SessionStream(call as unknown as SessionCall, { core: service, service });
   return { call, seen };
 }
 

@@ -8,6 +8,7 @@ import {
   type IncomingHttpHeaders,
 } from 'node:http2';
 import { connect as connectSocket } from 'node:net';
+import { setTimeout } from 'node:timers/promises';
 import {
   Client,
   compressionAlgorithms,
@@ -63,7 +64,8 @@ const handlers: UnaryHandlers = {
 type UnaryResponse = {
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
-  readonly trailers: IncomingHttpHeaders;
+  /** Undefined for a trailers-only response. */
+  readonly trailers: IncomingHttpHeaders | undefined;
 };
 
 function begin(headers: Readonly<Record<string, string>> = {}): ClientHttp2Stream {
@@ -79,7 +81,7 @@ async function responseTo(call: ClientHttp2Stream): Promise<UnaryResponse> {
   return {
     headers,
     body: Buffer.concat(chunks).subarray(5).toString(),
-    trailers: (await trailers)[0],
+    trailers: 'grpc-status' in headers ? undefined : (await trailers)[0],
   };
 }
 
@@ -158,20 +160,29 @@ describe('a plain unary call', () => {
   });
 
   it("passes the caller's timeout to the handler", async () => {
-    const timeouts = [undefined, '0n', '2H', '3M', '4S', '5m', '600u', '7000000n'];
+    const timeouts = [undefined, '0n', '2H', '3M', '4S', '5m', '600u', '7000000n', '9999H'];
     for (const timeout of timeouts) {
       await callWith('x', timeout === undefined ? {} : { 'grpc-timeout': timeout });
     }
     const timeoutsSeen = handled.map(({ timeoutMs }) => timeoutMs?.toFixed(1));
-    const expected = ['0.0', '7200000.0', '180000.0', '4000.0', '5.0', '0.6', '7.0'];
+    const expected = [
+      '0.0',
+      '7200000.0',
+      '180000.0',
+      '4000.0',
+      '5.0',
+      '0.6',
+      '7.0',
+      '2147483000.0',
+    ];
     expect(timeoutsSeen).toEqual([undefined, ...expected]);
   });
 
-  it('fails with the status, text and metadata of its handler', async () => {
+  it('fails trailers-only with the status, text and metadata of its handler', async () => {
     expect(await callWith('fail', { shown: 'that' })).toMatchObject({
-      headers: { seen: 'that' },
+      headers: { 'grpc-status': '10', 'grpc-message': 'no%20fail%20f%C3%BCr', seen: 'that' },
       body: '',
-      trailers: { 'grpc-status': '10', 'grpc-message': 'no%20fail%20f%C3%BCr', seen: 'that' },
+      trailers: undefined,
     });
   });
 
@@ -181,17 +192,16 @@ describe('a plain unary call', () => {
     ['two messages', Buffer.concat([framed('one'), framed('two')]), status.INTERNAL],
     ['a message marked as compressed', framed('x', true), status.INTERNAL],
     ['a message that cannot be decoded', framed('unreadable'), status.INTERNAL],
-    ['a message that is too large', framed('x'.repeat(2_000)), status.RESOURCE_EXHAUSTED],
   ])('is rejected with %s', async (_name, body, code) => {
     expect(await callWith(body)).toMatchObject({
       body: '',
-      trailers: { 'grpc-status': String(code) },
+      headers: { 'grpc-status': String(code) },
     });
     expect(handled).toHaveLength(0);
   });
 
   it('fails with UNKNOWN when its handler throws', async () => {
-    expect(await callWith('throw')).toMatchObject({ trailers: { 'grpc-status': '2' } });
+    expect(await callWith('throw')).toMatchObject({ headers: { 'grpc-status': '2' } });
   });
 
   it('can be cancelled thousands of times without affecting the connection', async () => {
@@ -225,6 +235,46 @@ describe('a plain unary call', () => {
 });
 
 describe('grpc-js', () => {
+  it.each([1_020, 2_000, 300_000])('takes over a request of %i bytes', async (length) => {
+    const result = await callWith('x'.repeat(length));
+    expect(result).toMatchObject({ body: 'X'.repeat(length), trailers: { 'grpc-status': '0' } });
+    expect(byGrpcJs(result)).toBe(true);
+    expect(handled).toHaveLength(0);
+  });
+
+  it('takes over a request that becomes large in a later chunk', async () => {
+    const call = begin();
+    const frame = framed('x'.repeat(3_000));
+    for (let at = 0; at < frame.length; at += 700) {
+      call.write(frame.subarray(at, at + 700));
+      await callWith('a round trip');
+    }
+    call.end();
+    expect(await responseTo(call)).toMatchObject({ body: 'X'.repeat(3_000) });
+  });
+
+  it('rejects a request that exceeds the message limit', async () => {
+    const frame = framed('x'.repeat(2_000));
+    frame.writeUInt32BE(2 ** 30, 1);
+    expect(await callWith(frame)).toMatchObject({
+      headers: { 'grpc-status': String(status.RESOURCE_EXHAUSTED) },
+    });
+  });
+
+  it.each(['2147484S', '720H', '99999999H'])(
+    'serves a call with the timeout %s',
+    async (timeout) => {
+      const call = begin({ 'grpc-timeout': timeout });
+      const response = responseTo(call);
+      const frame = framed('x'.repeat(2_000));
+      call.write(frame.subarray(0, -1));
+      // An expired deadline would end the call in the server's next timer phase.
+      await setTimeout(20);
+      call.end(frame.subarray(-1));
+      expect(await response).toMatchObject({ trailers: { 'grpc-status': '0' } });
+    },
+  );
+
   it('handles a call with an invalid timeout header', async () => {
     const call = begin({ 'grpc-timeout': 'soon' });
     call.end(framed('x'));

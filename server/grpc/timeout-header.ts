@@ -1,0 +1,34 @@
+import type { IncomingHttpHeaders } from 'node:http2';
+
+const TIMEOUT = /^(\d{1,8})([HMSmun])$/;
+const UNIT_MS: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1_000,
+  m: 1,
+  u: 0.001,
+  n: 0.000_001,
+};
+
+/** 24.8 days, the longest timeout whose milliseconds fit in an int32 and in a Node.js timer. */
+const TIMEOUT_SECONDS_MAX = 2_147_483;
+const TIMEOUT_MS_MAX = TIMEOUT_SECONDS_MAX * 1_000;
+
+/**
+ * Returns a call's timeout in milliseconds, limited to 24.8 days. Returns undefined if the
+ * grpc-timeout header is absent or malformed.
+ */
+export function timeoutMsOf(headers: IncomingHttpHeaders): number | undefined {
+  const [, amount, unit = ''] = TIMEOUT.exec(String(headers['grpc-timeout'])) ?? [];
+  if (amount === undefined) return undefined;
+  return Math.min(Number(amount) * (UNIT_MS[unit] ?? 0), TIMEOUT_MS_MAX);
+}
+
+/**
+ * Returns the headers to pass to grpc-js. Version 1.14.7 truncates the timeout to an int32, so a
+ * longer one can become negative and end the call at once.
+ */
+export function withLimitedTimeout(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+  if (timeoutMsOf(headers) !== TIMEOUT_MS_MAX) return headers;
+  return { ...headers, 'grpc-timeout': `${TIMEOUT_SECONDS_MAX}S` };
+}
