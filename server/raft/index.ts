@@ -2,6 +2,7 @@
 export { RaftError, type RaftErrorCode } from '../../proto/model/error.ts';
 export { unreachable } from './core/assert.ts';
 export type { ReadConsistency } from './core/event.ts';
+export type { FormatStatus } from './core/format-version.ts';
 export {
   Incarnation,
   Lineage,

@@ -48,7 +48,7 @@ export type CliServiceOptions = {
  * A node without `apply`. The admin service proposes no commands, so the context type is
  * irrelevant.
  */
-export type AdministeredNode = Omit<NodeApi<unknown>, 'apply'>;
+export type AdministeredNode = Omit<NodeApi<unknown>, 'apply' | 'formatStatus'>;
 
 /** Creates the handlers of raft.v1.CliService, modelled on braft's cli_service.cpp. */
 export function cliService(options: CliServiceOptions) {

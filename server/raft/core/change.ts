@@ -1,9 +1,11 @@
-import { bindMembers, membersOf, votersChanged } from './configuration.ts';
+import { bindMembers, votersChanged } from './configuration.ts';
 import type { RequestId } from './event.ts';
 import { next, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { CONFIGURATION_OPERATIONS_MAX } from './membership.ts';
 import type { Configuration, ConfigurationRecord, MembershipChange } from './membership.ts';
 import { checkChange, sameSet, targetOf } from './change-rules.ts';
+import { ANNOUNCEMENT_GRACE_MS, commonFormat, formatMismatch } from './format-version.ts';
+import type { Rejection } from '../../../proto/model/rejection.ts';
 import type { Outbox } from './outbox.ts';
 import { appendAsLeader, replicate, syncProgress } from './replication.ts';
 import { progressOf, type Change, type Leader, type RaftState } from './state.ts';
@@ -41,10 +43,31 @@ export function advanceCatchUp(state: RaftState, out: Outbox, leader: Leader): v
   if (change?.stage !== 'catchingUp') return;
   for (const peer of change.added) {
     const verdict = catchUpVerdict(state, leader, change, peer);
-    if (verdict === 'failed') return failCatchUp(state, out, leader, { change, peer });
+    if (verdict === 'failed') {
+      const reason = reasonOf('ECATCHUP', `Peer ${peer} failed to catch up`);
+      return failCatchUp(state, out, leader, { change, reason });
+    }
     if (verdict === 'waiting') return;
   }
   writeFirstEntry(state, out, leader, change);
+}
+
+/**
+ * Fails the change that adds `peer` if the peer cannot read the group's format, and returns whether
+ * it did. Call it when the peer responds: only then is its announcement known to be current.
+ */
+export function rejectOlderPeer(
+  state: RaftState,
+  out: Outbox,
+  leader: Leader,
+  peer: PeerId,
+): boolean {
+  const { change } = leader;
+  if (change?.stage !== 'catchingUp' || !change.added.has(peer)) return false;
+  const mismatch = formatMismatch(state, peer);
+  if (mismatch === undefined) return false;
+  failCatchUp(state, out, leader, { change, reason: reasonOf('EINVAL', mismatch) });
+  return true;
 }
 
 /** Advances a change to its next stage after a configuration entry has committed. */
@@ -77,7 +100,9 @@ export function refreshConfiguration(state: RaftState, out: Outbox, leader: Lead
   const settled = state.commitIndex >= leader.startIndex && latest.index <= state.commitIndex;
   if (!idle || !settled || latest.configuration.outgoing !== undefined) return;
   const configuration = bindMembers(latest.configuration, incarnationLookup(leader));
-  const formatVersion = Math.max(latest.formatVersion, commonFormat(state, latest.configuration));
+  const skipsAbsent = state.now - leader.electedAt >= ANNOUNCEMENT_GRACE_MS;
+  const common = commonFormat(state, configuration, { skipsAbsent });
+  const formatVersion = Math.max(latest.formatVersion, common);
   const bound = configuration.incarnations.size > latest.configuration.incarnations.size;
   if (!bound && formatVersion === latest.formatVersion) return;
   appendConfiguration(state, out, leader, { ...latest, configuration, formatVersion });
@@ -85,7 +110,7 @@ export function refreshConfiguration(state: RaftState, out: Outbox, leader: Lead
 
 /**
  * Returns a new leader's first entry: the current configuration, with every member that voted for
- * the leader bound to its incarnation.
+ * the leader bound to its incarnation, and the format version raised if every member can read it.
  */
 export function firstConfiguration(
   state: RaftState,
@@ -95,7 +120,9 @@ export function firstConfiguration(
   const configuration = bindMembers(latest.configuration, (peer) =>
     peer === state.options.id ? state.options.incarnation : voters.get(peer),
   );
-  return recordOf({ ...latest, configuration });
+  const common = commonFormat(state, configuration, { skipsAbsent: false });
+  const formatVersion = Math.max(latest.formatVersion, common);
+  return recordOf({ ...latest, configuration, formatVersion });
 }
 
 function beginChange(
@@ -109,6 +136,10 @@ function beginChange(
   const { fence, operationId } = request.change;
   const oldVoters = [...latest.configuration.voters];
   const added = [...target.voters].filter((peer) => !latest.configuration.voters.has(peer));
+  // Every version reads format 1. For a later one, contact new learners to learn their versions.
+  if (latest.formatVersion > 1) {
+    added.push(...[...target.learners].filter((peer) => !latest.configuration.learners.has(peer)));
+  }
   const newVoters = [...target.voters];
   const change: Change = {
     stage: 'catchingUp',
@@ -197,6 +228,11 @@ function catchUpVerdict(
   peer: PeerId,
 ): 'caughtUp' | 'waiting' | 'failed' {
   const progress = progressOf(leader, peer);
+  if (change.target.learners.has(peer)) {
+    // A learner need not catch up, and may be added before it is started.
+    const hasWaited = state.now - change.startedAt >= ANNOUNCEMENT_GRACE_MS;
+    return progress.responded || hasWaited ? 'caughtUp' : 'waiting';
+  }
   const { catchUpMarginEntries, catchUpTimeoutMs, catchUpTotalTimeoutMs } = state.options;
   const close = progress.matchIndex + catchUpMarginEntries >= state.log.lastIndex();
   if (close && progress.mode === 'replicate') return 'caughtUp';
@@ -210,11 +246,10 @@ function failCatchUp(
   state: RaftState,
   out: Outbox,
   leader: Leader,
-  { change, peer }: { readonly change: Change; readonly peer: PeerId },
+  { change, reason }: { readonly change: Change; readonly reason: Rejection },
 ): void {
   leader.change = undefined;
   syncProgress(state, leader);
-  const reason = reasonOf('ECATCHUP', `Peer ${peer} failed to catch up`);
   for (const requestId of change.requestIds) out.reject(requestId, reason);
   refreshConfiguration(state, out, leader);
 }
@@ -222,16 +257,6 @@ function failCatchUp(
 /** Looks up the incarnations of followers. The leader's first entry has bound its own. */
 function incarnationLookup(leader: Leader): (peer: PeerId) => Incarnation | undefined {
   return (peer) => leader.progress.get(peer)?.incarnation;
-}
-
-/** Returns the highest format version that every member has announced it can read. */
-function commonFormat(state: RaftState, configuration: Configuration): number {
-  let common = state.options.formatVersionMax;
-  for (const peer of membersOf(configuration)) {
-    if (peer === state.options.id) continue;
-    common = Math.min(common, state.announcedFormats.get(peer) ?? 0);
-  }
-  return common;
 }
 
 function recordOf(record: ConfigurationRecord): ConfigurationRecord {

@@ -201,6 +201,7 @@ function becomeLeader(state: RaftState, out: Outbox, votes: Tally['granted']): v
   const configuration = firstConfiguration(state, votes);
   const leader: Leader = {
     type: 'leader',
+    electedAt: state.now,
     startIndex,
     progress: new Map(),
     selfMatch: LogIndex(Math.min(state.durableIndex, state.log.lastIndex())),

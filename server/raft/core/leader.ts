@@ -1,4 +1,4 @@
-import { advanceCatchUp, refreshConfiguration } from './change.ts';
+import { advanceCatchUp, refreshConfiguration, rejectOlderPeer } from './change.ts';
 import { advanceCommitAsLeader } from './commit.ts';
 import type { LogEntry } from './entry.ts';
 import type { Proposal } from './event.ts';
@@ -156,7 +156,8 @@ export function tickLeader(state: RaftState, out: Outbox, leader: Leader, lateBy
     return becomeFollower(state, out, { term, leader: undefined, reason });
   }
   if (state.now >= leader.nextHeartbeatAt) startRound(state, out, leader);
-  if (expireTransfer(state, out, leader)) refreshConfiguration(state, out, leader);
+  const mayRaise = state.configurations.latest().formatVersion < state.options.formatVersionMax;
+  if (expireTransfer(state, out, leader) || mayRaise) refreshConfiguration(state, out, leader);
   advanceCatchUp(state, out, leader);
 }
 
@@ -178,6 +179,7 @@ function acceptResponse(state: RaftState, out: Outbox, response: Message): Respo
   if (progress === undefined) return undefined;
   const firstResponse = progress.incarnation === undefined;
   if (!acceptsResponseFrom(state, progress, response.fromIncarnation)) return undefined;
+  if (rejectOlderPeer(state, out, leader, progress.peer)) return undefined;
   progress.lastContact = state.now;
   progress.responded = true;
   progress.consecutiveErrors = 0;

@@ -79,7 +79,7 @@ export type Change = {
   /** The requests that wait for the result. Empty if inherited from an earlier leader. */
   readonly requestIds: RequestId[];
   readonly target: Pick<Configuration, 'voters' | 'learners'>;
-  /** The new voters, which must catch up before the change is written to the log. */
+  /** The peers that must catch up (voters) or respond (learners) before the change is written. */
   readonly added: ReadonlySet<PeerId>;
   readonly fence: number;
   readonly operation: ConfigurationOperation | undefined;
@@ -91,6 +91,7 @@ export type Leader = {
   readonly type: 'leader';
   /** Index of the first entry of this term. No read is served before it is applied (§8). */
   readonly startIndex: LogIndex;
+  readonly electedAt: MonotonicMs;
   /** One entry per other member and per peer that is catching up; none for the leader itself. */
   readonly progress: Map<PeerId, Progress>;
   /** The leader's own match index: the last durable entry. Never above the last log index. */

@@ -2,9 +2,6 @@ import type { Incarnation, PeerId } from '../../../proto/model/ids.ts';
 import { CORE_DEFAULTS, type CoreOptions } from '../core/options.ts';
 import type { NodeOptions } from './node-options.ts';
 
-/** Newest format version this program reads and writes. */
-export const FORMAT_VERSION_MAX = CORE_DEFAULTS.formatVersionMax;
-
 const MIB = 1_048_576;
 
 /** The limits that the node enforces outside the core, with defaults applied. */
@@ -22,6 +19,11 @@ export function resolveLimits<Context>(options: NodeOptions<Context>): Limits {
     pendingTasksMax: options.pendingTasksMax ?? 100_000,
     pendingBytesMax: options.pendingBytesMax ?? 64 * MIB,
   };
+}
+
+/** Returns the newest format version that the node's state machine can read. */
+export function formatVersionMaxOf(options: { readonly formatVersionMax?: number }): number {
+  return options.formatVersionMax ?? CORE_DEFAULTS.formatVersionMax;
 }
 
 /** Returns the core's options, with defaults applied (braft NodeOptions and flags). */
@@ -44,6 +46,7 @@ export function coreOptionsOf<Context>(
     appendBytesMax: options.appendBytesMax ?? defaults.appendBytesMax,
     inFlightEntriesMax: options.inFlightEntriesMax ?? defaults.inFlightEntriesMax,
     inFlightBytesMax: options.inFlightBytesMax ?? defaults.inFlightBytesMax,
+    formatVersionMax: formatVersionMaxOf(options),
     recentBytesMax: options.recentBytesMax ?? defaults.recentBytesMax,
   };
 }

@@ -19,12 +19,15 @@ export type InspectedDisk = {
 /**
  * Applies the startup checks to the contents of a disk, without modifying it.
  *
- * @throws RaftError EINVAL for a witness or a newer format.
+ * @throws RaftError EINVAL for a witness or a format version above `formatVersionMax`.
  */
-export async function inspectedDisk(content: DiskContent): Promise<InspectedDisk> {
+export async function inspectedDisk(
+  content: DiskContent,
+  formatVersionMax = 1,
+): Promise<InspectedDisk> {
   const { identity } = content;
   const peer = peerOf(identity.peer);
-  const { recovered, corruption } = await startFrom(content, peer);
+  const { recovered, corruption } = await startFrom(content, peer, formatVersionMax);
   const { incarnation } = identity;
   const state = createState(coreOptionsOf({ seed: 0 }, { peer, incarnation }), recovered);
   const status = nodeStatus(state, {
@@ -46,6 +49,7 @@ export async function inspectedDisk(content: DiskContent): Promise<InspectedDisk
 async function startFrom(
   { identity, log, hardState, snapshot }: DiskContent,
   peer: PeerId,
+  formatVersionMax: number,
 ): Promise<{ readonly recovered: Recovered; readonly corruption: string }> {
   const startWith = (recoveredLog: RecoveredLog): Promise<Recovered> =>
     recover({
@@ -53,6 +57,7 @@ async function startFrom(
       peer,
       options: {
         clock: { now: () => MonotonicMs(0) },
+        formatVersionMax,
         initialVoters: new Set<PeerId>(),
         storage: {
           log: { recovered: recoveredLog, reset: skipWrite },

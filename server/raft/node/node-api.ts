@@ -8,6 +8,7 @@ import type {
   Term,
 } from '../../../proto/model/ids.ts';
 import type { Origin } from '../../../proto/model/lineage-path.ts';
+import type { FormatStatus } from '../core/format-version.ts';
 import type { MembershipChange } from '../core/membership.ts';
 import type { ResetOrder } from '../storage/meta/identity-storage.ts';
 import type { Task } from './node-options.ts';
@@ -78,7 +79,8 @@ export type NodeApi<Context> = {
    * take addresses as `host:port[:index]`, and resolve when the change is committed.
    *
    * @throws RaftError EINVAL for an invalid address; EPERM if this node is not the leader; EBUSY
-   *   during another change or before a new leader's first commit; ECATCHUP.
+   *   during another change or before a new leader's first commit; ECATCHUP; EINVAL if the peer
+   *   cannot read the group's format version.
    */
   addPeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult>;
   removePeer(peer: string, guard?: ChangeGuard): Promise<MembershipResult>;
@@ -127,6 +129,8 @@ export type NodeApi<Context> = {
   /** Returns the first applied data entry at or after `index`. */
   readCommittedUserLog(index: number): Promise<{ index: LogIndex; data: Uint8Array }>;
   status(): NodeStatus;
+  /** Returns the group's format version and the members that prevent a higher one. */
+  formatStatus(): FormatStatus;
   /**
    * Returns the cluster, lineage and incarnation of this disk. A superseded disk reports the
    * lineage that replaced it, and its incarnation in `superseded`.

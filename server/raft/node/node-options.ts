@@ -81,6 +81,12 @@ export type NodeOptions<Context> = {
   readonly inFlightBytesMax?: number;
   /** The size of the in-memory cache of recent entries. Default: 2 MiB. */
   readonly recentBytesMax?: number;
+  /**
+   * The newest version of your entries and snapshots that this program can read. The leader raises
+   * the group's version (`formatStatus`) once every member supports it. From then on, a node with a
+   * lower value cannot start or be added. Default: 1.
+   */
+  readonly formatVersionMax?: number;
 };
 
 /** One task to replicate (braft Task). Do not modify `data` after passing it to `apply`. */

@@ -5,7 +5,7 @@ import { peerFields } from '../../../proto/model/peer-id.ts';
 import type { Recovered } from '../core/recovered.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Clock } from './clock.ts';
-import { FORMAT_VERSION_MAX } from './defaults.ts';
+import { formatVersionMaxOf } from './defaults.ts';
 import type { NodeOptions, NodeStorage } from './node-options.ts';
 import { firstLineage } from './lineage.ts';
 import { leaseToPersist, type FollowerLeaseOptions } from './follower-lease.ts';
@@ -20,7 +20,10 @@ type StartStorage = Pick<NodeStorage, 'meta' | 'identity'> & {
 type Start = {
   readonly group: string;
   readonly peer: PeerId;
-  readonly options: Pick<NodeOptions<unknown>, 'initialVoters' | 'initialState'> &
+  readonly options: Pick<
+    NodeOptions<unknown>,
+    'initialVoters' | 'initialState' | 'formatVersionMax'
+  > &
     FollowerLeaseOptions & {
       readonly clock: Pick<Clock, 'now'>;
       readonly storage: StartStorage;
@@ -40,7 +43,7 @@ export async function recover(start: Start): Promise<Recovered> {
   if (peerFields(peer).role === 'witness') {
     throw new RaftError('EINVAL', `${peer}: witnesses (role 1) are not supported; use role 0`);
   }
-  checkFormat(storage);
+  checkFormat(storage, formatVersionMaxOf(options));
   const snapshot = storage.snapshots?.recovered;
   const log = await reconcileLog(storage);
   const hardState = await recoverTerm(storage);
@@ -66,12 +69,12 @@ export async function recover(start: Start): Promise<Recovered> {
 }
 
 /** Rejects a group whose active format version is newer than this program supports. */
-function checkFormat({ log, snapshots }: StartStorage): void {
+function checkFormat({ log, snapshots }: StartStorage, supported: number): void {
   const newest = log.recovered.configurations.at(-1) ?? snapshots?.recovered?.configuration;
   const active = newest?.formatVersion ?? 0;
-  if (active <= FORMAT_VERSION_MAX) return;
+  if (active <= supported) return;
   const text = `the group writes format version ${active}`;
-  const advice = `this program supports up to ${FORMAT_VERSION_MAX}: upgrade it`;
+  const advice = `this program supports up to ${supported}: upgrade it`;
   throw new RaftError('EINVAL', `${text}; ${advice}`);
 }
 

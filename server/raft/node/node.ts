@@ -1,4 +1,5 @@
 import { isUint8Array } from 'node:util/types';
+import { formatStatus, type FormatStatus } from '../core/format-version.ts';
 import { isLeaseValid, isReadonly } from '../core/observe.ts';
 import { LogIndex, Term, type LogId, type PeerId } from '../../../proto/model/ids.ts';
 import type { Origin } from '../../../proto/model/lineage-path.ts';
@@ -8,7 +9,6 @@ import { toPeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
-import { FORMAT_VERSION_MAX } from './defaults.ts';
 import type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node-api.ts';
 import { NodeEngine } from './node-engine.ts';
 import type { NodeOptions, Task } from './node-options.ts';
@@ -69,7 +69,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const announcement = {
       incarnation,
       formatVersionMin: 1,
-      formatVersionMax: FORMAT_VERSION_MAX,
+      formatVersionMax: engine.state.options.formatVersionMax,
     };
     const local = { group: this.group, peer: this.peer, announcement };
     this.#unregister = options.transport.register(local, this.#receiver(engine));
@@ -289,6 +289,11 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       snapshotTimerMs: engine.snapshotSchedule.remainingMs(),
       rejectedMessages: engine.messages.rejections,
     });
+  }
+
+  formatStatus(): FormatStatus {
+    if (this.#engine === undefined) throw new RaftError('EPERM', 'Node is down');
+    return formatStatus(this.#engine.state);
   }
 
   origin(): Origin & { readonly incarnation: string; readonly superseded?: string } {

@@ -1,0 +1,67 @@
+import type { PeerId } from '../../../proto/model/ids.ts';
+import { membersOf } from './configuration.ts';
+import type { Configuration } from './membership.ts';
+import type { RaftState } from './state.ts';
+
+/** How long a leader waits for the version of a server that has never responded to the group. */
+export const ANNOUNCEMENT_GRACE_MS = 1_000;
+
+/** The group's format version, and what this node knows about the versions of the other members. */
+export type FormatStatus = {
+  /** The version in the latest configuration. Entries proposed from now on may use it. */
+  readonly version: number;
+  /** Members that have announced a lower `formatVersionMax` than this node's. */
+  readonly older: readonly PeerId[];
+  /** Members that have announced no version to this node since it started. */
+  readonly unknown: readonly PeerId[];
+  /** Members that are not bound to an incarnation, because no leader has heard from them. */
+  readonly unbound: readonly PeerId[];
+  /** All voters and learners except this node. */
+  readonly others: readonly PeerId[];
+};
+
+/** Describes the latest configuration's format version and the members that hold it back. */
+export function formatStatus(state: RaftState): FormatStatus {
+  const { options, announcedFormats } = state;
+  const { configuration, formatVersion } = state.configurations.latest();
+  const others = [...membersOf(configuration)].filter((peer) => peer !== options.id);
+  const isOlder = (peer: PeerId): boolean =>
+    (announcedFormats.get(peer) ?? Infinity) < options.formatVersionMax;
+  return {
+    version: formatVersion,
+    older: others.filter(isOlder),
+    unknown: others.filter((peer) => !announcedFormats.has(peer)),
+    unbound: others.filter((peer) => !configuration.incarnations.has(peer)),
+    others,
+  };
+}
+
+/**
+ * Returns the highest format version that every member has announced it can read. With
+ * `skipsAbsent`, a member that has never been heard from does not count, so that a group can raise
+ * its version although one of its initial voters was never started.
+ */
+export function commonFormat(
+  state: RaftState,
+  configuration: Configuration,
+  { skipsAbsent }: { readonly skipsAbsent: boolean },
+): number {
+  let common = state.options.formatVersionMax;
+  for (const peer of membersOf(configuration)) {
+    if (peer === state.options.id) continue;
+    const isSkipped = skipsAbsent && !configuration.incarnations.has(peer);
+    common = Math.min(common, state.announcedFormats.get(peer) ?? (isSkipped ? common : 0));
+  }
+  return common;
+}
+
+/** Returns why `peer` cannot join, if it has announced that it cannot read the group's format. */
+export function formatMismatch(state: RaftState, peer: PeerId): string | undefined {
+  const { formatVersion } = state.configurations.latest();
+  const supported = state.announcedFormats.get(peer) ?? formatVersion;
+  if (supported >= formatVersion) return undefined;
+  return (
+    `${peer} supports format version ${supported}, but the group writes version ` +
+    `${formatVersion}: upgrade that server, then add it again`
+  );
+}

@@ -1,0 +1,98 @@
+import { describe, expect, it } from '@jest/globals';
+import { formatStatus } from '../../../../server/raft/core/format-version.ts';
+import { CoreCluster, diskOf, peer } from '../../../support/core-cluster.ts';
+
+function newCluster(): CoreCluster {
+  return new CoreCluster('abc', { core: { formatVersionMax: 2 }, joining: ['d'] });
+}
+
+/** Delivers each peer's handshake to a. */
+function announce(cluster: CoreCluster, versions: Readonly<Record<string, number>>): void {
+  for (const [letter, formatVersionMax] of Object.entries(versions)) {
+    const incarnation = diskOf(letter);
+    cluster.event('a', {
+      type: 'peerAnnounced',
+      peer: peer(letter),
+      incarnation,
+      formatVersionMax,
+    });
+  }
+  cluster.settle();
+}
+
+function electedWith(versions: Readonly<Record<string, number>>, cluster = newCluster()) {
+  announce(cluster, versions);
+  cluster.elect('a');
+  return cluster;
+}
+
+const versionOf = (cluster: CoreCluster): number => formatStatus(cluster.state('a')).version;
+
+describe('the format version', () => {
+  it("is raised in the leader's first entry if every member supports it", () => {
+    const cluster = electedWith({ b: 2, c: 2 });
+    expect(cluster.node('b').disk.entries[0]).toMatchObject({
+      configuration: { formatVersion: 2 },
+    });
+  });
+
+  it('is raised only after the last voter is upgraded', () => {
+    const cluster = electedWith({ b: 2, c: 1 });
+    cluster.run(5_000);
+    expect(formatStatus(cluster.state('a'))).toMatchObject({ version: 1, older: [peer('c')] });
+    announce(cluster, { c: 2 });
+    expect(versionOf(cluster)).toBe(2);
+  });
+
+  it('waits for an old learner', () => {
+    const cluster = electedWith({ b: 2, c: 1, d: 1 });
+    cluster.change('a', { target: { type: 'addLearner', peer: peer('d') } });
+    announce(cluster, { c: 2 });
+    cluster.run(5_000);
+    expect(versionOf(cluster)).toBe(1);
+    announce(cluster, { d: 2 });
+    expect(versionOf(cluster)).toBe(2);
+  });
+
+  it('waits for a bound member whose version is unknown', () => {
+    const cluster = electedWith({ b: 2 });
+    cluster.crash('c');
+    cluster.run(5_000);
+    expect(formatStatus(cluster.state('a'))).toMatchObject({ version: 1, unknown: [peer('c')] });
+  });
+
+  it('waits only briefly for an initial voter that was never started', () => {
+    const cluster = newCluster();
+    cluster.crash('c');
+    electedWith({ b: 2 }, cluster).run(500);
+    expect(versionOf(cluster)).toBe(1);
+    cluster.run(1_000);
+    expect(versionOf(cluster)).toBe(2);
+  });
+});
+
+describe('a group of format version 2', () => {
+  it.each(['addVoter', 'addLearner'] as const)('rejects %s until the peer is upgraded', (type) => {
+    const cluster = electedWith({ b: 2, c: 2, d: 1 });
+    const change = { target: { type, peer: peer('d') } };
+    const first = cluster.change('a', change);
+    cluster.run(500);
+    expect(cluster.results.get(first)).toMatchObject({
+      rejection: { code: 'EINVAL', text: expect.stringMatching(/version 1.*upgrade that server/) },
+    });
+    expect(cluster.node('d').disk.entries).toEqual([]);
+    // The new handshake arrives only after the leader has connected again.
+    const second = cluster.change('a', change);
+    announce(cluster, { d: 2 });
+    cluster.run(500);
+    expect(cluster.results.get(second)).toMatchObject({ type: 'done' });
+  });
+
+  it('adds a learner that is not running', () => {
+    const cluster = electedWith({ b: 2, c: 2 });
+    cluster.crash('d');
+    const request = cluster.change('a', { target: { type: 'addLearner', peer: peer('d') } });
+    cluster.run(1_500);
+    expect(cluster.results.get(request)).toMatchObject({ type: 'done' });
+  });
+});
