@@ -1,29 +1,72 @@
 import { performance } from 'node:perf_hooks';
-import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../proto/model/operation-kind.ts';
-import { AtomicError } from './errors/atomic-error.ts';
+import type { Operation } from '../proto/counters/operation.ts';
+import { DONE, resultAt, type Result } from '../proto/counters/results.ts';
+import type { ListResponse } from '../proto/gen/atomic/v1/atomic.ts';
+import { messageOf } from '../proto/model/error.ts';
+import { percentEncoded } from '../proto/model/lineage-path.ts';
+import {
+  OPTION_NAMES,
+  addOperation,
+  checkCallOptions,
+  checkLimit,
+  checkType,
+  compareExchangeOperation,
+  consistencyOf,
+  deleteOperation,
+  exchangeOperation,
+  expireOperation,
+  getOperation,
+  listRequest,
+  requestIdOf,
+  transactionOperations,
+} from './api/arguments.ts';
+import { checkNames, invalidArgument } from './api/option-names.ts';
+import {
+  addResult,
+  changeResult,
+  compareExchangeResult,
+  counterPage,
+  lookupResult,
+  transactionResult,
+  valueOf,
+} from './api/results.ts';
+import type {
+  AddOptions,
+  AddResult,
+  CallOptions,
+  ChangeResult,
+  CompareExchangeResult,
+  CompareExchangeValues,
+  Counter,
+  CounterPage,
+  CreateOptions,
+  CreateResult,
+  DeleteOptions,
+  ExchangeOptions,
+  GetOptions,
+  Int64,
+  Key,
+  ListOptions,
+  LookupResult,
+  TransactionOperation,
+  TransactionResult,
+  WriteOptions,
+} from './api/types.ts';
 import { ConnectionPool } from './connection/connection-pool.ts';
+import { dialingFrom, type ClientTls } from './connection/tls.ts';
+import { AtomicError, cancelledError } from './errors/atomic-error.ts';
+import { Call, type Request } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
 import { LeaderFinder } from './routing/leader-finder.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
 import { MemberFinder } from './routing/member-finder.ts';
-import {
-  checkInt64,
-  fail,
-  outcomeNow,
-  type CompareExchangeResult,
-  Operation,
-  type ReadConsistency,
-  type Request,
-} from './pipeline/operation.ts';
 import { RouteTable } from './routing/route-table.ts';
-import { dialingFrom, type ClientTls } from './connection/tls.ts';
-import { messageOf } from '../proto/model/error.ts';
-import { percentEncoded } from '../proto/model/lineage-path.ts';
+import { UnaryReader } from './routing/unary-reader.ts';
 
 export type ConnectOptions = {
   /**
-   * Comma-separated servers of the group, each `host:port[:index[:role]]`. A subset is enough: the
-   * client discovers the other members.
+   * Comma-separated addresses, each `host:port[:index[:role]]`. One is enough: any member, or a
+   * load balancer, proxy or forwarded port that leads to one.
    */
   readonly servers: string;
   /** Name of the Raft group. Default: `Atomic`. */
@@ -37,13 +80,19 @@ export type ConnectOptions = {
   readonly clusterId?: string;
   /** TLS settings. Default: plaintext. */
   readonly tls?: ClientTls;
-  /** Default timeout of a call in milliseconds, including retries. Default: 1000. */
+  /** Default timeout of a call in milliseconds, including retries. Default: 10000. */
   readonly timeoutMs?: number;
   /**
    * Numbers every write within a registered session, so that the client can retry a write with an
-   * unknown outcome without applying it twice. Default: false.
+   * unknown outcome without applying it twice. Default: true.
    */
   readonly exactlyOnce?: boolean;
+  /**
+   * Lets the client connect to the addresses that the members advertise, to save a network hop to
+   * the leader. It checks them in the background and uses only those that lead to this group. If
+   * false, it connects only to `servers`. Default: true.
+   */
+  readonly direct?: boolean;
   /** Maximum operations sent and awaiting a response; further ones are queued. Default: 8192. */
   readonly operationsInFlightMax?: number;
   /** Maximum queued operations; further calls reject with `busy`. Default: 65536. */
@@ -57,14 +106,6 @@ export type ConnectOptions = {
   readonly stallMs?: number;
 };
 
-export type CallOptions = {
-  readonly timeoutMs?: number;
-  /** Cancels the call. A write that was sent may still be applied; see `AtomicError.outcome`. */
-  readonly signal?: AbortSignal;
-};
-
-export type GetOptions = CallOptions & { readonly consistency?: ReadConsistency };
-
 /** Default name of the Raft group. */
 export const DEFAULT_GROUP = 'Atomic';
 
@@ -72,68 +113,78 @@ const DEFAULTS = {
   group: DEFAULT_GROUP,
   lineage: '',
   clusterId: '',
-  timeoutMs: 1_000,
-  exactlyOnce: false,
+  timeoutMs: 10_000,
+  exactlyOnce: true,
+  direct: true,
   operationsInFlightMax: 8_192,
   operationsWaitingMax: 65_536,
   operationsPerBatchMax: 1_024,
   stallMs: 300,
 };
 
-/** Largest delay that `setTimeout` supports. */
-const TIMEOUT_MAX_MS = 2 ** 31 - 1;
+const CONNECT_OPTIONS = new Set(['servers', 'tls', ...Object.keys(DEFAULTS)]);
+
+const LIMITS = [
+  'timeoutMs',
+  'operationsInFlightMax',
+  'operationsWaitingMax',
+  'operationsPerBatchMax',
+  'stallMs',
+] as const;
 
 /**
  * Creates a client for the replicated counters. The client connects on the first call. Close it
  * with `close()` or `await using`.
  *
- * @throws AtomicError `invalidArgument` if an option is invalid.
+ * @throws AtomicError `invalidArgument` if an option is invalid or unknown.
  */
 export function connect(options: ConnectOptions): AtomicClient {
   return new AtomicClient(options);
 }
 
 /**
- * Reads and writes counters. IDs and values are signed 64-bit integers. Calls made in the same turn
- * of the event loop are batched, but each has its own promise. A failed call rejects with an
- * `AtomicError`, whose `outcome` says whether the call may have taken effect.
+ * Reads and writes counters. Values are signed 64-bit integers, and an absent key reads as 0. Calls
+ * made in the same turn of the event loop are batched, but each has its own promise and succeeds or
+ * fails on its own. A failed call rejects with an `AtomicError`, whose `outcome` says whether the
+ * call may have taken effect. A write that would create a key rejects with `memoryFull` if the
+ * group's memory budget is used up.
  */
 export class AtomicClient implements AsyncDisposable {
   readonly #pool: ConnectionPool;
   readonly #dispatcher: Dispatcher;
   /** Dispatches reads with `member` consistency. */
   readonly #members: Dispatcher;
+  readonly #pages: UnaryReader;
   readonly #guard: LineageGuard;
   readonly #timeoutMs: number;
+  #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
-    const settings = { ...DEFAULTS, ...definedOf(options) };
-    for (const name of LIMITS) checkLimit(name, settings[name]);
-    const { servers, group, lineage, clusterId, tls, ...rest } = settings;
+    const { servers, group, lineage, clusterId, tls, ...rest } = settingsOf(options);
     const table = new RouteTable();
     const registered = table.updateConfiguration(group, servers);
-    if (registered.type === 'invalid') {
-      throw new AtomicError('invalidArgument', `servers: ${registered.reason}`);
-    }
+    if (registered.type === 'invalid') throw invalidArgument('servers', registered.reason);
     const guard = new LineageGuard({
       lineage: percentEncoded(lineage),
       clusterId: percentEncoded(clusterId),
     });
     const pool = poolWith(tls);
-    this.#pool = pool;
     const shared = { group, table, guard, pool };
     const finder = new LeaderFinder({
       ...shared,
       onAllForeign: (error) => {
         this.#dispatcher.failWaiting(error);
         this.#members.failWaiting(error);
+        this.#pages.failAll(error);
       },
     });
+    this.#pool = pool;
     this.#guard = guard;
-    this.#timeoutMs = settings.timeoutMs;
+    this.#timeoutMs = rest.timeoutMs;
     this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder });
     const members = new MemberFinder({ group, table, leaders: finder });
-    this.#members = new Dispatcher({ ...rest, ...shared, finder: members, exactlyOnce: false });
+    this.#members = new Dispatcher({ ...rest, ...shared, finder: members });
+    this.#pages = new UnaryReader(shared, finder);
   }
 
   /** Peer ID of the server that currently receives calls, or undefined if there is none. */
@@ -149,94 +200,213 @@ export class AtomicClient implements AsyncDisposable {
     return this.#guard.seen.lineage || undefined;
   }
 
-  /** Returns the value of counter `id`, or 0 if it was never written. Linearizable by default. */
-  get(id: bigint, options: GetOptions = {}): Promise<bigint> {
-    return new Promise((resolve, reject) => {
-      const kind = GET;
-      this.#start({ id, kind, expectedValue: 0n, newValue: 0n, resolve, reject }, options);
-    });
+  /**
+   * Adds `delta`, which may be negative, and returns the new value. A sum outside `min` or `max` is
+   * not an error: nothing changes, and the result has `applied: false` and the current value.
+   * `ttlMs` is set only if the key has no TTL, so repeated calls form a fixed window.
+   *
+   * @throws AtomicError `overflow` if the sum is outside int64.
+   */
+  add(key: Key, delta: Int64 = 1n, options: AddOptions = {}): Promise<AddResult> {
+    const operation = () => addOperation(key, delta, options);
+    return this.#run(operation, options, OPTION_NAMES.add, addResult);
   }
 
-  /** Stores `value` in counter `id` and returns the previous value. */
-  exchange(id: bigint, value: bigint, options: CallOptions = {}): Promise<bigint> {
-    return new Promise((resolve, reject) => {
-      const kind = EXCHANGE;
-      this.#start({ id, kind, expectedValue: 0n, newValue: value, resolve, reject }, options);
+  /** Returns the value of a counter, or 0 if it does not exist. Linearizable by default. */
+  get(key: Key, options: GetOptions = {}): Promise<bigint> {
+    return this.#run(() => getOperation(key), options, OPTION_NAMES.read, valueOf);
+  }
+
+  /** Like `get`, but also returns whether the key exists and its remaining TTL. */
+  lookup(key: Key, options: GetOptions = {}): Promise<LookupResult> {
+    return this.#run(() => getOperation(key), options, OPTION_NAMES.read, lookupResult);
+  }
+
+  /**
+   * Stores `value` and returns the previous value. `ttlMs` replaces the key's TTL; without it, the
+   * key keeps its TTL. To learn whether `ifAbsent` prevented the write, use `create`.
+   */
+  exchange(key: Key, value: Int64, options: ExchangeOptions = {}): Promise<bigint> {
+    const operation = () => exchangeOperation(key, value, options);
+    return this.#run(operation, options, OPTION_NAMES.exchange, valueOf);
+  }
+
+  /** Stores `value` only if the key does not exist. A key whose value is 0 exists. */
+  create(key: Key, value: Int64, options: CreateOptions = {}): Promise<CreateResult> {
+    const operation = () => exchangeOperation(key, value, { ...options, ifAbsent: true });
+    return this.#run(operation, options, OPTION_NAMES.create, (result) => {
+      const created = result.status === DONE;
+      return { created, value: created ? BigInt(value) : result.value };
     });
   }
 
   /**
-   * Stores `newValue` in counter `id` if its value is `expectedValue`. A mismatch is not an error:
-   * the result then has `exchanged: false` and the current value.
+   * Stores `newValue` if the value is `expectedValue`, and keeps the key's TTL. A mismatch is not
+   * an error: the result then has `exchanged: false` and the current value.
    */
   compareExchange(
-    id: bigint,
-    values: { readonly expectedValue: bigint; readonly newValue: bigint },
-    options: CallOptions = {},
+    key: Key,
+    values: CompareExchangeValues,
+    options: WriteOptions = {},
   ): Promise<CompareExchangeResult> {
+    const operation = () => compareExchangeOperation(key, values);
+    return this.#run(operation, options, OPTION_NAMES.write, compareExchangeResult);
+  }
+
+  /** Deletes a counter and returns its value. Succeeds even if the memory budget is used up. */
+  delete(key: Key, options: DeleteOptions = {}): Promise<ChangeResult> {
+    const operation = () => deleteOperation(key, options);
+    return this.#run(operation, options, OPTION_NAMES.delete, changeResult);
+  }
+
+  /**
+   * Sets the TTL of a counter in milliseconds, or removes it if `ttlMs` is undefined. Does not
+   * create an absent key. Returns the state after the call.
+   */
+  expire(key: Key, ttlMs: number | undefined, options: WriteOptions = {}): Promise<LookupResult> {
+    const operation = () => expireOperation(key, { ttlMs });
+    return this.#run(operation, options, OPTION_NAMES.write, lookupResult);
+  }
+
+  /**
+   * Runs 1 to 128 operations in order, all or nothing. A failed bound or condition is not an error:
+   * the result then has `applied: false` and the position of that operation.
+   *
+   * @throws AtomicError `overflow` or `memoryFull`, whose message names the operation. Nothing has
+   * changed then.
+   */
+  transaction<const Operations extends readonly TransactionOperation[]>(
+    operations: Operations,
+    options?: WriteOptions,
+  ): Promise<TransactionResult<Operations>>;
+  transaction(
+    given: readonly TransactionOperation[],
+    options: WriteOptions = {},
+  ): Promise<TransactionResult> {
     return new Promise((resolve, reject) => {
-      const { expectedValue, newValue } = values;
-      const kind = COMPARE_EXCHANGE;
-      this.#start({ id, kind, expectedValue, newValue, resolve, reject }, options);
+      checkNames('options', options, OPTION_NAMES.write);
+      const operations = transactionOperations(given);
+      const isRead = operations.every(({ type }) => type === 'get');
+      const requestId = requestIdOf(options);
+      const request: Request = {
+        operations,
+        path: isRead ? 'linearizable' : 'write',
+        transaction: true,
+        requestId: isRead ? '' : requestId,
+        needsExistence: true,
+        resolve: (results, at) => {
+          resolve(transactionResult(operations, (index) => resultAt(results, at + index)));
+        },
+        reject,
+      };
+      this.#submit(request, options);
     });
   }
 
-  /** Closes all connections. Calls in progress reject with `closed`. */
+  /**
+   * Iterates over the counters in no particular order. A key that exists during the whole scan is
+   * returned at least once. The timeout applies to each page.
+   */
+  async *list(options: ListOptions = {}): AsyncGenerator<Counter, void, undefined> {
+    let page = await this.listPage(options);
+    yield* page.counters;
+    while (page.nextPageToken !== undefined) {
+      page = await this.listPage({ ...options, pageToken: page.nextPageToken });
+      yield* page.counters;
+    }
+  }
+
+  /** Returns one page of `list`. Its token is valid for any client of the group. */
+  async listPage(options: ListOptions = {}): Promise<CounterPage> {
+    checkNames('options', options, OPTION_NAMES.list);
+    checkCallOptions(options);
+    const request = listRequest(options);
+    const response = await this.#pages.read<ListResponse>(
+      (service, ...rest) => service.list(request, ...rest),
+      { timeoutMs: options.timeoutMs ?? this.#timeoutMs, signal: options.signal },
+    );
+    return counterPage(response);
+  }
+
+  /**
+   * Rejects the calls in progress with `closed`, releases the exactly-once session, and closes all
+   * connections. Waits at most a second for the servers, and never rejects.
+   */
   close(): Promise<void> {
-    this.#dispatcher[Symbol.dispose]();
-    this.#members[Symbol.dispose]();
-    this.#pool[Symbol.dispose]();
-    return Promise.resolve();
+    this.#closing ??= this.#close();
+    return this.#closing;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  #start(request: Request, options: GetOptions): void {
-    checkInt64('id', request.id);
-    checkInt64('expectedValue', request.expectedValue);
-    checkInt64('newValue', request.newValue);
-    const timeoutMs = options.timeoutMs ?? this.#timeoutMs;
-    if (options.timeoutMs !== undefined) checkLimit('timeoutMs', timeoutMs);
-    const deadline = performance.now() + timeoutMs;
-    const operation = new Operation(request, deadline, options.consistency ?? 'linearizable');
-    this.#submit(operation, options.signal);
+  async #close(): Promise<void> {
+    this.#pages[Symbol.dispose]();
+    await Promise.all([this.#dispatcher.close(), this.#members.close()]);
+    this.#pool[Symbol.dispose]();
   }
 
-  #submit(operation: Operation, signal: AbortSignal | undefined): void {
-    const dispatcher = operation.consistency === 'member' ? this.#members : this.#dispatcher;
-    if (signal === undefined) {
-      dispatcher.submit(operation);
-      return;
-    }
-    const cancel = (): void => {
-      const outcome = outcomeNow(operation);
-      fail(operation, new AtomicError('cancelled', 'the caller cancelled the call', { outcome }));
-    };
-    operation.onSettled = (): void => {
-      signal.removeEventListener('abort', cancel);
-    };
-    if (signal.aborted) {
-      cancel();
-      return;
-    }
-    signal.addEventListener('abort', cancel);
-    dispatcher.submit(operation);
+  /** Runs one operation. It is built here so that an invalid argument rejects the promise. */
+  #run<Value>(
+    build: () => Operation,
+    options: GetOptions & WriteOptions,
+    optionNames: ReadonlySet<string>,
+    convert: (result: Result) => Value,
+  ): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      checkNames('options', options, optionNames);
+      const operation = build();
+      const request: Request = {
+        operations: [operation],
+        path: operation.type === 'get' ? consistencyOf(options) : 'write',
+        transaction: false,
+        requestId: requestIdOf(options),
+        needsExistence: convert === lookupResult,
+        resolve: (results, at) => {
+          resolve(convert(resultAt(results, at)));
+        },
+        reject,
+      };
+      this.#submit(request, options);
+    });
+  }
+
+  #submit(request: Request, options: CallOptions): void {
+    checkCallOptions(options);
+    const { timeoutMs = this.#timeoutMs, signal } = options;
+    const call = new Call(request, performance.now() + timeoutMs);
+    if (signal !== undefined) cancelOnAbort(call, signal);
+    if (call.settled) return;
+    (request.path === 'member' ? this.#members : this.#dispatcher).submit(call);
   }
 }
 
-const LIMITS = [
-  'timeoutMs',
-  'operationsInFlightMax',
-  'operationsWaitingMax',
-  'operationsPerBatchMax',
-  'stallMs',
-] as const;
+function cancelOnAbort(call: Call, signal: AbortSignal): void {
+  const cancel = (): void => {
+    call.fail(cancelledError(call.outcome));
+  };
+  call.onSettled = (): void => {
+    signal.removeEventListener('abort', cancel);
+  };
+  if (signal.aborted) cancel();
+  else signal.addEventListener('abort', cancel);
+}
 
-function checkLimit(name: string, value: number): void {
-  if (Number.isInteger(value) && value >= 1 && value <= TIMEOUT_MAX_MS) return;
-  throw new AtomicError('invalidArgument', `${name}: expected a positive integer, got ${value}`);
+/** Validates the options and fills in the defaults. */
+function settingsOf(options: ConnectOptions) {
+  checkNames('options', options, CONNECT_OPTIONS);
+  const given: [string, unknown][] = Object.entries(options);
+  const defined: Partial<ConnectOptions> = Object.fromEntries(
+    given.filter(([, value]) => value !== undefined),
+  );
+  const settings = { ...DEFAULTS, ...defined, servers: options.servers };
+  for (const name of LIMITS) checkLimit(name, settings[name]);
+  for (const name of ['exactlyOnce', 'direct'] as const) checkType(name, settings[name], 'boolean');
+  for (const name of ['servers', 'group', 'lineage', 'clusterId'] as const) {
+    checkType(name, settings[name], 'string');
+  }
+  return settings;
 }
 
 function poolWith(tls: ClientTls | undefined): ConnectionPool {
@@ -245,11 +415,4 @@ function poolWith(tls: ClientTls | undefined): ConnectionPool {
   } catch (cause) {
     throw new AtomicError('invalidArgument', `tls: ${messageOf(cause)}`, { cause });
   }
-}
-
-/** Returns `options` without the properties whose value is undefined. */
-function definedOf(options: ConnectOptions): ConnectOptions {
-  const given: [string, unknown][] = Object.entries(options);
-  const entries = given.filter(([, value]) => value !== undefined);
-  return { servers: options.servers, ...Object.fromEntries(entries) };
 }

@@ -1,11 +1,6 @@
 /** The public API of `atomicraft/client`. */
-export {
-  AtomicClient,
-  connect,
-  type CallOptions,
-  type ConnectOptions,
-  type GetOptions,
-} from './atomic-client.ts';
+export { AtomicClient, connect, type ConnectOptions } from './atomic-client.ts';
+export type * from './api/types.ts';
 export { AtomicError, type AtomicErrorCode, type Outcome } from './errors/atomic-error.ts';
 export {
   MembershipClient,
@@ -16,7 +11,6 @@ export {
   type MemberStatus,
 } from './admin/membership-client.ts';
 export { MembershipError } from './errors/membership-error.ts';
-export type { CompareExchangeResult, ReadConsistency } from './pipeline/operation.ts';
 export {
   ReplicaClient,
   type ReplicaClientOptions,

@@ -5,7 +5,11 @@ export type AtomicErrorCode =
   | 'cancelled' // The caller's AbortSignal fired.
   | 'connectionLost' // The stream broke while the call was in progress.
   | 'lostLeadership' // The server proposed the write but does not know if it will commit.
-  | 'busy' // The client's queue is full.
+  | 'overflow' // The result of an add would be outside int64.
+  | 'memoryFull' // A new key does not fit in the group's memory budget.
+  | 'requestIdReused' // The request ID was used with other arguments within the request window.
+  | 'upgradePending' // The call needs a version that not all members run yet.
+  | 'busy' // The client's queue, or the group's storage for request IDs, is full.
   | 'sessionExpired' // The exactly-once session of this write no longer exists.
   | 'lineageMismatch' // All servers belong to an unexpected cluster or lineage.
   | 'rejected' // The server rejected the call permanently; a retry will not help.
@@ -18,7 +22,7 @@ export type AtomicErrorCode =
  */
 export type Outcome = 'notProposed' | 'unknown';
 
-/** A failed get, exchange or compare-exchange. */
+/** A failed call of `AtomicClient`. */
 export class AtomicError extends Error {
   override readonly name = 'AtomicError';
   readonly code: AtomicErrorCode;
@@ -36,4 +40,12 @@ export class AtomicError extends Error {
     this.outcome = details.outcome ?? 'notProposed';
     this.reason = details.reason;
   }
+}
+
+export function closedError(outcome: Outcome = 'notProposed'): AtomicError {
+  return new AtomicError('closed', 'the client was closed', { outcome });
+}
+
+export function cancelledError(outcome: Outcome = 'notProposed'): AtomicError {
+  return new AtomicError('cancelled', 'the caller cancelled the call', { outcome });
 }

@@ -1,18 +1,10 @@
+import { columnsFromRows, type Columns } from '../../proto/counters/columns.ts';
+import type { Operation } from '../../proto/counters/operation.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { FIELD_BYTES } from '../../proto/counters/rows.ts';
 import type { BatchResult, OperationBatch } from '../../proto/gen/atomic/v1/atomic.ts';
 import { Consistency } from '../../proto/gen/atomic/v1/atomic.ts';
-import { complete, type Operation, type ReadConsistency } from './operation.ts';
-
-/**
- * Operations that are sent together: reads of one consistency, or writes that form one log entry.
- */
-export type Batch = {
-  readonly operations: readonly Operation[];
-  readonly path: ReadConsistency | 'write';
-  /** Sequence numbers of an exactly-once batch. They are kept across retries. */
-  readonly numbers?: WriteNumbers;
-  /** When it was last sent, in `performance.now()` milliseconds. */
-  sentAt: number;
-};
+import type { Call, Path } from './call.ts';
 
 /** Session of a batch and the first of its consecutive sequence numbers. */
 export type WriteNumbers = { readonly sessionId: number; readonly firstSequence: number };
@@ -24,82 +16,129 @@ const CONSISTENCY = {
   write: Consistency.CONSISTENCY_UNSPECIFIED,
 } as const;
 
-const DONE = 1;
-const INT64_BYTES = 8;
 const NO_BYTES = new Uint8Array(0);
+const NO_COLUMNS: Columns = {
+  kinds: NO_BYTES,
+  ids: NO_BYTES,
+  expectedValues: NO_BYTES,
+  newValues: NO_BYTES,
+};
 
-/** Encodes a batch in the columnar wire format. */
-export function encodeBatch(
-  batch: Batch,
-  wire: { number: number; lowestPending: number; now: number },
-): OperationBatch {
-  const { operations, path, numbers } = batch;
-  const writes = path === 'write';
-  const kinds = new Uint8Array(operations.length);
-  const ids = new Int64Column(operations.length);
-  const expected = new Int64Column(writes ? operations.length : 0);
-  const values = new Int64Column(writes ? operations.length : 0);
-  let deadline = wire.now;
-  for (let at = 0; at < operations.length; at++) {
-    const operation = operations[at];
-    if (operation === undefined) break;
-    const { request } = operation;
-    kinds[at] = request.kind;
-    ids.set(at, request.id);
-    if (writes) {
-      expected.set(at, request.expectedValue);
-      values.set(at, request.newValue);
+/** Calls that are sent together: reads of one consistency, or writes that go into one log entry. */
+export class Batch {
+  readonly first: Call;
+  readonly calls: Call[] = [];
+  readonly operations: Operation[] = [];
+  /** Sequence numbers of an exactly-once batch. They are kept across retries. */
+  numbers: WriteNumbers | undefined;
+  /** When it was last sent, in `performance.now()` milliseconds. */
+  sentAt = 0;
+
+  constructor(first: Call) {
+    this.first = first;
+    this.add(first);
+  }
+
+  get path(): Path {
+    return this.first.request.path;
+  }
+
+  /** Whether the servers recognize a second copy of this batch of writes. */
+  get isDeduplicated(): boolean {
+    return this.numbers !== undefined || this.first.request.requestId !== '';
+  }
+
+  /** Whether any caller still waits for the batch. */
+  get isAwaited(): boolean {
+    return this.calls.some(({ settled }) => !settled);
+  }
+
+  get fitsFormat1(): boolean {
+    return this.calls.every((call) => call.fitsFormat1);
+  }
+
+  add(call: Call): void {
+    this.calls.push(call);
+    for (const operation of call.request.operations) this.operations.push(operation);
+  }
+
+  /**
+   * Encodes the batch as rows, or as columns if that is possible and the server may not accept
+   * rows. Such a server rejects a batch of rows as empty.
+   */
+  encode(wire: {
+    number: number;
+    lowestPending: number;
+    now: number;
+    acceptsRows: boolean;
+  }): OperationBatch {
+    const { numbers } = this;
+    const rows = encodeRows(this.operations);
+    const columns = !wire.acceptsRows && this.fitsFormat1 ? columnsFromRows(rows) : undefined;
+    const { kinds, ids, expectedValues, newValues } = columns ?? NO_COLUMNS;
+    let deadline = wire.now;
+    for (const call of this.calls) deadline = Math.max(deadline, call.deadline);
+    return {
+      number: wire.number,
+      operations: columns === undefined ? rows.bytes : NO_BYTES,
+      transaction: this.first.request.transaction,
+      requestId: this.first.request.requestId,
+      kinds,
+      ids,
+      expectedValues,
+      newValues,
+      consistency: CONSISTENCY[this.path],
+      firstWriteId: numbers && {
+        sessionId: numbers.sessionId,
+        sequence: numbers.firstSequence,
+        lowestPending: wire.lowestPending,
+      },
+      timeoutMs: Math.max(1, Math.ceil(deadline - wire.now)),
+    };
+  }
+
+  /** Settles every call. Returns false if the result has the wrong length. */
+  complete(result: BatchResult): boolean {
+    const { statuses, values, ttls } = result;
+    const count = this.operations.length;
+    if (statuses.length !== count || values.length !== count * FIELD_BYTES) return false;
+    if (ttls.length !== 0 && ttls.length !== values.length) return false;
+    let at = 0;
+    for (const call of this.calls) {
+      call.complete(result, at);
+      at += call.request.operations.length;
     }
-    if (operation.deadline > deadline) deadline = operation.deadline;
+    return true;
   }
-  return {
-    number: wire.number,
-    operations: NO_BYTES,
-    transaction: false,
-    requestId: '',
-    kinds,
-    ids: ids.bytes,
-    expectedValues: expected.bytes,
-    newValues: values.bytes,
-    consistency: CONSISTENCY[path],
-    firstWriteId:
-      numbers === undefined
-        ? undefined
-        : {
-            sessionId: numbers.sessionId,
-            sequence: numbers.firstSequence,
-            lowestPending: wire.lowestPending,
-          },
-    timeoutMs: Math.max(1, Math.ceil(deadline - wire.now)),
-  };
 }
 
-/** Resolves every operation of the batch. Returns false if the result has the wrong length. */
-export function completeBatch(batch: Batch, result: BatchResult): boolean {
-  const { operations } = batch;
-  const { statuses, values } = result;
-  if (statuses.length !== operations.length) return false;
-  if (values.length !== operations.length * INT64_BYTES) return false;
-  const column = new DataView(values.buffer, values.byteOffset, values.length);
-  for (let at = 0; at < operations.length; at++) {
-    const operation = operations[at];
-    if (operation === undefined) break;
-    complete(operation, statuses[at] === DONE, column.getBigInt64(at * INT64_BYTES, true));
+export type BatchRules = {
+  readonly operationsMax: number;
+  /**
+   * Whether the servers are known to support format version 2. Otherwise the calls that need it get
+   * their own batches, so that their rejection does not affect other calls.
+   */
+  readonly supportsFormat2: boolean;
+};
+
+/** Groups consecutive calls into batches, in order. */
+export function batchesOf(calls: readonly Call[], rules: BatchRules): Batch[] {
+  const batches: Batch[] = [];
+  let batch: Batch | undefined;
+  for (const call of calls) {
+    if (batch !== undefined && mayJoin(batch, call, rules)) {
+      batch.add(call);
+    } else {
+      batch = new Batch(call);
+      batches.push(batch);
+    }
   }
-  return true;
+  return batches;
 }
 
-/** A column of int64 values, 8 bytes each, little-endian on every platform. */
-class Int64Column {
-  readonly bytes: Uint8Array;
-  readonly #view: DataView | undefined;
-
-  constructor(length: number) {
-    this.bytes = length === 0 ? NO_BYTES : new Uint8Array(length * INT64_BYTES);
-    if (length > 0) this.#view = new DataView(this.bytes.buffer);
-  }
-
-  set(at: number, value: bigint): void {
-    this.#view?.setBigInt64(at * INT64_BYTES, value, true);
-  }
+function mayJoin(batch: Batch, call: Call, rules: BatchRules): boolean {
+  const { first } = batch;
+  if (first.isAlone || call.isAlone || call.request.path !== batch.path) return false;
+  if (batch.operations.length >= rules.operationsMax) return false;
+  return rules.supportsFormat2 || first.fitsFormat1 === call.fitsFormat1;
 }

@@ -1,50 +1,40 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
-import { GET } from '../../proto/model/operation-kind.ts';
-import type { RegisterSessionResponse } from '../../proto/gen/atomic/v1/atomic.ts';
 import { peerAddress } from '../../proto/model/peer-id.ts';
-import { AtomicError, type AtomicErrorCode } from '../errors/atomic-error.ts';
-import type { Batch } from './batch.ts';
-import { callMetadata } from '../connection/call-metadata.ts';
-import type { ConnectionPool } from '../connection/connection-pool.ts';
-import { DeadlineTimer } from './deadline-timer.ts';
-import { failureOfCall, failureOfMismatch } from '../errors/failure.ts';
-import { fail, outcomeNow, type Operation } from './operation.ts';
-import { OperationQueue } from './operation-queue.ts';
+import { AtomicError, closedError, type AtomicErrorCode } from '../errors/atomic-error.ts';
 import { decide, type Attempt, type Decision, type Failure } from '../routing/retry.ts';
+import { batchesOf, type Batch } from './batch.ts';
+import type { Call } from './call.ts';
+import { CallQueue, type Budget } from './call-queue.ts';
+import { DeadlineTimer } from './deadline-timer.ts';
 import { ServerLink, type LinkOptions } from './server-link.ts';
-import type { Session } from './session.ts';
-import { WriteNumbering } from './write-numbering.ts';
+import { MESSAGE_BYTES, type Session } from './session.ts';
+import { WriteSession } from './write-session.ts';
 
 export type DispatcherOptions = Omit<LinkOptions, 'listener'> & {
   readonly exactlyOnce: boolean;
-  /** Maximum operations waiting for capacity or a leader. Further ones fail with `busy`. */
+  /** Maximum calls waiting for capacity or a server. Further ones fail with `busy`. */
   readonly operationsWaitingMax: number;
   readonly operationsPerBatchMax: number;
 };
 
-const REGISTER_TIMEOUT_MS = 2_000;
-
-const READ_PATHS = ['linearizable', 'lease', 'member'] as const;
-
 type Retry = Extract<Decision, { type: 'retry' }>;
 
 /**
- * Collects the operations of one turn of the event loop, sends them to a server in one message, and
+ * Collects the calls of one turn of the event loop, sends them to a server in one message, and
  * retries or fails them as `decide` determines.
  */
-export class Dispatcher implements Disposable {
+export class Dispatcher {
   readonly #options: DispatcherOptions;
-  readonly #pool: ConnectionPool;
   readonly #link: ServerLink;
+  readonly #writeSession: WriteSession;
   readonly #deadlines = new DeadlineTimer((now) => this.#sweep(now));
-  readonly #reads = new OperationQueue();
-  readonly #writes = new OperationQueue();
-  /** Exactly-once batches with an unknown outcome, to be resent with the same sequence numbers. */
+  readonly #reads = new CallQueue();
+  readonly #writes = new CallQueue();
+  /** Deduplicated batches with an unknown outcome, to be resent unchanged. */
   #resend: Batch[] = [];
-  #numbering: WriteNumbering | undefined;
-  #registering = false;
-  #registerFailures = 0;
+  /** Whether the group has executed a write that needs format version 2. */
+  #writesFormat2 = false;
   #flushScheduled = false;
   #pauseTimer: NodeJS.Timeout | undefined;
   #lastFailure = '';
@@ -52,24 +42,21 @@ export class Dispatcher implements Disposable {
 
   constructor(options: DispatcherOptions) {
     this.#options = options;
-    this.#pool = options.pool;
-    const flush = (): void => {
-      this.#schedule();
-    };
+    this.#writeSession = new WriteSession(options);
     this.#link = new ServerLink({
       ...options,
       listener: {
-        opened: flush,
-        writable: flush,
+        writable: () => {
+          this.#schedule();
+        },
         completed: (batch) => {
-          this.#release(batch);
+          this.#writesFormat2 ||= batch.path === 'write' && !batch.first.fitsFormat1;
+          this.#lastFailure = '';
+          this.#writeSession.release(batch);
           this.#flushAfterCallers();
         },
         failed: (batch, failure, session) => {
           this.#handle(batch, failure, session);
-        },
-        broken: (batches, failure, session) => {
-          for (const batch of batches) this.#handle(batch, failure, session);
         },
       },
     });
@@ -78,45 +65,46 @@ export class Dispatcher implements Disposable {
     });
   }
 
-  /** Peer ID of the server that currently receives operations. */
+  /** Peer ID of the server that currently receives calls. */
   get server(): string | undefined {
     return this.#link.server;
   }
 
-  /** Queues the operation for this turn's message. The operation is always settled eventually. */
-  submit(operation: Operation): void {
+  /** Queues the call for this turn's message. The call is always settled eventually. */
+  submit(call: Call): void {
     if (this.#closed) {
-      fail(operation, new AtomicError('closed', 'the client was closed'));
+      call.fail(closedError());
       return;
     }
-    if (this.#waiting() >= this.#options.operationsWaitingMax) {
-      const message = `more than ${this.#options.operationsWaitingMax} operations are waiting`;
-      fail(operation, new AtomicError('busy', message));
+    const { operationsWaitingMax } = this.#options;
+    if (this.#waiting() >= operationsWaitingMax) {
+      const cause = `more than ${operationsWaitingMax} operations are waiting`;
+      const remedy = 'make fewer concurrent calls or raise operationsWaitingMax';
+      call.fail(new AtomicError('busy', `${cause}; ${remedy}`));
       return;
     }
-    (operation.request.kind === GET ? this.#reads : this.#writes).push(operation);
-    this.#deadlines.add(operation.deadline);
+    (call.request.path === 'write' ? this.#writes : this.#reads).push(call);
+    this.#deadlines.add(call.deadline);
     this.#schedule();
   }
 
-  /** Fails all queued operations. Used when waiting for a server cannot succeed. */
+  /** Fails all queued calls. Used when waiting for a server cannot succeed. */
   failWaiting({ code, message }: AtomicError): void {
     this.#failResends(code, message);
-    for (const queue of [this.#reads, this.#writes]) {
-      for (const operation of queue.take(queue.size))
-        fail(operation, new AtomicError(code, message));
+    for (const call of [...this.#reads.takeAll(), ...this.#writes.takeAll()]) {
+      call.fail(new AtomicError(code, message));
     }
   }
 
-  [Symbol.dispose](): void {
+  /** Fails the calls in progress at once, and then releases the exactly-once session. */
+  async close(): Promise<void> {
     this.#closed = true;
     this.#deadlines[Symbol.dispose]();
     clearTimeout(this.#pauseTimer);
-    for (const operation of this.#outstanding()) {
-      const details = { outcome: outcomeNow(operation) };
-      fail(operation, new AtomicError('closed', 'the client was closed', details));
-    }
+    for (const call of this.#outstanding()) call.fail(closedError(call.outcome));
+    const { server } = this.#link;
     this.#link[Symbol.dispose]();
+    if (server !== undefined) await this.#writeSession.close(peerAddress(server));
   }
 
   /**
@@ -125,7 +113,8 @@ export class Dispatcher implements Disposable {
    */
   #onLineageChange(message: string): void {
     this.#link.abandon(message);
-    this.#numbering = undefined;
+    this.#writeSession.forget();
+    this.#writesFormat2 = false;
     this.#failResends('sessionExpired', message);
   }
 
@@ -160,133 +149,93 @@ export class Dispatcher implements Disposable {
   readonly #flush = (): void => {
     this.#flushScheduled = false;
     if (this.#closed || this.#pauseTimer !== undefined) return;
-    if (this.#waiting() === 0 && this.#resend.length === 0) return;
-    const session = this.#link.session;
-    if (session === undefined) {
-      this.#link.ensureSession();
-      return;
+    while (this.#waiting() > 0 || this.#resend.length > 0) {
+      const session = this.#link.acquire();
+      if (session === undefined) return;
+      const batches = this.#takeBatches(session);
+      if (batches.length === 0) return;
+      session.send(batches, performance.now(), this.#writeSession.numbering?.lowestPending ?? 0);
     }
-    const capacity = session.capacity();
-    if (capacity <= 0) return;
-    const batches = this.#takeBatches(capacity);
-    if (batches.length === 0) return;
-    const now = performance.now();
-    session.send(batches, now, this.#numbering?.lowestPending ?? 0);
   };
 
-  #takeBatches(capacity: number): Batch[] {
-    const batches = this.#resend.filter((batch) => this.#isAwaited(batch));
-    this.#resend = [];
-    let left = capacity - batches.reduce((sum, batch) => sum + batch.operations.length, 0);
-    const reads = this.#reads.take(Math.max(0, left));
-    left -= reads.length;
-    this.#addReads(batches, reads);
-    if (this.#writes.size > 0 && this.#mayWrite()) {
-      const writes = Math.min(left, this.#numbering?.capacity ?? left);
-      this.#addBatches(batches, this.#writes.take(Math.max(0, writes)), 'write');
+  /** Returns the batches of the next message. */
+  #takeBatches(session: Session): Batch[] {
+    const budget = { operations: session.capacity(), bytes: MESSAGE_BYTES };
+    const resends = this.#takeResends(budget);
+    const reads = batchesOf(this.#reads.take(budget).sort(byPath), {
+      operationsMax: this.#options.operationsPerBatchMax,
+      supportsFormat2: session.acceptsRows,
+    });
+    return resends.concat(reads, this.#takeWrites(budget, session));
+  }
+
+  #takeResends(budget: Budget): Batch[] {
+    this.#resend.sort((one, other) => one.first.serial - other.first.serial);
+    const batches: Batch[] = [];
+    while (budget.operations > 0 && budget.bytes > 0) {
+      const batch = this.#resend.shift();
+      if (batch === undefined) break;
+      if (!this.#isAwaited(batch)) continue;
+      batches.push(batch);
+      budget.operations -= batch.operations.length;
+      for (const { bytes } of batch.calls) budget.bytes -= bytes;
     }
     return batches;
   }
 
-  #addReads(batches: Batch[], reads: Operation[]): void {
-    const [first] = reads;
-    if (first === undefined) return;
-    if (reads.every(({ consistency }) => consistency === first.consistency)) {
-      this.#addBatches(batches, reads, first.consistency);
-      return;
+  #takeWrites(budget: Budget, session: Session): Batch[] {
+    if (this.#writes.size === 0) return [];
+    const { numbering } = this.#writeSession;
+    if (numbering !== undefined) {
+      budget.operations = Math.min(budget.operations, numbering.capacity);
+    } else if (this.#options.exactlyOnce) {
+      void this.#register(session);
+      return [];
     }
-    for (const path of READ_PATHS) {
-      const these = reads.filter(({ consistency }) => consistency === path);
-      this.#addBatches(batches, these, path);
-    }
+    const batches = batchesOf(this.#writes.take(budget), {
+      operationsMax: this.#options.operationsPerBatchMax,
+      supportsFormat2: this.#writesFormat2,
+    });
+    for (const batch of batches) batch.numbers = numbering?.take(batch.operations.length);
+    return batches;
   }
 
-  #addBatches(batches: Batch[], operations: Operation[], path: Batch['path']): void {
-    const { operationsPerBatchMax } = this.#options;
-    for (let from = 0; from < operations.length; from += operationsPerBatchMax) {
-      const part =
-        operations.length <= operationsPerBatchMax
-          ? operations
-          : operations.slice(from, from + operationsPerBatchMax);
-      const batch: Batch = { operations: part, path, sentAt: 0 };
-      const numbering = path === 'write' ? this.#numbering : undefined;
-      if (numbering === undefined) batches.push(batch);
-      else batches.push({ ...batch, numbers: numbering.take(part.length) });
-    }
-  }
-
-  /**
-   * Returns whether writes can be sent now, and starts the session registration if it is needed.
-   */
-  #mayWrite(): boolean {
-    if (!this.#options.exactlyOnce || this.#numbering !== undefined) return true;
-    if (!this.#registering) this.#register();
-    return false;
-  }
-
-  #register(): void {
-    const leader = this.#link.server;
-    const session = this.#link.session;
-    if (leader === undefined || session === undefined) return;
-    this.#registering = true;
-    const { group, guard } = this.#options;
-    const { atomic } = this.#pool.to(peerAddress(leader));
-    const until = { deadline: Date.now() + REGISTER_TIMEOUT_MS };
-    const call = atomic.registerSession(
-      {},
-      callMetadata(group, guard.seen),
-      until,
-      (error, response?: RegisterSessionResponse) => {
-        this.#registering = false;
-        if (this.#closed) return;
-        const mismatch = checkResponse();
-        if (error === null && mismatch !== undefined) {
-          this.#handleRegisterFailure(failureOfMismatch(mismatch.message), session);
-        } else if (error === null && response !== undefined) {
-          this.#registerFailures = 0;
-          this.#numbering = new WriteNumbering(response.sessionId);
-          this.#schedule();
-        } else if (error !== null) {
-          this.#handleRegisterFailure(failureOfCall(error), session);
-        }
-      },
-    );
-    const checkResponse = guard.listen(call, peerAddress(leader));
-  }
-
-  #handleRegisterFailure(failure: Failure, session: Session): void {
+  async #register(session: Session): Promise<void> {
+    if (this.#writeSession.isRegistering) return;
+    const failure = await this.#writeSession.register(session.address, session.ended);
+    if (this.#closed) return;
+    this.#schedule();
+    if (failure === undefined || session.ended.aborted) return;
     this.#lastFailure = failure.message;
-    this.#registerFailures += 1;
     // Registering twice is harmless: the server eventually evicts the unused session.
-    const attempt: Attempt = {
-      operation: 'numberedWrite',
-      failures: this.#registerFailures,
-      maybeDone: false,
-    };
+    const { failures } = this.#writeSession;
+    const attempt: Attempt = { operation: 'numberedWrite', failures, maybeDone: false };
     const decision = decide(attempt, failure, Math.random());
     if (decision.type === 'retry') {
       this.#retryWhere(decision, failure, session);
       return;
     }
-    for (const write of this.#writes.take(this.#writes.size)) {
+    for (const write of this.#writes.takeAll()) {
       const message = `cannot open an exactly-once session: ${failure.message}`;
-      fail(write, new AtomicError(decision.code, message, { reason: failure.reason }));
+      write.fail(new AtomicError(decision.code, message, { reason: failure.reason }));
     }
   }
 
   #handle(batch: Batch, failure: Failure, session: Session): void {
     this.#lastFailure = failure.message;
+    this.#schedule();
     if (!this.#isAwaited(batch) || this.#closed) return;
     const attempt = attemptOf(batch);
     const decision = decide(attempt, failure, Math.random());
-    const unknown = failure.outcome === 'unknown' && batch.numbers !== undefined;
-    for (const operation of batch.operations) {
-      operation.sent = false;
-      operation.failures = attempt.failures;
-      if (unknown) operation.maybeDone = true;
+    const isInDoubt = failure.outcome === 'unknown' && batch.isDeduplicated;
+    for (const call of batch.calls) {
+      call.sent = false;
+      call.failures = attempt.failures;
+      if (isInDoubt) call.maybeDone = true;
     }
-    if (decision.type === 'giveUp') this.#giveUp(batch, decision, failure);
-    else {
+    if (decision.type === 'giveUp') {
+      this.#giveUp(batch, decision, failure);
+    } else {
       this.#requeue(batch, decision);
       this.#retryWhere(decision, failure, session);
     }
@@ -297,10 +246,8 @@ export class Dispatcher implements Disposable {
     { outcome, code }: Extract<Decision, { type: 'giveUp' }>,
     { message, reason }: Pick<Failure, 'message' | 'reason'>,
   ): void {
-    this.#release(batch);
-    for (const operation of batch.operations) {
-      fail(operation, new AtomicError(code, message, { outcome, reason }));
-    }
+    this.#writeSession.release(batch);
+    for (const call of batch.calls) call.fail(new AtomicError(code, message, { outcome, reason }));
   }
 
   /**
@@ -309,15 +256,13 @@ export class Dispatcher implements Disposable {
    * received `notProposed`, so its operation must not be sent.
    */
   #requeue(batch: Batch, decision: Retry): void {
-    if (batch.operations.some((operation) => operation.maybeDone)) {
+    if (batch.first.maybeDone) {
       this.#resend.push(batch);
       return;
     }
-    this.#release(batch);
-    const ofThisSession = this.#numbering?.sessionId === batch.numbers?.sessionId;
-    if (decision.newSession && ofThisSession) this.#numbering = undefined;
-    const queue = batch.path === 'write' ? this.#writes : this.#reads;
-    queue.putBack(batch.operations);
+    this.#writeSession.release(batch);
+    if (decision.newSession && this.#writeSession.owns(batch)) this.#writeSession.forget();
+    (batch.path === 'write' ? this.#writes : this.#reads).putBack(batch.calls);
   }
 
   #retryWhere(decision: Retry, failure: Failure, session: Session): void {
@@ -332,7 +277,6 @@ export class Dispatcher implements Disposable {
         this.#link.leave(session);
         break;
     }
-    this.#schedule();
   }
 
   /** Pauses all sending, because the cause of one batch's backoff also affects the others. */
@@ -344,39 +288,31 @@ export class Dispatcher implements Disposable {
     }, forMs);
   }
 
-  /**
-   * Returns whether any caller still waits for the batch. If not, releases its sequence numbers.
-   */
+  /** Returns whether any caller still waits for the batch. If not, releases its numbers. */
   #isAwaited(batch: Batch): boolean {
-    if (batch.operations.some((operation) => !operation.settled)) return true;
-    this.#release(batch);
+    if (batch.isAwaited) return true;
+    this.#writeSession.release(batch);
     return false;
-  }
-
-  #release(batch: Batch): void {
-    const { numbers } = batch;
-    if (numbers === undefined || this.#numbering?.sessionId !== numbers.sessionId) return;
-    this.#numbering.release(numbers);
-    if (this.#writes.size > 0) this.#schedule();
   }
 
   #sweep(now: number): number {
     let earliest = Infinity;
-    for (const operation of this.#outstanding()) {
-      if (operation.settled) continue;
-      if (operation.deadline > now) earliest = Math.min(earliest, operation.deadline);
-      else fail(operation, this.#timeout(operation));
+    for (const call of this.#outstanding()) {
+      if (call.settled) continue;
+      if (call.deadline > now) earliest = Math.min(earliest, call.deadline);
+      else call.fail(this.#timeout(call));
     }
+    this.#reads.prune();
+    this.#writes.prune();
     // Release the sequence numbers of abandoned batches, so that they do not block later writes.
-    for (const session of this.#link.sessions) {
-      for (const batch of session.pending()) this.#isAwaited(batch);
-    }
+    this.#resend = this.#resend.filter((batch) => this.#isAwaited(batch));
+    for (const batch of this.#link.pending()) this.#isAwaited(batch);
     if (earliest === Infinity) this.#link.cancelSearch();
+    else this.#schedule();
     return earliest;
   }
 
-  #timeout(operation: Operation): AtomicError {
-    const outcome = outcomeNow(operation);
+  #timeout({ outcome }: Call): AtomicError {
     const { server } = this.#link;
     const { target, mismatch, lastError } = this.#options.finder;
     const where =
@@ -390,22 +326,26 @@ export class Dispatcher implements Disposable {
     return new AtomicError('timeout', `${where}${last}`, { outcome });
   }
 
-  *#outstanding(): Iterable<Operation> {
+  *#outstanding(): Iterable<Call> {
     yield* this.#reads;
     yield* this.#writes;
-    for (const batch of this.#resend) yield* batch.operations;
-    for (const session of this.#link.sessions) {
-      for (const batch of session.pending()) yield* batch.operations;
-    }
+    for (const batch of this.#resend) yield* batch.calls;
+    for (const batch of this.#link.pending()) yield* batch.calls;
   }
 }
 
+function byPath({ request: one }: Call, { request: other }: Call): number {
+  return one.path === other.path ? 0 : one.path.localeCompare(other.path);
+}
+
 function attemptOf(batch: Batch): Attempt {
-  const write = batch.numbers === undefined ? 'write' : 'numberedWrite';
-  const failures = Math.max(...batch.operations.map((operation) => operation.failures));
+  const write = batch.isDeduplicated ? 'numberedWrite' : 'write';
+  let failures = 0;
+  for (const call of batch.calls) failures = Math.max(failures, call.failures);
   return {
     operation: batch.path === 'write' ? write : 'read',
     failures: failures + 1,
-    maybeDone: batch.operations.some((operation) => operation.maybeDone),
+    maybeDone: batch.first.maybeDone,
+    hasRequestId: batch.first.request.requestId !== '',
   };
 }

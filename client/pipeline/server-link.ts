@@ -3,7 +3,7 @@ import type { PeerId } from '../../proto/model/ids.ts';
 import { peerAddress, samePeer } from '../../proto/model/peer-id.ts';
 import type { Batch } from './batch.ts';
 import type { ConnectionPool } from '../connection/connection-pool.ts';
-import { callMetadata } from '../connection/call-metadata.ts';
+import { callMetadata, hasOrigin } from '../connection/call-metadata.ts';
 import type { LineageGuard } from '../routing/lineage-guard.ts';
 import type { Failure } from '../routing/retry.ts';
 import type { ServerFinder } from '../routing/server-finder.ts';
@@ -11,11 +11,9 @@ import { Session } from './session.ts';
 
 /** Events of a `ServerLink`. Failed batches are reported with the session they were sent on. */
 export type LinkListener = {
-  opened: () => void;
   writable: () => void;
   completed: (batch: Batch) => void;
   failed: (batch: Batch, failure: Failure, session: Session) => void;
-  broken: (batches: readonly Batch[], failure: Failure, session: Session) => void;
 };
 
 export type LinkOptions = {
@@ -58,8 +56,9 @@ export class ServerLink implements Disposable {
     this.#options = options;
   }
 
-  /** The current session, if one is open. */
-  get session(): Session | undefined {
+  /** Returns the current session, or starts to open one. */
+  acquire(): Session | undefined {
+    this.ensureSession();
     return this.#current?.session;
   }
 
@@ -67,9 +66,9 @@ export class ServerLink implements Disposable {
     return this.#current?.peer;
   }
 
-  /** The current session and retired sessions that may still receive responses. */
-  get sessions(): Iterable<Session> {
-    return this.#sessions;
+  /** Returns the batches that await a response, also on retired sessions. */
+  *pending(): Iterable<Batch> {
+    for (const session of this.#sessions) yield* session.pending();
   }
 
   /** Starts server discovery, unless a session is open or discovery is already running. */
@@ -153,6 +152,7 @@ export class ServerLink implements Disposable {
     const metadata = callMetadata(group, guard.seen);
     const stream = pool.to(address).atomic.session(metadata);
     const session: Session = new Session(stream, {
+      address,
       operationsMax: operationsInFlightMax,
       listener: {
         completed: listener.completed,
@@ -163,7 +163,7 @@ export class ServerLink implements Disposable {
         broken: (batches, failure) => {
           this.#sessions.delete(session);
           this.leave(session);
-          listener.broken(batches, failure, session);
+          for (const batch of batches) listener.failed(batch, failure, session);
         },
       },
     });
@@ -173,12 +173,15 @@ export class ServerLink implements Disposable {
       session.distrust(mismatch.message);
       this.leave(session);
     });
+    stream.on('status', ({ metadata: trailers }) => {
+      if (hasOrigin(trailers)) checkOrigin(trailers);
+    });
     this.#sessions.add(session);
     this.#current = { peer, session };
     this.#lastPeer = peer;
     this.#startWatchdog(session, peer);
     if (finder.membersAgeMs > MEMBERS_REFRESH_MS / 2) void finder.refreshMembers(peer);
-    listener.opened();
+    listener.writable();
     return true;
   }
 

@@ -5,8 +5,9 @@ import type {
   SessionRequest,
   SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import { completeBatch, encodeBatch, type Batch } from './batch.ts';
-import { failureOfCall, failureOfDetail, type CallEnd } from '../errors/failure.ts';
+import { acceptsRows } from '../connection/call-metadata.ts';
+import type { Batch } from './batch.ts';
+import { failureOfCall, failureOfDetail, serverTooOld, type CallEnd } from '../errors/failure.ts';
 import type { Failure } from '../routing/retry.ts';
 
 /** The part of a grpc-js duplex call that a session uses. */
@@ -33,8 +34,13 @@ export type SessionListener = {
   writable: () => void;
 };
 
-/** Servers reject a message with more batches. Only very small batch sizes reach this limit. */
-const MESSAGE_BATCHES_MAX = 16_384;
+/**
+ * No calls are added to a message once it may have this many bytes. That also keeps the number of
+ * batches far below the servers' limit.
+ */
+export const MESSAGE_BYTES = 128 * 1_024;
+
+const INVALID_ARGUMENT: number = status.INVALID_ARGUMENT;
 
 /** Batch numbers are uint32 values and wrap around. */
 const NUMBER_LIMIT = 2 ** 32;
@@ -51,6 +57,8 @@ const PROTOCOL_FAILURE: Failure = {
  * Callers check `capacity()` before sending, to keep at most `operationsMax` operations in flight.
  */
 export class Session {
+  readonly address: string;
+  readonly #ended = new AbortController();
   readonly #stream: SessionStream;
   readonly #listener: SessionListener;
   readonly #operationsMax: number;
@@ -58,14 +66,16 @@ export class Session {
   #operationsInFlight = 0;
   #nextNumber = 1;
   #blocked = false;
+  #acceptsRows = false;
   #state: 'open' | 'retired' | 'ended' = 'open';
   /** The lineage mismatch for which the server's responses are rejected, if any. */
   #mismatch: string | undefined;
 
   constructor(
     stream: SessionStream,
-    options: { listener: SessionListener; operationsMax: number },
+    options: { address: string; listener: SessionListener; operationsMax: number },
   ) {
+    this.address = options.address;
     this.#stream = stream;
     this.#listener = options.listener;
     this.#operationsMax = options.operationsMax;
@@ -73,8 +83,9 @@ export class Session {
       this.#receive(response);
     });
     let isBegun = false;
-    stream.on('metadata', () => {
+    stream.on('metadata', (headers) => {
       isBegun = true;
+      this.#acceptsRows = acceptsRows(headers);
     });
     stream.on('drain', () => {
       this.#blocked = false;
@@ -85,6 +96,16 @@ export class Session {
         this.#end(failureOfCall(end, { isBegun }));
       });
     }
+  }
+
+  /** Whether the server has announced that it accepts rows. False until its headers arrive. */
+  get acceptsRows(): boolean {
+    return this.#acceptsRows;
+  }
+
+  /** Aborts when the stream has ended. */
+  get ended(): AbortSignal {
+    return this.#ended.signal;
   }
 
   /** Returns how many more operations may be sent now. */
@@ -102,7 +123,7 @@ export class Session {
   /** Returns whether all callers of the oldest pending batch have stopped waiting. */
   oldestIsAbandoned(): boolean {
     const [oldest] = this.#inFlight.values();
-    return oldest?.operations.every(({ settled }) => settled) ?? false;
+    return oldest?.isAwaited === false;
   }
 
   /** Returns the pending batches in the order in which they were sent. */
@@ -110,22 +131,19 @@ export class Session {
     return this.#inFlight.values();
   }
 
-  /** Sends the batches in messages of at most `MESSAGE_BATCHES_MAX` batches. */
+  /** Sends the batches in one message. */
   send(batches: readonly Batch[], now: number, lowestPending: number): void {
     const encoded: OperationBatch[] = [];
     for (const batch of batches) {
       const number = this.#nextNumber;
       this.#nextNumber = number + 1 === NUMBER_LIMIT ? 1 : number + 1;
       batch.sentAt = now;
-      for (const operation of batch.operations) operation.sent = true;
+      for (const call of batch.calls) call.sent = true;
       this.#inFlight.set(number, batch);
       this.#operationsInFlight += batch.operations.length;
-      encoded.push(encodeBatch(batch, { number, lowestPending, now }));
+      encoded.push(batch.encode({ number, lowestPending, now, acceptsRows: this.#acceptsRows }));
     }
-    for (let from = 0; from < encoded.length; from += MESSAGE_BATCHES_MAX) {
-      const message = { batches: encoded.slice(from, from + MESSAGE_BATCHES_MAX) };
-      if (!this.#stream.write(message)) this.#blocked = true;
-    }
+    if (!this.#stream.write({ batches: encoded })) this.#blocked = true;
   }
 
   /** Stops sending, and ends the stream once all pending batches have a response. */
@@ -175,8 +193,10 @@ export class Session {
     this.#inFlight.delete(result.number);
     this.#operationsInFlight -= batch.operations.length;
     if (result.failure !== undefined) {
-      this.#listener.failed(batch, failureOfDetail(result.failure));
-    } else if (completeBatch(batch, result)) {
+      const failure = failureOfDetail(result.failure);
+      const isOld = !this.#acceptsRows && failure.status === INVALID_ARGUMENT && !batch.fitsFormat1;
+      this.#listener.failed(batch, isOld ? serverTooOld(this.address) : failure);
+    } else if (batch.complete(result)) {
       this.#listener.completed(batch);
     } else {
       this.#listener.failed(batch, PROTOCOL_FAILURE);
@@ -189,6 +209,7 @@ export class Session {
     const pending = [...this.#inFlight.values()];
     this.#inFlight.clear();
     this.#operationsInFlight = 0;
+    this.#ended.abort();
     this.#listener.broken(pending, failure);
   }
 }

@@ -2,9 +2,10 @@ import type { WriteNumbers } from './batch.ts';
 
 /**
  * Maximum distance between the next sequence number and the lowest pending one. Servers cache the
- * results in this window and evict a session that exceeds their limit.
+ * results in this window and evict a session that exceeds their limit. It equals the default
+ * limit of operations in flight, so it delays writes only while an earlier batch is stuck.
  */
-const SEQUENCE_WINDOW = 1_024;
+const SEQUENCE_WINDOW = 8_192;
 
 /**
  * Assigns the sequence numbers of one exactly-once session, starting at 1, and tracks the pending

@@ -193,7 +193,7 @@ export class LeaderFinder implements ServerFinder {
     const { cli } = this.#pool.to(peerAddress(member));
     const onResponse = (error: ServiceError | null, response?: GetLeaderResponse): void => {
       search.open.delete(member);
-      const rejection = mismatch();
+      const rejection = mismatch(error?.metadata);
       if (rejection !== undefined) this.#recordMismatch(search, member, rejection);
       else if (response !== undefined) void this.#handleResponse(search, member, response);
       else if (error !== null && error.code !== status.CANCELLED)

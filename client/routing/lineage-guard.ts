@@ -1,6 +1,6 @@
 import type { ClientUnaryCall, Metadata } from '@grpc/grpc-js';
 import { continues, resetsOf, type Origin } from '../../proto/model/lineage-path.ts';
-import { reportedOrigin, type ReportedOrigin } from '../connection/call-metadata.ts';
+import { hasOrigin, reportedOrigin, type ReportedOrigin } from '../connection/call-metadata.ts';
 
 /** Reason for rejecting a server's responses. */
 export type LineageMismatch = {
@@ -58,14 +58,21 @@ export class LineageGuard {
 
   /**
    * Registers a call that has just started. Invoke the returned function once its response arrives.
+   * Pass it the trailers of an error, which hold the origin if the server sent no headers.
    */
-  listen(call: ClientUnaryCall, address: string): () => LineageMismatch | undefined {
+  listen(
+    call: ClientUnaryCall,
+    address: string,
+  ): (trailers?: Metadata) => LineageMismatch | undefined {
     const check = this.beginCall(address);
     let reported: Metadata | undefined;
     call.on('metadata', (metadata: Metadata) => {
       reported = metadata;
     });
-    return () => reported && check(reported);
+    return (trailers) => {
+      if (trailers !== undefined && hasOrigin(trailers)) return check(trailers);
+      return reported && check(reported);
+    };
   }
 
   #check(address: string, reported: ReportedOrigin, call: number): LineageMismatch | undefined {

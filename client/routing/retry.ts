@@ -17,12 +17,13 @@ export type Failure = {
 
 /** State of the operations whose attempt failed. */
 export type Attempt = {
-  /** `numberedWrite` is an exactly-once write, which is safe to retry with the same number. */
+  /** `numberedWrite` is a write with a sequence number or a request ID, so it is safe to resend. */
   readonly operation: 'read' | 'write' | 'numberedWrite';
   /** Number of failed attempts, including this one. */
   readonly failures: number;
   /** Whether an attempt before this one may have taken effect. */
   readonly maybeDone: boolean;
+  readonly hasRequestId?: boolean;
 };
 
 /** Action after a failed attempt. Retries always stop at the caller's deadline. */
@@ -52,6 +53,7 @@ const PERMANENT: ReadonlySet<number> = new Set([
 const BUSY: number = status.RESOURCE_EXHAUSTED;
 
 export const SESSION_EXPIRED = 'SESSION_EXPIRED';
+export const UPGRADE_PENDING = 'UPGRADE_PENDING';
 
 /** An operation fails after this many failed attempts, even before its deadline. */
 export const FAILURES_MAX = 1_000;
@@ -74,7 +76,8 @@ export function decide(attempt: Attempt, failure: Failure, random: number): Deci
     const code = failure.connectionLost === true ? 'connectionLost' : 'lostLeadership';
     return { type: 'giveUp', code, outcome };
   }
-  if (PERMANENT.has(failure.status)) return { type: 'giveUp', code: 'rejected', outcome };
+  const code = rejectionOf(attempt, failure);
+  if (code !== undefined) return { type: 'giveUp', code, outcome };
   if (attempt.failures >= FAILURES_MAX) return { type: 'giveUp', code: 'timeout', outcome };
   return retry(attempt, failure, random);
 }
@@ -83,6 +86,15 @@ export function decide(attempt: Attempt, failure: Failure, random: number): Deci
 export function backoffMs(failures: number, random: number): number {
   const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(failures, 20));
   return ceiling / 2 + (ceiling / 2) * random;
+}
+
+/** Returns the error code if a retry is unlikely to succeed before the deadline. */
+function rejectionOf(attempt: Attempt, failure: Failure): AtomicErrorCode | undefined {
+  if (failure.reason === UPGRADE_PENDING) return 'upgradePending';
+  if (failure.reason === 'REQUEST_ID_REUSED') return 'requestIdReused';
+  // The request table frees space only as IDs expire, and a backoff would delay all other calls.
+  if (failure.reason === 'ENOSPC' && attempt.hasRequestId === true) return 'busy';
+  return PERMANENT.has(failure.status) ? 'rejected' : undefined;
 }
 
 function retry(attempt: Attempt, failure: Failure, random: number): Decision {

@@ -3,7 +3,7 @@ import type { AtomicClient } from '../atomic-client.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { HistoryRecorder, type History, type RegisterCall, type HistoryResult } from './history.ts';
 import { Latencies, type LatencySummary } from './latencies.ts';
-import type { CompareExchangeResult } from '../pipeline/operation.ts';
+import type { CompareExchangeResult } from '../api/types.ts';
 
 export type LoadKind = 'get' | 'exchange' | 'cas';
 

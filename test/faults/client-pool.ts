@@ -1,5 +1,5 @@
 import { connect, type AtomicClient } from '../../client/atomic-client.ts';
-import type { ReadConsistency } from '../../client/pipeline/operation.ts';
+import type { ReadConsistency } from '../../client/api/types.ts';
 import type { LoadTarget } from '../../client/testing/load.ts';
 
 const CLIENTS = 4;
@@ -31,7 +31,7 @@ export class ClientPool implements LoadTarget, AsyncDisposable {
     this.#consistency = consistency;
     this.#sticky = connect({ servers, ...STICKY });
     const others = Array.from({ length: CLIENTS - 1 }, () =>
-      connect({ servers, timeoutMs: TIMEOUT_MS }),
+      connect({ servers, timeoutMs: TIMEOUT_MS, exactlyOnce: false }),
     );
     const numbering = { exactlyOnce: true, timeoutMs: EXACTLY_ONCE_TIMEOUT_MS };
     this.#clients = [connect({ servers, ...numbering }), ...others];

@@ -14,13 +14,19 @@ import {
   OutcomeDetail_Outcome,
   type BackupResponse,
   BatchResult,
+  type CloseSessionRequest,
+  type ListRequest,
+  ListResponse,
   type OperationBatch,
   type SessionRequest,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
-import { grpcErrorOf } from '../../server/atomic/grpc/failure.ts';
+import { grpcErrorOf, invalid } from '../../server/atomic/grpc/failure.ts';
 import { OriginMetadata } from '../../server/atomic/grpc/origin.ts';
+import { FakeState } from './fake-state.ts';
+
+export { FakeState };
 
 /** How the server handles one batch. */
 export type Reply =
@@ -45,41 +51,9 @@ export type FakeServerOptions = {
   readonly state?: FakeState;
   /** Origin reported in response metadata. Default: none, like an older server version. */
   readonly origin?: Partial<ReportedOrigin>;
+  /** Version 1 accepts only batches of columns, and lacks List and CloseSession. Default: 2. */
+  readonly apiVersion?: 1 | 2;
 };
-
-/** Replicated state of a fake group: the counters and the cached results of exactly-once writes. */
-export class FakeState {
-  readonly values = new Map<bigint, bigint>();
-  readonly results = new Map<string, { statuses: Uint8Array; values: Uint8Array }>();
-  readonly sessions = new Set<number>();
-  nextSession = 1;
-
-  apply(batch: OperationBatch): { statuses: Uint8Array; values: Uint8Array } {
-    const id = batch.firstWriteId;
-    const key = id === undefined ? undefined : `${id.sessionId}/${id.sequence}`;
-    const stored = key === undefined ? undefined : this.results.get(key);
-    if (stored !== undefined) return stored;
-    const result = this.#execute(batch);
-    if (key !== undefined) this.results.set(key, result);
-    return result;
-  }
-
-  #execute(batch: OperationBatch): { statuses: Uint8Array; values: Uint8Array } {
-    const { kinds } = batch;
-    const statuses = new Uint8Array(kinds.length);
-    const values = new Uint8Array(kinds.length * 8);
-    const column = new DataView(values.buffer);
-    for (const [at, kind] of kinds.entries()) {
-      const id = int64At(batch.ids, at);
-      const old = this.values.get(id) ?? 0n;
-      column.setBigInt64(at * 8, old, true);
-      const matches = kind !== 3 || int64At(batch.expectedValues, at) === old;
-      statuses[at] = matches ? 1 : 2;
-      if (kind !== 1 && matches) this.values.set(id, int64At(batch.newValues, at));
-    }
-    return { statuses, values };
-  }
-}
 
 /** A scriptable gRPC server with the atomic, maintenance and CLI services. */
 export class FakeAtomicServer implements AsyncDisposable {
@@ -106,6 +80,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     incarnation: this.address,
     ...this.origin,
   }));
+  readonly #apiVersion: 1 | 2;
   readonly #server: Server;
   readonly #streams = new Set<ServerDuplexStream<SessionRequest, SessionResponse>>();
 
@@ -116,6 +91,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.leader = options.leader ?? (() => this.peerId);
     this.peers = options.peers ?? (() => [this.peerId]);
     this.origin = options.origin ?? {};
+    this.#apiVersion = options.apiVersion ?? 2;
     this.#server = new Server();
     this.#addServices();
   }
@@ -165,6 +141,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     const unary = { get: unimplemented, exchange: unimplemented, compareExchange: unimplemented };
     this.#server.addService(AtomicServiceService, {
       ...unary,
+      ...(this.#apiVersion === 2 && this.#version2Methods()),
       session: (stream: ServerDuplexStream<SessionRequest, SessionResponse>) => {
         this.#serve(stream);
       },
@@ -199,6 +176,40 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.#server.addService(CliServiceService, services);
   }
 
+  #version2Methods(): UntypedServiceImplementation {
+    return {
+      closeSession: (
+        call: ServerUnaryCall<CloseSessionRequest, object>,
+        done: sendUnaryData<object>,
+      ) => {
+        this.state.sessions.delete(call.request.sessionId);
+        done(null, {});
+      },
+      list: (
+        call: ServerUnaryCall<ListRequest, ListResponse>,
+        done: sendUnaryData<ListResponse>,
+      ) => {
+        this.#sendOrigin(call);
+        if (/^\d*$/.test(call.request.pageToken)) done(null, this.#page(call.request));
+        else done(grpcErrorOf(invalid('page_token: is not valid')));
+      },
+    };
+  }
+
+  #page({ prefix, pageToken, pageSize }: ListRequest): ListResponse {
+    const { values, ttls } = this.state;
+    const from = Number(pageToken);
+    const to = from + (pageSize || 100);
+    const counters = [...values].slice(from, to).map(([key, value]) => {
+      const ttlMs = ttls.get(key);
+      return { name: String(key), value, ttl: ttlMs === undefined ? undefined : durationOf(ttlMs) };
+    });
+    return ListResponse.create({
+      counters: counters.filter(({ name }) => name.startsWith(prefix)),
+      nextPageToken: to < values.size ? String(to) : '',
+    });
+  }
+
   #admin(method: (typeof ADMIN_METHODS)[number]): handleUnaryCall<unknown, unknown> {
     return (call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>) => {
       this.#sendOrigin(call);
@@ -223,18 +234,28 @@ export class FakeAtomicServer implements AsyncDisposable {
     };
   }
 
-  /** Sends the origin metadata, unless the fake simulates an older server version. */
+  #headers(): Metadata {
+    const hasOrigin = this.origin.lineage !== undefined;
+    const headers = hasOrigin ? this.#originMetadata.current().clone() : new Metadata();
+    if (this.#apiVersion === 2) headers.set('atomic-api-version', '2');
+    else headers.remove('atomic-api-version');
+    return headers;
+  }
+
   #sendOrigin(call: CallWithMetadata): void {
-    if (this.origin.lineage !== undefined) call.sendMetadata(this.#originMetadata.current());
+    call.sendMetadata(this.#headers());
   }
 
   #serve(stream: ServerDuplexStream<SessionRequest, SessionResponse>): void {
-    this.#sendOrigin(stream);
-    const rejection = this.rejectsOtherLineages
+    const isChecked = this.rejectsOtherLineages && this.origin.lineage !== undefined;
+    const rejection = isChecked
       ? this.#originMetadata.checkCaller(stream.metadata, true)
       : undefined;
-    if (this.origin.lineage !== undefined && rejection !== undefined) {
-      stream.emit('error', grpcErrorOf(rejection));
+    if (rejection === undefined || this.#apiVersion === 1) this.#sendOrigin(stream);
+    if (rejection !== undefined) {
+      const error = grpcErrorOf(rejection);
+      if (this.#apiVersion === 2) error.metadata.merge(this.#headers());
+      stream.emit('error', error);
       return;
     }
     this.sessionsOpened += 1;
@@ -243,7 +264,8 @@ export class FakeAtomicServer implements AsyncDisposable {
       this.messages.push(message);
       const results: BatchResult[] = [];
       for (const batch of message.batches) {
-        const reply = this.script(batch);
+        const isUnreadable = this.#apiVersion === 1 && batch.kinds.length === 0;
+        const reply = isUnreadable ? EMPTY_BATCH : this.script(batch);
         if (reply.type === 'break' || reply.type === 'applyThenBreak') {
           if (reply.type === 'applyThenBreak') this.state.apply(batch);
           stream.emit('error', BROKEN);
@@ -289,6 +311,12 @@ export type AdminReply =
 
 /** A stream error without an outcome trailer, as a proxy would send. */
 const BROKEN = { code: status.UNAVAILABLE, details: 'connection dropped' };
+
+const EMPTY_BATCH = notProposed({
+  status: status.INVALID_ARGUMENT,
+  reason: 'EINVAL',
+  message: 'kinds: the batch is empty',
+});
 
 const STATUS: Omit<
   GetStatusResponse,
@@ -338,6 +366,11 @@ export function notProposed(failure: Partial<OutcomeDetail>): Reply {
   return { type: 'fail', failure: { outcome, status: status.FAILED_PRECONDITION, ...failure } };
 }
 
+function durationOf(milliseconds: number) {
+  const seconds = BigInt(Math.floor(milliseconds / 1_000));
+  return { seconds, nanos: (milliseconds % 1_000) * 1_000_000 };
+}
+
 function unimplemented(_call: unknown, done: sendUnaryData<never>): void {
   done({ code: status.UNIMPLEMENTED, details: 'the fake server supports only Session streams' });
 }
@@ -369,8 +402,4 @@ function detailOf(detail: Partial<OutcomeDetail>): OutcomeDetail {
     leader: undefined,
     ...detail,
   };
-}
-
-function int64At(column: Uint8Array, at: number): bigint {
-  return new DataView(column.buffer, column.byteOffset).getBigInt64(at * 8, true);
 }

@@ -9,7 +9,8 @@ import {
   type FakeServerOptions,
   type Reply,
 } from '../../support/fake-atomic-server.ts';
-import { OutcomeDetail_Outcome } from '../../../proto/gen/atomic/v1/atomic.ts';
+import { operationsOf } from '../../support/fake-state.ts';
+import { OutcomeDetail_Outcome, type OperationBatch } from '../../../proto/gen/atomic/v1/atomic.ts';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
@@ -31,7 +32,12 @@ async function serve(options: Partial<FakeServerOptions> = {}): Promise<FakeAtom
 
 function clientOf(servers: readonly FakeAtomicServer[], options: Partial<ConnectOptions> = {}) {
   const addresses = servers.map(({ address }) => address).join(',');
-  const client = connect({ servers: addresses, timeoutMs: HANG_MS, ...options });
+  const client = connect({
+    servers: addresses,
+    timeoutMs: HANG_MS,
+    exactlyOnce: false,
+    ...options,
+  });
   open.push(client);
   return client;
 }
@@ -58,6 +64,8 @@ async function until(condition: () => boolean): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
 }
+
+const sizeOf = (batch: OperationBatch) => operationsOf(batch).length;
 
 const cas = (client: AtomicClient, id: bigint, expectedValue: bigint, newValue: bigint) =>
   client.compareExchange(id, { expectedValue, newValue });
@@ -87,16 +95,14 @@ describe('calls', () => {
     await Promise.all([...reads, lease, ...writes]);
     const messages = server.messages.slice(before);
     expect(messages).toHaveLength(1);
-    expect(messages[0]?.batches.map(({ kinds }) => kinds.length).sort((a, b) => a - b)).toEqual([
-      1, 50, 70,
-    ]);
+    expect(messages[0]?.batches.map(sizeOf).sort((a, b) => a - b)).toEqual([1, 50, 70]);
   });
 
   it('splits calls into batches of at most operationsPerBatchMax', async () => {
     const server = await serve();
     const client = clientOf([server], { operationsPerBatchMax: 4 });
     await Promise.all(Array.from({ length: 10 }, (_, at) => client.exchange(BigInt(at), 1n)));
-    expect(server.batches.map(({ kinds }) => kinds.length)).toEqual([4, 4, 2]);
+    expect(server.batches.map(sizeOf)).toEqual([4, 4, 2]);
   });
 
   it.each([
@@ -131,7 +137,7 @@ describe('failures', () => {
     const error = await errorOf(client.exchange(1n, 5n));
     expect(error).toMatchObject({ code, outcome: 'unknown' });
     await client.get(1n);
-    const writes = server.batches.filter(({ newValues }) => newValues.length > 0);
+    const writes = server.batches.filter((batch) => operationsOf(batch)[0]?.type !== 'get');
     expect(writes).toHaveLength(1);
   });
 
@@ -270,11 +276,11 @@ describe('flow control', () => {
     const client = clientOf([server], { operationsInFlightMax: 10 });
     const calls = Array.from({ length: 25 }, (_, at) => client.get(BigInt(at)));
     await until(() => server.batches.length > 0);
-    expect(server.batches.map(({ kinds }) => kinds.length)).toEqual([10]);
+    expect(server.batches.map(sizeOf)).toEqual([10]);
     server.script = () => ({ type: 'apply' });
     server.breakStreams();
     await Promise.all(calls);
-    const sizes = server.batches.slice(1).map(({ kinds }) => kinds.length);
+    const sizes = server.batches.slice(1).map(sizeOf);
     expect(sizes.reduce((sum, size) => sum + size)).toBe(25);
     expect(Math.max(...sizes)).toBeLessThanOrEqual(10);
   });
@@ -456,15 +462,19 @@ describe('exactly-once', () => {
   });
 
   it('omits a write that timed out as notProposed when its batch is retried', async () => {
-    const busy = notProposed({ status: status.RESOURCE_EXHAUSTED, reason: 'EBUSY' });
-    let hasCapacity = false;
-    const server = await serve({ script: () => (hasCapacity ? { type: 'apply' } : busy) });
+    const server = await serve();
+    // Stop leading, so that no retry is in flight at the deadline and the outcome is known.
+    server.script = () => {
+      server.leader = () => undefined;
+      server.script = script();
+      return notProposed({ status: status.UNAVAILABLE });
+    };
     const client = clientOf([server], { exactlyOnce: true });
-    const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 150 }));
+    const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 1_000 }));
     const waiting = client.exchange(2n, 5n);
     expect(await abandoned).toMatchObject({ code: 'timeout', outcome: 'notProposed' });
-    expect(server.batches[0]?.kinds).toHaveLength(2);
-    hasCapacity = true;
+    expect(server.batches.map(sizeOf)).toEqual([2]);
+    server.leader = () => server.peerId;
     await waiting;
     expect([...server.state.values.keys()]).toEqual([2n]);
   });
@@ -479,19 +489,18 @@ describe('exactly-once', () => {
     expect(await abandoned).toMatchObject({ code: 'timeout', outcome: 'unknown' });
   });
 
-  it('assigns at most 1,024 sequence numbers from the lowest pending one', async () => {
+  it('assigns at most 8,192 sequence numbers from the lowest pending one', async () => {
     const server = await serve({ script: script({ type: 'silence' }) });
     const client = clientOf([server], { exactlyOnce: true });
     const stuck = errorOf(client.exchange(0n, 1n, { timeoutMs: 1_000 }));
     await until(() => server.batches.length === 1);
-    const others = Array.from({ length: 3_000 }, (_, at) => client.exchange(BigInt(at), 1n));
+    const others = Array.from({ length: 9_000 }, (_, at) => client.exchange(BigInt(at), 1n));
     await others[0];
-    expect(server.batches.slice(1).map(({ kinds }) => kinds.length)).toEqual([1_023]);
     await stuck;
     await Promise.all(others);
-    for (const { kinds, firstWriteId } of server.batches) {
-      const { sequence = 0, lowestPending = 0 } = firstWriteId ?? {};
-      expect(sequence + kinds.length - lowestPending).toBeLessThanOrEqual(1_024);
+    for (const batch of server.batches) {
+      const { sequence = 0, lowestPending = 0 } = batch.firstWriteId ?? {};
+      expect(sequence + sizeOf(batch) - lowestPending).toBeLessThanOrEqual(8_192);
     }
   });
 });

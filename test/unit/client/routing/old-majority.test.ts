@@ -24,7 +24,12 @@ async function serve(options: Partial<FakeServerOptions> = {}): Promise<FakeAtom
 
 function clientOf(servers: readonly FakeAtomicServer[], options: Partial<ConnectOptions> = {}) {
   const addresses = servers.map(({ address }) => address).join(',');
-  const client = connect({ servers: addresses, timeoutMs: HANG_MS, ...options });
+  const client = connect({
+    servers: addresses,
+    timeoutMs: HANG_MS,
+    exactlyOnce: false,
+    ...options,
+  });
   open.push(client);
   return client;
 }

@@ -1,0 +1,49 @@
+import { AtomicError } from '../errors/atomic-error.ts';
+
+/** Names that callers may know from other libraries, in lower case, and our name for each. */
+const SYNONYMS = new Map(
+  Object.entries({
+    ttlMs: ['ex', 'px', 'expire', 'expires', 'expiresin', 'expiry', 'ttlseconds', 'windowms'],
+    max: ['maximum', 'maxvalue', 'limit'],
+    min: ['minimum', 'minvalue'],
+    ifAbsent: ['nx', 'ifnotexists'],
+    expectedValue: ['expected'],
+    requestId: ['idempotencykey'],
+    timeoutMs: ['timeout', 'deadline'],
+    key: ['name', 'id'],
+    delta: ['amount', 'by', 'value'],
+    servers: ['server', 'address', 'host', 'url'],
+  }).flatMap(([name, synonyms]) => synonyms.map((synonym) => [synonym, name])),
+);
+
+/** Returns the error for an invalid argument. `text` gives the cause and the remedy. */
+export function invalidArgument(field: string, text: string): AtomicError {
+  return new AtomicError('invalidArgument', `${field}: ${text}`);
+}
+
+/** Returns the type of a value for an error message. */
+export function typeName(value: unknown): string {
+  return value === null ? 'null' : typeof value;
+}
+
+/**
+ * Rejects unknown properties, because ignoring a misspelled bound or TTL would corrupt data.
+ *
+ * @param what - the name of the argument, for the error message.
+ * @throws AtomicError `invalidArgument`
+ */
+export function checkNames(what: string, given: unknown, known: ReadonlySet<string>): void {
+  if (typeof given !== 'object' || given === null) {
+    throw invalidArgument(what, `expected an object, got ${typeName(given)}`);
+  }
+  for (const name in given) {
+    if (!known.has(name)) throw invalidArgument(name, `unknown in ${what}; ${remedy(name, known)}`);
+  }
+}
+
+function remedy(name: string, known: ReadonlySet<string>): string {
+  const names = [...known];
+  const plain = name.toLowerCase().replaceAll(/[_-]/g, '');
+  const meant = names.find((one) => one.toLowerCase() === plain || one === SYNONYMS.get(plain));
+  return meant === undefined ? `use one of ${names.join(', ')}` : `use ${meant}`;
+}

@@ -1,0 +1,214 @@
+import { describe, expect, it } from '@jest/globals';
+import { status } from '@grpc/grpc-js';
+import { connect, type AtomicClient } from '../../../client/index.ts';
+import { INT64_MAX } from '../../../proto/counters/operation.ts';
+import { notProposed } from '../../support/fake-atomic-server.ts';
+import { errorOf, fakeGroup, script } from '../../support/fake-group.ts';
+import { operationsOf } from '../../support/fake-state.ts';
+
+const { serve, clientOf } = fakeGroup(23_300);
+
+/** Passes a value that the types forbid, as a JavaScript caller can. */
+const untyped = (value: unknown) => value as never;
+
+describe('operations', () => {
+  it('adds within bounds and reports the state after the call', async () => {
+    const client = clientOf([await serve()]);
+    const state = { exists: true, ttlMs: undefined };
+    expect(await client.add('views')).toEqual({ ...state, value: 1n, applied: true });
+    expect(await client.add('views', 4, { max: 5 })).toMatchObject({ value: 5n, applied: true });
+    expect(await client.add('views', 1n, { max: 5n })).toMatchObject({ value: 5n, applied: false });
+    expect(await client.add('stock', -1, { min: 0 })).toMatchObject({ exists: false, value: 0n });
+    expect(await client.add('window', 1, { ttl: 500 })).toMatchObject({ ttlMs: 500 });
+  });
+
+  it('creates, looks up, expires and deletes a key', async () => {
+    const client = clientOf([await serve()]);
+    expect(await client.lookup(7n)).toEqual({ value: 0n, exists: false, ttlMs: undefined });
+    expect(await client.create('7', 3, { ttlMs: 900 })).toEqual({ created: true, value: 3n });
+    expect(await client.create(7n, 9)).toEqual({ created: false, value: 3n });
+    expect(await client.lookup('7')).toEqual({ value: 3n, exists: true, ttlMs: 900 });
+    expect(await client.expire(7n, 50)).toEqual({ value: 3n, exists: true, ttlMs: 50 });
+    expect(await client.expire(7n, undefined)).toMatchObject({ ttlMs: undefined });
+    expect(await client.delete(7n, { expectedValue: 4 })).toMatchObject({ applied: false });
+    expect(await client.delete(7n)).toEqual({ applied: true, existed: true, oldValue: 3n });
+  });
+
+  it('identifies the operation that cancels a transaction', async () => {
+    const client = clientOf([await serve()]);
+    const charge = () =>
+      client.transaction([
+        { type: 'add', key: 'user', max: 5 },
+        { type: 'add', key: 'tenant', delta: 2, max: 3 },
+      ]);
+    expect(await charge()).toMatchObject({ applied: true, failedIndex: undefined });
+    const { applied, failedIndex, results } = await charge();
+    expect([applied, failedIndex, results[0].value, results[1].value]).toEqual([false, 1, 1n, 2n]);
+  });
+
+  it('lists all pages, including empty ones', async () => {
+    const client = clientOf([await serve()]);
+    await Promise.all(
+      ['a1', 'b1', 'b2', 'b3', 'a2'].map((key) => client.add(key, 2, { ttl: 1_500 })),
+    );
+    const counters = [];
+    for await (const counter of client.list({ prefix: 'a', pageSize: 2 })) counters.push(counter);
+    expect(counters).toEqual(['a1', 'a2'].map((name) => ({ name, value: 2n, ttlMs: 1_500 })));
+    expect(await errorOf(client.listPage({ pageToken: 'x' }))).toMatchObject({ code: 'rejected' });
+  });
+
+  it('keeps the order of writes that are not awaited', async () => {
+    const client = clientOf([await serve()]);
+    const calls = [
+      client.exchange(1n, 10),
+      client.add(1n),
+      client.transaction([{ type: 'add', key: 1n }]),
+      client.add(1n, 1, { requestId: 'a' }),
+    ];
+    expect(await client.exchange(1n, 0)).toBe(13n);
+    await Promise.all(calls);
+  });
+
+  it('fails only the call that overflows or does not fit in memory', async () => {
+    const server = await serve();
+    const client = clientOf([server]);
+    await client.create('full', INT64_MAX);
+    server.state.keysMax = 1;
+    const errors = [errorOf(client.add('full')), errorOf(client.add('new'))];
+    expect(await client.add('full', -1)).toMatchObject({ applied: true });
+    expect(await Promise.all(errors)).toMatchObject([
+      { code: 'overflow', outcome: 'notProposed' },
+      { code: 'memoryFull', outcome: 'notProposed' },
+    ]);
+    expect(server.batches).toHaveLength(2);
+    const error = await errorOf(
+      client.transaction([
+        { type: 'get', key: 'full' },
+        { type: 'add', key: 'new' },
+      ]),
+    );
+    expect(error.message).toMatch(/^operations\[1\]: the new key "new" .* delete keys/);
+  });
+
+  it('limits the size of a message', async () => {
+    const server = await serve();
+    const client = clientOf([server]);
+    await Promise.all(Array.from({ length: 2_000 }, () => client.add('k'.repeat(512))));
+    for (const { batches } of server.messages) {
+      const bytes = batches.reduce((sum, { operations }) => sum + operations.length, 0);
+      expect(bytes).toBeLessThan(200_000);
+    }
+  });
+});
+
+describe('request IDs', () => {
+  it('make a write safe to resend without a session', async () => {
+    const server = await serve({ script: script({ type: 'applyThenBreak' }) });
+    const client = clientOf([server], { exactlyOnce: false });
+    expect(await client.add('a', 1, { requestId: 'one' })).toMatchObject({ value: 1n });
+    expect(server.batches.map(({ requestId }) => requestId)).toEqual(['one', 'one']);
+  });
+
+  it.each([
+    ['REQUEST_ID_REUSED', status.INVALID_ARGUMENT, 'requestIdReused'],
+    ['ENOSPC', status.RESOURCE_EXHAUSTED, 'busy'],
+  ])('fail only their own call with %s', async (reason, failed, code) => {
+    const server = await serve({ script: script(notProposed({ status: failed, reason })) });
+    const client = clientOf([server]);
+    const error = errorOf(client.add('a', 1, { requestId: 'one' }));
+    expect(await client.add('a')).toMatchObject({ value: 1n });
+    expect(await error).toMatchObject({ code, outcome: 'notProposed' });
+  });
+});
+
+describe('invalid arguments', () => {
+  it.each<[string, (client: AtomicClient) => Promise<unknown>]>([
+    ['key: is empty', (client) => client.add('')],
+    ['key: has 513 bytes', (client) => client.get('k'.repeat(513))],
+    ['key: expected a string or a bigint', (client) => client.get(untyped(7))],
+    ['delta: 0.5 is not a safe integer', (client) => client.add('a', 0.5)],
+    ['delta: 9007199254740992 is not a safe', (client) => client.add('a', 2 ** 53)],
+    ['use add(key, 1, options)', (client) => client.add('a', untyped({ max: 1 }))],
+    ['min: 2 is greater than max', (client) => client.add('a', 1, { min: 2, max: 1 })],
+    ['max: expected a bigint or an', (client) => client.add('a', 1, untyped({ max: null }))],
+    ['limit: unknown in options; use max', (client) => client.add('a', 1, untyped({ limit: 1 }))],
+    ['use requestId', (client) => client.add('a', 1, untyped({ request_id: 'x' }))],
+    ['max: unknown in options', (client) => client.exchange('a', 1, untyped({ max: 1 }))],
+    ['options: expected an object', (client) => client.add('a', 1, untyped(1_000))],
+    ['ttlMs: 0 ms is not valid', (client) => client.expire('a', 0)],
+    ['ttl: expected a number of milli', (client) => client.add('a', 1, untyped({ ttl: '1s' }))],
+    ['use only one', (client) => client.add('a', 1, { ttl: 1, ttlMs: 1 })],
+    ['ifAbsent: expected a boolean', (client) => client.exchange('a', 1, untyped({ ifAbsent: 1 }))],
+    ['requestId: is empty', (client) => client.delete('a', { requestId: '' })],
+    ['requestId: has 66 bytes', (client) => client.delete('a', { requestId: 'é'.repeat(33) })],
+    ['consistency: got stale', (client) => client.get('a', untyped({ consistency: 'stale' }))],
+    ['signal: expected an AbortSignal', (client) => client.get('a', untyped({ signal: {} }))],
+    ['operations: has 0 elements', (client) => client.transaction([])],
+    ['operations[0].type: got undefined', (client) => client.transaction([untyped(null)])],
+    [
+      'operations[0].maximum: unknown',
+      (client) => client.transaction([untyped({ type: 'add', key: 'a', maximum: 1 })]),
+    ],
+    ['pageSize: expected a positive', (client) => client.listPage({ pageSize: 1_001 })],
+  ])('rejects the call alone: %s', async (message, call) => {
+    const server = await serve();
+    const client = clientOf([server]);
+    const [error] = await Promise.all([errorOf(call(client)), client.add('other')]);
+    expect(error).toMatchObject({ code: 'invalidArgument', outcome: 'notProposed' });
+    expect(error.message).toContain(message);
+    expect(server.batches.flatMap(operationsOf)).toHaveLength(1);
+  });
+
+  it('rejects an unknown option of the client', () => {
+    expect(() => connect(untyped({ servers: 'a:1', timeout: 5 }))).toThrow('use timeoutMs');
+  });
+});
+
+describe('a group that is not upgraded', () => {
+  it('serves the old operations and rejects the new ones at an old server', async () => {
+    const client = clientOf([await serve({ apiVersion: 1 })]);
+    const first = client.exchange('1', 5);
+    const errors = [
+      client.add(1n),
+      client.get('name'),
+      client.lookup(1n),
+      client.exchange(1n, 6, { requestId: 'one' }),
+      client.exchange(1n, 6, { ttlMs: 6 }),
+      client.transaction([{ type: 'exchange', key: 1n, value: 6 }]),
+      client.listPage(),
+    ].map(errorOf);
+    expect(await Promise.all([first, client.exchange(1n, 7), client.get(2n)])).toEqual([
+      0n,
+      5n,
+      0n,
+    ]);
+    for (const error of await Promise.all(errors)) {
+      expect(error).toMatchObject({ code: 'upgradePending', reason: 'UPGRADE_PENDING' });
+      expect(error.message).toContain('upgrade all members');
+    }
+  });
+
+  it('keeps the old operations out of batches that a new server rejects', async () => {
+    const server = await serve({
+      script: (batch) =>
+        operationsOf(batch).some(({ type }) => type === 'add')
+          ? notProposed({ reason: 'UPGRADE_PENDING' })
+          : { type: 'apply' },
+    });
+    const client = clientOf([server]);
+    await client.exchange(1n, 1);
+    const calls = [client.exchange(1n, 2), errorOf(client.add(1n)), client.exchange(1n, 3)];
+    expect(await Promise.all(calls)).toMatchObject([1n, { code: 'upgradePending' }, 2n]);
+  });
+});
+
+describe('the exactly-once session', () => {
+  it('is used by default and released on close', async () => {
+    const server = await serve({ script: script({ type: 'applyThenBreak' }) });
+    const client = clientOf([server]);
+    expect(await client.add('a')).toMatchObject({ value: 1n });
+    expect(server.state.sessions.size).toBe(1);
+    await client.close();
+    expect(server.state.sessions.size).toBe(0);
+  });
+});
