@@ -1,0 +1,199 @@
+import { Buffer } from 'node:buffer';
+import process from 'node:process';
+import { status, Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
+import {
+  REQUEST_ID_BYTES_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+} from '../../../proto/counters/operation.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { RowError, parseRows } from '../../../proto/counters/row-reader.ts';
+import {
+  ForwardedCall_Kind,
+  type ForwardRequest,
+  type ForwardResponse,
+  type ForwardedCall,
+  type ForwardedResult,
+  type ForwardingServiceServer,
+} from '../../../proto/gen/atomic/v1/forwarding.ts';
+import type { NodeApi } from '../../raft/index.ts';
+import { consistencyOf } from '../grpc/session.ts';
+import { detailOf, invalid, notProposed, type Failure } from '../grpc/failure.ts';
+import type { AtomicServiceCore } from '../service/service-core.ts';
+import type { WriteBatch } from '../state/write-batch.ts';
+import type { WriteId } from '../state/write-id.ts';
+import { checkForwarder, type LeaderService } from './transport.ts';
+import type { PeerAccess } from './wire.ts';
+
+/** The part of a group that executes forwarded calls. */
+export type ForwardedGroup = {
+  readonly node: Pick<NodeApi<unknown>, 'origin'>;
+  /** The local service, not the router, so that a call takes at most one hop. */
+  readonly service: LeaderService & Pick<AtomicServiceCore, 'clock'>;
+};
+
+type ForwardCall = ServerDuplexStream<ForwardRequest, ForwardResponse>;
+
+const NO_BYTES = new Uint8Array(0);
+const NO_COLUMNS: ResultColumns = { statuses: NO_BYTES, values: NO_BYTES, ttls: NO_BYTES };
+
+/** Serves atomic.v1.ForwardingService for the groups of one server. */
+export class ForwardingService {
+  readonly handlers: ForwardingServiceServer;
+  readonly #streams = new Set<ForwardStream>();
+  #isClosed = false;
+
+  constructor(groups: ReadonlyMap<string, ForwardedGroup>, access: Pick<PeerAccess, 'check'>) {
+    this.handlers = {
+      forward: (call) => {
+        const rejection = access.check(call.metadata);
+        if (rejection !== undefined) call.emit('error', rejection);
+        else if (this.#isClosed) call.end();
+        else this.#accept(call, groups);
+      },
+    };
+  }
+
+  /** Ends all streams. Their senders resend the calls that have no result. */
+  close(): void {
+    this.#isClosed = true;
+    for (const stream of this.#streams) stream.end();
+  }
+
+  #accept(call: ForwardCall, groups: ReadonlyMap<string, ForwardedGroup>): void {
+    const stream = new ForwardStream(call, groups);
+    this.#streams.add(stream);
+    call.on('close', () => this.#streams.delete(stream));
+    call.sendMetadata(new Metadata());
+  }
+}
+
+/** Executes the calls of one stream. Results that complete together are sent in one message. */
+class ForwardStream {
+  readonly #call: ForwardCall;
+  #results: ForwardedResult[] = [];
+
+  constructor(call: ForwardCall, groups: ReadonlyMap<string, ForwardedGroup>) {
+    this.#call = call;
+    call.on('data', (request: ForwardRequest) => {
+      const group = groups.get(request.group);
+      if (group === undefined) {
+        this.#failAll(request, unknownGroup(request.group));
+        return;
+      }
+      const rejection = checkForwarder(group.node.origin(), request);
+      if (rejection !== undefined) this.#failAll(request, rejection);
+      else for (const forwarded of request.calls) this.#execute(forwarded, group);
+    });
+    call.on('drain', () => call.resume());
+    call.on('end', () => {
+      this.end();
+    });
+  }
+
+  end(): void {
+    this.#send();
+    this.#call.end();
+  }
+
+  #failAll({ calls }: ForwardRequest, failure: Failure): void {
+    for (const { number } of calls) this.#fail(number, failure);
+  }
+
+  #execute(forwarded: ForwardedCall, { service }: ForwardedGroup): void {
+    const { number, kind, sessionId } = forwarded;
+    const deadline = service.clock.now() + forwarded.timeoutMs;
+    const failed = (failure: Failure): void => {
+      this.#fail(number, failure);
+    };
+    const succeeded = ({ statuses, values, ttls }: ResultColumns, registered = 0): void => {
+      this.#respond({ number, statuses, values, ttls, sessionId: registered, failure: undefined });
+    };
+    const succeededWithSession = (id: number): void => {
+      succeeded(NO_COLUMNS, id);
+    };
+    switch (kind) {
+      case ForwardedCall_Kind.KIND_WRITE:
+      case ForwardedCall_Kind.KIND_READ: {
+        const batch = parseBatch(forwarded);
+        if (typeof batch === 'string') failed(invalid(batch));
+        else if (kind === ForwardedCall_Kind.KIND_WRITE) {
+          service.write({ batch, deadline, succeeded, failed });
+        } else {
+          const consistency = consistencyOf(forwarded.consistency);
+          service.read({ rows: batch.rows, consistency, deadline, succeeded, failed });
+        }
+        return;
+      }
+      case ForwardedCall_Kind.KIND_REGISTER_SESSION:
+        service.registerSession({ deadline, succeeded: succeededWithSession, failed });
+        return;
+      case ForwardedCall_Kind.KIND_REGISTER_FORWARDER:
+        service.registerForwarder({ deadline, succeeded: succeededWithSession, failed });
+        return;
+      case ForwardedCall_Kind.KIND_CLOSE_SESSION:
+        service.closeSession({
+          sessionId,
+          deadline,
+          succeeded: () => {
+            succeeded(NO_COLUMNS);
+          },
+          failed,
+        });
+        return;
+      default:
+        failed(invalid(`kind: ${kind} is not supported by this member; upgrade it`));
+    }
+  }
+
+  #fail(number: number, failure: Failure): void {
+    this.#respond({ number, ...NO_COLUMNS, sessionId: 0, failure: detailOf(failure) });
+  }
+
+  #respond(result: ForwardedResult): void {
+    if (this.#results.push(result) > 1) return;
+    process.nextTick(() => {
+      this.#send();
+    });
+  }
+
+  #send(): void {
+    const results = this.#results;
+    this.#results = [];
+    if (results.length === 0 || !this.#call.writable) return;
+    if (!this.#call.write({ results })) this.#call.pause();
+  }
+}
+
+function unknownGroup(group: string): Failure {
+  const message = `there is no group ${group} on the server that the call was forwarded to`;
+  return notProposed({ status: status.UNAVAILABLE, reason: 'ENOENT', message });
+}
+
+/**
+ * Returns the batch, or why it is invalid. The sender has validated it, but an invalid log entry
+ * would stop every member, so the leader does not rely on that.
+ */
+function parseBatch(call: ForwardedCall): WriteBatch | string {
+  const { kind, transaction, writeId, requestId, forwarderId } = call;
+  try {
+    const rows = parseRows(call.operations);
+    if (kind === ForwardedCall_Kind.KIND_READ && rows.hasWrites) return 'a read may have only gets';
+    if (transaction && rows.count > TRANSACTION_OPERATIONS_MAX) {
+      return `a transaction may have at most ${TRANSACTION_OPERATIONS_MAX} operations`;
+    }
+    if (Buffer.byteLength(requestId) > REQUEST_ID_BYTES_MAX) {
+      return `request_id: the limit is ${REQUEST_ID_BYTES_MAX} bytes`;
+    }
+    if (!isValid(forwarderId, rows.count)) return 'forwarder_id: the sequence numbers are invalid';
+    return { rows, transaction, writeId, requestId: requestId || undefined, forwarderId };
+  } catch (error) {
+    if (error instanceof RowError) return error.message;
+    throw error;
+  }
+}
+
+function isValid(id: WriteId | undefined, operations: number): boolean {
+  if (id === undefined) return true;
+  const { sequence, lowestPending } = id;
+  return sequence >= 1 && lowestPending <= sequence && Number.isSafeInteger(sequence + operations);
+}

@@ -1,0 +1,48 @@
+import { status, type ChannelOptions, type Metadata, type StatusObject } from '@grpc/grpc-js';
+import {
+  Consistency,
+  OutcomeDetail_Outcome,
+  type OutcomeDetail,
+} from '../../../proto/gen/atomic/v1/atomic.ts';
+import { RAFT_ERROR_NUMBERS } from '../../../proto/model/rejection.ts';
+import type { RaftErrorCode, ReadConsistency } from '../../raft/index.ts';
+import type { Failure } from '../grpc/failure.ts';
+
+/** How members connect to and authenticate each other. The Raft transport uses the same settings. */
+export type PeerAccess = {
+  readonly channelOptions: (address: string) => ChannelOptions;
+  /** Returns the metadata of an outgoing call. */
+  readonly metadata: () => Metadata;
+  /** Returns the status with which to reject an incoming call, if it lacks the shared secret. */
+  readonly check: (metadata: Metadata) => StatusObject | undefined;
+};
+
+export const WIRE_CONSISTENCY: Readonly<Record<ReadConsistency, Consistency>> = {
+  linearizable: Consistency.CONSISTENCY_LINEARIZABLE,
+  lease: Consistency.CONSISTENCY_LEASE,
+  member: Consistency.CONSISTENCY_MEMBER,
+};
+
+const SERVICE_REASONS: Readonly<Record<Exclude<Failure['reason'], RaftErrorCode>, true>> = {
+  SESSION_EXPIRED: true,
+  FORWARDER_EXPIRED: true,
+  REQUEST_ID_REUSED: true,
+  UPGRADE_PENDING: true,
+  INTERNAL: true,
+};
+
+/** The inverse of `detailOf`. A reason that this version does not know becomes INTERNAL. */
+export function failureFromWire(detail: OutcomeDetail): Failure {
+  const { outcome, reason, message, leader } = detail;
+  return {
+    outcome: outcome === OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED ? 'notProposed' : 'unknown',
+    status: detail.status in status ? detail.status : status.UNKNOWN,
+    reason: isReason(reason) ? reason : 'INTERNAL',
+    message,
+    leader,
+  };
+}
+
+function isReason(text: string): text is Failure['reason'] {
+  return Object.hasOwn(RAFT_ERROR_NUMBERS, text) || Object.hasOwn(SERVICE_REASONS, text);
+}
