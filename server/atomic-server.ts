@@ -1,8 +1,10 @@
 import { HealthImplementation } from 'grpc-health-check';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
+import { ForwardingServiceService } from '../proto/gen/atomic/v1/forwarding.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
+import { ForwardingService } from './atomic/forwarding/grpc-service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
@@ -20,6 +22,7 @@ import {
   failureOf,
 } from './observability/monitoring.ts';
 import { PeerObserver } from './observability/peer-observer.ts';
+import { peerAccess } from './peer-access.ts';
 import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
 import { cliService } from './raft/admin/cli-service.ts';
 import { GrpcPort } from './grpc/grpc-port.ts';
@@ -33,6 +36,8 @@ import { dialingTls, serverTls } from './config/tls.ts';
 
 const ACTIVITY_INTERVAL_MS = 1_000;
 const HEALTH_INTERVAL_MS = 250;
+/** How often a member that cannot serve tells its clients to reconnect. */
+const DISMISS_INTERVAL_MS = 500;
 /**
  * Headroom above --message_bytes_max, so that a slightly oversized message gets an error that
  * states the limit.
@@ -43,6 +48,8 @@ const MESSAGE_HEADROOM_BYTES = 65_536;
  * one without never does.
  */
 const DRAIN_MAX_MS = 1_000;
+/** Maximum wait for forwarded and held calls after the node has stopped. It covers an election. */
+const ROUTER_DRAIN_MAX_MS = 4_000;
 const DRAIN_POLL_MS = 2;
 const NANOSECONDS_PER_MILLISECOND = 1_000_000;
 
@@ -70,6 +77,7 @@ export class AtomicServer {
   readonly #requestStop: (reason: string) => void;
   #http: MonitoringHttpServer | undefined;
   #healthPort: HealthPort | undefined;
+  #forwarding: ForwardingService | undefined;
   #stopping = false;
 
   private constructor(options: ServerOptions, { logger, version }: ServerDependencies) {
@@ -116,16 +124,23 @@ export class AtomicServer {
   }
 
   /**
-   * Drains in-flight operations, transfers leadership and closes everything. `graceMs` bounds each
-   * wait for calls.
+   * Sends clients elsewhere, drains in-flight operations, transfers leadership, completes the
+   * remaining calls through the next leader and closes everything. `graceMs` bounds each wait.
    */
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
     this.#setReady(false);
     for (const timer of this.#timers) clearInterval(timer);
+    this.#port.stopListening();
+    this.#port.dismissClients();
     for (const group of this.#groups) group.close();
-    await this.#drain(Math.min(graceMs, DRAIN_MAX_MS));
+    // Stepping down would leave the outcomes of proposed writes unknown.
+    await this.#drain('service', Math.min(graceMs, DRAIN_MAX_MS));
+    for (const { availability } of this.#groups) availability.stop();
     await this.#closeGroups();
+    this.#forwarding?.close();
+    await this.#drain('router', Math.min(graceMs, ROUTER_DRAIN_MAX_MS));
+    for (const { router } of this.#groups) router.close();
     this.#observer.close();
     await this.#transport.close();
     await this.#port.close(graceMs);
@@ -144,10 +159,10 @@ export class AtomicServer {
     await Promise.all(shutdowns);
   }
 
-  /** Waits for in-flight operations, because stepping down would leave their outcomes unknown. */
-  async #drain(waitMs: number): Promise<void> {
+  /** Waits until one layer of every group has no operations in flight. */
+  async #drain(layer: 'service' | 'router', waitMs: number): Promise<void> {
     const end = performance.now() + waitMs;
-    const busy = () => this.#groups.some(({ service }) => service.operationsInFlight > 0);
+    const busy = () => this.#groups.some((group) => group[layer].operationsInFlight > 0);
     while (busy() && performance.now() < end) await setTimeout(DRAIN_POLL_MS);
   }
 
@@ -164,6 +179,7 @@ export class AtomicServer {
         transport: this.#transport,
         logger: this.#logger,
         credentials: this.#transport.credentials,
+        access: peerAccess(this.#secret),
         loopDelayMaxMs: () => this.#takeLoopDelay(),
         recorder: this.#metrics,
       };
@@ -181,11 +197,19 @@ export class AtomicServer {
     this.#every(HEALTH_INTERVAL_MS, () => {
       this.#watch();
     });
+    this.#every(DISMISS_INTERVAL_MS, () => {
+      const rejects = ({ availability }: GroupServer) => availability.rejection() !== undefined;
+      if (this.#groups.some(rejects)) this.#port.dismissClients();
+    });
     this.#logger.info('serving', { peer, address: listenAddress, port });
   }
 
   async #addServices(): Promise<void> {
     this.#port.addService(RAFT_SERVICE, raftService(this.#transport), REQUIRED_ROLE.raft);
+    const groups = new Map(this.#groups.map((group) => [group.group, group]));
+    this.#forwarding = new ForwardingService(groups, peerAccess(this.#secret));
+    const { handlers } = this.#forwarding;
+    this.#port.addService(ForwardingServiceService, handlers, REQUIRED_ROLE.forwarding);
     const findNodes = (group: string) =>
       this.#groups.filter((one) => one.group === group).map(({ node }) => node);
     const admin = cliService({
@@ -237,8 +261,9 @@ export class AtomicServer {
     };
   }
 
-  /** Updates the health services and reports a failed node. */
+  /** Updates each group's availability and the health services, and reports a failed node. */
   #watch(): void {
+    for (const { availability } of this.#groups) availability.update();
     const ready = notReady(this.#monitored()).length === 0;
     this.#setReady(ready);
     const failure = failureOf(this.#monitored());

@@ -11,7 +11,9 @@ import { REQUIRED_ROLE } from './grpc/service-roles.ts';
 
 /** Registers atomic.v1.AtomicService, braft's example service and the maintenance service. */
 export function addCounterServices(port: GrpcPort, groups: readonly GroupServer[]): void {
-  const served = groups.map(({ group, service }) => [group, { core: service, service }] as const);
+  const served = groups.map(
+    ({ group, service, router }) => [group, { core: service, service: router }] as const,
+  );
   addServedGroups(port, new ServedGroups(new Map(served)));
   const maintained = new Map(groups.map((group) => [group.group, group]));
   const maintenance = createMaintenanceService(maintained);

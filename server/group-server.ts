@@ -3,6 +3,10 @@ import type { ChannelCredentials } from '@grpc/grpc-js';
 import { resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { ActivityLog } from './observability/activity-log.ts';
+import { Availability } from './atomic/forwarding/availability.ts';
+import { grpcForwardingTransport } from './atomic/forwarding/grpc-transport.ts';
+import { ForwardingRouter } from './atomic/forwarding/router.ts';
+import type { PeerAccess } from './atomic/forwarding/wire.ts';
 import type { Proposal } from './atomic/proposal.ts';
 import { AtomicServiceCore } from './atomic/service/service-core.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
@@ -29,7 +33,11 @@ export type GroupServer = {
   readonly group: string;
   readonly node: Node<Proposal>;
   readonly stateMachine: AtomicStateMachine;
+  /** Executes calls on this member, and redirects those that need the leader. */
   readonly service: AtomicServiceCore;
+  /** Serves any call, through `service` or the leader. Close it after the node has stopped. */
+  readonly router: ForwardingRouter;
+  readonly availability: Availability;
   readonly activity: ActivityLog;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
   /** Stops the service and the self-check, but not the node. */
@@ -42,6 +50,7 @@ export type GroupDependencies = {
   readonly logger: Logger;
   /** Credentials for channels to other servers. */
   readonly credentials: ChannelCredentials;
+  readonly access: PeerAccess;
   readonly loopDelayMaxMs: () => number;
   readonly recorder: Recorder;
 };
@@ -152,7 +161,11 @@ function serve(
       deps.recorder.recordRead(group, durationMs);
     },
   });
-  const hashes = new HashClient(group, deps.credentials);
+  const availability = new Availability(node, clock);
+  const { credentials, access } = deps;
+  const transport = grpcForwardingTransport({ group, clock, credentials, access });
+  const router = new ForwardingRouter({ node, local: service, transport, clock, availability });
+  const hashes = new HashClient(group, credentials);
   const selfCheck = new SelfCheck({
     node,
     stateMachine,
@@ -169,5 +182,5 @@ function serve(
     selfCheck.close();
     hashes[Symbol.dispose]();
   };
-  return { group, node, stateMachine, service, activity, close };
+  return { group, node, stateMachine, service, router, availability, activity, close };
 }

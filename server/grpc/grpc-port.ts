@@ -41,6 +41,7 @@ export class GrpcPort {
   readonly #clientsMax: number;
   readonly #listener: Listener;
   readonly #sockets = new Set<Socket>();
+  #connectionsClosed: Promise<unknown> | undefined;
 
   constructor({ clock, logger = silentLogger, limits, tls }: GrpcPortOptions) {
     const all = { ...DEFAULT_GRPC_PORT_LIMITS, ...limits };
@@ -126,13 +127,25 @@ export class GrpcPort {
     return typeof address === 'object' ? (address?.port ?? port) : port;
   }
 
+  /** Tells the clients of the counter service to reconnect (GOAWAY). Their calls continue. */
+  dismissClients(): void {
+    for (const server of this.#servers.values()) server.dismissClients();
+  }
+
+  /** Refuses new connections. Existing ones continue. Idempotent. */
+  stopListening(): void {
+    if (!this.#listener.listening) return;
+    this.#connectionsClosed = once(this.#listener, 'close');
+    this.#listener.close();
+  }
+
   /**
    * Stops accepting calls and waits up to `graceMs` for running calls before closing their
    * connections. Close the transport first, because peer streams do not end by themselves.
    */
   async close(graceMs: number): Promise<void> {
-    const closed = this.#listener.listening ? once(this.#listener, 'close') : undefined;
-    this.#listener.close();
+    this.stopListening();
+    const closed = this.#connectionsClosed;
     const late = Promise.withResolvers<undefined>();
     const cancel = this.#clock.after(graceMs, () => {
       late.resolve(undefined);

@@ -2,7 +2,7 @@ import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import { PEER_WINDOW_BYTES } from '../raft/transport/peer/peer-channel-options.ts';
 import { isRejected, type UnfinishedMessages } from './unfinished-messages.ts';
 
-/** Applies the HTTP/2 limits of the streams that carry Raft messages. */
+/** Applies the HTTP/2 limits of the streams that carry Raft messages or forwarded calls. */
 export class PeerStreams {
   readonly #unfinished: UnfinishedMessages;
   readonly #widened = new WeakSet<Http2Session>();
@@ -12,7 +12,7 @@ export class PeerStreams {
     this.#unfinished = unfinished;
   }
 
-  /** Watches a StreamFrames call that was passed to grpc-js. */
+  /** Watches a peer's stream that was passed to grpc-js. */
   watch(stream: ServerHttp2Stream): void {
     this.#unfinished.watch(stream);
     stream.once('data', () => {

@@ -8,8 +8,10 @@ import {
   type ConnectionInjector,
   type ServiceDefinition,
 } from '@grpc/grpc-js';
+import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import type { Clock } from '../raft/node/clock.ts';
 import { STREAM_FRAMES } from '../raft/transport/peer/frame-stream.ts';
+import { ClientSessions } from './client-sessions.ts';
 import { addHttp2Options, detachHttp2Server } from './grpc-internals.ts';
 import { IdleSessions } from './idle-sessions.ts';
 import { handlersFor, type CallerRole, type RestrictedService } from './caller-role.ts';
@@ -62,11 +64,16 @@ export const DEFAULT_GRPC_PORT_LIMITS: GrpcPortLimits = {
 /** How often in a row a caller may cancel all its calls before its connection is closed. */
 const RESETS_PER_STREAM = 10;
 
+const PEER_STREAM_PATHS: ReadonlySet<string | undefined> = new Set([
+  STREAM_FRAMES.path,
+  ForwardingServiceService.forward.path,
+]);
+
 type RoleServerDependencies = {
   readonly clock: Clock;
   readonly limits: GrpcPortLimits;
   readonly unfinished: UnfinishedMessages;
-  /** Called for each StreamFrames call, after grpc-js has received it. */
+  /** Called for each StreamFrames or Forward call, after grpc-js has received it. */
   readonly onPeerStream: (stream: ServerHttp2Stream) => void;
 };
 
@@ -75,6 +82,7 @@ export class RoleServer {
   readonly #role: CallerRole;
   readonly #server: Server;
   readonly #injector: ConnectionInjector;
+  readonly #clients = new ClientSessions();
   readonly #unaryCalls = new UnaryCalls();
 
   constructor(
@@ -94,11 +102,12 @@ export class RoleServer {
       stream.on('error', () => undefined);
       if (stream.destroyed || stream.closed) return;
       idle.called(stream);
+      this.#clients.called(stream, headers[':path']);
       this.#unaryCalls.handle(stream, headers, () => {
         // grpc-js throws if it receives a stream that is already closed.
         if (stream.destroyed || stream.closed) return;
         serve(stream, withLimitedTimeout(headers));
-        if (headers[':path'] === STREAM_FRAMES.path) onPeerStream(stream);
+        if (PEER_STREAM_PATHS.has(headers[':path'])) onPeerStream(stream);
         else unfinished.watch(stream);
       });
     });
@@ -115,6 +124,11 @@ export class RoleServer {
   /** Serves a new connection. */
   accept(socket: Socket): void {
     this.#injector.injectConnection(socket);
+  }
+
+  /** Sends GOAWAY on the connections that have carried counter calls. */
+  dismissClients(): void {
+    this.#clients.goAway();
   }
 
   /** Stops accepting calls and resolves when the running ones have ended. */

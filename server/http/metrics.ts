@@ -1,6 +1,7 @@
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { ServerGroup } from '../config/server-options.ts';
 import { addDiskMetrics } from './disk-metrics.ts';
+import { addForwardingMetrics } from './forwarding-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
 import { addStatusMetrics, type GroupMeasurements } from './status-metrics.ts';
 
@@ -31,6 +32,7 @@ export function createServerMetrics(
     registers: [registry],
   }).set({ version }, 1);
   addStatusMetrics(registry, measure);
+  addForwardingMetrics(registry, measure);
   addDiskMetrics(registry, groups);
   return {
     ...addRecordedMetrics(

@@ -1,21 +1,26 @@
+import { isMember } from '../atomic/forwarding/availability.ts';
 import type { NodeStatus } from '../raft/index.ts';
 
 /** A server with more committed but unapplied entries than this is not ready. */
 const LAG_ENTRIES_MAX = 10_000;
 
 /**
- * Returns why a node is not ready for traffic, or undefined if it is ready. No node is ready while
- * the group has no leader. Liveness, in contrast, never depends on other members.
+ * Returns why a node is not ready for traffic, or undefined if it is ready. With `expectsLeader`,
+ * the node holds calls and stays ready without a leader; otherwise every election would leave load
+ * balancers without a backend. Liveness, in contrast, never depends on other members.
  */
-export function notReadyReason(status: NodeStatus): string | undefined {
+export function notReadyReason(
+  status: NodeStatus,
+  { expectsLeader = false } = {},
+): string | undefined {
   switch (status.state) {
     case 'leader':
     case 'transferring':
       return undefined;
     case 'follower':
-      return followerReason(status);
+      return followerReason(status, expectsLeader);
     case 'candidate':
-      return 'no leader is known: an election is in progress';
+      return expectsLeader ? undefined : 'no leader is known: an election is in progress';
     case 'superseded':
       return 'superseded: the group was reset to a new lineage without this member';
     case 'closed':
@@ -29,15 +34,10 @@ export function notReadyReason(status: NodeStatus): string | undefined {
   }
 }
 
-function isMember({ peer, configuration: { configuration } }: NodeStatus): boolean {
-  const { voters, outgoing, learners } = configuration;
-  return voters.has(peer) || outgoing?.has(peer) === true || learners.has(peer);
-}
-
-function followerReason(status: NodeStatus): string | undefined {
+function followerReason(status: NodeStatus, expectsLeader: boolean): string | undefined {
   if (!status.identity.joined) return 'waiting to be added to the group';
   if (!isMember(status)) return 'not a member of the group in its latest known configuration';
-  if (status.leader === undefined) return 'no leader is known';
+  if (status.leader === undefined && !expectsLeader) return 'no leader is known';
   const lag = status.committedIndex - status.knownAppliedIndex;
   return lag > LAG_ENTRIES_MAX ? `catching up: ${lag} entries to apply` : undefined;
 }

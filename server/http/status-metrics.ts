@@ -1,4 +1,5 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
+import type { RouterStats } from '../atomic/forwarding/router.ts';
 import type { NodeState, NodeStatus, PeerStatus } from '../raft/index.ts';
 import { faultTolerance, isResponsive } from './fault-tolerance.ts';
 
@@ -7,6 +8,7 @@ export type GroupMeasurements = {
   readonly group: string;
   readonly status: NodeStatus;
   readonly appliedOperations: number;
+  readonly routing: RouterStats;
   readonly counters: number;
 };
 

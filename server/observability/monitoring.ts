@@ -46,9 +46,10 @@ export function monitoringSource(
 
 /** Returns the current measurements of each group, for metrics. */
 export function measurements(groups: readonly GroupServer[]): readonly GroupMeasurements[] {
-  return groups.map(({ group, node, stateMachine }) => ({
+  return groups.map(({ group, node, stateMachine, router }) => ({
     group,
     status: node.status(),
+    routing: router.stats(),
     appliedOperations: stateMachine.appliedOperations,
     counters: stateMachine.state.counters.size,
   }));
@@ -88,8 +89,8 @@ export function failureOf({ groups }: Monitored): string | undefined {
  */
 export function notReady({ groups, stopping }: Monitored): readonly string[] {
   if (stopping()) return ['the server is stopping'];
-  return groups.flatMap(({ group, node }) => {
-    const reason = notReadyReason(node.status());
+  return groups.flatMap(({ group, node, availability }) => {
+    const reason = notReadyReason(node.status(), { expectsLeader: availability.expectsLeader() });
     return reason === undefined ? [] : [`group ${group}: ${reason}`];
   });
 }

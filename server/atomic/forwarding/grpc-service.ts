@@ -16,7 +16,7 @@ import {
   type ForwardingServiceServer,
 } from '../../../proto/gen/atomic/v1/forwarding.ts';
 import type { NodeApi } from '../../raft/index.ts';
-import { consistencyOf } from '../grpc/session.ts';
+import { consistencyOf } from '../grpc/arguments.ts';
 import { detailOf, invalid, notProposed, type Failure } from '../grpc/failure.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import type { WriteBatch } from '../state/write-batch.ts';

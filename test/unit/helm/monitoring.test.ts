@@ -44,7 +44,11 @@ async function serverText(): Promise<string> {
   const measured = { group: 'Atomic', appliedOperations: 1, counters: 1 };
   const rejectedMessages = { lineageMismatch: 1 };
   const metrics = createServerMetrics('1.0.0', groups, () => [
-    { ...measured, status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages } },
+    {
+      ...measured,
+      routing: { forwarded: 1, resent: 1, held: 1 },
+      status: { ...LEADER_STATUS, rejectedMessages: rejectedMessages },
+    },
   ]);
   metrics.recordWrite('Atomic', 1);
   metrics.recordRead('Atomic', 1);

@@ -38,7 +38,13 @@ function leaderStatus(
 /** Creates the metrics of a node whose status is read from `status` at each scrape. */
 function metricsOf(status: () => NodeStatus, group = GROUP): ServerMetrics {
   return createServerMetrics('1.0.0', [group], () => [
-    { group: group.name, status: status(), appliedOperations: 7, counters: 3 },
+    {
+      group: group.name,
+      status: status(),
+      appliedOperations: 7,
+      counters: 3,
+      routing: { forwarded: 5, resent: 2, held: 1 },
+    },
   ]);
 }
 
@@ -52,6 +58,13 @@ async function samples(metrics: ServerMetrics, name: string): Promise<readonly s
 }
 
 describe('the metrics of a server', () => {
+  it('report forwarded, resent and held calls', async () => {
+    const metrics = metricsOf(() => LEADER_STATUS);
+    expect(await samples(metrics, 'atomic_forwarded_calls_total')).toEqual(['{} 5']);
+    expect(await samples(metrics, 'atomic_resent_calls_total')).toEqual(['{} 2']);
+    expect(await samples(metrics, 'atomic_held_calls')).toEqual(['{} 1']);
+  });
+
   it('report peer progress only while the node is leader', async () => {
     let status = leaderStatus([A, B], new Map([[B, { lastContactMs: 2_001 }]]));
     const metrics = metricsOf(() => status);

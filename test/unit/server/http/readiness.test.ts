@@ -41,6 +41,13 @@ describe('readiness', () => {
     expect(notReadyReason(statusOf(facts))).toBeUndefined();
   });
 
+  it('reports a member as ready during an election while it expects a leader', () => {
+    const expectsLeader = true;
+    expect(notReadyReason(statusOf({}), { expectsLeader })).toBeUndefined();
+    expect(notReadyReason(statusOf({ state: 'candidate' }), { expectsLeader })).toBeUndefined();
+    expect(notReadyReason(statusOf({ joined: false }), { expectsLeader })).toBeDefined();
+  });
+
   it.each<[string, Facts, string]>([
     ['waits to be added', { joined: false, leader }, 'waiting to be added'],
     ['was removed', { leader, members: { voters: new Set([OTHER]) } }, 'not a member'],
