@@ -8,3 +8,9 @@ export const DEFAULT_SESSION_LIMITS: SessionLimits = {
   sessionsMax: 4_096,
   resultsMax: 1_048_576,
 };
+
+/** The limits that a leader writes into forwarder registration entries. */
+export const DEFAULT_FORWARDER_LIMITS: SessionLimits = {
+  sessionsMax: 1_024,
+  resultsMax: 1_048_576,
+};

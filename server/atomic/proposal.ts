@@ -9,4 +9,6 @@ export type Proposal = {
   readonly results?: Results;
   /** Set when the entry has been applied. */
   applied: boolean;
+  /** Set by a tick: the number of expired keys and request IDs that it removed. */
+  reclaimed?: number;
 };

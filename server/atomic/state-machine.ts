@@ -15,22 +15,24 @@ import { Results } from './state/results.ts';
 import { AtomicState } from './state/atomic-state.ts';
 import { CheckpointLog } from './checkpoint-log.ts';
 import { CommandError, decodeCommand, type Command } from './state/command.ts';
-import { logBatch, logSingle } from './service/operation-log.ts';
-import { PREFETCH_COUNTERS, prefetchEntries } from './state/prefetch.ts';
+import { logWrites } from './service/operation-log.ts';
 import type { Proposal } from './proposal.ts';
-import { applySingle } from './service/single-operation.ts';
 import {
   createOnDisk,
   readSnapshotFiles,
   writeSnapshotFile,
   type CreateFile,
 } from './snapshot/files.ts';
-import { COUNTER_BYTES } from './snapshot/format.ts';
-import { freezeState } from './snapshot/save.ts';
+import { freezeState, snapshotBytes } from './snapshot/save.ts';
 import { TurnBudget } from './turn-budget.ts';
 
+/** Activation moves a table of up to this many counters without yielding to the event loop. */
+const ACTIVATION_AT_ONCE_MAX = 20_000;
+
+type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
+
 export type AtomicStateMachineOptions = {
-  /** Number of counters to preallocate memory for. This is not a limit. */
+  /** Number of counters to prepare the table for. This is not a limit. */
   readonly mapCapacity?: number;
   /** Logs every applied operation. */
   readonly logAppliedTask?: boolean;
@@ -52,7 +54,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   #failure: RaftError | undefined;
   #appliedOperations = 0;
   #appliedIndex = 0;
-  /** Index of the last entry that changed or could have changed the counters or sessions. */
+  /** Index of the last entry that changed or could have changed the state. */
   #lastWriteIndex = 0;
 
   constructor(options: AtomicStateMachineOptions = {}) {
@@ -63,7 +65,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#createFile = options.createFile ?? createOnDisk;
   }
 
-  /** The counters and sessions. Loading a snapshot replaces this object. */
+  /** The replicated state. Loading a snapshot replaces this object. */
   get state(): AtomicState {
     return this.#state;
   }
@@ -92,9 +94,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#checkpoints;
   }
 
-  /**
-   * Returns the hash of all counters and sessions, and the applied index that it corresponds to.
-   */
+  /** Returns the hash of the state, and the applied index that it corresponds to. */
   stateHash(): { readonly hash: bigint; readonly index: number } {
     return { hash: this.#state.hash(), index: this.#appliedIndex };
   }
@@ -104,16 +104,22 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     return this.#lastWriteIndex > this.#checkpoints.lastVerdictIndex;
   }
 
-  onApply(iterator: ApplyIterator<Proposal>): void {
-    for (let applied = 0; iterator.valid(); applied++) {
-      if (applied % PREFETCH_COUNTERS === 0) prefetchEntries(iterator, this.#state.counters);
-      const problem = this.#apply(iterator);
+  /** Returns a promise only while it activates format version 2 for a large table. */
+  onApply(iterator: ApplyIterator<Proposal>): Promise<void> | undefined {
+    while (iterator.valid()) {
+      const command = this.#decode(iterator);
+      if (command === undefined) return undefined;
+      if (command.type === 'configure' && this.#isSlowToConfigure) {
+        return this.#activate(command, iterator);
+      }
+      const problem = this.#execute(command, iterator.index(), iterator.context());
       if (problem !== undefined) {
         iterator.setErrorAndRollback(1, problem);
-        return;
+        return undefined;
       }
-      iterator.next();
+      this.#finishEntry(iterator);
     }
+    return undefined;
   }
 
   /**
@@ -125,12 +131,12 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
       const budget = new TurnBudget(this.#clock, () => this.#appliedOperations);
       await writeSnapshotFile(writer, frozen, { budget, createFile: this.#createFile });
     } finally {
-      frozen.counters.release();
+      frozen.release();
     }
   }
 
   snapshotBytes(): number {
-    return this.#state.counters.size * COUNTER_BYTES;
+    return snapshotBytes(this.#state);
   }
 
   async onSnapshotLoad(reader: SnapshotReader): Promise<void> {
@@ -160,61 +166,110 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#leaderTerm = undefined;
   }
 
-  /** Applies the current entry. If it cannot be applied, changes nothing and returns the reason. */
-  #apply(iterator: ApplyIterator<Proposal>): string | undefined {
-    const index = iterator.index();
-    let command: Command;
-    try {
-      command = decodeCommand(iterator.data());
-    } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-      return `the entry at index ${index} cannot be applied: ${error.message}`;
-    }
-    const proposal = iterator.context();
-    const problem = this.#execute(command, index, proposal);
-    if (problem !== undefined) return problem;
-    if (proposal !== undefined) proposal.applied = true;
-    this.#appliedIndex = index;
-    return undefined;
+  get #isSlowToConfigure(): boolean {
+    const { formatVersion, counters } = this.#state;
+    return formatVersion === 1 && counters.size > ACTIVATION_AT_ONCE_MAX;
   }
 
+  /** Decodes the current entry. If it cannot be applied, stops the node and returns undefined. */
+  #decode(iterator: ApplyIterator<Proposal>): Command | undefined {
+    try {
+      const command = decodeCommand(iterator.data());
+      if (this.#state.formatVersion === 2 || !needsVersion2(command)) return command;
+      throw new CommandError('it has format version 2, which no earlier entry has activated');
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      const problem = `the entry at index ${iterator.index()} cannot be applied: ${error.message}`;
+      iterator.setErrorAndRollback(1, problem);
+      return undefined;
+    }
+  }
+
+  #finishEntry(iterator: ApplyIterator<Proposal>): void {
+    const proposal = iterator.context();
+    if (proposal !== undefined) proposal.applied = true;
+    this.#appliedIndex = iterator.index();
+    iterator.next();
+  }
+
+  /** Applies the first `configure` entry in steps, so that heartbeats continue, and then the rest. */
+  async #activate(
+    { seed, settings }: CommandOf<'configure'>,
+    iterator: ApplyIterator<Proposal>,
+  ): Promise<void> {
+    const budget = new TurnBudget(this.#clock);
+    const steps = this.#state.configure(seed, settings);
+    while (steps.next().done !== true) if (budget.spent) await budget.pause();
+    this.#lastWriteIndex = iterator.index();
+    this.#finishEntry(iterator);
+    await this.onApply(iterator);
+  }
+
+  /** Executes a command. Returns the reason if this member must stop. */
   #execute(command: Command, index: number, proposal: Proposal | undefined): string | undefined {
+    const state = this.#state;
     switch (command.type) {
-      case 'batch':
-        this.#applyBatch(command, index, proposal?.results);
-        return undefined;
-      case 'registerSession':
-        this.#lastWriteIndex = index;
-        this.#state.sessions.register(index, command.limits);
-        return undefined;
       case 'checkpoint':
-        this.#checkpoints.record(index, this.#state.hash());
+        this.#checkpoints.record(index, state.hash());
         return undefined;
       case 'verdict':
         return this.#checkpoints.checkVerdict({ ...command, verdictIndex: index });
-      case 'get':
-      case 'exchange':
-      case 'compareExchange': {
-        if (command.type !== 'get') this.#lastWriteIndex = index;
-        const result = applySingle(this.#state.counters, command);
-        this.#appliedOperations++;
-        if (this.#logAppliedTask) logSingle(this.#logger, { command, index, result });
-        return undefined;
-      }
+      case 'writes':
+        this.#applyWrites(command, index, proposal?.results);
+        break;
+      case 'tick':
+        this.#applyTick(command, proposal);
+        break;
+      case 'configure':
+        state.configureNow(command.seed, command.settings);
+        break;
+      case 'registerSession':
+        state.sessions.register(index, command.limits);
+        break;
+      case 'registerForwarder':
+        state.forwarders.register(index, command.limits);
+        break;
+      case 'closeSession':
+        state.sessions.close(command.sessionId);
+        break;
     }
+    this.#lastWriteIndex = index;
+    return undefined;
   }
 
-  #applyBatch(
-    { sections }: Extract<Command, { type: 'batch' }>,
+  #applyTick({ stampMs, sweep }: CommandOf<'tick'>, proposal: Proposal | undefined): void {
+    this.#state.advanceTime(stampMs);
+    const reclaimed = this.#state.sweep(sweep);
+    if (proposal !== undefined) proposal.reclaimed = reclaimed;
+  }
+
+  #applyWrites(
+    { stampMs, batches }: CommandOf<'writes'>,
     index: number,
     requested: Results | undefined,
   ): void {
     let operations = 0;
-    for (const { count } of sections) operations += count;
+    for (const { rows } of batches) operations += rows.count;
     const results = requested ?? (this.#logAppliedTask ? new Results(operations) : undefined);
-    this.#state.applyBatch(sections, index, results);
-    this.#lastWriteIndex = index;
+    if (stampMs !== undefined) this.#state.advanceTime(stampMs);
+    this.#state.applyWrites(batches, index, results);
     this.#appliedOperations += operations;
-    if (this.#logAppliedTask && results) logBatch(this.#logger, { sections, index, results });
+    if (this.#logAppliedTask && results) logWrites(this.#logger, { batches, index, results });
+  }
+}
+
+function needsVersion2(command: Command): boolean {
+  switch (command.type) {
+    case 'writes':
+      return command.stampMs !== undefined;
+    case 'tick':
+    case 'registerForwarder':
+    case 'closeSession':
+      return true;
+    case 'registerSession':
+    case 'checkpoint':
+    case 'verdict':
+    case 'configure':
+      return false;
   }
 }

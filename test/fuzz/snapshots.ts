@@ -49,7 +49,11 @@ function usedState(): AtomicState {
   state.sessions.register(5, { sessionsMax: 4, resultsMax: 8 });
   const session = state.sessions.use({ sessionId: 5, sequence: 1, lowestPending: 1 }, 6);
   if (session === undefined) throw new Error('a session that was just registered is unknown');
-  const results = { statuses: Uint8Array.of(1, 0), values: new Uint8Array(16) };
+  const results = {
+    statuses: Uint8Array.of(1, 0),
+    values: new Uint8Array(16),
+    ttls: new Uint8Array(0),
+  };
   state.sessions.record(session, { firstSequence: 1, ...results });
   return state;
 }

@@ -3,15 +3,23 @@ import {
   ExchangeRequest,
   GetRequest,
 } from '../../proto/gen/example/atomic.ts';
-import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../../proto/model/operation-kind.ts';
-import type { Command } from '../../server/atomic/state/command.ts';
+import { COMPARE_EXCHANGE, EXCHANGE, GET } from '../../proto/counters/rows.ts';
+
+/** An entry in the log of braft's example. */
+export type BraftCommand =
+  | { readonly type: 'get'; readonly id: bigint }
+  | { readonly type: 'exchange'; readonly id: bigint; readonly value: bigint }
+  | {
+      readonly type: 'compareExchange';
+      readonly id: bigint;
+      readonly expectedValue: bigint;
+      readonly newValue: bigint;
+    };
 
 /**
  * Encodes one operation as braft's example does, writing every required field even if it is zero.
  */
-export function encodeBraftCommand(
-  command: Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>,
-): Uint8Array {
+export function encodeBraftCommand(command: BraftCommand): Uint8Array {
   switch (command.type) {
     case 'get':
       return prefixed(GET, GetRequest.encode(command).finish());

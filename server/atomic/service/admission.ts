@@ -1,6 +1,6 @@
 import { sectionBytes, type WriteColumns } from '../state/command.ts';
-import type { CounterMap } from '../state/counter-map.ts';
-import { INT64_BYTES } from '../state/int64.ts';
+import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
+import type { Counters } from '../state/counters.ts';
 import { exhausted, invalid, type Failure } from '../grpc/failure.ts';
 
 /** Limits of one group's service. */
@@ -32,7 +32,7 @@ export const DEFAULT_SERVICE_LIMITS: ServiceLimits = {
 /** Admission control: counts in-flight operations and rejects requests that exceed a limit. */
 export class Admission {
   readonly #limits: ServiceLimits;
-  readonly #counters: () => CounterMap;
+  readonly #counters: () => Counters;
   readonly #released: (operations: number) => void;
   #operations = 0;
   #bytes = 0;
@@ -44,7 +44,7 @@ export class Admission {
    */
   constructor(
     limits: ServiceLimits,
-    counters: () => CounterMap,
+    counters: () => Counters,
     released: (operations: number) => void,
   ) {
     this.#limits = limits;
@@ -142,8 +142,8 @@ export class Admission {
     if (kinds.length <= freeEntries) return undefined;
     const view = new DataView(ids.buffer, ids.byteOffset, ids.byteLength);
     let absent = 0;
-    for (let at = 0; at < ids.length; at += INT64_BYTES) {
-      if (!counters.find(view.getInt32(at, true), view.getInt32(at + 4, true))) absent++;
+    for (let at = 0; at < ids.length; at += FIELD_BYTES) {
+      if (counters.get(view.getBigInt64(at, true)) === undefined) absent++;
     }
     if (absent === 0 || absent <= freeEntries) return undefined;
     return exhausted('ENOSPC', `the map is full: the limit is ${mapEntriesMax} counters`);

@@ -1,72 +1,51 @@
-import { COMPARE_EXCHANGE, EXCHANGE, type WriteKind } from '../../../proto/model/operation-kind.ts';
+import type { Operation } from '../../../proto/counters/operation.ts';
+import { DONE, SESSION_UNKNOWN, resultAt } from '../../../proto/counters/results.ts';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
 import type { Logger } from '../../raft/index.ts';
-import { DONE, type Results } from '../state/results.ts';
-import { writeKindAt, type Command, type Section } from '../state/command.ts';
-import { INT64_BYTES } from '../state/int64.ts';
-import type { SingleResult } from './single-operation.ts';
+import type { Results } from '../state/results.ts';
+import type { WriteBatch } from '../state/write-batch.ts';
 
-type Applied = SingleResult & {
-  readonly name: 'get' | 'exchange' | 'cas';
-  readonly id: bigint;
-  readonly index: number;
-};
-
-const WRITE_NAMES: Readonly<Record<WriteKind, Applied['name']>> = {
-  [EXCHANGE]: 'exchange',
-  [COMPARE_EXCHANGE]: 'cas',
-};
-
-/** Logs an applied operation from an entry in braft's format. */
-export function logSingle(
+/**
+ * Logs the operations of an applied entry, one line each, in the form that braft's example uses
+ * with --log_applied_task. Omits batches that were rejected as a whole.
+ */
+export function logWrites(
   logger: Logger,
   applied: {
-    readonly command: Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>;
-    readonly index: number;
-    readonly result: SingleResult;
-  },
-): void {
-  const { command, index, result } = applied;
-  const name = command.type === 'compareExchange' ? 'cas' : command.type;
-  logger.info(lineOf({ ...result, name, id: command.id, index }));
-}
-
-/** Logs the operations of an applied batch, one line each. */
-export function logBatch(
-  logger: Logger,
-  applied: {
-    readonly sections: readonly Section[];
+    readonly batches: readonly WriteBatch[];
     readonly index: number;
     readonly results: Results;
   },
 ): void {
-  const { sections, index, results } = applied;
-  const { values, statuses } = results;
-  const old = new DataView(values.buffer, values.byteOffset, values.byteLength);
-  let position = 0;
-  for (const [number, section] of sections.entries()) {
-    const { data, count, idsAt, newAt } = section;
-    const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-    for (let at = 0; at < count; at++, position++) {
-      if (results.isExpired(number)) continue;
-      const success = statuses[position] === DONE;
-      const oldValue = old.getBigInt64(position * INT64_BYTES, true);
-      const line = lineOf({
-        name: WRITE_NAMES[writeKindAt(section, at)],
-        id: view.getBigInt64(idsAt + at * INT64_BYTES, true),
-        index,
-        success,
-        oldValue,
-        newValue: success ? view.getBigInt64(newAt + at * INT64_BYTES, true) : oldValue,
-      });
-      logger.info(line);
-    }
+  const { batches, index, results } = applied;
+  const operations = batches.flatMap(({ rows }) => decodeRows(rows));
+  for (const [at, operation] of operations.entries()) {
+    const { status, value } = resultAt(results, at);
+    if (status >= SESSION_UNKNOWN) continue;
+    const { type, key } = operation;
+    const name = type === 'compareExchange' ? 'cas' : type;
+    const subject = typeof key === 'bigint' ? `id=${key}` : `name=${JSON.stringify(key)}`;
+    const [oldValue, newValue] = status === DONE ? valuesOf(operation, value) : [value, value];
+    logger.info(
+      `Handled operation ${name} on ${subject} at log_index=${index} ` +
+        `success=${Number(status === DONE)} old_value=${oldValue} new_value=${newValue}`,
+    );
   }
 }
 
-/** Formats the line that braft's example logs with --log_applied_task. */
-function lineOf({ name, id, index, success, oldValue, newValue }: Applied): string {
-  return (
-    `Handled operation ${name} on id=${id} at log_index=${index} success=${Number(success)} ` +
-    `old_value=${oldValue} new_value=${newValue}`
-  );
+/** Returns the values before and after a successful operation that reported `value`. */
+function valuesOf(operation: Operation, value: bigint): readonly [bigint, bigint] {
+  switch (operation.type) {
+    case 'get':
+    case 'expire':
+      return [value, value];
+    case 'add':
+      return [value - operation.delta, value];
+    case 'exchange':
+      return [value, operation.value];
+    case 'compareExchange':
+      return [value, operation.newValue];
+    case 'delete':
+      return [value, 0n];
+  }
 }

@@ -1,9 +1,5 @@
-import { DONE, KEY_ABSENT, NO_TTL, type ResultColumns } from '../../../proto/counters/results.ts';
-import { RowReader } from '../../../proto/counters/row-reader.ts';
-import { FIELD_BYTES, type Rows } from '../../../proto/counters/rows.ts';
-import { readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
 import type { ReadConsistency } from '../../raft/index.ts';
-import type { CounterMap } from '../state/counter-map.ts';
+import type { Counters } from '../state/counters.ts';
 import type { BatcherDependencies } from './batching.ts';
 import type { ReadCall } from './counter-service.ts';
 import type { Waiting } from './deadlines.ts';
@@ -80,10 +76,10 @@ class PendingRead implements Waiting {
   }
 
   /** Responds with the current counter values and returns the number of reads served. */
-  respondFrom(counters: CounterMap): number {
+  respondFrom(counters: Counters): number {
     if (this.#notified) return 0;
     this.#finish();
-    const results = readRows(this.#request.rows, counters);
+    const { results } = counters.read(this.#request.rows, 0);
     this.#request.succeeded(results);
     return results.statuses.length;
   }
@@ -93,19 +89,4 @@ class PendingRead implements Waiting {
     this.#deps.admission.releaseRead(this.#request.rows.count);
     this.#deps.deadlines.remove(this);
   }
-}
-
-function readRows({ bytes, count }: Rows, counters: CounterMap): ResultColumns {
-  const values = new Uint8Array(count * FIELD_BYTES);
-  const ttls = new Uint8Array(count * FIELD_BYTES);
-  const row = new RowReader(bytes);
-  for (let at = 0; row.next(); at += FIELD_BYTES) {
-    const exists =
-      !row.hasName && counters.find(readWord(bytes, row.keyAt), readWord(bytes, row.keyAt + 4));
-    writeSigned(ttls, at, exists ? NO_TTL : KEY_ABSENT);
-    if (!exists) continue;
-    writeWord(values, at, counters.valueLow);
-    writeWord(values, at + 4, counters.valueHigh);
-  }
-  return { statuses: new Uint8Array(count).fill(DONE), values, ttls };
 }

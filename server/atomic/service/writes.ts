@@ -1,4 +1,4 @@
-import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { SESSION_UNKNOWN, type ResultColumns } from '../../../proto/counters/results.ts';
 import { Results } from '../state/results.ts';
 import { encodeBatch, type WriteColumns } from '../state/command.ts';
 import type { Proposal } from '../proposal.ts';
@@ -142,8 +142,8 @@ function failAll(writes: readonly PendingWrite[], failure: Failure): void {
 
 function distribute(writes: readonly PendingWrite[], results: Results): void {
   let at = 0;
-  for (const [section, write] of writes.entries()) {
-    if (results.isExpired(section)) write.fail(SESSION_EXPIRED);
+  for (const write of writes) {
+    if (results.statuses[at] === SESSION_UNKNOWN) write.fail(SESSION_EXPIRED);
     else {
       const { statuses, values } = results.columns(at, write.operations);
       write.succeed({ statuses, values, ttls: NO_BYTES });

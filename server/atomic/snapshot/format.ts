@@ -1,28 +1,40 @@
+import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
 import { crc32c } from '../../raft/index.ts';
-import { INT64_BYTES, readSafeInteger, writeSafeInteger } from '../state/int64.ts';
 import type { SessionLimits } from '../limits.ts';
+import { FieldReader, FieldWriter, LIMITS_BYTES, SETTINGS_BYTES } from '../state/fields.ts';
+import { SEED_BYTES, type Seed } from '../state/hashing.ts';
+import { NO_TTLS } from '../state/results.ts';
 import type { ResultBlock, Session } from '../state/sessions.ts';
+import type { Settings } from '../state/settings.ts';
 
 // A snapshot file is a sequence of blocks. A block is: type (1 byte), payload length (4), CRC32C of
-// type, length and payload (4), payload. All numbers are little-endian. The file holds the header
-// block, one block per session, the counter blocks and the end block, in that order.
+// type, length and payload (4), payload. All numbers are little-endian. The order of the blocks is:
+//
+//   format version 1: header, one per session, counters, end
+//   format version 2: header, one per session, one per forwarder, keys, requests, end
+//
+// Key and request blocks hold records (state/record.ts). Counters and records are in hash order.
 
 export const HEADER_BLOCK = 1;
 export const SESSION_BLOCK = 2;
 export const COUNTERS_BLOCK = 3;
 export const END_BLOCK = 4;
+export const FORWARDER_BLOCK = 5;
+export const KEYS_BLOCK = 6;
+export const REQUESTS_BLOCK = 7;
 
 export const BLOCK_HEADER_BYTES = 9;
-/** Id and value, 8 bytes each. */
+/** ID and value, 8 bytes each. */
 export const COUNTER_BYTES = 16;
-/** Counters in every block except the last. Fixed, so that equal states produce identical files. */
-export const COUNTERS_PER_BLOCK = 4_096;
+/** A block ends with the record that reaches this size, so equal states produce identical files. */
+export const RECORDS_BLOCK_BYTES = 65_536;
 /** The writer never produces a larger payload, so a larger length indicates corruption. */
 const PAYLOAD_BYTES_MAX = 1 << 28;
 
-/** "ATOMICR" followed by the format version. */
-const MAGIC = Uint8Array.of(0x41, 0x54, 0x4f, 0x4d, 0x49, 0x43, 0x52, 1);
+/** "ATOMICR". The format version follows it. */
+const MAGIC = Uint8Array.of(0x41, 0x54, 0x4f, 0x4d, 0x49, 0x43, 0x52);
 const HEADER_BYTES = 40;
+const VERSION_2_BYTES = SEED_BYTES + SETTINGS_BYTES + FIELD_BYTES + LIMITS_BYTES;
 const SESSION_HEADER_BYTES = 28;
 const RESULTS_HEADER_BYTES = 12;
 
@@ -37,22 +49,26 @@ export type SnapshotHeader = {
   readonly limits: SessionLimits;
   /** Hash of the whole state, verified after loading. */
   readonly hash: bigint;
+  /** Undefined in format version 1. */
+  readonly version2:
+    | {
+        readonly seed: Seed;
+        readonly settings: Settings;
+        readonly timeMs: number;
+        readonly forwarderLimits: SessionLimits;
+      }
+    | undefined;
 };
 
 /** Encodes a block with its checksum. `payload` is copied. */
 export function encodeBlock(type: number, payload: Uint8Array): Uint8Array {
   const block = new Uint8Array(BLOCK_HEADER_BYTES + payload.length);
   block.set(payload, BLOCK_HEADER_BYTES);
-  sealBlock(block, type);
-  return block;
-}
-
-/** Fills in the header of a block whose payload is in place. */
-export function sealBlock(block: Uint8Array, type: number): void {
-  const view = new DataView(block.buffer, block.byteOffset, block.byteLength);
+  const view = new DataView(block.buffer);
   view.setUint8(0, type);
   view.setUint32(1, block.length - BLOCK_HEADER_BYTES, true);
   view.setUint32(5, checksum(block), true);
+  return block;
 }
 
 /**
@@ -77,93 +93,82 @@ export function decodeBlock(
 }
 
 export function encodeHeader(header: SnapshotHeader): Uint8Array {
-  const payload = new Uint8Array(HEADER_BYTES);
-  const view = new DataView(payload.buffer);
-  payload.set(MAGIC);
-  writeSafeInteger(view, 8, header.counters);
-  writeSafeInteger(view, 16, header.sessions);
-  view.setUint32(24, header.limits.sessionsMax, true);
-  view.setUint32(28, header.limits.resultsMax, true);
-  view.setBigUint64(32, header.hash, true);
-  return encodeBlock(HEADER_BLOCK, payload);
+  const { counters, sessions, limits, hash, version2 } = header;
+  const writer = new FieldWriter(HEADER_BYTES + (version2 === undefined ? 0 : VERSION_2_BYTES));
+  writer.bytes(MAGIC).byte(version2 === undefined ? 1 : 2);
+  writer.number(counters).number(sessions).limits(limits).uint64(hash);
+  if (version2 !== undefined) {
+    const { seed, settings, timeMs, forwarderLimits } = version2;
+    writer.word(seed.low).word(seed.high).settings(settings).number(timeMs).limits(forwarderLimits);
+  }
+  return encodeBlock(HEADER_BLOCK, writer.data);
 }
 
 /** @throws SnapshotFormatError if the payload is not a header of a supported version. */
 export function decodeHeader(payload: Uint8Array): SnapshotHeader {
-  if (payload.length !== HEADER_BYTES || MAGIC.some((byte, at) => payload[at] !== byte)) {
+  const version = payload[MAGIC.length];
+  if (MAGIC.some((byte, at) => payload[at] !== byte) || (version !== 1 && version !== 2)) {
     throw new SnapshotFormatError('not a snapshot of counters, or of an unsupported version');
   }
-  const view = viewOf(payload);
-  return {
-    counters: safeInteger(view, 8),
-    sessions: safeInteger(view, 16),
-    limits: { sessionsMax: view.getUint32(24, true), resultsMax: view.getUint32(28, true) },
-    hash: view.getBigUint64(32, true),
+  const reader = new FieldReader(payload.subarray(MAGIC.length + 1), SnapshotFormatError);
+  const header = {
+    counters: reader.number(),
+    sessions: reader.number(),
+    limits: reader.limits(),
+    hash: reader.uint64(),
+    version2: version === 1 ? undefined : readVersion2(reader),
   };
+  reader.end();
+  return header;
 }
 
-export function encodeSession(session: Session): Uint8Array {
-  const { blocks } = session;
+/** Returns the payload of a session block or a forwarder block. */
+export function encodeSession(session: Session, formatVersion: 1 | 2): Uint8Array {
+  const { id, lowestPending, lastIndex, blocks } = session;
+  // In format version 2, one more byte tells whether a block of results has TTLs.
+  const headerBytes = RESULTS_HEADER_BYTES + (formatVersion === 1 ? 0 : 1);
   let bytes = SESSION_HEADER_BYTES;
-  for (const { statuses, values } of blocks) {
-    bytes += RESULTS_HEADER_BYTES + statuses.length + values.length;
+  for (const { statuses, values, ttls } of blocks) {
+    bytes += headerBytes + statuses.length + values.length + ttls.length;
   }
-  const payload = new Uint8Array(bytes);
-  const view = new DataView(payload.buffer);
-  writeSafeInteger(view, 0, session.id);
-  writeSafeInteger(view, 8, session.lowestPending);
-  writeSafeInteger(view, 16, session.lastIndex);
-  view.setUint32(24, blocks.length, true);
-  let at = SESSION_HEADER_BYTES;
-  for (const { firstSequence, statuses, values } of blocks) {
-    writeSafeInteger(view, at, firstSequence);
-    view.setUint32(at + 8, statuses.length, true);
-    at += RESULTS_HEADER_BYTES;
-    payload.set(statuses, at);
-    payload.set(values, at + statuses.length);
-    at += statuses.length + values.length;
+  const writer = new FieldWriter(bytes);
+  writer.number(id).number(lowestPending).number(lastIndex).word(blocks.length);
+  for (const { firstSequence, statuses, values, ttls } of blocks) {
+    writer.number(firstSequence).word(statuses.length).bytes(statuses).bytes(values);
+    if (formatVersion === 2) writer.byte(ttls.length === 0 ? 0 : 1).bytes(ttls);
   }
-  return encodeBlock(SESSION_BLOCK, payload);
+  return writer.data;
 }
 
 /** @throws SnapshotFormatError if the lengths in the payload are inconsistent. */
-export function decodeSession(payload: Uint8Array): Session {
-  const view = viewOf(payload);
-  if (payload.length < SESSION_HEADER_BYTES)
-    throw new SnapshotFormatError('a session is truncated');
+export function decodeSession(payload: Uint8Array, formatVersion: 1 | 2): Session {
+  const reader = new FieldReader(payload, SnapshotFormatError);
+  const id = reader.number();
+  const lowestPending = reader.number();
+  const lastIndex = reader.number();
   const blocks: ResultBlock[] = [];
-  let at = SESSION_HEADER_BYTES;
-  for (let left = view.getUint32(24, true); left > 0; left--) {
-    if (at + RESULTS_HEADER_BYTES > payload.length) {
-      throw new SnapshotFormatError('the results of a session are truncated');
-    }
-    const count = view.getUint32(at + 8, true);
-    const statusesAt = at + RESULTS_HEADER_BYTES;
-    const valuesAt = statusesAt + count;
-    const firstSequence = safeInteger(view, at);
-    at = valuesAt + count * INT64_BYTES;
-    const statuses = payload.slice(statusesAt, valuesAt);
-    blocks.push({ firstSequence, statuses, values: payload.slice(valuesAt, at) });
+  for (let left = reader.word(); left > 0; left--) {
+    const firstSequence = reader.number();
+    const count = reader.word();
+    const statuses = reader.bytes(count).slice();
+    const values = reader.bytes(count * FIELD_BYTES).slice();
+    const hasTtls = formatVersion === 2 && reader.byte() !== 0;
+    const ttls = hasTtls ? reader.bytes(count * FIELD_BYTES).slice() : NO_TTLS;
+    blocks.push({ firstSequence, statuses, values, ttls });
   }
-  if (at !== payload.length) throw new SnapshotFormatError('the length of a session is wrong');
+  reader.end();
+  return { id, lowestPending, lastIndex, blocks };
+}
+
+function readVersion2(reader: FieldReader): SnapshotHeader['version2'] {
   return {
-    id: safeInteger(view, 0),
-    lowestPending: safeInteger(view, 8),
-    lastIndex: safeInteger(view, 16),
-    blocks,
+    seed: reader.seed(),
+    settings: reader.settings(),
+    timeMs: reader.number(),
+    forwarderLimits: reader.limits(),
   };
 }
 
 function checksum(block: Uint8Array): number {
   return crc32c(block.subarray(BLOCK_HEADER_BYTES), crc32c(block.subarray(0, 5)));
-}
-
-function viewOf(payload: Uint8Array): DataView {
-  return new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
-}
-
-function safeInteger(view: DataView, at: number): number {
-  const value = readSafeInteger(view, at);
-  if (value === undefined) throw new SnapshotFormatError('a number is above 2^53');
-  return value;
 }

@@ -1,10 +1,16 @@
+import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
+import { readWord } from '../../../proto/counters/words.ts';
 import { AtomicState } from '../state/atomic-state.ts';
-import { INT64_MAX, INT64_MIN } from '../state/int64.ts';
+import type { KeyTable } from '../state/key-table.ts';
+import { INT64_WORDS, KEY_AT, WORD_BYTES, recordEnd, setHeader, setKey } from '../state/record.ts';
 import {
   COUNTERS_BLOCK,
   COUNTER_BYTES,
   END_BLOCK,
+  FORWARDER_BLOCK,
   HEADER_BLOCK,
+  KEYS_BLOCK,
+  REQUESTS_BLOCK,
   SESSION_BLOCK,
   SnapshotFormatError,
   decodeBlock,
@@ -16,9 +22,6 @@ import type { TurnBudget } from '../turn-budget.ts';
 
 /** The chunks of a file, in order. */
 export type FileChunks = AsyncIterable<Uint8Array>;
-
-/** Caps the preallocation, so that a corrupt counter count cannot exhaust memory. */
-const CAPACITY_HINT_MAX = 1 << 24;
 
 /**
  * Reads a snapshot file in this server's format.
@@ -74,10 +77,9 @@ class SnapshotLoader {
     }
     const state = this.#state;
     if (state === undefined) throw new SnapshotFormatError('the header is missing');
-    if (type === SESSION_BLOCK) state.sessions.restore(decodeSession(payload));
-    else if (type === COUNTERS_BLOCK) storeCounters(state, payload);
-    else if (type === END_BLOCK) this.#ended = true;
-    else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
+    if (type === END_BLOCK) this.#ended = true;
+    else if (state.formatVersion === 1) restoreVersion1(state, type, payload);
+    else restoreVersion2(state, type, payload);
   }
 
   finish(): AtomicState {
@@ -93,19 +95,52 @@ class SnapshotLoader {
     if (this.#state !== undefined) throw new SnapshotFormatError('there is a second header');
     const header = decodeHeader(payload);
     this.#header = header;
-    this.#state = new AtomicState(Math.min(header.counters, CAPACITY_HINT_MAX));
-    this.#state.sessions.restoreLimits(header.limits);
+    const state = new AtomicState();
+    this.#state = state;
+    state.sessions.restoreLimits(header.limits);
+    if (header.version2 === undefined) return;
+    const { seed, settings, timeMs, forwarderLimits } = header.version2;
+    state.configureNow(seed, settings);
+    state.advanceTime(timeMs);
+    state.forwarders.restoreLimits(forwarderLimits);
   }
 }
 
-function storeCounters({ counters }: AtomicState, payload: Uint8Array): void {
+function restoreVersion1(state: AtomicState, type: number, payload: Uint8Array): void {
+  if (type === SESSION_BLOCK) state.sessions.restore(decodeSession(payload, 1));
+  else if (type === COUNTERS_BLOCK) storeCounters(state.counters.table, payload);
+  else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
+}
+
+function restoreVersion2(state: AtomicState, type: number, payload: Uint8Array): void {
+  if (type === SESSION_BLOCK) state.sessions.restore(decodeSession(payload, 2));
+  else if (type === FORWARDER_BLOCK) state.forwarders.restore(decodeSession(payload, 2));
+  else if (type === KEYS_BLOCK) storeRecords(state.counters.table, payload);
+  else if (type === REQUESTS_BLOCK) storeRecords(state.requests.table, payload);
+  else throw new SnapshotFormatError(`a block has the unknown type ${type}`);
+}
+
+function storeCounters(table: KeyTable, payload: Uint8Array): void {
   if (payload.length % COUNTER_BYTES !== 0) {
     throw new SnapshotFormatError('a counter is truncated');
   }
-  const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
+  const record = new Int32Array(KEY_AT + COUNTER_BYTES / WORD_BYTES);
+  setHeader(record, 0, INT64_WORDS);
   for (let at = 0; at < payload.length; at += COUNTER_BYTES) {
-    counters.find(view.getInt32(at, true), view.getInt32(at + 4, true));
-    counters.store(view.getInt32(at + 8, true), view.getInt32(at + 12, true));
+    // The value follows the ID in a record as it does here, so one copy sets both.
+    setKey(record, payload, at, COUNTER_BYTES);
+    table.set(record);
+  }
+}
+
+function storeRecords(table: KeyTable, payload: Uint8Array): void {
+  const words = new Int32Array(Math.ceil(payload.length / WORD_BYTES));
+  for (let at = 0; at < words.length; at++) words[at] = readWord(payload, at * WORD_BYTES);
+  for (let at = 0; at < words.length; at = recordEnd(words, at)) {
+    if (recordEnd(words, at) * WORD_BYTES > payload.length) {
+      throw new SnapshotFormatError('a record is truncated');
+    }
+    table.set(words, at);
   }
 }
 

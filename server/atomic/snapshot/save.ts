@@ -1,38 +1,65 @@
+import { writeWord } from '../../../proto/counters/words.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
-import type { CounterChunk } from '../state/counter-chunk.ts';
-import type { FrozenCounters } from '../state/counter-map.ts';
+import type { FrozenTable } from '../state/key-table.ts';
+import { KEY_AT, WORD_BYTES, recordEnd } from '../state/record.ts';
+import type { Session } from '../state/sessions.ts';
+import type { TurnBudget } from '../turn-budget.ts';
 import {
-  BLOCK_HEADER_BYTES,
   COUNTERS_BLOCK,
-  COUNTERS_PER_BLOCK,
   COUNTER_BYTES,
   END_BLOCK,
+  FORWARDER_BLOCK,
+  KEYS_BLOCK,
+  RECORDS_BLOCK_BYTES,
+  REQUESTS_BLOCK,
+  SESSION_BLOCK,
   encodeBlock,
   encodeHeader,
   encodeSession,
-  sealBlock,
 } from './format.ts';
-import type { Session } from '../state/sessions.ts';
-import type { TurnBudget } from '../turn-budget.ts';
 
-/** A point-in-time view of the state. Release `counters` after writing the snapshot. */
+/** A point-in-time view of the state. Release it after writing the snapshot. */
 export type FrozenState = {
-  readonly counters: FrozenCounters;
+  readonly formatVersion: 1 | 2;
   /** The encoded header block. */
   readonly header: Uint8Array;
   readonly sessions: readonly Session[];
+  readonly forwarders: readonly Session[];
+  readonly counters: FrozenTable;
+  readonly requests: FrozenTable;
+  release(): void;
 };
 
 /** Captures the state for a snapshot. Later writes do not affect the result. */
 export function freezeState(state: AtomicState): FrozenState {
-  const { counters, sessions } = state;
+  const { formatVersion, sessions, forwarders, settings, seed, timeMs } = state;
   const header = encodeHeader({
-    counters: counters.size,
+    counters: state.counters.size,
     sessions: sessions.size,
     limits: sessions.limits,
     hash: state.hash(),
+    version2: settings && { seed, settings, timeMs, forwarderLimits: forwarders.limits },
   });
-  return { counters: counters.freeze(), header, sessions: sessions.freeze() };
+  const counters = state.counters.table.freeze();
+  const requests = state.requests.table.freeze();
+  return {
+    formatVersion,
+    header,
+    sessions: sessions.freeze(),
+    forwarders: forwarders.freeze(),
+    counters,
+    requests,
+    release: () => {
+      counters.release();
+      requests.release();
+    },
+  };
+}
+
+/** Returns the approximate size of the snapshot file. Sessions are not counted. */
+export function snapshotBytes({ formatVersion, counters, requests }: AtomicState): number {
+  if (formatVersion === 1) return counters.size * COUNTER_BYTES;
+  return counters.table.recordBytes + requests.table.recordBytes;
 }
 
 /**
@@ -42,41 +69,69 @@ export async function* snapshotBlocks(
   frozen: FrozenState,
   budget: TurnBudget,
 ): AsyncGenerator<Uint8Array> {
+  const { formatVersion } = frozen;
   yield frozen.header;
-  for (const session of frozen.sessions) {
-    yield encodeSession(session);
-    if (budget.spent) await budget.pause();
-  }
-  let left = frozen.counters.size;
-  let block = newCountersBlock(left);
-  let filled = BLOCK_HEADER_BYTES;
-  for (const chunk of frozen.counters.chunks) {
-    for (let slots = chunk.sortedSlots(); slots.length > 0;) {
-      const fitting = slots.subarray(0, (block.length - filled) / COUNTER_BYTES);
-      writeCounters(new DataView(block.buffer, filled), chunk, fitting);
-      slots = slots.subarray(fitting.length);
-      filled += fitting.length * COUNTER_BYTES;
-      left -= fitting.length;
-      if (filled < block.length) continue;
-      sealBlock(block, COUNTERS_BLOCK);
-      yield block;
-      block = newCountersBlock(left);
-      filled = BLOCK_HEADER_BYTES;
+  for (const [type, sessions] of [
+    [SESSION_BLOCK, frozen.sessions],
+    [FORWARDER_BLOCK, frozen.forwarders],
+  ] as const) {
+    for (const session of sessions) {
+      yield encodeBlock(type, encodeSession(session, formatVersion));
+      if (budget.spent) await budget.pause();
     }
-    if (budget.spent) await budget.pause();
   }
+  yield* recordBlocks(frozen.counters, formatVersion === 1 ? COUNTERS_BLOCK : KEYS_BLOCK, budget);
+  yield* recordBlocks(frozen.requests, REQUESTS_BLOCK, budget);
   yield encodeBlock(END_BLOCK, new Uint8Array(0));
 }
 
-function newCountersBlock(left: number): Uint8Array {
-  return new Uint8Array(BLOCK_HEADER_BYTES + Math.min(left, COUNTERS_PER_BLOCK) * COUNTER_BYTES);
+async function* recordBlocks(
+  table: FrozenTable,
+  type: number,
+  budget: TurnBudget,
+): AsyncGenerator<Uint8Array> {
+  const blocks = new RecordBlocks(type);
+  for (const chunk of table.chunks) {
+    for (const slot of chunk.sortedSlots()) blocks.add(chunk.words, chunk.recordAt(slot));
+    yield* blocks.complete.splice(0);
+    if (budget.spent) await budget.pause();
+  }
+  blocks.endBlock();
+  yield* blocks.complete;
 }
 
-function writeCounters(target: DataView, { words }: CounterChunk, slots: Int32Array): void {
-  for (let at = 0; at < slots.length; at++) {
-    const first = (slots[at] ?? 0) * 4;
-    for (let word = 0; word < 4; word++) {
-      target.setInt32(at * COUNTER_BYTES + word * 4, words[first + word] ?? 0, true);
+/** Packs records into blocks. The boundaries depend only on the sequence of records. */
+class RecordBlocks {
+  readonly complete: Uint8Array[] = [];
+  readonly #type: number;
+  /** Format version 1 has only the ID and the value of each record. */
+  readonly #skippedWords: number;
+  #payload = new Uint8Array(0);
+  #length = 0;
+
+  constructor(type: number) {
+    this.#type = type;
+    this.#skippedWords = type === COUNTERS_BLOCK ? KEY_AT : 0;
+  }
+
+  add(words: Int32Array, at: number): void {
+    const end = recordEnd(words, at);
+    const bytes = this.#length + (end - at) * WORD_BYTES;
+    if (bytes > this.#payload.length) {
+      const larger = new Uint8Array(2 * bytes);
+      larger.set(this.#payload);
+      this.#payload = larger;
     }
+    for (let from = at + this.#skippedWords; from < end; from++) {
+      writeWord(this.#payload, this.#length, words[from] ?? 0);
+      this.#length += WORD_BYTES;
+    }
+    if (this.#length >= RECORDS_BLOCK_BYTES) this.endBlock();
+  }
+
+  endBlock(): void {
+    if (this.#length === 0) return;
+    this.complete.push(encodeBlock(this.#type, this.#payload.subarray(0, this.#length)));
+    this.#length = 0;
   }
 }

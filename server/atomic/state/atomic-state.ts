@@ -1,129 +1,172 @@
-import { COMPARE_EXCHANGE, EXCHANGE } from '../../../proto/model/operation-kind.ts';
-import { unreachable } from '../../raft/index.ts';
-import { DONE, MISMATCH, Results } from './results.ts';
-import { writeKindAt, type Section } from './command.ts';
-import { CounterMap } from './counter-map.ts';
-import { INT64_BYTES, readWord } from './int64.ts';
-import { PREFETCH_COUNTERS, prefetchOperations } from './prefetch.ts';
-import { Sessions, blockAt, type Session } from './sessions.ts';
+import type { Rows } from '../../../proto/counters/rows.ts';
+import type { CounterPage } from '../service/counter-service.ts';
+import { executeBatch } from './batch-executor.ts';
+import { Counters, type ReadResult } from './counters.ts';
+import { KeyedHashing, UNKEYED_HASHING, type Seed } from './hashing.ts';
+import { NO_RECORD } from './key-chunk.ts';
+import { KeyTable, type PositionRange } from './key-table.ts';
+import { listPage, type ListQuery } from './list.ts';
+import { Requests } from './requests.ts';
+import { Results } from './results.ts';
+import { Sessions } from './sessions.ts';
+import type { Settings } from './settings.ts';
 import { StateHash } from './state-hash.ts';
+import type { WriteBatch } from './write-batch.ts';
 
 const COMBINED_HASH_SEED = 4;
+const NO_SEED: Seed = { low: 0, high: 0 };
 
-/** A range of consecutive operations in a section, and the position of their results. */
-type Run = { readonly first: number; readonly count: number; readonly resultsAt: number };
+/** The size of the state. Keys and request IDs include expired ones that have not been swept. */
+export type Usage = {
+  readonly keys: number;
+  /** Keys that have a TTL. */
+  readonly expiringKeys: number;
+  /** Logical size of the keys, which `memoryBudgetBytes` limits. */
+  readonly keyBytes: number;
+  readonly requestIds: number;
+  /** Logical size of the request IDs and their results, which `requestBytesMax` limits. */
+  readonly requestBytes: number;
+  /** Memory of both tables on this member. Unlike the other fields, it is not replicated. */
+  readonly allocatedBytes: number;
+  readonly sessions: number;
+  readonly forwarders: number;
+};
 
 /**
- * The replicated state: the counters and the exactly-once session table. The effect of a write
- * depends only on this state and the entry, so all members reach the same state.
+ * The replicated state: counters, request IDs, sessions, settings and the group time. The effect of
+ * an entry depends only on this state and the entry, so all members reach the same state.
  */
 export class AtomicState {
-  readonly counters: CounterMap;
+  /** 2 from the first `configure` entry on. */
+  formatVersion: 1 | 2 = 1;
+  /** Undefined in format version 1. */
+  settings: Settings | undefined;
+  /** The highest applied stamp, in milliseconds of group time. */
+  timeMs = 0;
+  /** The key of the hash that orders the keys in format version 2. */
+  seed = NO_SEED;
+  /** Activation replaces `counters` and `requests`. */
+  counters: Counters;
+  requests = new Requests(NO_SEED, this);
   readonly sessions = new Sessions();
+  /** The sessions of members that forward writes, kept apart so that clients cannot evict them. */
+  readonly forwarders = new Sessions();
+  /** Receives the results that no caller waits for on this member. */
+  #unusedResults = new Results(0);
 
-  /** @param capacity - number of counters to preallocate memory for. */
+  /** @param capacity - number of counters to prepare the table for. This is not a limit. */
   constructor(capacity = 0) {
-    this.counters = new CounterMap(capacity);
+    this.counters = new Counters(new KeyTable(UNKEYED_HASHING, capacity), this);
+  }
+
+  usage(): Usage {
+    const keys = this.counters.table;
+    const requests = this.requests.table;
+    return {
+      keys: keys.size,
+      expiringKeys: keys.expiring,
+      keyBytes: keys.logicalBytes,
+      requestIds: requests.size,
+      requestBytes: requests.logicalBytes,
+      allocatedBytes: keys.allocatedBytes + requests.allocatedBytes,
+      sessions: this.sessions.size,
+      forwarders: this.forwarders.size,
+    };
   }
 
   /** Returns a 64-bit hash of the whole state. */
   hash(): bigint {
     const combined = new StateHash(COMBINED_HASH_SEED);
-    const [sessions, results] = this.sessions.hashes();
-    const { low, high } = this.counters.hash;
-    const { sessionsMax, resultsMax } = this.sessions.limits;
-    combined.add(low, high, this.counters.size, 0);
-    combined.add(sessions.low, sessions.high, this.sessions.size, 1);
-    combined.add(results.low, results.high, this.sessions.results, 2);
-    combined.add(sessionsMax, resultsMax, 0, 3);
+    // The last word of each item identifies the part of the state.
+    const keys = this.counters.table;
+    combined.add(keys.hash.low, keys.hash.high, keys.size, 0);
+    addSessions(combined, this.sessions, 1);
+    if (this.settings === undefined) return combined.value();
+    const requests = this.requests.table;
+    combined.add(requests.hash.low, requests.hash.high, requests.size, 4);
+    addSessions(combined, this.forwarders, 5);
+    combined.add(this.seed.low, this.seed.high, 0, 8);
+    const { memoryBudgetBytes, requestWindowMs, requestBytesMax } = this.settings;
+    const numbers = [this.timeMs, memoryBudgetBytes, requestWindowMs, requestBytesMax];
+    for (const [at, number] of numbers.entries()) {
+      combined.add(number | 0, Math.floor(number / 2 ** 32), 0, 9 + at);
+    }
     return combined.value();
   }
 
+  /** Reads the keys of `rows`, as of the applied time. Remaining TTLs count from `nowMs`. */
+  read(rows: Rows, nowMs: number): ReadResult {
+    return this.counters.read(rows, nowMs);
+  }
+
+  /** Returns one page of the counters, as of the applied time. */
+  list(query: ListQuery): CounterPage {
+    return listPage(this.counters.table, query, this);
+  }
+
+  /** Applies a stamp. Group time never decreases. */
+  advanceTime(stampMs: number): void {
+    if (stampMs > this.timeMs) this.timeMs = stampMs;
+  }
+
   /**
-   * Executes the sections of the batch at log `index` in order. `results` is undefined if no client
+   * Executes the batches of the entry at `index` in order. `results` is undefined if no caller
    * waits for them.
    */
-  applyBatch(sections: readonly Section[], index: number, results: Results | undefined): void {
-    let resultsAt = 0;
-    let number = 0;
-    for (const section of sections) {
-      const { count, writeId } = section;
-      const run = { first: 0, count, resultsAt: results === undefined ? 0 : resultsAt };
-      if (writeId === undefined) this.#execute(section, run, results);
-      // Every member stores a session's results, even if no client waits for them here.
-      else if (
-        !this.#executeOnce(section, run, { index, results: results ?? new Results(count) })
-      ) {
-        results?.expire(number);
-      }
-      resultsAt += count;
-      number++;
+  applyWrites(batches: readonly WriteBatch[], index: number, results: Results | undefined): void {
+    let at = 0;
+    for (const batch of batches) {
+      const { count } = batch.rows;
+      executeBatch(this, { batch, index, results: results ?? this.#scratchResults(count), at });
+      if (results !== undefined) at += count;
     }
+  }
+
+  /** Removes the expired keys and request IDs in a range, and returns their number. */
+  sweep(range: PositionRange): number {
+    const { counters, requests, timeMs } = this;
+    return counters.table.sweep(range, timeMs) + requests.table.sweep(range, timeMs);
   }
 
   /**
-   * Executes the writes that the session has not seen. Returns false, executing nothing, if it has
-   * expired.
+   * Applies a `configure` entry. The first one activates format version 2, which moves every
+   * counter to its position under `seed`. The generator yields after each chunk of that work and
+   * changes the state only in its last step, so reads may run between the steps. Writes may not.
    */
-  #executeOnce(
-    section: Section,
-    whole: Run,
-    { index, results }: { readonly index: number; readonly results: Results },
-  ): boolean {
-    const { writeId } = section;
-    const session = writeId === undefined ? undefined : this.sessions.use(writeId, index);
-    if (writeId === undefined || session === undefined) return false;
-    let first = 0;
-    while (first < whole.count) {
-      const sequence = writeId.sequence + first;
-      const resultsAt = whole.resultsAt + first;
-      const { block, nextStart } = blockAt(session, sequence);
-      const end = block === undefined ? nextStart : block.firstSequence + block.statuses.length;
-      const count = Math.min(whole.count - first, end - sequence);
-      if (block !== undefined) {
-        results.copyFrom(block, sequence - block.firstSequence, { at: resultsAt, count });
-      } else {
-        this.#execute(section, { first, count, resultsAt }, results);
-        this.#record(session, sequence, results.columns(resultsAt, count));
+  *configure(seed: Seed, settings: Settings): Generator<void, void> {
+    if (this.formatVersion === 1) {
+      const table = new KeyTable(new KeyedHashing(seed), this.counters.size);
+      for (const chunk of this.counters.table.chunks()) {
+        for (let slot = 0; slot < chunk.slotCount; slot++) {
+          const at = chunk.recordAt(slot);
+          if (at !== NO_RECORD) table.set(chunk.words, at);
+        }
+        yield;
       }
-      first += count;
+      this.counters = new Counters(table, this);
+      this.requests = new Requests(seed, this);
+      this.seed = seed;
+      this.formatVersion = 2;
     }
-    return true;
+    this.settings = settings;
   }
 
-  #record(session: Session, firstSequence: number, kept: ReturnType<Results['columns']>): void {
-    const statuses = kept.statuses.slice();
-    this.sessions.record(session, { firstSequence, statuses, values: kept.values.slice() });
+  /** Runs all steps of `configure` at once. */
+  configureNow(seed: Seed, settings: Settings): void {
+    const steps = this.configure(seed, settings);
+    while (steps.next().done !== true);
   }
 
-  #execute(section: Section, run: Run, results: Results | undefined): void {
-    const { data, idsAt, expectedAt, newAt } = section;
-    const { counters } = this;
-    const end = run.first + run.count;
-    for (let at = run.first, resultAt = run.resultsAt; at < end; at++, resultAt++) {
-      if (at % PREFETCH_COUNTERS === 0) prefetchOperations(section, at, counters);
-      const offset = at * INT64_BYTES;
-      counters.find(readWord(data, idsAt + offset), readWord(data, idsAt + offset + 4));
-      const oldLow = counters.valueLow;
-      const oldHigh = counters.valueHigh;
-      const kind = writeKindAt(section, at);
-      let matches: boolean;
-      switch (kind) {
-        case EXCHANGE:
-          matches = true;
-          break;
-        case COMPARE_EXCHANGE:
-          matches =
-            readWord(data, expectedAt + offset) === oldLow &&
-            readWord(data, expectedAt + offset + 4) === oldHigh;
-          break;
-        default:
-          unreachable(kind);
-      }
-      results?.set(resultAt, matches ? DONE : MISMATCH, oldLow, oldHigh);
-      // A failed compare-exchange does not create the counter.
-      if (!matches) continue;
-      counters.store(readWord(data, newAt + offset), readWord(data, newAt + offset + 4));
-    }
+  #scratchResults(count: number): Results {
+    if (this.#unusedResults.statuses.length < count) this.#unusedResults = new Results(count);
+    return this.#unusedResults;
   }
+}
+
+/** Adds three items, with the tags from `firstTag` up. */
+function addSessions(combined: StateHash, table: Sessions, firstTag: number): void {
+  const [sessions, results] = table.hashes();
+  combined.add(sessions.low, sessions.high, table.size, firstTag);
+  combined.add(results.low, results.high, table.results, firstTag + 1);
+  combined.add(table.limits.sessionsMax, table.limits.resultsMax, 0, firstTag + 2);
 }

@@ -1,20 +1,34 @@
+import { Buffer } from 'node:buffer';
+import { rowsFromColumns, type Columns } from '../../../proto/counters/columns.ts';
+import { REQUEST_ID_BYTES_MAX, type Operation } from '../../../proto/counters/operation.ts';
+import { RowError, parseRows } from '../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import {
   COMPARE_EXCHANGE,
   EXCHANGE,
+  FIELD_BYTES,
   GET,
-  isWriteKind,
-  type OperationKind,
-  type WriteKind,
-} from '../../../proto/model/operation-kind.ts';
+  type Rows,
+} from '../../../proto/counters/rows.ts';
 import {
   CompareExchangeRequest,
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
-import { INT64_BYTES, readSafeInteger, readWord, writeSafeInteger, writeWord } from './int64.ts';
-import type { SessionLimits } from '../limits.ts';
-import type { WriteId } from './write-id.ts';
 import { messageOf } from '../../../proto/model/error.ts';
+import { DEFAULT_FORWARDER_LIMITS, type SessionLimits } from '../limits.ts';
+import {
+  FieldReader,
+  FieldWriter,
+  LIMITS_BYTES,
+  SETTINGS_BYTES,
+  WRITE_ID_BYTES,
+} from './fields.ts';
+import { SEED_BYTES, type Seed } from './hashing.ts';
+import { POSITIONS, type PositionRange } from './key-table.ts';
+import type { Settings } from './settings.ts';
+import type { WriteBatch } from './write-batch.ts';
+import type { WriteId } from './write-id.ts';
 
 // Command types, the first byte of a log entry's data. An entry in braft's format starts with its
 // `OperationKind` (1 to 3) instead. Never reuse a number.
@@ -22,82 +36,130 @@ const BATCH = 16;
 const REGISTER_SESSION = 17;
 const CHECKPOINT = 18;
 const VERDICT = 19;
+// Format version 2.
+const CONFIGURE = 20;
+const WRITES = 21;
+const TICK = 22;
+const REGISTER_FORWARDER = 23;
+const CLOSE_SESSION = 24;
 
-const BATCH_HEADER_BYTES = 5;
-const SECTION_HEADER_BYTES = 5;
-const WRITE_ID_BYTES = 24;
+// The flags of a batch. Format version 1 has only the first.
 const HAS_WRITE_ID = 1;
-const COLUMNS_BYTES_PER_OPERATION = 1 + 3 * INT64_BYTES;
+const HAS_FORWARDER_ID = 2;
+const HAS_REQUEST_ID = 4;
+const IS_TRANSACTION = 8;
+const ALL_FLAGS = 15;
 
-/** One client's batch of writes, in the columns of the wire format. */
-export type WriteColumns = {
-  /** One `WriteKind` per operation. */
-  readonly kinds: Uint8Array;
-  readonly ids: Uint8Array;
-  readonly expectedValues: Uint8Array;
-  readonly newValues: Uint8Array;
+const TYPE_BYTES = 1;
+const COUNT_BYTES = 4;
+/** A length (4 bytes) and the flags (1). */
+const BATCH_HEADER_BYTES = 5;
+const COLUMNS_BYTES_PER_OPERATION = 1 + 3 * FIELD_BYTES;
+
+/** One caller's exchanges and compare-exchanges, in the columns of format version 1. */
+export type WriteColumns = Columns & {
   /** Present for exactly-once writes. */
   readonly writeId?: WriteId | undefined;
 };
 
-/** One client's writes within a batch entry, as byte offsets of its columns in `data`. */
-export type Section = {
-  readonly data: Uint8Array;
-  readonly count: number;
-  readonly kindsAt: number;
-  readonly idsAt: number;
-  readonly expectedAt: number;
-  readonly newAt: number;
-  readonly writeId: WriteId | undefined;
-};
-
-/**
- * The decoded data of a log entry. The sections of a batch refer to the data without copying it.
- */
+/** The decoded data of a log entry. Rows may refer to the data without copying it. */
 export type Command =
-  | { readonly type: 'get'; readonly id: bigint }
-  | { readonly type: 'exchange'; readonly id: bigint; readonly value: bigint }
   | {
-      readonly type: 'compareExchange';
-      readonly id: bigint;
-      readonly expectedValue: bigint;
-      readonly newValue: bigint;
+      readonly type: 'writes';
+      /** Undefined if the entry is in format version 1 or in braft's format. */
+      readonly stampMs: number | undefined;
+      readonly batches: readonly WriteBatch[];
     }
-  | { readonly type: 'batch'; readonly sections: readonly Section[] }
   | { readonly type: 'registerSession'; readonly limits: SessionLimits }
   | { readonly type: 'checkpoint' }
-  | { readonly type: 'verdict'; readonly index: number; readonly hash: bigint };
+  | { readonly type: 'verdict'; readonly index: number; readonly hash: bigint }
+  | { readonly type: 'configure'; readonly seed: Seed; readonly settings: Settings }
+  | { readonly type: 'tick'; readonly stampMs: number; readonly sweep: PositionRange }
+  | { readonly type: 'registerForwarder'; readonly limits: SessionLimits }
+  | { readonly type: 'closeSession'; readonly sessionId: number };
 
 /** The data is not a valid command: it is corrupt or was written by another program or version. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
-/** Returns the encoded size in bytes of a section with `operations` writes. */
+/** Returns the size in bytes of `operations` writes within an entry of format version 1. */
 export function sectionBytes(operations: number, writeId: WriteId | undefined): number {
   const id = writeId === undefined ? 0 : WRITE_ID_BYTES;
-  return SECTION_HEADER_BYTES + id + operations * COLUMNS_BYTES_PER_OPERATION;
+  return BATCH_HEADER_BYTES + id + operations * COLUMNS_BYTES_PER_OPERATION;
 }
 
-/** Encodes the writes of several clients, in the given order, as the data of one entry. */
+/** Returns the size in bytes of a batch within an entry of format version 2. */
+export function batchBytes({ rows, writeId, forwarderId, requestId }: WriteBatch): number {
+  let bytes = BATCH_HEADER_BYTES + rows.bytes.length;
+  if (writeId !== undefined) bytes += WRITE_ID_BYTES;
+  if (forwarderId !== undefined) bytes += WRITE_ID_BYTES;
+  if (requestId !== undefined) bytes += 1 + Buffer.byteLength(requestId);
+  return bytes;
+}
+
+/** Encodes the writes of several callers, in the given order, in format version 1. */
 export function encodeBatch(sections: readonly WriteColumns[]): Uint8Array {
-  let bytes = BATCH_HEADER_BYTES;
+  let bytes = TYPE_BYTES + COUNT_BYTES;
   for (const { kinds, writeId } of sections) bytes += sectionBytes(kinds.length, writeId);
-  const data = new Uint8Array(bytes);
-  data[0] = BATCH;
-  writeWord(data, 1, sections.length);
-  let at = BATCH_HEADER_BYTES;
-  for (const section of sections) at = encodeSection(data, at, section);
-  return data;
+  const writer = new FieldWriter(bytes).byte(BATCH).word(sections.length);
+  for (const { kinds, ids, expectedValues, newValues, writeId } of sections) {
+    writer.word(kinds.length).byte(writeId === undefined ? 0 : HAS_WRITE_ID);
+    if (writeId !== undefined) writer.writeId(writeId);
+    writer.bytes(kinds).bytes(ids).bytes(expectedValues).bytes(newValues);
+  }
+  return writer.data;
 }
 
+/** Encodes valid batches, in the given order, with the group time at which they are executed. */
+export function encodeWrites(stampMs: number, batches: readonly WriteBatch[]): Uint8Array {
+  let bytes = TYPE_BYTES + FIELD_BYTES + COUNT_BYTES;
+  for (const batch of batches) bytes += batchBytes(batch);
+  const writer = new FieldWriter(bytes).byte(WRITES).number(stampMs).word(batches.length);
+  for (const batch of batches) {
+    const { rows, writeId, forwarderId, requestId } = batch;
+    writer.word(rows.bytes.length).byte(flagsOf(batch));
+    if (writeId !== undefined) writer.writeId(writeId);
+    if (forwarderId !== undefined) writer.writeId(forwarderId);
+    if (requestId !== undefined) {
+      const id = Buffer.from(requestId);
+      writer.byte(checkedIdLength(id.length)).bytes(id);
+    }
+    writer.bytes(rows.bytes);
+  }
+  return writer.data;
+}
+
+/**
+ * Encodes the group's settings. The first such entry activates format version 2.
+ *
+ * @param seed - 8 random bytes. Members ignore the seed of all later entries.
+ */
+export function encodeConfigure(seed: Uint8Array, settings: Settings): Uint8Array {
+  if (seed.length !== SEED_BYTES) throw new RangeError(`the seed must have ${SEED_BYTES} bytes`);
+  const writer = new FieldWriter(TYPE_BYTES + SEED_BYTES + SETTINGS_BYTES);
+  return writer.byte(CONFIGURE).bytes(seed).settings(settings).data;
+}
+
+/** Encodes a stamp and a range of hash positions whose expired keys and request IDs are removed. */
+export function encodeTick(stampMs: number, sweep: PositionRange): Uint8Array {
+  const writer = new FieldWriter(TYPE_BYTES + 3 * FIELD_BYTES);
+  return writer.byte(TICK).number(stampMs).number(sweep.from).number(sweep.to).data;
+}
+
+/** Encodes the registration of a client's session. Its ID is the entry's index. */
 export function encodeRegisterSession(limits: SessionLimits): Uint8Array {
-  const data = new Uint8Array(9);
-  const view = new DataView(data.buffer);
-  data[0] = REGISTER_SESSION;
-  view.setUint32(1, limits.sessionsMax, true);
-  view.setUint32(5, limits.resultsMax, true);
-  return data;
+  return new FieldWriter(TYPE_BYTES + LIMITS_BYTES).byte(REGISTER_SESSION).limits(limits).data;
+}
+
+/** Encodes the registration of a forwarding member's session. Its ID is the entry's index. */
+export function encodeRegisterForwarder(limits = DEFAULT_FORWARDER_LIMITS): Uint8Array {
+  return new FieldWriter(TYPE_BYTES + LIMITS_BYTES).byte(REGISTER_FORWARDER).limits(limits).data;
+}
+
+/** Encodes the release of a client's session. An unknown session is ignored. */
+export function encodeCloseSession(sessionId: number): Uint8Array {
+  return new FieldWriter(TYPE_BYTES + FIELD_BYTES).byte(CLOSE_SESSION).number(sessionId).data;
 }
 
 /** Encodes a checkpoint, at which every member records its state hash. */
@@ -109,172 +171,151 @@ export function encodeCheckpoint(): Uint8Array {
  * Encodes a verdict: the hash that a majority of the voters recorded at the checkpoint at `index`.
  */
 export function encodeVerdict(index: number, hash: bigint): Uint8Array {
-  const data = new Uint8Array(17);
-  const view = new DataView(data.buffer);
-  data[0] = VERDICT;
-  writeSafeInteger(view, 1, index);
-  view.setBigUint64(9, hash, true);
-  return data;
+  const writer = new FieldWriter(TYPE_BYTES + 2 * FIELD_BYTES);
+  return writer.byte(VERDICT).number(index).uint64(hash).data;
 }
 
 /** @throws CommandError if the command type is unknown or the data is malformed. */
 export function decodeCommand(data: Uint8Array): Command {
-  switch (data[0]) {
-    case GET:
-    case EXCHANGE:
-    case COMPARE_EXCHANGE:
-      return decodeBraftCommand(data[0], data.subarray(1));
+  const type = data[0];
+  if (type === GET || type === EXCHANGE || type === COMPARE_EXCHANGE) {
+    const rows = encodeRows([decodeBraftOperation(type, data.subarray(1))]);
+    return { type: 'writes', stampMs: undefined, batches: [{ rows }] };
+  }
+  if (type === undefined) throw unknownCommand('of an empty entry');
+  const reader = new FieldReader(data, CommandError);
+  const command = readCommand(reader);
+  reader.end();
+  return command;
+}
+
+function readCommand(reader: FieldReader): Command {
+  const type = reader.byte();
+  switch (type) {
+    case WRITES:
+      return { type: 'writes', stampMs: reader.number(), batches: readAll(reader, readBatch) };
     case BATCH:
-      return { type: 'batch', sections: decodeSections(data) };
+      return { type: 'writes', stampMs: undefined, batches: readAll(reader, readSection) };
     case REGISTER_SESSION:
-      return { type: 'registerSession', limits: decodeLimits(data) };
+      return { type: 'registerSession', limits: reader.limits() };
     case CHECKPOINT:
-      requireLength(data, 1);
       return { type: 'checkpoint' };
     case VERDICT:
-      return decodeVerdict(data);
+      return { type: 'verdict', index: reader.number(), hash: reader.uint64() };
+    case CONFIGURE:
+      return { type: 'configure', seed: reader.seed(), settings: reader.settings() };
+    case TICK:
+      return { type: 'tick', stampMs: reader.number(), sweep: readRange(reader) };
+    case REGISTER_FORWARDER:
+      return { type: 'registerForwarder', limits: reader.limits() };
+    case CLOSE_SESSION:
+      return { type: 'closeSession', sessionId: reader.number() };
     default:
-      throw new CommandError(
-        `the operation ${data[0] ?? 'of an empty entry'} is unknown: ` +
-          'a newer version wrote it; run at least that version',
-      );
+      throw unknownCommand(String(type));
   }
 }
 
-/**
- * Returns the offset of a batch's first ID without validating the batch, or undefined for other
- * commands.
- */
-export function firstIdAt(data: Uint8Array): number | undefined {
-  if (data[0] !== BATCH) return undefined;
-  const writeId = data[BATCH_HEADER_BYTES + 4] === HAS_WRITE_ID ? WRITE_ID_BYTES : 0;
-  return BATCH_HEADER_BYTES + SECTION_HEADER_BYTES + writeId + readWord(data, BATCH_HEADER_BYTES);
+function unknownCommand(name: string): CommandError {
+  return new CommandError(
+    `the operation ${name} is unknown: a newer version wrote it; run at least that version`,
+  );
 }
 
-/** Returns the kind of a section's operation at position `at`. */
-export function writeKindAt({ data, kindsAt }: Section, at: number): WriteKind {
-  // `decodeSection` has validated every kind.
-  return data[kindsAt + at] as WriteKind;
+function flagsOf({ writeId, forwarderId, requestId, transaction }: WriteBatch): number {
+  let flags = transaction === true ? IS_TRANSACTION : 0;
+  if (writeId !== undefined) flags |= HAS_WRITE_ID;
+  if (forwarderId !== undefined) flags |= HAS_FORWARDER_ID;
+  if (requestId !== undefined) flags |= HAS_REQUEST_ID;
+  return flags;
 }
 
-function encodeSection(data: Uint8Array, start: number, section: WriteColumns): number {
-  const { kinds, ids, expectedValues, newValues, writeId } = section;
-  writeWord(data, start, kinds.length);
-  let at = start + SECTION_HEADER_BYTES;
-  if (writeId !== undefined) {
-    const view = new DataView(data.buffer);
-    data[start + 4] = HAS_WRITE_ID;
-    writeSafeInteger(view, at, writeId.sessionId);
-    writeSafeInteger(view, at + 8, writeId.sequence);
-    writeSafeInteger(view, at + 16, writeId.lowestPending);
-    at += WRITE_ID_BYTES;
-  }
-  for (const column of [kinds, ids, expectedValues, newValues]) {
-    data.set(column, at);
-    at += column.length;
-  }
-  return at;
+function checkedIdLength(length: number): number {
+  if (length >= 1 && length <= REQUEST_ID_BYTES_MAX) return length;
+  throw new CommandError(`a request ID has ${length} bytes; use 1 to ${REQUEST_ID_BYTES_MAX}`);
 }
 
-function decodeBraftCommand(operation: OperationKind, message: Uint8Array): Command {
+function readRange(reader: FieldReader): PositionRange {
+  return { from: reader.number(), to: Math.min(reader.number(), POSITIONS) };
+}
+
+function readAll(reader: FieldReader, read: (reader: FieldReader) => WriteBatch): WriteBatch[] {
+  const count = reader.word();
+  if (count === 0) return [];
+  // Many entries have one batch, and a push onto an empty array would allocate 17 slots.
+  const batches = [read(reader)];
+  while (batches.length < count) batches.push(read(reader));
+  return batches;
+}
+
+function readFlags(reader: FieldReader, known: number): number {
+  const flags = reader.byte();
+  if ((flags & ~known) === 0) return flags;
+  throw new CommandError(`a section of the log entry has unknown flags ${flags}`);
+}
+
+function readBatch(reader: FieldReader): WriteBatch {
+  const length = reader.word();
+  const flags = readFlags(reader, ALL_FLAGS);
+  const writeId = (flags & HAS_WRITE_ID) === 0 ? undefined : reader.writeId();
+  const forwarderId = (flags & HAS_FORWARDER_ID) === 0 ? undefined : reader.writeId();
+  const requestId =
+    (flags & HAS_REQUEST_ID) === 0 ? undefined : reader.text(checkedIdLength(reader.byte()));
+  const transaction = (flags & IS_TRANSACTION) !== 0;
+  return { rows: checkedRows(reader.bytes(length)), transaction, writeId, requestId, forwarderId };
+}
+
+function checkedRows(bytes: Uint8Array): Rows {
   try {
-    switch (operation) {
+    return parseRows(bytes);
+  } catch (error) {
+    if (!(error instanceof RowError)) throw error;
+    throw new CommandError(`a batch is not valid: ${error.message}`);
+  }
+}
+
+/** Reads a batch of format version 1 and converts it to rows. */
+function readSection(reader: FieldReader): WriteBatch {
+  const count = reader.word();
+  const writeId = readFlags(reader, HAS_WRITE_ID) === 0 ? undefined : reader.writeId();
+  const kinds = reader.bytes(count);
+  for (const kind of kinds) {
+    if (kind === EXCHANGE || kind === COMPARE_EXCHANGE) continue;
+    throw new CommandError(`a batch holds a write of unknown kind ${kind}`);
+  }
+  const ids = reader.bytes(count * FIELD_BYTES);
+  const expectedValues = reader.bytes(count * FIELD_BYTES);
+  const newValues = reader.bytes(count * FIELD_BYTES);
+  return { rows: rowsFromColumns({ kinds, ids, expectedValues, newValues }), writeId };
+}
+
+function decodeBraftOperation(
+  kind: typeof GET | typeof EXCHANGE | typeof COMPARE_EXCHANGE,
+  message: Uint8Array,
+): Operation {
+  try {
+    switch (kind) {
       case GET:
-        return { type: 'get', id: required(GetRequest.decode(message).id) };
+        return { type: 'get', key: required(GetRequest.decode(message).id) };
       case EXCHANGE: {
         const { id, value } = ExchangeRequest.decode(message);
-        return { type: 'exchange', id: required(id), value: required(value) };
+        return { type: 'exchange', key: required(id), value: required(value) };
       }
       case COMPARE_EXCHANGE: {
         const { id, expectedValue, newValue } = CompareExchangeRequest.decode(message);
         return {
           type: 'compareExchange',
-          id: required(id),
+          key: required(id),
           expectedValue: required(expectedValue),
           newValue: required(newValue),
         };
       }
     }
   } catch (error) {
-    throw new CommandError(`the request of operation ${operation} is corrupt: ${messageOf(error)}`);
+    throw new CommandError(`the request of operation ${kind} is corrupt: ${messageOf(error)}`);
   }
 }
 
 function required(value: bigint | undefined): bigint {
   if (value === undefined) throw new CommandError('a required field is missing');
   return value;
-}
-
-function decodeSections(data: Uint8Array): Section[] {
-  if (data.length < BATCH_HEADER_BYTES) throw new CommandError('a batch ends in its header');
-  const count = readWord(data, 1) >>> 0;
-  let sections: Section[] = [];
-  let at = BATCH_HEADER_BYTES;
-  for (let number = 0; number < count; number++) {
-    const section = decodeSection(data, at);
-    // Most batches have one section, and a push onto an empty array would allocate 17 slots.
-    if (number === 0) sections = [section];
-    else sections.push(section);
-    at = section.newAt + section.count * INT64_BYTES;
-  }
-  requireLength(data, at);
-  return sections;
-}
-
-function decodeSection(data: Uint8Array, start: number): Section {
-  if (start + SECTION_HEADER_BYTES > data.length) {
-    throw new CommandError('a batch ends in the header of a section');
-  }
-  const count = readWord(data, start) >>> 0;
-  const flags = data[start + 4] ?? 0;
-  if (flags > HAS_WRITE_ID)
-    throw new CommandError(`a section of the log entry has unknown flags ${flags}`);
-  const identified = flags === HAS_WRITE_ID;
-  const kindsAt = start + SECTION_HEADER_BYTES + (identified ? WRITE_ID_BYTES : 0);
-  if (kindsAt + count * COLUMNS_BYTES_PER_OPERATION > data.length) {
-    throw new CommandError('a batch ends within a section');
-  }
-  for (let at = kindsAt; at < kindsAt + count; at++) {
-    const kind = data[at] ?? 0;
-    if (!isWriteKind(kind)) {
-      throw new CommandError(`a batch holds a write of unknown kind ${kind}`);
-    }
-  }
-  const idsAt = kindsAt + count;
-  const expectedAt = idsAt + count * INT64_BYTES;
-  const newAt = expectedAt + count * INT64_BYTES;
-  const writeId = identified ? decodeWriteId(data, start + SECTION_HEADER_BYTES) : undefined;
-  return { data, count, kindsAt, idsAt, expectedAt, newAt, writeId };
-}
-
-function decodeWriteId(data: Uint8Array, at: number): WriteId {
-  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-  return {
-    sessionId: safeInteger(view, at),
-    sequence: safeInteger(view, at + 8),
-    lowestPending: safeInteger(view, at + 16),
-  };
-}
-
-function decodeLimits(data: Uint8Array): SessionLimits {
-  requireLength(data, 9);
-  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-  return { sessionsMax: view.getUint32(1, true), resultsMax: view.getUint32(5, true) };
-}
-
-function decodeVerdict(data: Uint8Array): Command {
-  requireLength(data, 17);
-  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-  return { type: 'verdict', index: safeInteger(view, 1), hash: view.getBigUint64(9, true) };
-}
-
-function safeInteger(view: DataView, at: number): number {
-  const value = readSafeInteger(view, at);
-  if (value === undefined) throw new CommandError('a number is above 2^53');
-  return value;
-}
-
-function requireLength(data: Uint8Array, bytes: number): void {
-  if (data.length === bytes) return;
-  throw new CommandError(`operation ${String(data[0])}: ${data.length} bytes instead of ${bytes}`);
 }

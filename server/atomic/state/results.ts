@@ -1,55 +1,86 @@
-import { INT64_BYTES, writeWord } from './int64.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
+import { readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
 
-/** Status of one operation, as sent on the wire. */
-export const DONE = 1;
-export const MISMATCH = 2;
+/** The `ttls` column of results that have none. */
+export const NO_TTLS = new Uint8Array(0);
+
+/** Marks a result that has no TTL column. A remaining TTL is at least 1 ms. */
+export const TTL_NOT_RECORDED = 0;
 
 /** The results of the operations of one log entry, in columns. */
 export class Results {
-  /** DONE or MISMATCH; 0 while not applied. */
+  /** The statuses of proto/counters/results.ts; 0 while not applied. */
   readonly statuses: Uint8Array;
-  /** The value before each operation: an int64 column. */
   readonly values: Uint8Array;
-  /** Sections that were not executed because their session has expired. Usually there are none. */
-  #expired: Set<number> | undefined;
+  readonly ttls: Uint8Array;
 
   constructor(operations: number) {
     this.statuses = new Uint8Array(operations);
-    this.values = new Uint8Array(operations * INT64_BYTES);
+    this.values = new Uint8Array(operations * FIELD_BYTES);
+    this.ttls = new Uint8Array(operations * FIELD_BYTES);
   }
 
-  set(at: number, status: number, oldLow: number, oldHigh: number): void {
+  /** Sets the status and the two halves of the value of one operation. */
+  set(at: number, status: number, low: number, high: number): void {
     this.statuses[at] = status;
-    writeWord(this.values, at * INT64_BYTES, oldLow);
-    writeWord(this.values, at * INT64_BYTES + 4, oldHigh);
+    writeWord(this.values, at * FIELD_BYTES, low);
+    writeWord(this.values, at * FIELD_BYTES + 4, high);
+  }
+
+  setTtl(at: number, ttl: number): void {
+    writeSigned(this.ttls, at * FIELD_BYTES, ttl);
+  }
+
+  /** Gives all operations of a batch that was not executed the same status. */
+  reject(at: number, count: number, status: number): void {
+    this.statuses.fill(status, at, at + count);
+    this.values.fill(0, at * FIELD_BYTES, (at + count) * FIELD_BYTES);
+    this.ttls.fill(0, at * FIELD_BYTES, (at + count) * FIELD_BYTES);
   }
 
   /** Copies the stored results of an earlier execution. */
-  copyFrom(kept: ResultColumns, from: number, to: { at: number; count: number }): void {
+  copyFrom(stored: ResultColumns, from: number, to: { at: number; count: number }): void {
     const { at, count } = to;
-    this.statuses.set(kept.statuses.subarray(from, from + count), at);
-    const bytes = kept.values.subarray(from * INT64_BYTES, (from + count) * INT64_BYTES);
-    this.values.set(bytes, at * INT64_BYTES);
+    const start = from * FIELD_BYTES;
+    const end = (from + count) * FIELD_BYTES;
+    this.reject(at, count, 0);
+    this.statuses.set(stored.statuses.subarray(from, from + count), at);
+    this.values.set(stored.values.subarray(start, end), at * FIELD_BYTES);
+    this.ttls.set(stored.ttls.subarray(start, end), at * FIELD_BYTES);
   }
 
-  /** Returns a view of `count` results without copying them. */
+  /** Returns a view of `count` results. `ttls` is empty unless all of them record a TTL. */
   columns(at: number, count: number): ResultColumns {
-    if (count === this.statuses.length) return this;
+    const hasTtls = this.#hasTtls(at, count);
+    if (count === this.statuses.length) {
+      return { statuses: this.statuses, values: this.values, ttls: hasTtls ? this.ttls : NO_TTLS };
+    }
+    const start = at * FIELD_BYTES;
+    const end = (at + count) * FIELD_BYTES;
     return {
       statuses: this.statuses.subarray(at, at + count),
-      values: this.values.subarray(at * INT64_BYTES, (at + count) * INT64_BYTES),
+      values: this.values.subarray(start, end),
+      ttls: hasTtls ? this.ttls.subarray(start, end) : NO_TTLS,
     };
   }
 
-  expire(section: number): void {
-    this.#expired ??= new Set();
-    this.#expired.add(section);
+  /** As `columns`, but the result shares no memory with this object. */
+  copy(at: number, count: number): ResultColumns {
+    const start = at * FIELD_BYTES;
+    const end = (at + count) * FIELD_BYTES;
+    return {
+      statuses: this.statuses.slice(at, at + count),
+      values: this.values.slice(start, end),
+      ttls: this.#hasTtls(at, count) ? this.ttls.slice(start, end) : NO_TTLS,
+    };
   }
 
-  isExpired(section: number): boolean {
-    return this.#expired?.has(section) ?? false;
+  #hasTtls(first: number, count: number): boolean {
+    const { ttls } = this;
+    for (let at = first * FIELD_BYTES; at < (first + count) * FIELD_BYTES; at += FIELD_BYTES) {
+      if ((readWord(ttls, at) | readWord(ttls, at + 4)) === TTL_NOT_RECORDED) return false;
+    }
+    return true;
   }
 }
-
-/** Statuses and old values of consecutive operations. */
-export type ResultColumns = { readonly statuses: Uint8Array; readonly values: Uint8Array };

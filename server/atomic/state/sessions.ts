@@ -1,16 +1,18 @@
-import type { ResultColumns } from './results.ts';
-import { INT64_BYTES } from './int64.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
+import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
+import { readWord } from '../../../proto/counters/words.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
 import { StateHash } from './state-hash.ts';
 import type { WriteId } from './write-id.ts';
 
 const SESSION_HASH_SEED = 2;
 const RESULT_HASH_SEED = 3;
+const ODD_MULTIPLIER = 0x2545f491;
 
 /** The results of consecutive sequence numbers that were executed together. */
 export type ResultBlock = ResultColumns & { readonly firstSequence: number };
 
-/** One registered client of exactly-once writes. */
+/** One registered client of exactly-once writes, or one process that forwards writes. */
 export type Session = {
   readonly id: number;
   lowestPending: number;
@@ -66,6 +68,12 @@ export class Sessions {
     this.#limits = limits;
     this.restore({ id: index, lowestPending: 1, lastIndex: index, blocks: [] });
     this.#evict();
+  }
+
+  /** Removes a session and its results, if it exists. */
+  close(id: number): void {
+    const session = this.#sessions.get(id);
+    if (session !== undefined) this.#remove(session);
   }
 
   /** Adds a session as the most recently used one. */
@@ -128,21 +136,29 @@ export class Sessions {
     for (const session of this.#sessions.values()) {
       const { sessionsMax, resultsMax } = this.#limits;
       if (this.#sessions.size <= sessionsMax && this.#results <= resultsMax) return;
-      this.#sessions.delete(session.id);
-      hashSession(this.#sessionHash, session, 'subtract');
-      for (const block of session.blocks) this.#count(session, block, 'subtract');
+      this.#remove(session);
     }
   }
 
+  #remove(session: Session): void {
+    this.#sessions.delete(session.id);
+    hashSession(this.#sessionHash, session, 'subtract');
+    for (const block of session.blocks) this.#count(session, block, 'subtract');
+  }
+
   #count(session: Session, block: ResultBlock, change: 'add' | 'subtract'): void {
-    const { firstSequence, statuses, values } = block;
-    const view = new DataView(values.buffer, values.byteOffset, values.byteLength);
-    for (let at = 0; at < statuses.length; at++) {
+    const { firstSequence, statuses, values, ttls } = block;
+    for (let index = 0; index < statuses.length; index++) {
+      const at = index * FIELD_BYTES;
+      const status = statuses[index] ?? 0;
+      // Both are 0 for a result of format version 1, whose hash must not change.
+      const statusBits = Math.imul(status >>> 2, ODD_MULTIPLIER);
+      const ttlBits = ttls.length === 0 ? 0 : foldInt64(ttls, at);
       this.#resultHash[change](
         session.id | 0,
-        (firstSequence + at) | 0,
-        view.getInt32(at * INT64_BYTES, true) ^ ((statuses[at] ?? 0) << 30),
-        view.getInt32(at * INT64_BYTES + 4, true),
+        (firstSequence + index) | 0,
+        readWord(values, at) ^ (status << 30) ^ statusBits,
+        readWord(values, at + 4) ^ ttlBits,
       );
     }
     this.#results += change === 'add' ? statuses.length : -statuses.length;
@@ -179,4 +195,8 @@ function firstAfter(blocks: readonly ResultBlock[], sequence: number): number {
 function hashSession(hash: StateHash, session: Session, change: 'add' | 'subtract'): void {
   const { id, lowestPending, lastIndex } = session;
   hash[change](id | 0, Math.floor(id / 2 ** 32), lowestPending | 0, lastIndex | 0);
+}
+
+function foldInt64(bytes: Uint8Array, at: number): number {
+  return Math.imul(readWord(bytes, at), ODD_MULTIPLIER) ^ readWord(bytes, at + 4);
 }

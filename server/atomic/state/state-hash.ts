@@ -1,8 +1,8 @@
 const GOLDEN = 0x9e3779b9;
 
 /**
- * Hashes an ID, given as two halves, for the counter map. The hash also determines the order of IDs
- * in snapshots, which must be the same on all members, so it must never change.
+ * Hashes an ID, given as two halves, in format version 1. The hash determines the order of IDs in
+ * snapshots, which must be the same on all members, so it must never change.
  */
 export function hashOfId(low: number, high: number): number {
   let hash = Math.imul(low ^ GOLDEN, 0x85ebca6b);
@@ -14,8 +14,7 @@ export function hashOfId(low: number, high: number): number {
 }
 
 /**
- * An incremental, order-independent 64-bit hash of a set of items of four 32-bit words each. Adding
- * or removing an item takes constant time.
+ * An incremental, order-independent 64-bit hash of a set of items: the sum of the items' hashes.
  */
 export class StateHash {
   readonly #seed: number;
@@ -39,6 +38,19 @@ export class StateHash {
     const seed = this.#seed;
     this.low = (this.low - rest(absorb(seed, first), second, third, fourth)) | 0;
     this.high = (this.high - rest(absorb(seed ^ GOLDEN, fourth), third, second, first)) | 0;
+  }
+
+  /** Adds (`sign` 1) or removes (-1) the item that consists of the words in [`from`, `to`). */
+  countWords(words: Int32Array, from: number, to: number, sign: 1 | -1): void {
+    let low = this.#seed;
+    let high = this.#seed ^ GOLDEN;
+    for (let at = from; at < to; at++) {
+      const word = words[at] ?? 0;
+      low = absorb(low, word);
+      high = absorb(high, rotated(word, 16));
+    }
+    this.low = (this.low + Math.imul(sign, finish(low))) | 0;
+    this.high = (this.high + Math.imul(sign, finish(high))) | 0;
   }
 
   /** Returns the hash as an unsigned 64-bit number. */

@@ -1,11 +1,10 @@
-import { COMPARE_EXCHANGE, EXCHANGE } from '../../../proto/model/operation-kind.ts';
-import { decodeCommand, writeKindAt, type Section } from '../../../server/atomic/state/command.ts';
+import { decodeRows } from '../../../proto/counters/row-reader.ts';
+import { decodeCommand } from '../../../server/atomic/state/command.ts';
+import type { WriteBatch } from '../../../server/atomic/state/write-batch.ts';
 import type { WriteId } from '../../../server/atomic/state/write-id.ts';
 import type { Write } from './counter-history.ts';
 
 type Session = { lowestPending: number; readonly executed: Set<number> };
-
-const INT64_BYTES = 8;
 
 /**
  * Determines which writes in the log take effect. A numbered write executes at most once, and only
@@ -24,8 +23,8 @@ export class ExecutedWrites {
       const isFull = this.#sessions.size > command.limits.sessionsMax;
       if (isFull && oldest !== undefined) this.#sessions.delete(oldest);
     }
-    if (command.type !== 'batch') return [];
-    return command.sections
+    if (command.type !== 'writes') return [];
+    return command.batches
       .filter(({ writeId }) => writeId === undefined || this.#isFirst(writeId))
       .flatMap(writesOf);
   }
@@ -43,18 +42,12 @@ export class ExecutedWrites {
   }
 }
 
-function writesOf(section: Section): readonly Write[] {
-  const { data, count, idsAt, expectedAt, newAt } = section;
-  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-  return Array.from({ length: count }, (_, at): Write => {
-    const int64At = (column: number): bigint => view.getBigInt64(column + at * INT64_BYTES, true);
-    const id = int64At(idsAt);
-    const value = int64At(newAt);
-    switch (writeKindAt(section, at)) {
-      case EXCHANGE:
-        return { type: 'exchange', id, value };
-      case COMPARE_EXCHANGE:
-        return { type: 'compareExchange', id, expected: int64At(expectedAt), value };
-    }
+function writesOf({ rows }: WriteBatch): readonly Write[] {
+  return decodeRows(rows).flatMap((operation): Write[] => {
+    const id = BigInt(operation.key);
+    if (operation.type === 'exchange') return [{ type: 'exchange', id, value: operation.value }];
+    if (operation.type !== 'compareExchange') return [];
+    const { expectedValue, newValue } = operation;
+    return [{ type: 'compareExchange', id, expected: expectedValue, value: newValue }];
   });
 }

@@ -1,19 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import {
-  encodeBatch,
-  encodeRegisterSession,
-  type Command,
-} from '../../../server/atomic/state/command.ts';
+import { encodeBatch, encodeRegisterSession } from '../../../server/atomic/state/command.ts';
 import { Results } from '../../../server/atomic/state/results.ts';
-import { INT64_MAX, INT64_MIN } from '../../../server/atomic/state/int64.ts';
+import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { silentLogger } from '../../../server/raft/index.ts';
 import { OneEntry, applyData } from '../../support/atomic-node.ts';
 import { int64Values, writes, type Write } from '../../support/atomic-writes.ts';
-import { encodeBraftCommand } from '../../support/braft-command.ts';
-
-type Single = Extract<Command, { type: 'get' | 'exchange' | 'compareExchange' }>;
+import { encodeBraftCommand, type BraftCommand } from '../../support/braft-command.ts';
 
 /**
  * Applies one batch and returns each operation's status (1 done, 2 mismatch) and previous value.
@@ -22,7 +16,7 @@ function applyBatch(machine: AtomicStateMachine, index: number, operations: read
   const results = new Results(operations.length);
   const data = encodeBatch([writes(operations)]);
   const entry = new OneEntry(index, { data, context: { results, applied: false } });
-  machine.onApply(entry);
+  void machine.onApply(entry);
   return { statuses: [...results.statuses], old: int64Values(results.values) };
 }
 
@@ -62,7 +56,7 @@ describe('results', () => {
     expect(applyBatch(machine, 2, [write])).toEqual({ statuses: [status], old: [old] });
     expect(machine.state.counters.get(5n)).toBe(after);
     const [kind, id, first, second = first] = write;
-    const single: Single =
+    const single: BraftCommand =
       kind === 'exchange'
         ? { type: 'exchange', id, value: first }
         : { type: 'compareExchange', id, expectedValue: first, newValue: second };
@@ -96,10 +90,10 @@ describe('results', () => {
 
 describe('entries that stop the node', () => {
   it.each([
-    ['an unknown operation', Uint8Array.of(20), /index 9 .* operation 20 is unknown/],
+    ['an unknown operation', Uint8Array.of(99), /index 9 .* operation 99 is unknown/],
     ['an empty entry', new Uint8Array(0), /index 9 .* empty entry is unknown/],
     ['a corrupt request', Uint8Array.of(2, 8), /index 9 .* corrupt/],
-    ['a corrupt batch', Uint8Array.of(16, 1), /index 9 .* header/],
+    ['a corrupt batch', Uint8Array.of(16, 1), /index 9 .* truncated/],
   ])('%s', (_, data, message) => {
     const machine = new AtomicStateMachine();
     applyBatch(machine, 8, [['exchange', 1n, 1n]]);
@@ -112,7 +106,7 @@ describe('entries that stop the node', () => {
   it('applies nothing of a batch whose last section is corrupt', () => {
     const machine = new AtomicStateMachine();
     const data = encodeBatch([writes([['exchange', 1n, 1n]]), writes([['exchange', 2n, 1n]])]);
-    expect(applyData(machine, 1, data.subarray(0, -1))).toMatch(/ends within a section/);
+    expect(applyData(machine, 1, data.subarray(0, -1))).toMatch(/truncated/);
     expect(machine.state.counters.size).toBe(0);
   });
 });

@@ -178,7 +178,9 @@ describe("braft's text snapshot format", () => {
     await writeFile(join(folder.path, 'data'), text);
     const loaded = new AtomicStateMachine();
     await loaded.onSnapshotLoad(await folder.reader());
-    expect(loaded.state.counters.hash.value()).toBe(machine.state.counters.hash.value());
+    expect(loaded.state.counters.table.hash.value()).toBe(
+      machine.state.counters.table.hash.value(),
+    );
   });
 
   it.each(['1', '1 2 3', 'a 1', '9223372036854775808 1', '1 -9223372036854775809', '1 2\xff'])(

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { COMPARE_EXCHANGE, EXCHANGE } from '../../../../proto/model/operation-kind.ts';
+import type { Operation } from '../../../../proto/counters/operation.ts';
+import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import {
   CommandError,
   decodeCommand,
@@ -16,6 +17,12 @@ import { encodeBraftCommand } from '../../../support/braft-command.ts';
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'hex'));
 
+/** Returns the operations of each batch of an entry. */
+function operationsOf(data: Uint8Array): Operation[][] {
+  const command = decodeCommand(data);
+  return command.type === 'writes' ? command.batches.map(({ rows }) => decodeRows(rows)) : [];
+}
+
 describe('braft commands', () => {
   it.each([
     [{ type: 'compareExchange', id: 5n, expectedValue: 0n, newValue: 9n }, '03080510001809'],
@@ -25,7 +32,8 @@ describe('braft commands', () => {
     [{ type: 'exchange', id: 0n, value: 0n }, '0208001000'],
   ] as const)('encodes and decodes %p as braft does', (command, expected) => {
     expect(hex(encodeBraftCommand(command))).toBe(expected);
-    expect(decodeCommand(bytes(expected))).toEqual(command);
+    const { id, ...fields } = command;
+    expect(operationsOf(bytes(expected))).toMatchObject([[{ key: id, ...fields }]]);
   });
 
   it('writes required fields of a response when they are false or 0', () => {
@@ -38,7 +46,7 @@ describe('decodeCommand', () => {
   it.each([
     ['nothing', ''],
     ['the operation 0', '00'],
-    ['an unknown operation', '14'],
+    ['an unknown operation', '63'],
     ['plain text', '7465787400'],
     ['a get without id', '01'],
     ['an exchange without value', '020806'],
@@ -115,15 +123,9 @@ describe('decodeCommand', () => {
           sections.map((ops) => writes(ops.map(([k, id]) => [k, id, id]))),
         );
         const data = Buffer.concat([Buffer.alloc(shift), encoded]).subarray(shift);
-        const command = decodeCommand(data);
-        const found = (command.type === 'batch' ? command.sections : []).map((one) =>
-          Array.from({ length: one.count }, (_, at) => [
-            one.data[one.kindsAt + at],
-            Buffer.from(one.data).readBigInt64LE(one.idsAt + at * 8),
-          ]),
-        );
-        const kindOf = { exchange: EXCHANGE, cas: COMPARE_EXCHANGE };
-        expect(found).toEqual(sections.map((ops) => ops.map(([k, id]) => [kindOf[k], id])));
+        const found = operationsOf(data).map((each) => each.map(({ type, key }) => [type, key]));
+        const typeOf = { exchange: 'exchange', cas: 'compareExchange' };
+        expect(found).toEqual(sections.map((ops) => ops.map(([k, id]) => [typeOf[k], id])));
       }),
     );
   });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { SESSION_UNKNOWN } from '../../../../proto/counters/results.ts';
 import { Results } from '../../../../server/atomic/state/results.ts';
 import { encodeBatch, encodeRegisterSession } from '../../../../server/atomic/state/command.ts';
 import { AtomicStateMachine } from '../../../../server/atomic/state-machine.ts';
@@ -26,10 +27,10 @@ class Log {
     const writeId = { lowestPending: 1, ...id };
     const results = new Results(operations.length);
     const data = encodeBatch([{ ...writes(operations), writeId }]);
-    this.machine.onApply(
+    void this.machine.onApply(
       new OneEntry(++this.#index, { data, context: { results, applied: false } }),
     );
-    return results.isExpired(0) ? 'expired' : int64Values(results.values);
+    return results.statuses[0] === SESSION_UNKNOWN ? 'expired' : int64Values(results.values);
   }
 
   get(id: bigint): bigint | undefined {

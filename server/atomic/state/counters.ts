@@ -1,0 +1,286 @@
+import { NAME_BYTES_MAX, type Key } from '../../../proto/counters/operation.ts';
+import {
+  CANCELLED,
+  DONE,
+  KEY_ABSENT,
+  MEMORY_FULL,
+  NOT_APPLIED,
+  NO_TTL,
+  OVERFLOW,
+  resultAt,
+  type ResultColumns,
+} from '../../../proto/counters/results.ts';
+import { NO_FIELD, RowReader } from '../../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import {
+  ADD,
+  COMPARE_EXCHANGE,
+  DELETE,
+  EXCHANGE,
+  EXPIRE,
+  GET,
+  type Rows,
+} from '../../../proto/counters/rows.ts';
+import { readWord } from '../../../proto/counters/words.ts';
+import { NO_RECORD, logicalBytes } from './key-chunk.ts';
+import type { KeyTable } from './key-table.ts';
+import {
+  INT64_WORDS,
+  KEY_AT,
+  NEVER,
+  WORD_BYTES,
+  expiryOf,
+  isExpired,
+  recordEnd,
+  setExpiry,
+  setHeader,
+  setKey,
+  valueAt,
+} from './record.ts';
+import { Results, TTL_NOT_RECORDED } from './results.ts';
+
+/** The parts of the replicated state that operations depend on. */
+type Environment = {
+  readonly formatVersion: 1 | 2;
+  readonly timeMs: number;
+  readonly settings: { readonly memoryBudgetBytes: number } | undefined;
+};
+
+export type ReadResult = {
+  readonly results: ResultColumns;
+  /** True if one of the keys has a TTL. */
+  readonly hasTtl: boolean;
+  /** True if one of the keys will be expired once a stamp of the read's time is applied. */
+  readonly isDue: boolean;
+};
+
+/** The record that a transaction replaced, or only its key if there was none. */
+type Undo = { readonly record: Int32Array; readonly existed: boolean };
+
+/** Defines the operations on counters. Executing one outside a transaction allocates nothing. */
+export class Counters {
+  readonly table: KeyTable;
+  /** Increases whenever an operation stores or removes a counter and is not rolled back. */
+  changes = 0;
+  readonly #environment: Environment;
+  /** The record of the current operation's key. */
+  readonly #record = new Int32Array(KEY_AT + NAME_BYTES_MAX / WORD_BYTES + INT64_WORDS);
+  /** Offset of the key's record in the table, which may be expired, or `NO_RECORD`. */
+  #storedAt = NO_RECORD;
+  // The counter as the current operation reports it.
+  #exists = false;
+  #low = 0;
+  #high = 0;
+  #expiresAt = NEVER;
+
+  constructor(table: KeyTable, environment: Environment) {
+    this.table = table;
+    this.#environment = environment;
+  }
+
+  /** Number of keys, including expired ones that have not been swept. */
+  get size(): number {
+    return this.table.size;
+  }
+
+  /** Executes the next `count` rows independently, and writes their results from `at`. */
+  execute(row: RowReader, count: number, results: Results, at: number): void {
+    for (let index = 0; index < count && row.next(); index++) {
+      this.#find(row);
+      this.#report(results, at + index, this.#apply(row));
+    }
+  }
+
+  /** Executes all rows or, if one of them fails, none. */
+  executeTransaction(rows: Rows, results: Results, at: number): void {
+    const { changes } = this;
+    const undoLog: Undo[] = [];
+    for (let row = new RowReader(rows.bytes), index = at; row.next(); index++) {
+      this.#find(row);
+      undoLog.push(this.#undo());
+      const status = this.#apply(row);
+      this.#report(results, index, status);
+      if (status === DONE) continue;
+      this.#rollBack(undoLog);
+      this.changes = changes;
+      this.#cancel(rows, results, at, index);
+      return;
+    }
+  }
+
+  /** Reads the keys of `rows`. Remaining TTLs count from `nowMs` and are at least 1 ms. */
+  read(rows: Rows, nowMs: number): ReadResult {
+    const results = new Results(rows.count);
+    const timeMs = Math.max(nowMs, this.#environment.timeMs);
+    let hasTtl = false;
+    let isDue = false;
+    for (let row = new RowReader(rows.bytes), index = 0; row.next(); index++) {
+      this.#find(row);
+      results.set(index, DONE, this.#low, this.#high);
+      results.setTtl(index, this.#ttl(timeMs));
+      hasTtl ||= this.#expiresAt !== NEVER;
+      isDue ||= isExpired(this.#expiresAt, timeMs);
+    }
+    return { results: results.columns(0, rows.count), hasTtl, isDue };
+  }
+
+  /** Returns the value of a key, or undefined if it is absent. */
+  get(key: Key): bigint | undefined {
+    const { results } = this.read(encodeRows([{ type: 'get', key }]), 0);
+    const { exists, value } = resultAt(results, 0);
+    return exists === true ? value : undefined;
+  }
+
+  /** Stores a value without going through the log, for importing data. */
+  set(key: Key, value: bigint): void {
+    const row = new RowReader(encodeRows([{ type: 'exchange', key, value }]).bytes);
+    this.execute(row, 1, new Results(1), 0);
+  }
+
+  #apply(row: RowReader): number {
+    switch (row.kind) {
+      case GET:
+        return DONE;
+      case ADD:
+        return this.#add(row);
+      case EXCHANGE:
+        return row.ifAbsent && this.#exists ? NOT_APPLIED : this.#exchange(row);
+      case COMPARE_EXCHANGE:
+        return this.#matches(row) ? this.#exchange(row) : NOT_APPLIED;
+      case DELETE:
+        return this.#delete(row);
+      case EXPIRE:
+        return this.#expire(row);
+    }
+  }
+
+  #add(row: RowReader): number {
+    const { bytes, minAt, maxAt } = row;
+    const deltaHigh = readWord(bytes, row.valueAt + 4);
+    const low = (this.#low + readWord(bytes, row.valueAt)) | 0;
+    const carry = low >>> 0 < this.#low >>> 0 ? 1 : 0;
+    const high = (this.#high + deltaHigh + carry) | 0;
+    // The sum overflows if its sign differs from the signs of both operands.
+    if (((this.#high ^ high) & (deltaHigh ^ high)) < 0) return OVERFLOW;
+    if (minAt !== NO_FIELD && compareToField(low, high, bytes, minAt) < 0) return NOT_APPLIED;
+    if (maxAt !== NO_FIELD && compareToField(low, high, bytes, maxAt) > 0) return NOT_APPLIED;
+    const expiresAt = this.#expiresAt === NEVER ? this.#expiryFrom(row) : this.#expiresAt;
+    if (!this.#store(low, high, expiresAt)) return MEMORY_FULL;
+    this.#exists = true;
+    this.#low = low;
+    this.#high = high;
+    this.#expiresAt = expiresAt;
+    return DONE;
+  }
+
+  #exchange(row: RowReader): number {
+    const expiresAt = row.ttlAt === NO_FIELD ? this.#expiresAt : this.#expiryFrom(row);
+    const low = readWord(row.bytes, row.valueAt);
+    const high = readWord(row.bytes, row.valueAt + 4);
+    return this.#store(low, high, expiresAt) ? DONE : MEMORY_FULL;
+  }
+
+  #delete(row: RowReader): number {
+    if (row.expectedAt !== NO_FIELD && !this.#matches(row)) return NOT_APPLIED;
+    if (!this.#exists) return DONE;
+    this.table.remove();
+    this.changes++;
+    return DONE;
+  }
+
+  #expire(row: RowReader): number {
+    if (!this.#exists) return DONE;
+    this.#expiresAt = this.#expiryFrom(row);
+    this.#store(this.#low, this.#high, this.#expiresAt);
+    return DONE;
+  }
+
+  #matches({ bytes, expectedAt }: RowReader): boolean {
+    return compareToField(this.#low, this.#high, bytes, expectedAt) === 0;
+  }
+
+  #expiryFrom({ ttlMs }: RowReader): number {
+    return ttlMs === undefined ? NEVER : this.#environment.timeMs + ttlMs;
+  }
+
+  /** Makes the row's key the current one. An expired key is absent. */
+  #find(row: RowReader): void {
+    const { table } = this;
+    setHeader(this.#record, row.hasName ? row.keyLength : 0, INT64_WORDS);
+    setKey(this.#record, row.bytes, row.keyAt, row.keyLength);
+    const at = table.find(this.#record);
+    const words = table.found;
+    this.#storedAt = at;
+    this.#exists = at !== NO_RECORD && !isExpired(expiryOf(words, at), this.#environment.timeMs);
+    if (this.#exists) {
+      const value = valueAt(words, at);
+      this.#low = words[value] ?? 0;
+      this.#high = words[value + 1] ?? 0;
+      this.#expiresAt = expiryOf(words, at);
+    } else {
+      this.#low = 0;
+      this.#high = 0;
+      this.#expiresAt = NEVER;
+    }
+  }
+
+  /** Stores the current key. Returns false if it needs a new record that exceeds the budget. */
+  #store(low: number, high: number, expiresAt: number): boolean {
+    const record = this.#record;
+    const value = valueAt(record, 0);
+    if (this.#storedAt === NO_RECORD) {
+      const bytes = this.table.logicalBytes + logicalBytes(1, value + INT64_WORDS);
+      if (bytes > (this.#environment.settings?.memoryBudgetBytes ?? Infinity)) return false;
+    }
+    setExpiry(record, 0, expiresAt);
+    record[value] = low;
+    record[value + 1] = high;
+    this.table.put(record);
+    this.changes++;
+    return true;
+  }
+
+  #report(results: Results, at: number, status: number): void {
+    const { formatVersion, timeMs } = this.#environment;
+    results.set(at, status, this.#low, this.#high);
+    results.setTtl(at, formatVersion === 1 ? TTL_NOT_RECORDED : this.#ttl(timeMs));
+  }
+
+  #ttl(timeMs: number): number {
+    if (!this.#exists) return KEY_ABSENT;
+    return this.#expiresAt === NEVER ? NO_TTL : Math.max(1, this.#expiresAt - timeMs);
+  }
+
+  #undo(): Undo {
+    const existed = this.#storedAt !== NO_RECORD;
+    const words = existed ? this.table.found : this.#record;
+    const at = existed ? this.#storedAt : 0;
+    return { record: words.slice(at, recordEnd(words, at)), existed };
+  }
+
+  #rollBack(undoLog: readonly Undo[]): void {
+    for (const { record, existed } of undoLog.toReversed()) {
+      this.table.find(record);
+      if (existed) this.table.put(record);
+      else this.table.remove();
+    }
+  }
+
+  /** Reports the current state of the keys of all operations except the one that failed. */
+  #cancel(rows: Rows, results: Results, at: number, failedAt: number): void {
+    for (let row = new RowReader(rows.bytes), index = at; row.next(); index++) {
+      if (index === failedAt) continue;
+      this.#find(row);
+      this.#report(results, index, CANCELLED);
+    }
+  }
+}
+
+/** Returns -1, 0 or 1, as the int64 with the given halves is to the one at `at`. */
+function compareToField(low: number, high: number, bytes: Uint8Array, at: number): number {
+  const otherHigh = readWord(bytes, at + 4);
+  if (high !== otherHigh) return high < otherHigh ? -1 : 1;
+  const otherLow = readWord(bytes, at);
+  if (low === otherLow) return 0;
+  return low >>> 0 < otherLow >>> 0 ? -1 : 1;
+}

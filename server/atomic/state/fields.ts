@@ -1,0 +1,144 @@
+import { Buffer } from 'node:buffer';
+import { readUnsigned, readWord, writeSigned, writeWord } from '../../../proto/counters/words.ts';
+import type { SessionLimits } from '../limits.ts';
+import type { Seed } from './hashing.ts';
+import type { Settings } from './settings.ts';
+import type { WriteId } from './write-id.ts';
+
+// Sequential access to the little-endian fields of log entries and snapshot blocks.
+
+export const LIMITS_BYTES = 8;
+export const SETTINGS_BYTES = 24;
+export const WRITE_ID_BYTES = 24;
+
+/** Fills a new array of a known length. */
+export class FieldWriter {
+  readonly data: Uint8Array;
+  #at = 0;
+
+  constructor(length: number) {
+    this.data = new Uint8Array(length);
+  }
+
+  byte(value: number): this {
+    this.data[this.#at++] = value;
+    return this;
+  }
+
+  /** Writes 4 bytes. */
+  word(value: number): this {
+    writeWord(this.data, this.#at, value);
+    this.#at += 4;
+    return this;
+  }
+
+  /** Writes a number from 0 to 2^53 - 1 as 8 bytes, without its fraction. */
+  number(value: number): this {
+    // No member could decode such a number, so it must not reach the log.
+    if (!(value >= 0 && value <= Number.MAX_SAFE_INTEGER)) {
+      throw new RangeError(`cannot encode ${value}: expected a number from 0 to 2^53 - 1`);
+    }
+    writeSigned(this.data, this.#at, Math.floor(value));
+    this.#at += 8;
+    return this;
+  }
+
+  uint64(value: bigint): this {
+    return this.word(Number(value & 0xffff_ffffn)).word(Number(value >> 32n));
+  }
+
+  bytes(bytes: Uint8Array): this {
+    this.data.set(bytes, this.#at);
+    this.#at += bytes.length;
+    return this;
+  }
+
+  limits({ sessionsMax, resultsMax }: SessionLimits): this {
+    return this.word(sessionsMax).word(resultsMax);
+  }
+
+  settings({ memoryBudgetBytes, requestWindowMs, requestBytesMax }: Settings): this {
+    return this.number(memoryBudgetBytes).number(requestWindowMs).number(requestBytesMax);
+  }
+
+  writeId({ sessionId, sequence, lowestPending }: WriteId): this {
+    return this.number(sessionId).number(sequence).number(lowestPending);
+  }
+}
+
+/** Reads what `FieldWriter` wrote. Every method throws `Failure` if the data is malformed. */
+export class FieldReader {
+  readonly #data: Uint8Array;
+  readonly #Failure: new (message: string) => Error;
+  #at = 0;
+
+  constructor(data: Uint8Array, Failure: new (message: string) => Error) {
+    this.#data = data;
+    this.#Failure = Failure;
+  }
+
+  byte(): number {
+    return this.#data[this.#advance(1)] ?? 0;
+  }
+
+  /** Reads 4 bytes as an unsigned number. */
+  word(): number {
+    return readWord(this.#data, this.#advance(4)) >>> 0;
+  }
+
+  number(): number {
+    const value = readUnsigned(this.#data, this.#advance(8));
+    if (!Number.isSafeInteger(value)) throw new this.#Failure('a number is above 2^53');
+    return value;
+  }
+
+  uint64(): bigint {
+    return BigInt(this.word()) | (BigInt(this.word()) << 32n);
+  }
+
+  /** Returns a view of the next bytes, without copying them. */
+  bytes(length: number): Uint8Array {
+    const { buffer, byteOffset } = this.#data;
+    return new Uint8Array(buffer, byteOffset + this.#advance(length), length);
+  }
+
+  text(length: number): string {
+    const { buffer, byteOffset } = this.#data;
+    return Buffer.from(buffer, byteOffset + this.#advance(length), length).toString();
+  }
+
+  limits(): SessionLimits {
+    return { sessionsMax: this.word(), resultsMax: this.word() };
+  }
+
+  seed(): Seed {
+    return { low: this.word() | 0, high: this.word() | 0 };
+  }
+
+  settings(): Settings {
+    return {
+      memoryBudgetBytes: this.number(),
+      requestWindowMs: this.number(),
+      requestBytesMax: this.number(),
+    };
+  }
+
+  writeId(): WriteId {
+    return { sessionId: this.number(), sequence: this.number(), lowestPending: this.number() };
+  }
+
+  /** Checks that all data has been read. */
+  end(): void {
+    const { length } = this.#data;
+    if (this.#at !== length) throw new this.#Failure(`${length} bytes instead of ${this.#at}`);
+  }
+
+  #advance(length: number): number {
+    const at = this.#at;
+    if (at + length > this.#data.length) {
+      throw new this.#Failure(`the data is truncated after ${this.#data.length} bytes`);
+    }
+    this.#at += length;
+    return at;
+  }
+}

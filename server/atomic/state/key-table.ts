@@ -1,0 +1,264 @@
+import type { Hashing } from './hashing.ts';
+import { KeyChunk, NO_RECORD, logicalBytes } from './key-chunk.ts';
+import { NEVER, WORD_BYTES, expiryOf, isExpired, recordEnd } from './record.ts';
+import { StateHash } from './state-hash.ts';
+
+/** The number of hash positions. */
+export const POSITIONS = 2 ** 32;
+
+/**
+ * A chunk with this many records or words is split instead of enlarged. Copying a chunk then takes
+ * microseconds, and ten million keys need few enough objects to keep garbage collection short.
+ */
+const SPLIT_RECORDS = 1_400;
+const SPLIT_WORDS = 65_536;
+/** A few large records do not justify a split. */
+const SPLIT_RECORDS_MIN = 16;
+/** Prefix length at which chunks only grow. Only colliding IDs of format version 1 reach it. */
+const DEPTH_MAX = 20;
+const TABLE_HASH_SEED = 1;
+
+/** The hash positions from `from` up to but excluding `to`, both from 0 to 2^32. */
+export type PositionRange = { readonly from: number; readonly to: number };
+
+/** A point-in-time view of a table, unaffected by later writes. Release it after use. */
+export type FrozenTable = {
+  /** Sorted by position. */
+  readonly chunks: readonly KeyChunk[];
+  /** Lets the table write to these chunks again. Idempotent. */
+  release(): void;
+};
+
+/**
+ * A set of records (see record.ts) with unique keys, stored outside the JavaScript heap.
+ *
+ * Uses extendible hashing: the directory maps every `#depth`-bit hash prefix to a small chunk, so
+ * no operation touches more than a chunk or two. Snapshots share the chunks, which are then copied
+ * on write. The table does not know the time: an expired record stays until `sweep` removes it.
+ */
+export class KeyTable {
+  /** Hash of all records. */
+  readonly hash = new StateHash(TABLE_HASH_SEED);
+  readonly #hashing: Hashing;
+  #directory: KeyChunk[];
+  #depth: number;
+  #size = 0;
+  #expiring = 0;
+  #words = 0;
+  #allocatedBytes = 0;
+  #version = 1;
+  readonly #frozen = new Set<number>();
+  /** Version of the newest open snapshot. Older chunks are copied before a write. */
+  #protectedVersion = 0;
+  // The result of the last `find`.
+  #hash = 0;
+  #chunk: KeyChunk;
+  #slot = 0;
+
+  /** @param capacity - number of records to create chunks for. This is not a limit. */
+  constructor(hashing: Hashing, capacity = 0) {
+    this.#hashing = hashing;
+    const chunks = Math.max(1, capacity / SPLIT_RECORDS);
+    this.#depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(chunks)));
+    this.#directory = Array.from({ length: 2 ** this.#depth }, () =>
+      KeyChunk.withRoom(this.#depth, this.#version, 0, 0),
+    );
+    for (const chunk of this.#directory) this.#allocatedBytes += chunk.allocatedBytes;
+    this.#chunk = this.#chunkOf(0);
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Number of records that have an expiry time. */
+  get expiring(): number {
+    return this.#expiring;
+  }
+
+  /** Size of the records themselves, as in a snapshot. */
+  get recordBytes(): number {
+    return this.#words * WORD_BYTES;
+  }
+
+  /** An upper estimate of `allocatedBytes` that is equal on all members. */
+  get logicalBytes(): number {
+    return logicalBytes(this.#size, this.#words);
+  }
+
+  /** Memory of the current chunks on this member. */
+  get allocatedBytes(): number {
+    return this.#allocatedBytes;
+  }
+
+  /** The array that holds the record of the last `find`. Any change invalidates it. */
+  get found(): Int32Array {
+    return this.#chunk.words;
+  }
+
+  /** The hash position of the key of the last `find`. */
+  get position(): number {
+    return this.#hash >>> 0;
+  }
+
+  /** Looks up the key of a record. Returns its offset in `found`, or `NO_RECORD`. */
+  find(words: Int32Array, at = 0): number {
+    // The hash stays signed, because V8 allocates numbers from 2^31 up on the heap.
+    const hash = this.#hashing.ofKey(words, at);
+    const chunk = this.#chunkOf(hash);
+    this.#hash = hash;
+    this.#chunk = chunk;
+    this.#slot = chunk.slotOf(hash, words, at);
+    return chunk.recordAt(this.#slot);
+  }
+
+  /** Stores a record with the key of the last `find`, which must follow the last change. */
+  put(words: Int32Array, at = 0): void {
+    const length = recordEnd(words, at) - at;
+    const old = this.#chunk.recordAt(this.#slot);
+    if (old !== NO_RECORD && recordEnd(this.found, old) - old === length) {
+      this.#count(this.found, old, -1);
+      this.#writableChunk().write(old, words, at);
+    } else {
+      this.remove();
+      while (!this.#chunk.fits(length)) this.#grow(length);
+      this.#writableChunk().insert(this.#hash, words, at);
+    }
+    this.#count(words, at, 1);
+  }
+
+  /** Stores a record, replacing any record with the same key. */
+  set(words: Int32Array, at = 0): void {
+    this.find(words, at);
+    this.put(words, at);
+  }
+
+  /** Removes the record of the last `find`, if there is one. */
+  remove(): void {
+    if (this.#chunk.recordAt(this.#slot) === NO_RECORD) return;
+    this.#removeSlot(this.#slot);
+    this.#shrink();
+  }
+
+  /** Removes the records in `range` that are expired at `timeMs`, and returns their number. */
+  sweep(range: PositionRange, timeMs: number): number {
+    const before = this.#size;
+    for (let position = range.from; position < range.to && this.#expiring > 0; ) {
+      this.#hash = position | 0;
+      this.#chunk = this.#chunkOf(this.#hash);
+      if (this.#chunk.earliestExpiry <= timeMs) this.#sweepChunk(range, timeMs);
+      position = endOf(this.#chunk, position);
+    }
+    return before - this.#size;
+  }
+
+  /** Generates the chunks in order, starting with the one that holds the position `from`. */
+  *chunks(from = 0): Generator<KeyChunk> {
+    for (let position = from; position < POSITIONS; ) {
+      const chunk = this.#chunkOf(position | 0);
+      yield chunk;
+      position = endOf(chunk, position);
+    }
+  }
+
+  /** Returns a point-in-time view that a snapshot can read while writes continue. */
+  freeze(): FrozenTable {
+    const version = ++this.#version;
+    this.#frozen.add(version);
+    this.#protectedVersion = version;
+    return {
+      chunks: [...this.chunks()],
+      release: () => {
+        this.#frozen.delete(version);
+        this.#protectedVersion = Math.max(0, ...this.#frozen);
+      },
+    };
+  }
+
+  #count(words: Int32Array, at: number, sign: 1 | -1): void {
+    this.#hashing.count(this.hash, words, at, sign);
+    this.#size += sign;
+    this.#words += sign * (recordEnd(words, at) - at);
+    if (expiryOf(words, at) !== NEVER) this.#expiring += sign;
+  }
+
+  #removeSlot(slot: number): void {
+    this.#count(this.found, this.#chunk.recordAt(slot), -1);
+    this.#writableChunk().remove(slot);
+  }
+
+  #sweepChunk({ from, to }: PositionRange, timeMs: number): void {
+    let earliest = Infinity;
+    for (let slot = 0; slot < this.#chunk.slotCount; ) {
+      const at = this.#chunk.recordAt(slot);
+      const expiresAt = at === NO_RECORD ? NEVER : expiryOf(this.found, at);
+      const position = this.#chunk.hashAt(slot) >>> 0;
+      if (isExpired(expiresAt, timeMs) && position >= from && position < to) {
+        // Another record may move into the slot, so examine it again.
+        this.#removeSlot(slot);
+        continue;
+      }
+      if (expiresAt !== NEVER) earliest = Math.min(earliest, expiresAt);
+      slot++;
+    }
+    this.#chunk.earliestExpiry = earliest;
+    this.#shrink();
+  }
+
+  /** Returns the first `#depth` bits of a hash. Uses two shifts, because `>>> 32` shifts by 0. */
+  #prefixOf(hash: number): number {
+    return (hash >>> 1) >>> (31 - this.#depth);
+  }
+
+  #chunkOf(hash: number): KeyChunk {
+    const chunk = this.#directory[this.#prefixOf(hash)];
+    if (chunk === undefined) throw new Error(`the directory has no chunk for the hash ${hash}`);
+    return chunk;
+  }
+
+  #writableChunk(): KeyChunk {
+    const chunk = this.#chunk;
+    if (chunk.version < this.#protectedVersion) this.#replace([chunk.copy(this.#version)]);
+    return this.#chunk;
+  }
+
+  #grow(words: number): void {
+    const chunk = this.#chunk;
+    const isLarge =
+      chunk.count >= SPLIT_RECORDS ||
+      (chunk.liveWords >= SPLIT_WORDS && chunk.count >= SPLIT_RECORDS_MIN);
+    if (!isLarge || chunk.depth === DEPTH_MAX) {
+      this.#replace([chunk.rebuilt(this.#version, words)]);
+      return;
+    }
+    if (chunk.depth === this.#depth) {
+      this.#directory = this.#directory.flatMap((each) => [each, each]);
+      this.#depth++;
+    }
+    this.#replace(chunk.split(this.#version));
+  }
+
+  #shrink(): void {
+    if (this.#chunk.isSparse) this.#replace([this.#chunk.rebuilt(this.#version, 0)]);
+  }
+
+  /** Replaces the current chunk, dividing its directory entries equally among `chunks`. */
+  #replace(chunks: readonly KeyChunk[]): void {
+    const width = 2 ** (this.#depth - this.#chunk.depth);
+    const prefix = this.#prefixOf(this.#hash);
+    const start = prefix - (prefix % width);
+    const share = width / chunks.length;
+    this.#allocatedBytes -= this.#chunk.allocatedBytes;
+    for (const [at, chunk] of chunks.entries()) {
+      this.#directory.fill(chunk, start + at * share, start + (at + 1) * share);
+      this.#allocatedBytes += chunk.allocatedBytes;
+    }
+    this.#chunk = this.#chunkOf(this.#hash);
+  }
+}
+
+/** Returns the first position after the chunk that holds `position`. */
+function endOf(chunk: KeyChunk, position: number): number {
+  const width = POSITIONS / 2 ** chunk.depth;
+  return position - (position % width) + width;
+}

@@ -1,0 +1,56 @@
+import type { CounterPage } from '../service/counter-service.ts';
+import type { KeyTable } from './key-table.ts';
+import { NEVER, expiryOf, int64At, isExpired, keyText, valueAt } from './record.ts';
+
+/** A page ends after this many keys were examined, even if few of them had the prefix. */
+const EXAMINED_MAX = 4_096;
+
+export type ListQuery = {
+  readonly prefix: string;
+  /** 0, or the `nextPosition` of the previous page. */
+  readonly position: number;
+  readonly pageSize: number;
+};
+
+type View = { readonly formatVersion: 1 | 2; readonly timeMs: number };
+
+/**
+ * Returns the live counters with the prefix, in hash order.
+ *
+ * Activation changes that order. Pages therefore end between pairs of positions, and the lowest bit
+ * of `nextPosition` tells the format version. A scan that crosses the activation starts again, so
+ * it repeats keys instead of missing them.
+ */
+export function listPage(table: KeyTable, query: ListQuery, view: View): CounterPage {
+  const formatBit = view.formatVersion % 2;
+  const from = query.position % 2 === formatBit ? query.position - formatBit : 0;
+  const counters: CounterPage['counters'][number][] = [];
+  let examined = 0;
+  let previousPair = -1;
+  for (const { pair, words, at } of recordsFrom(table, from)) {
+    const isFull = counters.length >= Math.max(1, query.pageSize) || examined >= EXAMINED_MAX;
+    if (isFull && pair !== previousPair) return { counters, nextPosition: pair * 2 + formatBit };
+    previousPair = pair;
+    examined++;
+    const expiresAt = expiryOf(words, at);
+    if (isExpired(expiresAt, view.timeMs)) continue;
+    const name = keyText(words, at);
+    if (!name.startsWith(query.prefix)) continue;
+    const ttlMs = expiresAt === NEVER ? undefined : expiresAt - view.timeMs;
+    counters.push({ name, value: int64At(words, valueAt(words, at)), ttlMs });
+  }
+  return { counters, nextPosition: undefined };
+}
+
+function* recordsFrom(
+  table: KeyTable,
+  from: number,
+): Generator<{ readonly pair: number; readonly words: Int32Array; readonly at: number }> {
+  for (const chunk of table.chunks(from)) {
+    for (const slot of chunk.sortedSlots()) {
+      const hash = chunk.hashAt(slot);
+      if (hash >>> 0 < from) continue;
+      yield { pair: hash >>> 1, words: chunk.words, at: chunk.recordAt(slot) };
+    }
+  }
+}
