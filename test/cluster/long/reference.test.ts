@@ -249,10 +249,14 @@ describe('a cluster of three', () => {
   it('updates only the pods that are deleted if the strategy is OnDelete', async () => {
     const before = await podUids();
     await change(trio, { updateStrategy: { type: 'OnDelete' }, pod: { labels: { run: 'two' } } });
-    await trio.conditionIs('Reconciling', 'False/Converged');
+    await trio.conditionIs('Ready', 'False/Rolling');
     expect(await trio.condition('MembersUpToDate')).toBe('False/Outdated');
     await trio.kubectl('delete', 'pod/trio-2');
-    await trio.ready(3);
+    await trio.eventually('only the other pods are outdated', async () => {
+      const { conditions = [] } = await trio.status();
+      return conditions.some((each) => each.message.startsWith('trio-0, trio-1 must be updated'));
+    });
+    await trio.kubectl('wait', '--for=condition=Ready', 'pod/trio-2', '--timeout=5m');
     expect(await podsOf('run=two')).toBe('trio-2');
     expect((await podUids()).slice(0, 2)).toEqual(before.slice(0, 2));
   });
@@ -262,7 +266,8 @@ describe('a cluster of three', () => {
     await change(trio, { updateStrategy: { type: 'LeaderLast', minReadySeconds: 3600 } });
     await trio.eventually('the update waits', async () => /long enough/.test(await message()));
     expect(await podUids()).toEqual(before);
-    await change(trio, { updateStrategy: { type: 'OnDelete' } });
+    await change(trio, { updateStrategy: { minReadySeconds: 0 } });
+    await trio.ready(3);
   });
 
   it('only reports a lost disk while onMemberDiskLoss is Manual', async () => {
