@@ -62,6 +62,7 @@ import { LineageGuard } from './routing/lineage-guard.ts';
 import { MemberFinder } from './routing/member-finder.ts';
 import { RouteTable } from './routing/route-table.ts';
 import { UnaryReader } from './routing/unary-reader.ts';
+import { Sequence, type SequenceOptions } from './sequence.ts';
 
 export type ConnectOptions = {
   /**
@@ -109,11 +110,14 @@ export type ConnectOptions = {
 /** Default name of the Raft group. */
 export const DEFAULT_GROUP = 'Atomic';
 
+/** Default timeout of a call. It covers a cold start and a failover. */
+export const DEFAULT_TIMEOUT_MS = 10_000;
+
 const DEFAULTS = {
   group: DEFAULT_GROUP,
   lineage: '',
   clusterId: '',
-  timeoutMs: 10_000,
+  timeoutMs: DEFAULT_TIMEOUT_MS,
   exactlyOnce: true,
   direct: true,
   operationsInFlightMax: 8_192,
@@ -326,6 +330,17 @@ export class AtomicClient implements AsyncDisposable {
       { timeoutMs: options.timeoutMs ?? this.#timeoutMs, signal: options.signal },
     );
     return counterPage(response);
+  }
+
+  /**
+   * Creates a source of unique, increasing numbers that reserves them from a counter in blocks.
+   * Keep it for the life of the process, because each sequence has a block of its own.
+   *
+   * @throws AtomicError `invalidArgument` if the key or an option is invalid.
+   */
+  sequence(key: Key, options: SequenceOptions = {}): Sequence {
+    checkNames('options', options, OPTION_NAMES.sequence);
+    return new Sequence(this, getOperation(key).key, options);
   }
 
   /**

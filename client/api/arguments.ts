@@ -38,6 +38,7 @@ export const OPTION_NAMES = {
   create: new Set([...EXPIRY, ...WRITE]),
   exchange: new Set(['ifAbsent', ...EXPIRY, ...WRITE]),
   delete: new Set(['expectedValue', ...WRITE]),
+  sequence: new Set(['blockSize']),
   list: new Set(['prefix', 'pageToken', 'pageSize', ...CALL]),
 } as const;
 
