@@ -5,10 +5,10 @@ import { adminCommand, type AdminDependencies } from './commands/admin.ts';
 import { argumentsOf } from './commands/arguments.ts';
 import { benchCommand } from './commands/bench.ts';
 import { countCommand } from './commands/count.ts';
-import { addDataCommands } from './commands/data.ts';
+import { dataCommands } from './commands/data.ts';
 import { statusCommand } from './commands/status.ts';
 import { testCommand } from './commands/test.ts';
-import { EXIT, EXIT_CODES_HELP, describeFailure } from './exit-code.ts';
+import { EXIT, EXIT_CODES_HELP, describeFailure, usageText } from './exit-code.ts';
 import { processOutput } from './process-output.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -46,7 +46,7 @@ function programOf(terminal: Terminal, version: string, deps: AdminDependencies)
     .version(version, '-V, --version', 'Print the version and exit.')
     .addHelpText('afterAll', EXIT_CODES_HELP)
     .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
-  addDataCommands(program, terminal);
+  for (const command of dataCommands(terminal)) program.addCommand(command);
   program.addCommand(countCommand(terminal));
   program.addCommand(benchCommand(terminal));
   program.addCommand(statusCommand(terminal));
@@ -64,11 +64,7 @@ function throwOnError(command: Command): Command {
 
 function usageErrorText(error: CommanderError): string {
   if (error.code === 'commander.help') return 'atomic: missing command; see --help';
-  const sentence = error.message
-    .replace(/^error: (command-)?/, '')
-    .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
-    .replace(/\.$/, '');
-  return `atomic: ${sentence}; see --help`;
+  return `atomic: ${usageText(error)}; see --help`;
 }
 
 function processTerminal(): Terminal {

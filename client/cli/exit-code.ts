@@ -1,3 +1,4 @@
+import type { CommanderError } from 'commander';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import { messageOf } from '../../proto/model/error.ts';
@@ -10,6 +11,7 @@ export const EXIT = {
   unknownOutcome: 4,
   mismatch: 5,
   violation: 6,
+  outOfBounds: 7,
   timedOut: 110,
   interrupted: 130,
   braftFailure: 255,
@@ -18,13 +20,15 @@ export const EXIT = {
 export const EXIT_CODES_HELP = `
 Exit codes:
   0    success
-  2    invalid arguments; nothing was sent
+  2    invalid arguments; nothing changed
   3    failed and had no effect
   4    failed and may have taken effect
-  5    a compare-exchange found another value (get, exchange, cas, test)
+  5    a condition failed and nothing changed: the counter has another value (cas, delete,
+       test), exists (exchange --if-absent) or does not exist (expire, ttl)
   6    the history is not shown to be linearizable (bench --verify)
+  7    the result would be outside --min or --max, and nothing changed (add)
   110  timed out (test)
-  130  interrupted twice
+  130  interrupted (list), or interrupted twice
   255  failed or invalid arguments (admin, test); unexpected counter value (count)
 `;
 
@@ -50,12 +54,22 @@ export function describeFailure(error: unknown): {
   }
   if (!(error instanceof AtomicError)) throw error;
   const { message, code, outcome } = error;
-  if (code === 'invalidArgument') return { message, exitCode: EXIT.badInput };
+  if (code === 'invalidArgument' || code === 'requestIdReused') {
+    return { message, exitCode: EXIT.badInput };
+  }
   if (outcome === 'unknown') {
-    const hint = 'it may have taken effect: read the value before you retry';
+    const hint = 'it may have taken effect or may do so later, so a retry could apply it twice';
     return { message: `${message}; ${hint}`, exitCode: EXIT.unknownOutcome };
   }
   return { message, exitCode: EXIT.failed };
+}
+
+/** Returns commander's message without its prefix and final period. */
+export function usageText(error: CommanderError): string {
+  return error.message
+    .replace(/^error: (command-)?/, '')
+    .replace(/ is invalid( for argument '\w+')?\. /, ' is invalid$1: ')
+    .replace(/\.$/, '');
 }
 
 /** Runs the admin command `name` and reports a failure as braft_cli does. */

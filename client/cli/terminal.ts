@@ -14,11 +14,28 @@ export type Terminal = {
   readonly setExitCode: (code: number) => void;
 };
 
-/** Serializes to JSON with bigints as decimal strings, because numbers would lose precision. */
+/** Characters that a terminal may interpret: controls, direction overrides and line separators. */
+const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+/**
+ * Serializes to JSON with bigints as decimal strings, because numbers would lose precision.
+ * Unprintable characters are escaped.
+ */
 export function jsonOf(value: unknown): string {
-  return JSON.stringify(value, (_name, member: unknown) =>
+  const json = JSON.stringify(value, (_name, member: unknown) =>
     typeof member === 'bigint' ? member.toString() : member,
   );
+  return json.replace(UNPRINTABLE, (character) => character.split('').map(escapeOf).join(''));
+}
+
+function escapeOf(codeUnit: string): string {
+  return `\\u${codeUnit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+}
+
+/** Returns a name as it is, or as a JSON string if it is unprintable or could be mistaken for one. */
+export function printableName(name: string): string {
+  const isPlain = name.search(UNPRINTABLE) < 0 && !name.startsWith('"') && name.trim() === name;
+  return isPlain ? name : jsonOf(name);
 }
 
 /** Resolves after `ms` milliseconds, or as soon as `stop` aborts. */

@@ -1,4 +1,5 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
+import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { DEFAULT_GROUP } from '../../atomic-client.ts';
 import type { ClientTls } from '../../connection/tls.ts';
 
@@ -8,20 +9,21 @@ const SWITCHES: ReadonlySet<string> = new Set([
   'log-each-request',
   'exactly-once',
   'verify',
+  'if-absent',
+  'add',
 ]);
 
 /** Addresses of the servers that `npm start` runs. */
 export const LOCAL_SERVERS = '127.0.0.1:8300,127.0.0.1:8301,127.0.0.1:8302';
 
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
-
 /**
  * Converts gflags syntax (`--new_peers`, `-new-peers=x`, `--noverify`) to the flags that the
- * commands declare. Other arguments, including negative numbers, are unchanged.
+ * commands declare. Other arguments, including negative numbers and all after `--`, are unchanged.
  */
 export function argumentsOf(argv: readonly string[]): string[] {
-  return argv.flatMap((argument) => {
+  const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
+  return argv.flatMap((argument, at) => {
+    if (at >= end) return [argument];
     const short = /^-([a-z])=(.*)$/s.exec(argument);
     if (short !== null) return [`-${short[1] ?? ''}`, short[2] ?? ''];
     const match = /^--?([a-z][a-z0-9_-]+)(=.*)?$/s.exec(argument);
@@ -31,13 +33,18 @@ export function argumentsOf(argv: readonly string[]): string[] {
   });
 }
 
-/** Returns `[--name]` for a true boolean flag, `[]` for a false one, and otherwise undefined. */
+/** Returns `[--name]` for a true boolean flag, `falseSwitch` for a false one, else undefined. */
 function switchOf(name: string, value: string | undefined): string[] | undefined {
-  if (name.startsWith('no') && SWITCHES.has(name.slice(2))) return [];
+  if (name.startsWith('no') && SWITCHES.has(name.slice(2))) return falseSwitch(name.slice(2));
   if (!SWITCHES.has(name)) return undefined;
   if (value === undefined || /^(true|1|yes|t|y)$/.test(value)) return [`--${name}`];
-  if (/^(false|0|no|f|n)$/.test(value)) return [];
+  if (/^(false|0|no|f|n)$/.test(value)) return falseSwitch(name);
   throw new InvalidArgumentError(`--${name}: expected true or false, got "${value}"`);
+}
+
+/** Only `--exactly-once` can be true by default, so the other flags have no negated form. */
+function falseSwitch(name: string): string[] {
+  return name === 'exactly-once' ? ['--no-exactly-once'] : [];
 }
 
 /** Parses a signed 64-bit integer argument. */

@@ -8,7 +8,12 @@ import { runLoad, type LoadKind, type LoadReport } from '../../testing/load.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { checkHistory, operationText, type Verdict } from '../../testing/verdict.ts';
 import { int64, seconds, wholeNumber } from './arguments.ts';
-import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
+import {
+  connectOptionsOf,
+  withCounterFlags,
+  withExactlyOnceFlags,
+  type CounterFlags,
+} from './counter-flags.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 
 type Mix = Readonly<Record<LoadKind, number>>;
@@ -52,10 +57,9 @@ export function benchCommand(terminal: Terminal): Command {
       mix,
       mix('cas'),
     )
-    .option('--exactly-once', 'use exactly-once writes')
     .option('--verify', 'record all operations and check linearizability')
     .option('--history <file>', 'write the recorded operations to a JSON file');
-  return command.action(async () => {
+  return withExactlyOnceFlags(command, false).action(async () => {
     await bench(command.opts<BenchFlags>(), terminal);
   });
 }

@@ -6,13 +6,22 @@ import { CommandError, EXIT } from '../exit-code.ts';
 import { Latencies, latencyText } from '../../testing/latencies.ts';
 import { jsonOf, pauseFor, type Terminal } from '../terminal.ts';
 import { seconds, wholeNumber } from './arguments.ts';
-import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
+import {
+  connectOptionsOf,
+  withCounterFlags,
+  withExactlyOnceFlags,
+  type CounterFlags,
+} from './counter-flags.ts';
+import { DemoCounter } from './demo-counter.ts';
 
 type CountFlags = CounterFlags & {
   readonly threadNum: number;
   readonly logEachRequest?: boolean;
+  readonly add?: boolean;
   readonly duration: number;
 };
+
+type Worker = Counter | DemoCounter;
 
 const REPORT_EVERY_MS = 1_000;
 /** With --log-each-request, each worker pauses this long after a response, as in braft. */
@@ -37,12 +46,9 @@ export function countCommand(terminal: Terminal): Command {
       1,
     )
     .option('--log-each-request', 'print every response; each worker sends one request per second')
-    .option(
-      '--exactly-once',
-      'use exactly-once writes, which are retried without being applied twice',
-    )
+    .option('--add', 'increment demo:1, demo:2, ... with add instead, and allow other writers')
     .option('--duration <seconds>', 'stop after this time; 0 runs until Ctrl-C', seconds, 0);
-  return command.action(async () => {
+  return withExactlyOnceFlags(command, false).action(async () => {
     const flags = command.opts<CountFlags>();
     await using client = connect(connectOptionsOf(flags));
     await new CountRun(client, flags, terminal).run();
@@ -54,7 +60,7 @@ class CountRun {
   readonly #flags: CountFlags;
   readonly #terminal: Terminal;
   readonly #latencies = new Latencies();
-  readonly #counters: Counter[];
+  readonly #counters: Worker[];
   readonly #stop: AbortSignal;
   readonly #broken = new AbortController();
   #brokenReason: CounterBroken | undefined;
@@ -66,9 +72,10 @@ class CountRun {
     this.#client = client;
     this.#flags = flags;
     this.#terminal = terminal;
-    this.#counters = Array.from(
-      { length: flags.threadNum },
-      (_, at) => new Counter(client, BigInt(at + 1)),
+    this.#counters = Array.from({ length: flags.threadNum }, (_, at) =>
+      flags.add === true
+        ? new DemoCounter(client, `demo:${at + 1}`)
+        : new Counter(client, BigInt(at + 1)),
     );
     const signals = [terminal.stopSignal(), this.#broken.signal];
     this.#stop = AbortSignal.any(signals);
@@ -94,7 +101,7 @@ class CountRun {
     throw new CommandError(this.#brokenReason.message, EXIT.braftFailure);
   }
 
-  async #work(counter: Counter): Promise<void> {
+  async #work(counter: Worker): Promise<void> {
     while (!this.#stop.aborted) {
       const start = performance.now();
       try {
@@ -108,7 +115,7 @@ class CountRun {
     }
   }
 
-  async #recordStep(counter: Counter, step: CountStep, ms: number): Promise<void> {
+  async #recordStep(counter: Worker, step: CountStep, ms: number): Promise<void> {
     if (step.type === 'failed') {
       this.#failures += 1;
       this.#warnFailure(counter, step.error.message);
@@ -122,7 +129,7 @@ class CountRun {
     await pauseFor(LOGGED_PAUSE_MS, this.#stop);
   }
 
-  #logResponse(counter: Counter, step: Exclude<CountStep, { type: 'failed' }>, ms: number): void {
+  #logResponse(counter: Worker, step: Exclude<CountStep, { type: 'failed' }>, ms: number): void {
     const { oldValue, newValue } = step;
     const server = this.#client.leader ?? '';
     const latencyUs = Math.round(ms * 1_000);
@@ -133,7 +140,7 @@ class CountRun {
     );
   }
 
-  #warnFailure(counter: Counter, message: string): void {
+  #warnFailure(counter: Worker, message: string): void {
     this.#warnings += 1;
     if (this.#warnings > WARNINGS_PER_REPORT_MAX) return;
     this.#terminal.warn(`Fail to count id=${counter.id}: ${message}`);

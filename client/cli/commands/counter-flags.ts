@@ -21,6 +21,15 @@ export function withCounterFlags(command: Command, timeoutMs: number): Command {
     .addOption(cluster.env('ATOMIC_CLUSTER_ID').default('', 'any'));
 }
 
+/** Declares `--exactly-once` and `--no-exactly-once`. The help shows the one that has an effect. */
+export function withExactlyOnceFlags(command: Command, isDefault: boolean): Command {
+  const on = new Option('--exactly-once', 'retry writes without applying them twice');
+  const off = new Option('--no-exactly-once', 'do not retry a write whose outcome is unknown');
+  return command
+    .addOption(on.default(isDefault).hideHelp(isDefault))
+    .addOption(off.hideHelp(!isDefault));
+}
+
 export function connectOptionsOf(flags: CounterFlags): ConnectOptions {
   const { conf: servers, group, timeoutMs, lineage, clusterId, exactlyOnce = false } = flags;
   const tls = tlsOf(flags);

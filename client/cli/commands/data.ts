@@ -1,75 +1,152 @@
-import { Argument, type Command } from 'commander';
-import { connect, type AtomicClient } from '../../atomic-client.ts';
-import { EXIT } from '../exit-code.ts';
-import { jsonOf, type Terminal } from '../terminal.ts';
-import { int64 } from './arguments.ts';
-import { connectOptionsOf, withCounterFlags, type CounterFlags } from './counter-flags.ts';
+import { Command } from 'commander';
+import type { Key, Operation } from '../../../proto/counters/operation.ts';
+import type { WriteOptions } from '../../api/types.ts';
+import { connect, DEFAULT_TIMEOUT_MS, type AtomicClient } from '../../atomic-client.ts';
+import { AtomicError } from '../../errors/atomic-error.ts';
+import { CommandError, EXIT } from '../exit-code.ts';
+import { jsonOf, printableName, type Terminal } from '../terminal.ts';
+import {
+  connectOptionsOf,
+  withCounterFlags,
+  withExactlyOnceFlags,
+  type CounterFlags,
+} from './counter-flags.ts';
+import {
+  reportOf,
+  ttlReportOf,
+  ttlText,
+  type OperationResult,
+  type Report,
+} from './operation-report.ts';
+import { keyCommand, operationSyntaxes, requestId } from './operation-syntax.ts';
+import { parseTransaction, transactionReportOf } from './transaction.ts';
 
-/** A command that runs one operation and returns its output as JSON and as plain text. */
-type DataCommand = {
-  readonly description: string;
-  readonly arguments: readonly string[];
-  readonly run: (
-    client: AtomicClient,
-    values: readonly bigint[],
-  ) => Promise<{ readonly json: object; readonly text: bigint; readonly mismatch?: string }>;
-};
+type DataFlags = CounterFlags & { readonly requestId?: string };
 
-const COMMANDS: Readonly<Record<string, DataCommand>> = {
-  get: {
-    description: 'Print the value of a counter; 0 if it was never written.',
-    arguments: ['id'],
-    run: async (client, [id = 0n]) => {
-      const value = await client.get(id);
-      return { json: { id, value }, text: value };
-    },
-  },
-  exchange: {
-    description: 'Store a value and print the previous value.',
-    arguments: ['id', 'value'],
-    run: async (client, [id = 0n, newValue = 0n]) => {
-      const oldValue = await client.exchange(id, newValue);
-      return { json: { id, oldValue, newValue }, text: oldValue };
-    },
-  },
-  cas: {
-    description:
-      'Store <new> if the value is <expected>, and print the previous value. Exit code 5 on a mismatch.',
-    arguments: ['id', 'expected', 'new'],
-    run: async (client, [id = 0n, expectedValue = 0n, newValue = 0n]) => {
-      const { exchanged, oldValue } = await client.compareExchange(id, { expectedValue, newValue });
-      const json = { id, exchanged, oldValue, newValue: exchanged ? newValue : oldValue };
-      if (exchanged) return { json, text: oldValue };
-      const mismatch = `${id} holds ${oldValue}, not ${expectedValue}: nothing was changed`;
-      return { json, text: oldValue, mismatch };
-    },
-  },
-};
+const LIST_PAGE_SIZE = 1_000;
 
-/** Adds `atomic get`, `exchange` and `cas`, which run one operation each. */
-export function addDataCommands(program: Command, terminal: Terminal): void {
-  for (const [name, command] of Object.entries(COMMANDS))
-    defineCommand(program.command(name), command, terminal);
+/** Creates the commands that read and write counters. */
+export function dataCommands(terminal: Terminal): Command[] {
+  const operations = operationSyntaxes().map(({ command, operation }) => {
+    if (command.name() !== 'get') withRequestIdFlag(command);
+    return withAction(command, terminal, async (client, options) => {
+      const parsed = operation();
+      return reportOf(parsed, await execute(client, parsed, options));
+    });
+  });
+  return [...operations, ttlCommand(terminal), listCommand(terminal), transactionCommand(terminal)];
 }
 
-function defineCommand(command: Command, data: DataCommand, terminal: Terminal): void {
-  withCounterFlags(command, 1_000)
-    .description(data.description)
-    .option('--exactly-once', 'retry a write safely if its outcome is unknown');
-  for (const name of data.arguments) {
-    command.addArgument(new Argument(`<${name}>`, 'a 64-bit integer').argParser(int64));
-  }
-  command.action(async () => {
-    const flags = command.opts<CounterFlags>();
-    await using client = connect(connectOptionsOf(flags));
-    const values: unknown[] = command.processedArgs;
-    const result = await data.run(
-      client,
-      values.filter((value) => typeof value === 'bigint'),
-    );
-    terminal.print(flags.json === true ? jsonOf(result.json) : result.text.toString());
-    if (result.mismatch === undefined) return;
-    terminal.warn(`atomic: ${result.mismatch}`);
-    terminal.setExitCode(EXIT.mismatch);
+function ttlCommand(terminal: Terminal): Command {
+  const command = keyCommand('ttl').description(
+    'Print the remaining TTL of a counter, or none. Exit code 5 if it is absent.',
+  );
+  return withAction(command, terminal, async (client) => {
+    const [key] = command.processedArgs as [Key];
+    return ttlReportOf(key, await client.lookup(key));
   });
+}
+
+function transactionCommand(terminal: Terminal): Command {
+  const command = new Command('transaction')
+    .description('Run operations in order, all or nothing, and print one value for each.')
+    .argument(
+      '<operations...>',
+      "each one argument, such as 'add stock -1 --min 0'; names cannot contain spaces",
+    );
+  return withAction(withRequestIdFlag(command), terminal, async (client, options) => {
+    const operations = parseTransaction(command.args);
+    return transactionReportOf(operations, await client.transaction(operations, options));
+  });
+}
+
+function listCommand(terminal: Terminal): Command {
+  const command = new Command('list')
+    .description('Print the name, value and TTL of each counter, in no particular order.')
+    .option('--prefix <text>', 'only names that start with this text');
+  return withCounterFlags(command, DEFAULT_TIMEOUT_MS).action(async () => {
+    const flags = command.opts<CounterFlags & { readonly prefix?: string }>();
+    await using client = connect(connectOptionsOf(flags));
+    const signal = terminal.stopSignal();
+    const counters = client.list({ prefix: flags.prefix, pageSize: LIST_PAGE_SIZE, signal });
+    try {
+      for await (const counter of counters) {
+        const { name, value, ttlMs } = counter;
+        const columns = [printableName(name), value, ttlText(ttlMs)];
+        terminal.print(flags.json === true ? jsonOf(counter) : columns.join('\t'));
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      // No message, because this is the normal end of `atomic list | head`.
+      terminal.setExitCode(EXIT.interrupted);
+    }
+  });
+}
+
+function withRequestIdFlag(command: Command): Command {
+  return command.option(
+    '--request-id <id>',
+    'repeating the command with this ID returns the first result (for 2 minutes by default)',
+    requestId,
+  );
+}
+
+/** Adds the connection flags, and an action that connects and prints the report of `run`. */
+function withAction(
+  command: Command,
+  terminal: Terminal,
+  run: (client: AtomicClient, options: WriteOptions) => Promise<Report>,
+): Command {
+  withExactlyOnceFlags(withCounterFlags(command, DEFAULT_TIMEOUT_MS), true);
+  return command.action(async () => {
+    const flags = command.opts<DataFlags>();
+    const { requestId } = flags;
+    await using client = connect(connectOptionsOf(flags));
+    const { json, text, failure } = await run(client, { requestId }).catch((error: unknown) => {
+      throw requestId === undefined ? error : withRetryAdvice(error);
+    });
+    const output = flags.json === true ? jsonOf(json) : text;
+    if (output !== undefined) terminal.print(output);
+    if (failure !== undefined) throw failure;
+  });
+}
+
+function withRetryAdvice(error: unknown): unknown {
+  if (!(error instanceof AtomicError) || error.outcome !== 'unknown') return error;
+  const advice =
+    'it may have taken effect: repeat the command with the same --request-id within the ' +
+    'request window (2 minutes by default)';
+  return new CommandError(`${error.message}; ${advice}`, EXIT.unknownOutcome);
+}
+
+async function execute(
+  client: AtomicClient,
+  operation: Operation,
+  options: WriteOptions,
+): Promise<OperationResult> {
+  const { key } = operation;
+  switch (operation.type) {
+    case 'get':
+      return { value: await client.get(key) };
+    case 'add': {
+      const { delta, min, max, ttlMs } = operation;
+      return client.add(key, delta, { ...options, min, max, ttlMs });
+    }
+    case 'exchange': {
+      const withTtl = { ...options, ttlMs: operation.ttlMs };
+      if (operation.ifAbsent !== true) {
+        return { oldValue: await client.exchange(key, operation.value, withTtl) };
+      }
+      const { created, value } = await client.create(key, operation.value, withTtl);
+      return { applied: created, existed: !created, oldValue: created ? 0n : value };
+    }
+    case 'compareExchange': {
+      const { expectedValue, newValue } = operation;
+      return client.compareExchange(key, { expectedValue, newValue }, options);
+    }
+    case 'delete':
+      return client.delete(key, { ...options, expectedValue: operation.expectedValue });
+    case 'expire':
+      return client.expire(key, operation.ttlMs, options);
+  }
 }

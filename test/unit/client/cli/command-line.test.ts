@@ -97,16 +97,16 @@ describe('get, exchange and cas', () => {
 
   it('exit with 4 when the outcome is unknown, and with 3 when the call had no effect', async () => {
     server.script = () => ({ type: 'applyThenBreak' });
-    const unknown = await atomic('exchange', '1', '5', CONF);
+    const unknown = await atomic('exchange', '1', '5', CONF, '--exactly_once=false');
     expect(unknown.code).toBe(4);
     expect(unknown.stderr).toContain('may have taken effect');
     expect((await atomic('exchange', '1', '5', UNREACHABLE_CONF, '--timeout_ms=100')).code).toBe(3);
   });
 
-  it('retry safely with --exactly_once', async () => {
+  it('retry safely by default', async () => {
     let breaks = 1;
     server.script = () => ({ type: breaks-- > 0 ? 'applyThenBreak' : 'apply' });
-    expect(await atomic('exchange', '1', '5', CONF, '--exactly_once')).toMatchObject({
+    expect(await atomic('exchange', '1', '5', CONF)).toMatchObject({
       code: 0,
       stdout: '0',
     });
@@ -115,9 +115,17 @@ describe('get, exchange and cas', () => {
 
 describe('invalid input', () => {
   it.each([
-    [['get'], 2, "missing required argument 'id'"],
-    [['get', 'x'], 2, 'whole number'],
-    [['get', '9223372036854775808'], 2, 'outside int64'],
+    [['get'], 2, "missing required argument 'key'"],
+    [['get', ''], 2, "argument 'key': it is empty; use 1 to 512 bytes"],
+    [['get', 'é'.repeat(257)], 2, 'has 514 bytes, but the limit is 512'],
+    [['add', 'a', '1.5'], 2, "argument 'delta': expected a whole number"],
+    [['add', 'a', '--min=2', '--max=1'], 2, '--min 2 is greater than --max 1'],
+    [['add', 'a', '--ttl=60'], 2, 'with the units ms, s, m, h or d'],
+    [['add', 'a', '--ttl=0s'], 2, 'from 1ms to 100 years'],
+    [['add', 'a', '--request-id='], 2, 'expected 1 to 64 bytes'],
+    [['expire', 'a', '1.5h'], 2, "argument 'duration'"],
+    [['transaction', 'add', 'a'], 2, 'quote each operation as one argument'],
+    [['transaction', 'add a', 'list'], 2, 'operation "list": it must start with one of add'],
     [['exchange', '1', '-9223372036854775809'], 2, 'outside int64'],
     [['get', '1', '--conf=nonsense'], 2, '"nonsense" is not a peer id'],
     [['get', '1', '--conf='], 2, 'the list of servers is empty'],
