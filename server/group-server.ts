@@ -8,6 +8,9 @@ import { grpcForwardingTransport } from './atomic/forwarding/grpc-transport.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
 import type { PeerAccess } from './atomic/forwarding/wire.ts';
 import type { Proposal } from './atomic/proposal.ts';
+import { FORMAT_VERSION_MAX } from './atomic/service/activation.ts';
+import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
+import type { Settings } from './atomic/state/settings.ts';
 import { AtomicServiceCore } from './atomic/service/service-core.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
 import { timedFileSystem } from './observability/disk-timing.ts';
@@ -39,6 +42,7 @@ export type GroupServer = {
   readonly router: ForwardingRouter;
   readonly availability: Availability;
   readonly activity: ActivityLog;
+  readonly desiredSettings: Settings;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
   /** Stops the service and the self-check, but not the node. */
   readonly close: () => void;
@@ -105,6 +109,7 @@ export async function startGroup(
       initialState: options.initialState,
       copySnapshot: throttled(fetchSnapshot, options.snapshotFetchMibPerSecond * MIB),
       newCopyId,
+      formatVersionMax: FORMAT_VERSION_MAX,
       electionTimeoutMs: options.electionTimeoutMs,
       catchUpTimeoutMs: options.catchUpTimeoutMs,
       clockDriftMaxMs: options.maxClockDriftMs,
@@ -141,10 +146,16 @@ function serve(
     appliedOperations: () => stateMachine.appliedOperations,
     loopDelayMaxMs: deps.loopDelayMaxMs,
   });
+  const hashes = new HashClient(group, deps.credentials);
+  const memoryBytes = memoryLimitBytes();
+  const settings = desiredSettings(options, { memoryBytes, groups: options.groups.length });
   const service = new AtomicServiceCore({
     node,
     stateMachine,
     clock,
+    logger,
+    settings,
+    fetchSettings: (peer) => hashes.fetchSettings(peer),
     checkTerm: options.checkTerm,
     limits: {
       mapEntriesMax: options.mapEntriesMax,
@@ -165,7 +176,6 @@ function serve(
   const { credentials, access } = deps;
   const transport = grpcForwardingTransport({ group, clock, credentials, access });
   const router = new ForwardingRouter({ node, local: service, transport, clock, availability });
-  const hashes = new HashClient(group, credentials);
   const selfCheck = new SelfCheck({
     node,
     stateMachine,
@@ -182,5 +192,5 @@ function serve(
     selfCheck.close();
     hashes[Symbol.dispose]();
   };
-  return { group, node, stateMachine, service, router, availability, activity, close };
+  return { group, node, stateMachine, service, router, availability, activity, desiredSettings: settings, close };
 }

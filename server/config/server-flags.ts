@@ -254,11 +254,40 @@ const SERVICE_FLAGS = {
 };
 
 const LIMIT_FLAGS = {
+  memoryBudgetMib: integer(
+    { min: 0, max: 1_000_000, fallback: 0 },
+    {
+      section: limits,
+      help:
+        'Memory for the keys of each group; new keys beyond it are rejected. 0 derives it from ' +
+        'the memory limit of the container. The group uses the smallest value among its members.',
+    },
+  ),
+  requestWindowS: integer(
+    { min: 1, max: 86_400, fallback: 120 },
+    {
+      section: limits,
+      help:
+        'Seconds for which a request_id is remembered. The group uses the largest value among ' +
+        'its members.',
+    },
+  ),
+  requestCapacityMib: integer(
+    { min: 0, max: 1_000_000, fallback: 0 },
+    {
+      section: limits,
+      help:
+        'Memory for request IDs and their results; new IDs beyond it are rejected. 0 means a ' +
+        'quarter of the memory budget. The group uses the smallest value among its members.',
+    },
+  ),
   mapEntriesMax: integer(
     { min: 1, max: 1 << 27, fallback: 16_777_216 },
     {
       section: limits,
-      help: 'Maximum number of counters. Writes that would add more are rejected before they are proposed.',
+      help:
+        'Deprecated. Maximum number of counters while the group has members of an older ' +
+        'version; afterwards only --memory_budget_mib applies.',
     },
   ),
   messageBytesMax: integer(

@@ -28,7 +28,8 @@ const HEALTH = ['/grpc.health.v1.Health/Check', '/grpc.health.v1.Health/Watch'];
 const METADATA = ['atomic-group', 'atomic-lineage', 'grpc-encoding', 'grpc-timeout'];
 const METADATA_VALUES = ['Atomic', 'gzip', 'deflate', '1n', '0S', '99999999H'];
 /** Admin methods that do not change the group. Only these may be sent with the real group name. */
-const HARMLESS = /\/(GetLeader|ListPeers|GetStatus|GetReplica|Snapshot|GetStateHash|Backup)$/;
+const HARMLESS =
+  /\/(GetLeader|ListPeers|GetStatus|GetReplica|Snapshot|GetStateHash|GetDesiredSettings|Backup)$/;
 
 /** Generates network input for every port of a server. */
 export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Attack> {

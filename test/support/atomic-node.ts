@@ -5,6 +5,7 @@ import {
   parsePeerId,
   systemClock,
   type ApplyIterator,
+  type FormatStatus,
   type NodeApi,
   type PeerId,
   type Task,
@@ -81,7 +82,7 @@ export function applyData(
 /** An in-memory node that commits tasks at once and also applies them to `followers`. */
 export class FakeAtomicNode implements Pick<
   NodeApi<Proposal>,
-  'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'listPeers' | 'origin'
+  'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'listPeers' | 'origin' | 'formatStatus'
 > {
   readonly peer = SELF;
   readonly machine: AtomicStateMachine;
@@ -96,6 +97,8 @@ export class FakeAtomicNode implements Pick<
     lineage: 'a1',
     incarnation: 'disk-1',
   };
+  /** By default, an old member keeps the group at format version 1. */
+  formats: FormatStatus = { version: 1, older: [OTHER], unknown: [], unbound: [], others: [OTHER] };
   /** If set, `apply` throws this instead of proposing. */
   applyError: unknown;
   readError: unknown;
@@ -123,6 +126,10 @@ export class FakeAtomicNode implements Pick<
 
   origin(): ReturnType<NodeApi<Proposal>['origin']> {
     return this.currentOrigin;
+  }
+
+  formatStatus(): FormatStatus {
+    return this.formats;
   }
 
   async apply(task: Task<Proposal>): Promise<{ index: LogIndex; term: Term }> {

@@ -80,7 +80,9 @@ export const REQUEST_TABLE_FULL: Failure = exhausted(
 /** Returns the failure of a request that needs format version 2 before it is active. */
 export function upgradePending(oldMembers: readonly string[]): Failure {
   const remedy =
-    oldMembers.length === 0 ? 'try again shortly' : `upgrade or remove ${oldMembers.join(', ')}`;
+    oldMembers.length === 0
+      ? 'try again shortly'
+      : `upgrade, start or remove ${oldMembers.join(', ')}`;
   return notProposed({
     status: status.FAILED_PRECONDITION,
     reason: 'UPGRADE_PENDING',

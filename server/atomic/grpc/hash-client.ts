@@ -4,6 +4,7 @@ import {
   type GetStateHashResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { peerAddress, type PeerId } from '../../raft/index.ts';
+import type { Settings } from '../state/settings.ts';
 
 const TIMEOUT_MS = 2_000;
 
@@ -13,7 +14,7 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.max_reconnect_backoff_ms': 2_000,
 };
 
-/** Fetches the state hash that other members recorded at a checkpoint, for the self-check. */
+/** Calls the maintenance service of other members, for the self-check and the settings. */
 export class HashClient implements Disposable {
   readonly #group: string;
   readonly #credentials: ChannelCredentials;
@@ -37,6 +38,19 @@ export class HashClient implements Disposable {
       };
       const request = { group: this.#group, index };
       client.getStateHash(request, new Metadata(), { deadline }, received);
+    });
+  }
+
+  /** Resolves to the settings that the member desires; rejects if it does not respond. */
+  fetchSettings(peer: PeerId): Promise<Settings> {
+    const client = this.#clientOf(peer);
+    const deadline = Date.now() + TIMEOUT_MS;
+    return new Promise((resolve, reject) => {
+      const request = { group: this.#group };
+      client.getDesiredSettings(request, new Metadata(), { deadline }, (error, settings) => {
+        if (error !== null) reject(error);
+        else resolve(settings);
+      });
     });
   }
 

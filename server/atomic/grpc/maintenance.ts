@@ -17,12 +17,14 @@ import type {
 import { RaftError, type NodeApi, type SnapshotReader } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
+import type { Settings } from '../state/settings.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 
 /** The part of a group that the maintenance service uses. */
 export type MaintainedGroup = {
   readonly node: Pick<NodeApi<Proposal>, 'snapshot'>;
   readonly stateMachine: Pick<AtomicStateMachine, 'checkpoints' | 'appliedIndex'>;
+  readonly desiredSettings: Settings;
   /** Opens the newest snapshot on disk. The service closes the reader. */
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
 };
@@ -49,6 +51,11 @@ export function createMaintenanceService(
       const { checkpoints, appliedIndex } = group.stateMachine;
       const hash = checkpoints.hashAt(call.request.index);
       done(null, { found: hash !== undefined, hash: hash ?? 0n, appliedIndex });
+    },
+    getDesiredSettings: ({ request }, done) => {
+      const group = groups.get(request.group);
+      if (group === undefined) done(unknownGroup(request.group));
+      else done(null, group.desiredSettings);
     },
     backup: (call: BackupCall) => {
       const group = groups.get(call.request.group);

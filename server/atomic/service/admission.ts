@@ -1,7 +1,17 @@
-import { sectionBytes, type WriteColumns } from '../state/command.ts';
+import type { Columns } from '../../../proto/counters/columns.ts';
+import {
+  REQUEST_ID_BYTES_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+} from '../../../proto/counters/operation.ts';
 import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
+import { readInt64 } from '../../../proto/counters/words.ts';
 import type { Counters } from '../state/counters.ts';
+import type { WriteBatch } from '../state/write-batch.ts';
+import type { WriteId } from '../state/write-id.ts';
 import { exhausted, invalid, type Failure } from '../grpc/failure.ts';
+
+/** Approximate size of a batch's header in an entry. */
+const BATCH_HEADER_BYTES = 32;
 
 /** Limits of one group's service. */
 export type ServiceLimits = {
@@ -15,7 +25,7 @@ export type ServiceLimits = {
   readonly inFlightOperationsMax: number;
   /** Bytes of writes admitted and not yet completed. */
   readonly inFlightBytesMax: number;
-  /** Counters in the map. */
+  /** Counters in the map, until the memory budget of format version 2 replaces this limit. */
   readonly mapEntriesMax: number;
 };
 
@@ -64,52 +74,41 @@ export class Admission {
     return invalid(`${text}: send smaller batches or raise message_bytes_max at the servers`);
   }
 
-  /** Admits a batch of writes, or returns why it must not be proposed. */
-  admitWrite(columns: WriteColumns): Failure | undefined {
-    const operations = columns.kinds.length;
+  /**
+   * Admits a batch of writes, or returns why it must not be proposed. `columns` is the batch in
+   * format version 1, if the group still uses that.
+   */
+  admitWrite(batch: WriteBatch, columns: Columns | undefined): Failure | undefined {
+    const operations = batch.rows.count;
+    const bytes = batchBytes(batch);
     const rejection =
-      checkWrite(columns) ??
-      this.#checkCapacity(operations, writeBytes(columns)) ??
-      this.#checkSize(columns);
+      checkBatch(batch) ??
+      this.#checkCapacity(operations, bytes) ??
+      (columns && this.#checkSize(columns));
     if (rejection !== undefined) return rejection;
     this.#operations += operations;
     this.#writes += operations;
-    this.#bytes += writeBytes(columns);
+    this.#bytes += bytes;
     return undefined;
   }
 
   /** Releases the capacity of a write that has completed or failed. */
-  releaseWrite(columns: WriteColumns): void {
-    this.#writes -= columns.kinds.length;
-    this.#bytes -= writeBytes(columns);
-    this.#release(columns.kinds.length);
+  releaseWrite(batch: WriteBatch): void {
+    this.#writes -= batch.rows.count;
+    this.#bytes -= batchBytes(batch);
+    this.release(batch.rows.count);
   }
 
-  /** Admits a session registration, or returns why it is rejected. */
-  admitRegistration(): Failure | undefined {
-    const rejection = this.#checkCapacity(1, 0);
-    if (rejection === undefined) this.#operations += 1;
-    return rejection;
-  }
-
-  /** Releases the capacity of a registration that has completed or failed. */
-  releaseRegistration(): void {
-    this.#release(1);
-  }
-
-  /** Admits a batch of reads, or returns why it is rejected. */
-  admitRead(operations: number): Failure | undefined {
+  /** Admits reads or another request that is not a batch of writes, or returns why not. */
+  admit(operations: number): Failure | undefined {
     const rejection = this.#checkCapacity(operations, 0);
     if (rejection !== undefined) return rejection;
     this.#operations += operations;
     return undefined;
   }
 
-  releaseRead(operations: number): void {
-    this.#release(operations);
-  }
-
-  #release(operations: number): void {
+  /** Releases the capacity of operations that have completed or failed. */
+  release(operations: number): void {
     this.#operations -= operations;
     this.#released(operations);
   }
@@ -135,33 +134,53 @@ export class Admission {
    * Rejects a batch that could grow the map beyond its limit, assuming that every in-flight write
    * creates a counter. IDs are looked up only near the limit; writes to existing IDs always pass.
    */
-  #checkSize({ ids, kinds }: WriteColumns): Failure | undefined {
+  #checkSize({ ids, kinds }: Columns): Failure | undefined {
     const { mapEntriesMax } = this.#limits;
     const counters = this.#counters();
     const freeEntries = mapEntriesMax - counters.size - this.#writes;
     if (kinds.length <= freeEntries) return undefined;
-    const view = new DataView(ids.buffer, ids.byteOffset, ids.byteLength);
     let absent = 0;
     for (let at = 0; at < ids.length; at += FIELD_BYTES) {
-      if (counters.get(view.getBigInt64(at, true)) === undefined) absent++;
+      if (counters.get(readInt64(ids, at)) === undefined) absent++;
     }
     if (absent === 0 || absent <= freeEntries) return undefined;
-    return exhausted('ENOSPC', `the map is full: the limit is ${mapEntriesMax} counters`);
+    return exhausted(
+      'ENOSPC',
+      `the map is full: the limit is ${mapEntriesMax} counters; raise map_entries_max`,
+    );
   }
 }
 
-function writeBytes({ kinds, writeId }: WriteColumns): number {
-  return sectionBytes(kinds.length, writeId);
+/** Returns the approximate size of a batch in an entry. */
+export function batchBytes({ rows, requestId }: WriteBatch): number {
+  return BATCH_HEADER_BYTES + rows.bytes.length + (requestId?.length ?? 0);
 }
 
-function checkWrite(columns: WriteColumns): Failure | undefined {
-  const { kinds, writeId } = columns;
+/** Every member stops at an invalid entry, so the leader does not rely on the adapters for this. */
+function checkBatch(batch: WriteBatch): Failure | undefined {
+  const { rows, transaction, requestId, writeId, forwarderId } = batch;
+  if (transaction === true && rows.count > TRANSACTION_OPERATIONS_MAX) {
+    const text = `the transaction has ${rows.count} operations, but the limit is`;
+    return invalid(`operations: ${text} ${TRANSACTION_OPERATIONS_MAX}; split it`);
+  }
+  const idBytes = requestId === undefined ? 1 : Buffer.byteLength(requestId);
+  if (idBytes === 0 || idBytes > REQUEST_ID_BYTES_MAX) {
+    return invalid(`request_id: has ${idBytes} bytes; use 1 to ${REQUEST_ID_BYTES_MAX}`);
+  }
+  return checkWriteId(writeId, rows.count) ?? checkWriteId(forwarderId, rows.count);
+}
+
+function checkWriteId(writeId: WriteId | undefined, operations: number): Failure | undefined {
   if (writeId === undefined) return undefined;
   const { sessionId, sequence, lowestPending } = writeId;
-  const lastSequence = sequence + kinds.length;
-  if (![sessionId, lastSequence, lowestPending].every(Number.isSafeInteger) || sequence < 1) {
+  if (![sessionId, sequence + operations, lowestPending].every(isUnsigned) || sequence < 1) {
     return invalid('write_id: sequence numbers must be at least 1 and below 2^53');
   }
   if (lowestPending > sequence) return invalid('write_id: lowest_pending is greater than sequence');
   return undefined;
+}
+
+/** True for a number that an entry can store as a session ID or a sequence number. */
+export function isUnsigned(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 0;
 }

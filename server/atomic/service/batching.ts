@@ -1,6 +1,9 @@
 import type { Clock } from '../../raft/index.ts';
 import type { Admission } from './admission.ts';
 import type { DeadlineSweep } from './deadlines.ts';
+import type { Expiry } from './expiry.ts';
+import type { GroupClock } from './group-clock.ts';
+import type { OperationCounts } from './operation-counts.ts';
 import type { ServiceNode } from './service-node.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 
@@ -11,6 +14,9 @@ export type BatcherDependencies = {
   readonly clock: Clock;
   readonly admission: Admission;
   readonly deadlines: DeadlineSweep;
+  readonly groupClock: GroupClock;
+  readonly expiry: Expiry;
+  readonly counts: OperationCounts;
   readonly leader: () => string | undefined;
   readonly onLatency?: (durationMs: number, operations: number) => void;
 };

@@ -18,6 +18,8 @@ export type WriteCall = Call<ResultColumns> & { readonly batch: WriteBatch };
 export type ReadCall = Call<ResultColumns> & {
   readonly rows: Rows;
   readonly consistency: ReadConsistency;
+  /** Redirects at a follower instead of reading there, as braft does. */
+  readonly leaderOnly?: boolean;
 };
 
 export type ListCall = Call<CounterPage> & {

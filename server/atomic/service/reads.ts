@@ -1,9 +1,16 @@
-import type { ReadConsistency } from '../../raft/index.ts';
-import type { Counters } from '../state/counters.ts';
+import type { ReadConsistency, Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { ReadCall } from './counter-service.ts';
+import type { ListCall, ReadCall } from './counter-service.ts';
 import type { Waiting } from './deadlines.ts';
-import { DEADLINE_PASSED, failureOfRead, type Failure } from '../grpc/failure.ts';
+import { DEADLINE_PASSED, failureOfRead, notLeader, type Failure } from '../grpc/failure.ts';
+
+/** The group cannot write, so its time stands still and no key expires. */
+const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOSPC']);
+
+/** Returns the number of operations that a request counts as. */
+export function operationsOf(request: ReadCall | ListCall): number {
+  return 'rows' in request ? request.rows.count : 1;
+}
 
 /** Confirms all reads of one event loop turn with a single ReadIndex (dissertation §6.4). */
 export class ReadBatcher {
@@ -19,8 +26,7 @@ export class ReadBatcher {
   }
 
   /** Queues an admitted request. */
-  add(request: ReadCall): void {
-    const { consistency } = request;
+  add(request: ReadCall | ListCall, consistency: ReadConsistency): void {
     if (this.#turn[consistency].length === 0) {
       this.#deps.clock.afterPendingInput(() => {
         void this.#confirm(consistency);
@@ -30,7 +36,7 @@ export class ReadBatcher {
   }
 
   async #confirm(consistency: ReadConsistency): Promise<void> {
-    const { node, stateMachine, clock, leader, onLatency } = this.#deps;
+    const { node, stateMachine, clock, groupClock, leader, onLatency } = this.#deps;
     const reads = this.#turn[consistency];
     this.#turn[consistency] = [];
     const startedAt = clock.now();
@@ -42,27 +48,77 @@ export class ReadBatcher {
       for (const read of reads) read.fail(failure);
       return;
     }
-    const { counters } = stateMachine.state;
+    const term = stateMachine.leaderTerm;
+    const nowMs = groupClock.now();
+    const due: PendingRead[] = [];
     let operations = 0;
-    for (const read of reads) operations += read.respondFrom(counters);
+    for (const read of reads) {
+      if (read.isFinished) continue;
+      operations += operationsOf(read.request);
+      if (this.#serve(read, nowMs) === 'due') due.push(read);
+    }
     onLatency?.(clock.now() - startedAt, operations);
+    if (term !== undefined && due.length > 0) await this.#serveAfterStamp(due, term, nowMs);
+  }
+
+  /** Responds to a confirmed read, unless one of its keys should have expired by `nowMs`. */
+  #serve(read: PendingRead, nowMs: number): 'served' | 'due' {
+    const { stateMachine, counts, leader } = this.#deps;
+    const { state, leaderTerm } = stateMachine;
+    const { request } = read;
+    if (!('rows' in request)) {
+      read.finish();
+      request.succeeded(state.list(request));
+      return 'served';
+    }
+    const { results, hasTtl, isDue } = state.read(request.rows, nowMs);
+    if (hasTtl && leaderTerm === undefined) {
+      // Only the leader knows the current group time.
+      read.fail(notLeader(leader()));
+      return 'served';
+    }
+    if (isDue) return 'due';
+    read.finish();
+    counts.recordReads(request.rows.count);
+    request.succeeded(results);
+    return 'served';
+  }
+
+  /** Commits a stamp first, so that a key that was read as absent stays absent after a failover. */
+  async #serveAfterStamp(reads: readonly PendingRead[], term: Term, nowMs: number): Promise<void> {
+    const { stateMachine, expiry, leader } = this.#deps;
+    try {
+      await expiry.commitStamp(term, nowMs);
+    } catch (error) {
+      const failure = failureOfRead(error, leader());
+      if (!CANNOT_STAMP.has(failure.reason)) for (const read of reads) read.fail(failure);
+    }
+    // No key is due by the applied time.
+    for (const read of reads) if (!read.isFinished) this.#serve(read, stateMachine.state.timeMs);
   }
 }
 
-/** An in-flight read request. It notifies its client exactly once. */
+/** An in-flight read request. */
 class PendingRead implements Waiting {
-  readonly #request: ReadCall;
+  readonly request: ReadCall | ListCall;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
-  #notified = false;
+  #isFinished = false;
 
-  constructor(request: ReadCall, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
-    this.#request = request;
+  constructor(
+    request: ReadCall | ListCall,
+    deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>,
+  ) {
+    this.request = request;
     this.#deps = deps;
     deps.deadlines.add(this);
   }
 
   get deadline(): number {
-    return this.#request.deadline;
+    return this.request.deadline;
+  }
+
+  get isFinished(): boolean {
+    return this.#isFinished;
   }
 
   readonly expire = (): void => {
@@ -70,23 +126,15 @@ class PendingRead implements Waiting {
   };
 
   fail(failure: Failure): void {
-    if (this.#notified) return;
-    this.#finish();
-    this.#request.failed(failure);
+    if (this.#isFinished) return;
+    this.finish();
+    this.request.failed(failure);
   }
 
-  /** Responds with the current counter values and returns the number of reads served. */
-  respondFrom(counters: Counters): number {
-    if (this.#notified) return 0;
-    this.#finish();
-    const { results } = counters.read(this.#request.rows, 0);
-    this.#request.succeeded(results);
-    return results.statuses.length;
-  }
-
-  #finish(): void {
-    this.#notified = true;
-    this.#deps.admission.releaseRead(this.#request.rows.count);
+  /** Releases the request's capacity and deadline. Call it once, before responding. */
+  finish(): void {
+    this.#isFinished = true;
+    this.#deps.admission.release(operationsOf(this.request));
     this.#deps.deadlines.remove(this);
   }
 }

@@ -1,25 +1,35 @@
-import { columnsFromRows } from '../../../proto/counters/columns.ts';
-import { GET } from '../../../proto/counters/rows.ts';
-import type { Clock, LogIndex } from '../../raft/index.ts';
-import { encodeRegisterSession, type WriteColumns } from '../state/command.ts';
+import { randomBytes } from 'node:crypto';
+import { silentLogger, type Clock, type Logger, type PeerId } from '../../raft/index.ts';
+import {
+  encodeCloseSession,
+  encodeRegisterForwarder,
+  encodeRegisterSession,
+} from '../state/command.ts';
+import type { Settings } from '../state/settings.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
-import { Admission, DEFAULT_SERVICE_LIMITS, type ServiceLimits } from './admission.ts';
+import { Activation, type ActivationPhase } from './activation.ts';
+import { Admission, DEFAULT_SERVICE_LIMITS, isUnsigned, type ServiceLimits } from './admission.ts';
 import { Backpressure } from '../grpc/backpressure.ts';
 import type { Call, CounterService, ListCall, ReadCall, WriteCall } from './counter-service.ts';
-import type { WriteBatch } from '../state/write-batch.ts';
 import { DeadlineSweep } from './deadlines.ts';
+import { DEFAULT_SETTINGS } from './desired-settings.ts';
+import { Expiry } from './expiry.ts';
 import {
   STOPPING,
   DEADLINE_PASSED,
+  WRITE_TIMED_OUT,
   failureOfWrite,
+  invalid,
   notLeader,
-  upgradePending,
   type Failure,
 } from '../grpc/failure.ts';
+import { GroupClock } from './group-clock.ts';
+import { OperationCounts } from './operation-counts.ts';
 import type { ServiceNode } from './service-node.ts';
 import { OriginMetadata } from '../grpc/origin.ts';
 import { ReadBatcher } from './reads.ts';
-import { WriteBatcher } from './writes.ts';
+import { SettingsSync } from './settings-sync.ts';
+import { WriteBatcher, columnsOf } from './writes.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 
 export type AtomicServiceOptions = {
@@ -32,6 +42,13 @@ export type AtomicServiceOptions = {
   readonly checkTerm?: boolean; // true
   readonly limits?: Partial<ServiceLimits>;
   readonly sessionLimits?: SessionLimits;
+  /** The settings that this member desires. */
+  readonly settings?: Settings;
+  /** Fetches the settings that another member desires. If absent, the leader's own apply. */
+  readonly fetchSettings?: (peer: PeerId) => Promise<Settings>;
+  /** 8 bytes that seed the group's key hash if this member activates it. Default: random. */
+  readonly hashSeed?: Uint8Array;
+  readonly logger?: Logger;
   /** Called with the time from proposing an entry of writes to applying it. */
   readonly onWriteLatency?: (durationMs: number, operations: number) => void;
   /** Called with the time that confirming a batch of reads took. */
@@ -44,21 +61,31 @@ const REQUEST_TIMEOUT_MS = 5_000;
  * client's default timeout of one second.
  */
 const HELD_MS_MAX = 250;
+const HASH_SEED_BYTES = 8;
+/** How often the service checks whether it must propose an entry of its own. */
+const POLL_MS = 250;
+const ACTIVATION_POLL_MS = 10;
 
 /**
  * The protocol-independent counter service of one group. It admits requests, combines those that
  * arrive in one event loop turn into one log entry or one read round, and returns the results.
+ * At the leader, it also proposes the settings and the ticks. It must be closed.
  */
 export class AtomicServiceCore implements CounterService {
   /** The origin (lineage, cluster ID and incarnation) that is sent with every response. */
   readonly origin: OriginMetadata;
+  readonly counts = new OperationCounts();
   readonly #options: AtomicServiceOptions;
+  readonly #activation: Activation;
+  readonly #expiry: Expiry;
+  readonly #settings: SettingsSync;
   readonly #admission: Admission;
   readonly #deadlines: DeadlineSweep;
   readonly #backpressure: Backpressure;
   readonly #writes: WriteBatcher;
   readonly #reads: ReadBatcher;
   readonly #closeListeners = new Set<() => void>();
+  #cancelPoll: () => void;
   #stopped = false;
 
   constructor(options: AtomicServiceOptions) {
@@ -72,7 +99,15 @@ export class AtomicServiceCore implements CounterService {
     this.#admission = new Admission(limits, counters, (operations) => {
       this.#backpressure.release(this.operationsInFlight === 0 ? Infinity : operations);
     });
+    const groupClock = new GroupClock(clock, stateMachine);
+    this.#activation = new Activation(node, stateMachine, clock);
+    this.#expiry = new Expiry({ node, stateMachine, clock, groupClock });
+    this.#settings = settingsSyncOf(options);
+    this.#cancelPoll = clock.after(ACTIVATION_POLL_MS, this.#poll);
     const shared = {
+      groupClock,
+      expiry: this.#expiry,
+      counts: this.counts,
       node,
       stateMachine,
       clock,
@@ -125,29 +160,37 @@ export class AtomicServiceCore implements CounterService {
    * Proposes the writes with all others of this event loop turn. A rejection is reported
    * synchronously.
    */
-  write({ batch, deadline, succeeded, failed }: WriteCall): void {
-    const columns = columnsOf(batch);
-    if (columns === undefined) {
-      failed(upgradePending([]));
-      return;
-    }
-    const rejection = this.#admitWrite(columns, deadline);
-    if (rejection !== undefined) failed(rejection);
-    else this.#writes.add({ columns, deadline, succeeded, failed });
+  write(call: WriteCall): void {
+    const { batch } = call;
+    const columns = this.#isActive() ? undefined : columnsOf(batch);
+    const rejection =
+      this.#checkLeader(call.deadline) ??
+      (columns === undefined ? this.#checkActive() : undefined) ??
+      this.#admission.admitWrite(batch, columns);
+    if (rejection !== undefined) this.#reject(call, rejection);
+    else this.#writes.add(call, columns);
   }
 
   /**
-   * Reads once the state is confirmed to be recent enough. A rejection is reported synchronously.
+   * Reads once the state is confirmed to be recent enough. A follower redirects a read of a key
+   * with a TTL and, before activation, every read that is not a `member` read.
    */
-  read(request: ReadCall): void {
+  read(call: ReadCall): void {
+    const isLeader = this.#options.node.isLeader();
+    const readsAnywhere = this.#isActive() && call.leaderOnly !== true;
+    const canServe = isLeader || readsAnywhere || call.consistency === 'member';
     const rejection =
-      this.#checkAvailable(request.deadline) ??
-      (request.consistency === 'member' || this.#options.node.isLeader()
-        ? undefined
-        : notLeader(this.leader())) ??
-      this.#admission.admitRead(request.rows.count);
-    if (rejection !== undefined) request.failed(rejection);
-    else this.#reads.add(request);
+      this.#checkAvailable(call.deadline) ??
+      (canServe ? this.#admission.admit(call.rows.count) : notLeader(this.leader()));
+    if (rejection !== undefined) this.#reject(call, rejection);
+    else this.#reads.add(call, isLeader ? call.consistency : 'member');
+  }
+
+  /** Lists at any member. Expiry and remaining TTLs follow the last applied stamp. */
+  list(call: ListCall): void {
+    const rejection = this.#checkAvailable(call.deadline) ?? this.#admission.admit(1);
+    if (rejection !== undefined) this.#reject(call, rejection);
+    else this.#reads.add(call, 'member');
   }
 
   /** Calls `resume` when a stream that had `operations` rejected as busy should be read again. */
@@ -156,48 +199,31 @@ export class AtomicServiceCore implements CounterService {
     else this.#backpressure.hold(operations, this.clock.now() + HELD_MS_MAX, resume);
   }
 
-  list(call: ListCall): void {
-    call.failed(upgradePending([]));
-  }
-
   registerSession(call: Call<number>): void {
-    void this.#register().then((registered) => {
-      if (typeof registered === 'number') call.succeeded(registered);
-      else call.failed(registered);
-    });
+    const limits = this.#options.sessionLimits ?? DEFAULT_SESSION_LIMITS;
+    this.#propose(call, encodeRegisterSession(limits));
   }
 
-  /** Format version 1 cannot close a session; the table evicts it later. */
+  /** Format version 1 cannot close a session: the call succeeds, and the table evicts it later. */
   closeSession(call: Call<void> & { readonly sessionId: number }): void {
-    call.succeeded();
+    const { sessionId, deadline, failed } = call;
+    const succeeded = (): void => {
+      call.succeeded();
+    };
+    if (!isUnsigned(sessionId)) failed(invalid('session_id: use the ID from RegisterSession'));
+    else if (!this.#isActive()) succeeded();
+    else this.#propose({ deadline, succeeded, failed }, encodeCloseSession(sessionId));
   }
 
   /** Opens a session for the writes that a member forwards, and returns its ID. */
   registerForwarder(call: Call<number>): void {
-    call.failed(upgradePending([]));
+    const rejection = this.#checkLeader(call.deadline) ?? this.#checkActive();
+    if (rejection !== undefined) this.#reject(call, rejection);
+    else this.#propose(call, encodeRegisterForwarder());
   }
 
-  /** Returns whether format version 2 is in use, is about to be, or waits for an upgrade. */
-  activation(): 'active' | 'imminent' | 'blocked' {
-    return 'blocked';
-  }
-
-  async #register(): Promise<LogIndex | Failure> {
-    const { node, stateMachine, checkTerm = true } = this.#options;
-    const term = stateMachine.leaderTerm;
-    if (this.#stopped) return STOPPING;
-    if (term === undefined) return notLeader(this.leader());
-    const rejection = this.#admission.admitRegistration();
-    if (rejection !== undefined) return rejection;
-    const data = encodeRegisterSession(this.#options.sessionLimits ?? DEFAULT_SESSION_LIMITS);
-    try {
-      const { index } = await node.apply({ data, ...(checkTerm ? { expectedTerm: term } : {}) });
-      return index;
-    } catch (error) {
-      return failureOfWrite(error, this.leader());
-    } finally {
-      this.#admission.releaseRegistration();
-    }
+  activation(): ActivationPhase {
+    return this.#activation.phase();
   }
 
   /**
@@ -215,19 +241,67 @@ export class AtomicServiceCore implements CounterService {
    */
   close(): void {
     this.#stopped = true;
+    this.#cancelPoll();
     this.#backpressure.release(Infinity);
     for (const listener of [...this.#closeListeners]) listener();
     this.#deadlines.closeWhenIdle();
   }
 
-  #admitWrite(columns: WriteColumns, deadline: number): Failure | undefined {
-    return (
-      this.#checkAvailable(deadline) ??
-      (this.#options.stateMachine.leaderTerm === undefined
-        ? notLeader(this.leader())
-        : undefined) ??
-      this.#admission.admitWrite(columns)
+  readonly #poll = (): void => {
+    const delayMs = this.activation() === 'imminent' ? ACTIVATION_POLL_MS : POLL_MS;
+    this.#settings.poll();
+    this.#cancelPoll = this.clock.after(Math.min(delayMs, this.#expiry.poll()), this.#poll);
+  };
+
+  /** Proposes an entry of its own for a call, whose result is the entry's index. */
+  #propose(call: Call<number>, data: Uint8Array): void {
+    const { node, stateMachine, checkTerm = true } = this.#options;
+    const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(1);
+    if (rejection !== undefined) {
+      this.#reject(call, rejection);
+      return;
+    }
+    let hasExpired = false;
+    const expire = (): void => {
+      hasExpired = true;
+      call.failed(WRITE_TIMED_OUT);
+    };
+    const waiting = { deadline: call.deadline, expire };
+    const finish = (result: number | Failure): void => {
+      this.#deadlines.remove(waiting);
+      this.#admission.release(1);
+      if (hasExpired) return;
+      if (typeof result === 'number') call.succeeded(result);
+      else call.failed(result);
+    };
+    this.#deadlines.add(waiting);
+    const term = checkTerm ? stateMachine.leaderTerm : undefined;
+    node.apply({ data, ...(term === undefined ? {} : { expectedTerm: term }) }).then(
+      ({ index }) => {
+        finish(index);
+      },
+      (error: unknown) => {
+        finish(failureOfWrite(error, this.leader()));
+      },
     );
+  }
+
+  #reject(call: Pick<Call<never>, 'failed'>, rejection: Failure): void {
+    this.counts.recordRejection(rejection);
+    call.failed(rejection);
+  }
+
+  #isActive(): boolean {
+    return this.#options.stateMachine.state.formatVersion > 1;
+  }
+
+  #checkActive(): Failure | undefined {
+    return this.#isActive() ? undefined : this.#activation.rejection();
+  }
+
+  #checkLeader(deadline: number): Failure | undefined {
+    const isLeader = this.#options.stateMachine.leaderTerm !== undefined;
+    return this.#checkAvailable(deadline) ?? (isLeader ? undefined : notLeader(this.leader()));
   }
 
   #checkAvailable(deadline: number): Failure | undefined {
@@ -236,11 +310,15 @@ export class AtomicServiceCore implements CounterService {
   }
 }
 
-/** Converts a batch to format version 1, or returns undefined if that cannot express it. */
-function columnsOf(batch: WriteBatch): WriteColumns | undefined {
-  const { rows, transaction, requestId, forwarderId, writeId } = batch;
-  if (transaction === true || requestId !== undefined || forwarderId !== undefined)
-    return undefined;
-  const columns = rows.bytes[0] === GET ? undefined : columnsFromRows(rows);
-  return columns && { ...columns, writeId };
+function settingsSyncOf(options: AtomicServiceOptions): SettingsSync {
+  const { node, stateMachine, clock, logger = silentLogger } = options;
+  return new SettingsSync({
+    node,
+    stateMachine,
+    clock,
+    logger,
+    desired: options.settings ?? DEFAULT_SETTINGS,
+    fetchDesired: options.fetchSettings,
+    hashSeed: options.hashSeed ?? randomBytes(HASH_SEED_BYTES),
+  });
 }

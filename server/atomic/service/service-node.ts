@@ -4,5 +4,5 @@ import type { Proposal } from '../proposal.ts';
 /** The part of a Raft node that the service uses. */
 export type ServiceNode = Pick<
   NodeApi<Proposal>,
-  'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'origin'
+  'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'origin' | 'formatStatus'
 >;

@@ -1,11 +1,25 @@
-import { SESSION_UNKNOWN, type ResultColumns } from '../../../proto/counters/results.ts';
+import { columnsFromRows } from '../../../proto/counters/columns.ts';
+import {
+  FORWARDER_UNKNOWN,
+  MEMORY_FULL,
+  REQUEST_ID_REUSED as ID_REUSED,
+  REQUEST_TABLE_FULL as TABLE_FULL,
+  SESSION_UNKNOWN,
+  type ResultColumns,
+} from '../../../proto/counters/results.ts';
+import { GET } from '../../../proto/counters/rows.ts';
 import { Results } from '../state/results.ts';
-import { encodeBatch, type WriteColumns } from '../state/command.ts';
+import { encodeBatch, encodeWrites, type WriteColumns } from '../state/command.ts';
+import type { WriteBatch } from '../state/write-batch.ts';
 import type { Proposal } from '../proposal.ts';
+import { batchBytes } from './admission.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { Call } from './counter-service.ts';
+import type { WriteCall } from './counter-service.ts';
 import type { Waiting } from './deadlines.ts';
 import {
+  FORWARDER_EXPIRED,
+  REQUEST_ID_REUSED,
+  REQUEST_TABLE_FULL,
   RESULT_LOST,
   SESSION_EXPIRED,
   WRITE_TIMED_OUT,
@@ -14,10 +28,25 @@ import {
   type Failure,
 } from '../grpc/failure.ts';
 
-const NO_BYTES = new Uint8Array(0);
+/** Bytes of batches in one entry. A larger batch is not split; it gets an entry of its own. */
+const ENTRY_BYTES_MAX = 512 * 1024;
 
-/** A batch of writes from one client. */
-type WriteRequest = Call<ResultColumns> & { readonly columns: WriteColumns };
+/** The failures for the statuses that apply to a whole batch. */
+const BATCH_FAILURES: ReadonlyMap<number | undefined, Failure> = new Map([
+  [SESSION_UNKNOWN, SESSION_EXPIRED],
+  [ID_REUSED, REQUEST_ID_REUSED],
+  [TABLE_FULL, REQUEST_TABLE_FULL],
+  [FORWARDER_UNKNOWN, FORWARDER_EXPIRED],
+]);
+
+/** Converts a batch to format version 1, or returns undefined if that cannot express it. */
+export function columnsOf(batch: WriteBatch): WriteColumns | undefined {
+  const { rows, transaction, requestId, forwarderId, writeId } = batch;
+  if (transaction === true || requestId !== undefined || forwarderId !== undefined)
+    return undefined;
+  const columns = rows.bytes[0] === GET ? undefined : columnsFromRows(rows);
+  return columns && { ...columns, writeId };
+}
 
 export type WriteBatcherDependencies = BatcherDependencies & {
   readonly checkTerm: boolean;
@@ -33,14 +62,17 @@ export class WriteBatcher {
     this.#deps = deps;
   }
 
-  /** Queues an admitted request, which is proposed at the end of the turn. */
-  add(request: WriteRequest): void {
+  /**
+   * Queues an admitted request, which is proposed at the end of the turn. `columns` is required
+   * while the group uses format version 1.
+   */
+  add(request: WriteCall, columns: WriteColumns | undefined): void {
     if (this.#turn.length === 0) {
       this.#deps.clock.afterPendingInput(() => {
         this.#propose();
       });
     }
-    this.#turn.push(new PendingWrite(request, this.#deps));
+    this.#turn.push(new PendingWrite(request, columns, this.#deps));
   }
 
   #propose(): void {
@@ -48,14 +80,21 @@ export class WriteBatcher {
     this.#turn = [];
     let entry: PendingWrite[] = [];
     let operations = 0;
+    let bytes = 0;
     for (const write of turn) {
-      if (operations > 0 && operations + write.operations > this.#deps.entryOperationsMax) {
+      const writeBytes = batchBytes(write.batch);
+      const fits =
+        operations + write.operations <= this.#deps.entryOperationsMax &&
+        bytes + writeBytes <= ENTRY_BYTES_MAX;
+      if (operations > 0 && !fits) {
         void this.#proposeEntry(entry, operations);
         entry = [];
         operations = 0;
+        bytes = 0;
       }
       entry.push(write);
       operations += write.operations;
+      bytes += writeBytes;
     }
     if (entry.length > 0) void this.#proposeEntry(entry, operations);
   }
@@ -69,13 +108,18 @@ export class WriteBatcher {
     }
     const results = new Results(operations);
     const proposal: Proposal = { results, applied: false };
-    const data = encodeBatch(writes.map((write) => write.columns));
+    const data = this.#encode(writes);
     const startedAt = clock.now();
     try {
       const expected = checkTerm ? { expectedTerm: term } : {};
-      await node.apply({ data, context: proposal, ...expected });
+      const applying = node.apply({ data, context: proposal, ...expected });
+      this.#deps.expiry.recordWrites(operations);
+      await applying;
     } catch (error) {
-      failAll(writes, failureOfWrite(error, leader()));
+      const failure = failureOfWrite(error, leader());
+      if (failure.outcome === 'notProposed')
+        this.#deps.counts.recordRejection(failure, writes.length);
+      failAll(writes, failure);
       return;
     }
     if (!proposal.applied) {
@@ -83,7 +127,33 @@ export class WriteBatcher {
       return;
     }
     onLatency?.(clock.now() - startedAt, operations);
-    distribute(writes, results);
+    this.#distribute(writes, results);
+  }
+
+  #encode(writes: readonly PendingWrite[]): Uint8Array {
+    const { stateMachine, groupClock } = this.#deps;
+    if (stateMachine.state.formatVersion === 1) {
+      return encodeBatch(writes.flatMap((write) => write.columns ?? []));
+    }
+    return encodeWrites(
+      groupClock.now(),
+      writes.map((write) => write.batch),
+    );
+  }
+
+  #distribute(writes: readonly PendingWrite[], results: Results): void {
+    const { counts, expiry } = this.#deps;
+    let at = 0;
+    for (const write of writes) {
+      const columns = results.columns(at, write.operations);
+      const { statuses } = columns;
+      counts.recordWrites(write.batch.rows, statuses);
+      if (statuses[0] === TABLE_FULL || statuses.includes(MEMORY_FULL)) expiry.hurry();
+      const failure = BATCH_FAILURES.get(statuses[0]);
+      if (failure === undefined) write.succeed(columns);
+      else write.fail(failure);
+      at += write.operations;
+    }
   }
 }
 
@@ -92,22 +162,28 @@ export class WriteBatcher {
  * deadline.
  */
 class PendingWrite implements Waiting {
-  readonly #request: WriteRequest;
+  readonly columns: WriteColumns | undefined;
+  readonly #request: WriteCall;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
   #notified = false;
 
-  constructor(request: WriteRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
+  constructor(
+    request: WriteCall,
+    columns: WriteColumns | undefined,
+    deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>,
+  ) {
+    this.columns = columns;
     this.#request = request;
     this.#deps = deps;
     deps.deadlines.add(this);
   }
 
-  get columns(): WriteColumns {
-    return this.#request.columns;
+  get batch(): WriteBatch {
+    return this.#request.batch;
   }
 
   get operations(): number {
-    return this.#request.columns.kinds.length;
+    return this.#request.batch.rows.count;
   }
 
   get deadline(): number {
@@ -131,23 +207,11 @@ class PendingWrite implements Waiting {
   }
 
   #finish(): void {
-    this.#deps.admission.releaseWrite(this.#request.columns);
+    this.#deps.admission.releaseWrite(this.#request.batch);
     this.#deps.deadlines.remove(this);
   }
 }
 
 function failAll(writes: readonly PendingWrite[], failure: Failure): void {
   for (const write of writes) write.fail(failure);
-}
-
-function distribute(writes: readonly PendingWrite[], results: Results): void {
-  let at = 0;
-  for (const write of writes) {
-    if (results.statuses[at] === SESSION_UNKNOWN) write.fail(SESSION_EXPIRED);
-    else {
-      const { statuses, values } = results.columns(at, write.operations);
-      write.succeed({ statuses, values, ttls: NO_BYTES });
-    }
-    at += write.operations;
-  }
 }

@@ -438,6 +438,16 @@ export interface GetStateHashResponse {
   appliedIndex: number;
 }
 
+export interface GetDesiredSettingsRequest {
+  group: string;
+}
+
+export interface GetDesiredSettingsResponse {
+  memoryBudgetBytes: number;
+  requestWindowMs: number;
+  requestBytesMax: number;
+}
+
 export interface BackupRequest {
   group: string;
 }
@@ -3298,6 +3308,151 @@ export const GetStateHashResponse: MessageFns<GetStateHashResponse> = {
   },
 };
 
+function createBaseGetDesiredSettingsRequest(): GetDesiredSettingsRequest {
+  return { group: "" };
+}
+
+export const GetDesiredSettingsRequest: MessageFns<GetDesiredSettingsRequest> = {
+  encode(message: GetDesiredSettingsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.group !== "") {
+      writer.uint32(10).string(message.group);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetDesiredSettingsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetDesiredSettingsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<GetDesiredSettingsRequest>, I>>(base?: I): GetDesiredSettingsRequest {
+    return GetDesiredSettingsRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<GetDesiredSettingsRequest>, I>>(object: I): GetDesiredSettingsRequest {
+    const message = createBaseGetDesiredSettingsRequest();
+    message.group = object.group ?? "";
+    return message;
+  },
+};
+
+function createBaseGetDesiredSettingsResponse(): GetDesiredSettingsResponse {
+  return { memoryBudgetBytes: 0, requestWindowMs: 0, requestBytesMax: 0 };
+}
+
+export const GetDesiredSettingsResponse: MessageFns<GetDesiredSettingsResponse> = {
+  encode(message: GetDesiredSettingsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.memoryBudgetBytes !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.memoryBudgetBytes)) !== BigInt(message.memoryBudgetBytes)) {
+        throw new globalThis.Error(
+          "value provided for field BigInt(message.memoryBudgetBytes) of type uint64 too large",
+        );
+      }
+      writer.uint32(8).uint64(BigInt(message.memoryBudgetBytes));
+    }
+    if (message.requestWindowMs !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.requestWindowMs)) !== BigInt(message.requestWindowMs)) {
+        throw new globalThis.Error("value provided for field BigInt(message.requestWindowMs) of type uint64 too large");
+      }
+      writer.uint32(16).uint64(BigInt(message.requestWindowMs));
+    }
+    if (message.requestBytesMax !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.requestBytesMax)) !== BigInt(message.requestBytesMax)) {
+        throw new globalThis.Error("value provided for field BigInt(message.requestBytesMax) of type uint64 too large");
+      }
+      writer.uint32(24).uint64(BigInt(message.requestBytesMax));
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetDesiredSettingsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetDesiredSettingsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.memoryBudgetBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.requestWindowMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.requestBytesMax = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<GetDesiredSettingsResponse>, I>>(base?: I): GetDesiredSettingsResponse {
+    return GetDesiredSettingsResponse.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<GetDesiredSettingsResponse>, I>>(object: I): GetDesiredSettingsResponse {
+    const message = createBaseGetDesiredSettingsResponse();
+    message.memoryBudgetBytes = object.memoryBudgetBytes ?? 0;
+    message.requestWindowMs = object.requestWindowMs ?? 0;
+    message.requestBytesMax = object.requestBytesMax ?? 0;
+    return message;
+  },
+};
+
 function createBaseBackupRequest(): BackupRequest {
   return { group: "" };
 }
@@ -3858,6 +4013,21 @@ export const MaintenanceServiceService = {
       Buffer.from(GetStateHashResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetStateHashResponse => GetStateHashResponse.decode(value),
   },
+  /**
+   * Returns the settings that follow from this server's flags and memory limit. The leader
+   * replicates the smallest sizes and the longest window among the members.
+   */
+  getDesiredSettings: {
+    path: "/atomic.v1.MaintenanceService/GetDesiredSettings" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetDesiredSettingsRequest): Buffer =>
+      Buffer.from(GetDesiredSettingsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetDesiredSettingsRequest => GetDesiredSettingsRequest.decode(value),
+    responseSerialize: (value: GetDesiredSettingsResponse): Buffer =>
+      Buffer.from(GetDesiredSettingsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetDesiredSettingsResponse => GetDesiredSettingsResponse.decode(value),
+  },
   /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
   backup: {
     path: "/atomic.v1.MaintenanceService/Backup" as const,
@@ -3873,6 +4043,11 @@ export const MaintenanceServiceService = {
 export interface MaintenanceServiceServer extends UntypedServiceImplementation {
   /** Returns the state hash at a checkpoint. `found` is false if the server does not have it. */
   getStateHash: handleUnaryCall<GetStateHashRequest, GetStateHashResponse>;
+  /**
+   * Returns the settings that follow from this server's flags and memory limit. The leader
+   * replicates the smallest sizes and the longest window among the members.
+   */
+  getDesiredSettings: handleUnaryCall<GetDesiredSettingsRequest, GetDesiredSettingsResponse>;
   /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
 }
@@ -3893,6 +4068,25 @@ export interface MaintenanceServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetStateHashResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Returns the settings that follow from this server's flags and memory limit. The leader
+   * replicates the smallest sizes and the longest window among the members.
+   */
+  getDesiredSettings(
+    request: GetDesiredSettingsRequest,
+    callback: (error: ServiceError | null, response: GetDesiredSettingsResponse) => void,
+  ): ClientUnaryCall;
+  getDesiredSettings(
+    request: GetDesiredSettingsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetDesiredSettingsResponse) => void,
+  ): ClientUnaryCall;
+  getDesiredSettings(
+    request: GetDesiredSettingsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetDesiredSettingsResponse) => void,
   ): ClientUnaryCall;
   /** Takes a snapshot if the state has changed, then streams the newest snapshot. */
   backup(request: BackupRequest, options?: Partial<CallOptions>): ClientReadableStream<BackupResponse>;

@@ -1,0 +1,59 @@
+import type { Clock } from '../../raft/index.ts';
+import { upgradePending, type Failure } from '../grpc/failure.ts';
+import type { AtomicStateMachine } from '../state-machine.ts';
+import type { ServiceNode } from './service-node.ts';
+
+/** The newest format of entries and snapshots that the counter server reads and writes. */
+export const FORMAT_VERSION_MAX = 2;
+
+/**
+ * Whether format version 2 is in use (`active`), is expected within moments (`imminent`), or waits
+ * for an upgrade or for the group to accept writes (`blocked`).
+ */
+export type ActivationPhase = 'active' | 'imminent' | 'blocked';
+
+/** How long activation may take once a leader is known. It covers Raft's wait for absent members. */
+const IMMINENT_MS_MAX = 3_000;
+
+/** Derives the activation phase from what this member knows. */
+export class Activation {
+  readonly #node: ServiceNode;
+  readonly #stateMachine: AtomicStateMachine;
+  readonly #clock: Clock;
+  #expectedSince: number | undefined;
+
+  constructor(node: ServiceNode, stateMachine: AtomicStateMachine, clock: Clock) {
+    this.#node = node;
+    this.#stateMachine = stateMachine;
+    this.#clock = clock;
+  }
+
+  /** Must be called regularly, because it measures for how long activation has been expected. */
+  phase(): ActivationPhase {
+    if (this.#stateMachine.state.formatVersion > 1) return 'active';
+    const isExpected = this.#isExpected();
+    if (!isExpected || this.#node.leaderId() === undefined) {
+      this.#expectedSince = undefined;
+      return isExpected ? 'imminent' : 'blocked';
+    }
+    const now = this.#clock.now();
+    this.#expectedSince ??= now;
+    return now - this.#expectedSince < IMMINENT_MS_MAX ? 'imminent' : 'blocked';
+  }
+
+  /** Returns the failure of a request that needs format version 2. Call it at the leader. */
+  rejection(): Failure {
+    const { version, older, unknown, unbound } = this.#node.formatStatus();
+    if (version >= FORMAT_VERSION_MAX) return upgradePending([]);
+    return upgradePending([...older, ...unknown.filter((peer) => !unbound.includes(peer))]);
+  }
+
+  #isExpected(): boolean {
+    const { version, older, unbound, others } = this.#node.formatStatus();
+    if (version >= FORMAT_VERSION_MAX) return true;
+    // A leader raises the version at the latest in the entry that binds the last member. If all are
+    // bound and the version is still low, then one of them is old, even if this member has not
+    // heard from it.
+    return older.length === 0 && (unbound.length > 0 || others.length === 0);
+  }
+}

@@ -1,0 +1,51 @@
+import { totalmem } from 'node:os';
+import process from 'node:process';
+import type { Settings } from '../state/settings.ts';
+
+const MIB = 1 << 20;
+const SECOND_MS = 1_000;
+
+/** Memory for the runtime, the log cache and in-flight requests. */
+const RESERVE_BYTES = 80 * MIB;
+/**
+ * Memory per byte of budget. The request table adds a quarter, tables have free slots, and a member
+ * holds up to two copies of the state while it saves or installs a snapshot.
+ */
+const MEMORY_PER_BUDGET_BYTE = 4;
+const BUDGET_MIB_MIN = 1;
+const BUDGET_PER_REQUEST_BYTE = 4;
+
+/** The flags that determine the settings. A size of 0 selects the default. */
+export type SettingsFlags = {
+  readonly memoryBudgetMib: number;
+  readonly requestWindowS: number;
+  readonly requestCapacityMib: number;
+};
+
+/** The settings of a service that is given none. */
+export const DEFAULT_SETTINGS: Settings = {
+  memoryBudgetBytes: 1024 * MIB,
+  requestWindowMs: 120 * SECOND_MS,
+  requestBytesMax: 256 * MIB,
+};
+
+/** Returns the container's memory limit in bytes, or half of the machine's memory without one. */
+export function memoryLimitBytes(): number {
+  const limit = process.constrainedMemory();
+  return limit > 0 && limit < totalmem() ? limit : totalmem() / 2;
+}
+
+/** Returns the settings that a server desires for each of its `groups`, which share its memory. */
+export function desiredSettings(
+  flags: SettingsFlags,
+  server: { readonly memoryBytes: number; readonly groups: number },
+): Settings {
+  const shareBytes = (server.memoryBytes - RESERVE_BYTES) / server.groups;
+  const derivedMib = Math.floor(shareBytes / MEMORY_PER_BUDGET_BYTE / MIB);
+  const memoryBudgetBytes = (flags.memoryBudgetMib || Math.max(BUDGET_MIB_MIN, derivedMib)) * MIB;
+  return {
+    memoryBudgetBytes,
+    requestWindowMs: flags.requestWindowS * SECOND_MS,
+    requestBytesMax: flags.requestCapacityMib * MIB || memoryBudgetBytes / BUDGET_PER_REQUEST_BYTE,
+  };
+}

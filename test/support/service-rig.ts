@@ -1,0 +1,68 @@
+import type { Operation } from '../../proto/counters/operation.ts';
+import { resultAt, type Result, type ResultColumns } from '../../proto/counters/results.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
+import type { Failure } from '../../server/atomic/grpc/failure.ts';
+import type { Call, ReadCall } from '../../server/atomic/service/counter-service.ts';
+import {
+  AtomicServiceCore,
+  type AtomicServiceOptions,
+} from '../../server/atomic/service/service-core.ts';
+import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
+import type { WriteBatch } from '../../server/atomic/state/write-batch.ts';
+import { FakeAtomicNode } from './atomic-node.ts';
+import { ManualClock } from './manual-clock.ts';
+
+/** A leader's service on an in-memory node, with a clock that only the test advances. */
+export class ServiceRig {
+  readonly machine = new AtomicStateMachine();
+  readonly node = new FakeAtomicNode(this.machine);
+  readonly clock = new ManualClock();
+  readonly core: AtomicServiceCore;
+
+  constructor(options: Partial<AtomicServiceOptions> = {}) {
+    const { machine: stateMachine, node, clock } = this;
+    this.core = new AtomicServiceCore({ node, stateMachine, clock, ...options });
+  }
+
+  /** Returns a rig whose group uses format version 2. */
+  static async activated(options: Partial<AtomicServiceOptions> = {}): Promise<ServiceRig> {
+    const rig = new ServiceRig(options);
+    await rig.activate();
+    return rig;
+  }
+
+  async activate(): Promise<void> {
+    this.node.formats = { ...this.node.formats, version: 2, older: [], unknown: [] };
+    while (this.core.activation() !== 'active') await this.clock.advance(10);
+  }
+
+  /** Starts a call and resolves with its result or its failure. */
+  call<Value>(start: (call: Call<Value>) => void): Promise<Value | Failure> {
+    return new Promise((resolve) => {
+      start({ deadline: this.core.deadlineAfter(0), succeeded: resolve, failed: resolve });
+    });
+  }
+
+  write(
+    operations: readonly Operation[],
+    options: Omit<WriteBatch, 'rows'> = {},
+  ): Promise<readonly Result[] | Failure> {
+    const batch = { ...options, rows: encodeRows(operations) };
+    return this.#results((call) => {
+      this.core.write({ ...call, batch });
+    });
+  }
+
+  get(key: string, options: Partial<ReadCall> = {}): Promise<readonly Result[] | Failure> {
+    const rows = encodeRows([{ type: 'get', key }]);
+    return this.#results((call) => {
+      this.core.read({ ...call, rows, consistency: 'linearizable', ...options });
+    });
+  }
+
+  async #results(start: (call: Call<ResultColumns>) => void): Promise<Result[] | Failure> {
+    const result = await this.call(start);
+    if ('reason' in result) return result;
+    return Array.from(result.statuses, (_, at) => resultAt(result, at));
+  }
+}

@@ -1,0 +1,106 @@
+import { describe, expect, it } from '@jest/globals';
+import type { Operation } from '../../../../proto/counters/operation.ts';
+import { RaftError, Term } from '../../../../server/raft/index.ts';
+import { OTHER } from '../../../support/atomic-node.ts';
+import { ServiceRig } from '../../../support/service-rig.ts';
+
+const add = (key: string, ttlMs?: number): Operation => ({ type: 'add', key, delta: 1n, ttlMs });
+
+function manyAdds(prefix: string, length: number, ttlMs: number): Operation[] {
+  return Array.from({ length }, (_, at) => add(`${prefix}-${at}`, ttlMs));
+}
+
+/** Returns the number of entries that the leader proposes while time passes. */
+async function entriesDuring(rig: ServiceRig, durationMs: number): Promise<number> {
+  const before = rig.node.proposed.length;
+  await rig.clock.advance(durationMs, 25);
+  return rig.node.proposed.length - before;
+}
+
+describe('ticks', () => {
+  it('are written about once a second, and only while something can expire', async () => {
+    const rig = await ServiceRig.activated();
+    await rig.write([add('total')]);
+    expect(await entriesDuring(rig, 10_000)).toBe(0);
+    await rig.write([add('window', 15_000)]);
+    expect(await entriesDuring(rig, 10_000)).toBe(10);
+    await entriesDuring(rig, 7_000);
+    expect(rig.machine.state.usage()).toMatchObject({ keys: 1, expiringKeys: 0 });
+    expect(await entriesDuring(rig, 10_000)).toBe(0);
+  });
+
+  it('remove a request ID after its window', async () => {
+    const rig = await ServiceRig.activated();
+    await rig.write([add('total')], { requestId: 'a' });
+    await rig.clock.advance(119_000, 250);
+    expect(rig.machine.state.usage().requestIds).toBe(1);
+    await rig.clock.advance(3_000, 250);
+    expect(rig.machine.state.usage().requestIds).toBe(0);
+  });
+
+  it('reclaim keys that expire together quickly, but in bounded steps', async () => {
+    const rig = await ServiceRig.activated();
+    for (let batch = 0; batch < 4; batch++) await rig.write(manyAdds(`${batch}`, 50_000, 500));
+    await rig.clock.advance(3_000, 25);
+    expect(rig.machine.state.usage().keys).toBe(0);
+    const reclaimed = rig.node.proposed.map(({ context }) => context?.reclaimed ?? 0);
+    expect(Math.max(...reclaimed)).toBeLessThan(20_000);
+  });
+
+  it('keep up with a million new keys a second', async () => {
+    const rig = await ServiceRig.activated();
+    for (let batch = 0; batch < 40; batch++) {
+      await rig.write(manyAdds(`${batch}`, 50_000, 10));
+      await rig.clock.advance(50, 50);
+    }
+    expect(rig.machine.state.usage().keys).toBeLessThan(400_000);
+  });
+});
+
+describe('group time', () => {
+  it('stands still between two leaders', async () => {
+    const rig = await ServiceRig.activated();
+    await rig.write([add('window', 5_000)]);
+    rig.node.stepDown(undefined);
+    await rig.clock.advance(60_000, 1_000);
+    rig.node.leader = rig.node.peer;
+    rig.machine.onLeaderStart(Term(2));
+    expect(await rig.get('window')).toMatchObject([{ value: 1n, ttlMs: 5_000 }]);
+    await rig.clock.advance(2_000, 100);
+    expect(await rig.get('window')).toMatchObject([{ value: 1n, ttlMs: 3_000 }]);
+  });
+});
+
+describe('a read of a key that is due', () => {
+  async function rigWithDueKey(): Promise<ServiceRig> {
+    const rig = await ServiceRig.activated();
+    await rig.write([add('other', 60_000)]);
+    await rig.clock.advance(300);
+    await rig.write([add('window', 20)]);
+    expect(await entriesDuring(rig, 25)).toBe(0);
+    return rig;
+  }
+
+  it('first commits one stamp, which all such reads share', async () => {
+    const rig = await rigWithDueKey();
+    const before = rig.node.proposed.length;
+    const reads = [rig.get('window'), rig.get('window', { consistency: 'member' })];
+    expect(await Promise.all(reads)).toMatchObject([[{ exists: false }], [{ exists: false }]]);
+    expect(rig.node.proposed).toHaveLength(before + 1);
+  });
+
+  it.each(['EREADONLY', 'ENOSPC'] as const)('finds the key if the log reports %s', async (code) => {
+    const rig = await rigWithDueKey();
+    rig.node.applyError = new RaftError(code, 'cannot write');
+    expect(await rig.get('window')).toMatchObject([{ value: 1n, ttlMs: 20 }]);
+  });
+
+  it('fails if the leader is deposed before the stamp commits', async () => {
+    const rig = await rigWithDueKey();
+    rig.node.applyError = new RaftError('EPERM', 'stepped down', { outcome: 'unknown' });
+    const reading = rig.get('window');
+    rig.node.leader = OTHER;
+    expect(await reading).toMatchObject({ outcome: 'notProposed', leader: OTHER });
+    expect(rig.core.operationsInFlight).toBe(0);
+  });
+});
