@@ -36,6 +36,9 @@ const resourceList = (description: string) =>
 const flag = (fallback: boolean, description: string) =>
   z.boolean().default(fallback).meta({ description });
 
+const optionalInteger = (most: number, description: string) =>
+  z.int().min(1).max(most).optional().meta({ description });
+
 /** Returns a CEL validation rule for the API server. */
 function rule(expression: string, message: string, more: object = {}) {
   return { rule: expression, message, ...more };
@@ -158,12 +161,30 @@ const raftSchema = z
         'periodic snapshots.',
     ),
     leaderLease: flag(false, 'Allow lease-based reads; unsafe if nodes can be suspended.'),
+    memoryBudgetMiB: optionalInteger(
+      1_000_000,
+      'Memory for keys; new keys beyond it are rejected. Lowering it deletes no key. Default: ' +
+        "derived from the server's memory limit.",
+    ),
+    requestWindowSeconds: optionalInteger(
+      86_400,
+      'Time for which a request_id is remembered. Default: 120.',
+    ),
+    requestCapacityMiB: optionalInteger(
+      1_000_000,
+      'Memory for request IDs and their results; new IDs beyond it are rejected. Default: a ' +
+        'quarter of the memory budget.',
+    ),
     mapEntriesMax: z
       .int()
       .min(1)
       .max(134 * MEGABYTE)
       .default(16_777_216)
-      .meta({ description: 'Maximum number of counters. Lowering it deletes no counter.' }),
+      .meta({
+        description:
+          'Deprecated: use memoryBudgetMiB. Maximum number of counters while the cluster has ' +
+          'members of a version without a memory budget.',
+      }),
   })
   .meta({
     description: 'Raft settings. Changing them causes a rolling restart.',

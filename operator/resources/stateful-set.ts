@@ -270,5 +270,13 @@ function serverFlags(namespace: string, spec: AtomicClusterSpec): readonly strin
     `--raft_enable_leader_lease=${raft.leaderLease}`,
     `--map_entries_max=${raft.mapEntriesMax}`,
     `--shutdown_timeout_ms=${Math.max(durationMs(lifecycle.drainTimeout), 100)}`,
+    ...optionalFlag('memory_budget_mib', raft.memoryBudgetMiB),
+    ...optionalFlag('request_window_s', raft.requestWindowSeconds),
+    ...optionalFlag('request_capacity_mib', raft.requestCapacityMiB),
   ];
+}
+
+/** Omits a flag that the spec does not set, because older servers would reject it. */
+function optionalFlag(name: string, value: number | undefined): readonly string[] {
+  return value === undefined ? [] : [`--${name}=${value}`];
 }

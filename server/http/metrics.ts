@@ -1,5 +1,6 @@
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { ServerGroup } from '../config/server-options.ts';
+import { addCounterMetrics, type CounterMeasurements } from './counter-metrics.ts';
 import { addDiskMetrics } from './disk-metrics.ts';
 import { addForwardingMetrics } from './forwarding-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
@@ -16,7 +17,7 @@ export type ServerMetrics = Recorder & {
 export function createServerMetrics(
   version: string,
   groups: readonly ServerGroup[],
-  measure: () => readonly GroupMeasurements[],
+  measure: () => readonly (GroupMeasurements & CounterMeasurements)[],
 ): ServerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
@@ -33,6 +34,7 @@ export function createServerMetrics(
   }).set({ version }, 1);
   addStatusMetrics(registry, measure);
   addForwardingMetrics(registry, measure);
+  addCounterMetrics(registry, measure);
   addDiskMetrics(registry, groups);
   return {
     ...addRecordedMetrics(

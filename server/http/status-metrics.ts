@@ -9,7 +9,6 @@ export type GroupMeasurements = {
   readonly status: NodeStatus;
   readonly appliedOperations: number;
   readonly routing: RouterStats;
-  readonly counters: number;
 };
 
 type Measure = () => readonly GroupMeasurements[];
@@ -217,15 +216,6 @@ function addCounts(registry: Registry, measure: Measure): void {
     collect: () => {
       applied.reset();
       for (const each of measure()) applied.inc({ group: each.group }, each.appliedOperations);
-    },
-  });
-  const counters: Gauge = new Gauge({
-    name: 'atomic_counters',
-    help: 'Counters in the map.',
-    labelNames: ['group'],
-    registers,
-    collect: () => {
-      for (const each of measure()) counters.set({ group: each.group }, each.counters);
     },
   });
 }

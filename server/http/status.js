@@ -111,6 +111,15 @@ function drawFigures(view) {
   const highest = Math.max(...view.members.map((member) => member.status?.committedIndex ?? 0));
   figure('committed', whole.format(highest));
   figure('counters', self?.activity ? whole.format(self.activity.counters) : '–');
+  drawBudget(self?.activity);
+}
+
+function drawBudget(activity) {
+  if (activity === undefined) return figure('budget', '–');
+  const { keyBytes, memoryBudgetBytes } = activity;
+  if (memoryBudgetBytes === 0) return figure('budget', '–', 'not active yet');
+  const percent = whole.format((100 * keyBytes) / memoryBudgetBytes);
+  return figure('budget', percent, `% of ${whole.format(memoryBudgetBytes / 2 ** 20)} MiB`);
 }
 
 function cell(row, position, text, small = '') {

@@ -59,5 +59,8 @@ export type MemberActivityView = {
   readonly httpAddress: string;
   readonly appliedOperations: number;
   readonly counters: number;
+  readonly keyBytes: number;
+  /** 0 until format version 2 is active. */
+  readonly memoryBudgetBytes: number;
   readonly samples: readonly ActivitySample[];
 };

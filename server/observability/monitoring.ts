@@ -2,6 +2,7 @@ import type { MonitoringServiceServer } from '../../proto/gen/atomic/v1/monitori
 import type { ServerOptions } from '../config/server-options.ts';
 import type { GroupServer } from '../group-server.ts';
 import { clusterView, otherMembers, type MemberResponse } from '../http/cluster-view.ts';
+import type { CounterMeasurements } from '../http/counter-metrics.ts';
 import type { ServerMetrics } from '../http/metrics.ts';
 import type { GroupMeasurements } from '../http/status-metrics.ts';
 import { notReadyReason } from '../http/readiness.ts';
@@ -45,13 +46,16 @@ export function monitoringSource(
 }
 
 /** Returns the current measurements of each group, for metrics. */
-export function measurements(groups: readonly GroupServer[]): readonly GroupMeasurements[] {
-  return groups.map(({ group, node, stateMachine, router }) => ({
+export function measurements(
+  groups: readonly GroupServer[],
+): readonly (GroupMeasurements & CounterMeasurements)[] {
+  return groups.map(({ group, node, stateMachine, service, router }) => ({
     group,
     status: node.status(),
     routing: router.stats(),
     appliedOperations: stateMachine.appliedOperations,
-    counters: stateMachine.state.counters.size,
+    state: stateMachine.state,
+    counts: service.counts,
   }));
 }
 
@@ -140,6 +144,8 @@ function activityOf(
     httpAddress: statusPageAddress(options),
     appliedOperations: stateMachine.appliedOperations,
     counters: stateMachine.state.counters.size,
+    keyBytes: stateMachine.state.usage().keyBytes,
+    memoryBudgetBytes: stateMachine.state.settings?.memoryBudgetBytes ?? 0,
     samples: activity.samples(samplesMax),
   };
 }

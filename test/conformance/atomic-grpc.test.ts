@@ -17,6 +17,7 @@ import {
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { HashClient } from '../../server/atomic/grpc/hash-client.ts';
 import { sessionRequestFrom } from '../../server/atomic/grpc/definition.ts';
+import { DEFAULT_SETTINGS } from '../../server/atomic/service/desired-settings.ts';
 import { AtomicStateMachine } from '../../server/atomic/state-machine.ts';
 import { RaftError } from '../../server/raft/index.ts';
 import { AtomicGrpc, called, failureOf } from '../support/atomic-grpc.ts';
@@ -357,6 +358,7 @@ describe('atomic.v1.MaintenanceService', () => {
         checkpoints: { hashAt: (index: number) => hashes.get(index) } as never,
         appliedIndex: 9,
       },
+      desiredSettings: DEFAULT_SETTINGS,
       openSnapshot: () => folder.reader(7),
     });
     using client = new HashClient('Atomic', credentials.createInsecure());
@@ -395,6 +397,7 @@ describe('atomic.v1.MaintenanceService', () => {
     await using rig = await AtomicGrpc.start(22_041, {
       node: { snapshot },
       stateMachine: new AtomicStateMachine(),
+      desiredSettings: DEFAULT_SETTINGS,
       openSnapshot: () => folder.reader(savedIndex),
     });
     const maintenance = new MaintenanceServiceClient(rig.address, credentials.createInsecure());

@@ -2,6 +2,7 @@ import type { Clock, Term } from '../../raft/index.ts';
 import type { Proposal } from '../proposal.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeTick } from '../state/command.ts';
+import { POSITIONS, type PositionRange } from '../state/key-table.ts';
 import type { GroupClock } from './group-clock.ts';
 import type { ServiceNode } from './service-node.ts';
 
@@ -14,7 +15,6 @@ export type ExpiryDependencies = {
 
 const INTERVAL_MS_MIN = 25;
 const INTERVAL_MS_MAX = 1_000;
-const POSITIONS = 2 ** 32;
 /** Keys and request IDs that one tick examines, on average. This bounds the time to apply it. */
 const SWEEP_ITEMS = 16_384;
 /** A table that has been emptied still takes time to scan, so its memory counts as items too. */
@@ -33,6 +33,8 @@ export class Expiry {
   readonly #deps: ExpiryDependencies;
   #term: Term | undefined;
   #position = 0;
+  /** The positions swept and the most items seen since the current pass over all positions began. */
+  #pass = { positions: 0, itemsMax: 0 };
   #intervalMs = INTERVAL_MS_MAX;
   #sweptAt = -Infinity;
   #sweepsInFlight = 0;
@@ -115,14 +117,19 @@ export class Expiry {
     }
   }
 
-  #nextRange(term: Term): { readonly from: number; readonly to: number } {
+  #nextRange(term: Term): PositionRange {
     if (term !== this.#term) this.#position = Math.imul(term, GOLDEN_RATIO_32) >>> 0;
     this.#term = term;
     const { keys, requestIds, allocatedBytes } = this.#deps.stateMachine.state.usage();
     const items = Math.max(keys + requestIds, allocatedBytes / ALLOCATED_BYTES_PER_ITEM);
-    if (items <= SWEEP_ITEMS) return { from: 0, to: POSITIONS };
-    const from = this.#position;
-    const to = Math.min(POSITIONS, from + Math.ceil((POSITIONS * SWEEP_ITEMS) / items));
+    if (this.#pass.positions >= POSITIONS) this.#pass = { positions: 0, itemsMax: 0 };
+    const pass = this.#pass;
+    // Sweeping lowers the count, but not the density of the ranges that are still ahead.
+    pass.itemsMax = Math.max(pass.itemsMax, items, SWEEP_ITEMS);
+    const width = Math.ceil((POSITIONS * SWEEP_ITEMS) / pass.itemsMax);
+    const from = width === POSITIONS ? 0 : this.#position;
+    const to = Math.min(POSITIONS, from + width);
+    pass.positions += to - from;
     this.#position = to % POSITIONS;
     return { from, to };
   }

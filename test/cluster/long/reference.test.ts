@@ -83,7 +83,12 @@ beforeAll(async () => {
     replicas: 1,
     image: { pullPolicy: 'Never', pullSecrets: [{ name: 'registry' }] },
     storage: { accessMode: 'ReadWriteOncePod' },
-    raft: { snapshotInterval: '500ms', mapEntriesMax: 2 },
+    raft: {
+      snapshotInterval: '500ms',
+      memoryBudgetMiB: 2,
+      requestWindowSeconds: 30,
+      requestCapacityMiB: 1,
+    },
     lifecycle: { drainTimeout: '40s' },
     pod: {
       labels: { team: 'storage' },
@@ -127,14 +132,14 @@ describe('a new cluster', () => {
     expect(await single.kubectl('get', 'atomic', '-o=wide')).toMatch(/single +1 +1 +single-0 +0/);
   });
 
-  it('holds at most mapEntriesMax counters', async () => {
-    await single.operation('single-0', 'exchange', '2', '7');
-    // The client retries until its timeout, and may not find the leader within a short one.
-    await single.eventually('a third counter is rejected', async () => {
-      const output = await single.client('single-0', 'exchange', '3', '7').catch(String);
-      return output.includes('map is full');
-    });
-    expect(await single.operation('single-0', 'exchange', '2', '8')).toBe('7');
+  it('uses the memory budget and the request settings of its spec', async () => {
+    await single.eventually('the settings are replicated', async () =>
+      (await single.kubectl('logs', 'single-0')).includes('memoryBudgetBytes'),
+    );
+    const log = await single.kubectl('logs', 'single-0');
+    expect(log).toMatch(/memoryBudgetBytes\W+2097152\b/);
+    expect(log).toMatch(/requestWindowMs\W+30000\b/);
+    expect(log).toMatch(/requestBytesMax\W+1048576\b/);
   });
 
   it('takes snapshots if snapshotInterval is less than a second', async () => {

@@ -214,6 +214,27 @@ tests:
       - { alertname: AtomicStateDiffers, eval_time: 60m, exp_alerts: *differs }
       - { alertname: AtomicStateDiffers, eval_time: 90m, exp_alerts: [] }
 
+  - name: a nearly full memory budget is a warning
+    interval: 1m
+    input_series:
+      - series: 'atomic_memory_budget_bytes{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-1"}'
+        values: 1000x40
+      - series: 'atomic_memory_used_bytes{namespace="demo",atomicraft_dev_cluster="counters",group="Atomic",pod="counters-1"}'
+        values: 800x20 900x20
+    alert_rule_test:
+      - { alertname: AtomicMemoryBudgetFillingUp, eval_time: 15m, exp_alerts: [] }
+      - alertname: AtomicMemoryBudgetFillingUp
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              namespace: demo
+              atomicraft_dev_cluster: counters
+              group: Atomic
+            exp_annotations:
+              summary: The keys of demo/counters use 90% of the memory budget.
+              runbook_url: docs/operations.md#atomicmemorybudgetfillingup
+
   - name: low disk space is a warning before it is critical
     interval: 1m
     input_series:

@@ -8,9 +8,15 @@ import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
 import { ClusterMetrics } from '../../../operator/reconciler/cluster-metrics.ts';
 import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
+import { DEFAULT_SETTINGS } from '../../../server/atomic/service/desired-settings.ts';
+import { OperationCounts } from '../../../server/atomic/service/operation-counts.ts';
+import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
 import { createServerMetrics } from '../../../server/http/metrics.ts';
 import { LEADER_STATUS } from '../../support/leader-status.ts';
 import { requires } from '../../support/requires.ts';
+
+const state = new AtomicState();
+state.configureNow({ low: 1, high: 2 }, DEFAULT_SETTINGS);
 
 const CHART = resolve(import.meta.dirname, '../../../helm/atomic-operator');
 const read = (path: string): string => readFileSync(join(CHART, path), 'utf8');
@@ -41,7 +47,7 @@ const TARGET_LABELS = ['namespace', 'atomicraft_dev_cluster', 'pod'];
 /** Returns the metrics text of a leader that has a sample of every metric. */
 async function serverText(): Promise<string> {
   const groups = [{ name: 'Atomic', dataPath: tmpdir() }];
-  const measured = { group: 'Atomic', appliedOperations: 1, counters: 1 };
+  const measured = { group: 'Atomic', appliedOperations: 1, state, counts: new OperationCounts() };
   const rejectedMessages = { lineageMismatch: 1 };
   const metrics = createServerMetrics('1.0.0', groups, () => [
     {

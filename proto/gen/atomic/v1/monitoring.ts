@@ -44,6 +44,10 @@ export interface GetActivityResponse {
   counters: number;
   /** Oldest first. */
   samples: ActivitySample[];
+  /** Logical size of the keys, which the memory budget limits. */
+  keyBytes: number;
+  /** 0 until format version 2 is active. */
+  memoryBudgetBytes: number;
 }
 
 /** One interval of about a second. */
@@ -138,7 +142,17 @@ export const GetActivityRequest: MessageFns<GetActivityRequest> = {
 };
 
 function createBaseGetActivityResponse(): GetActivityResponse {
-  return { version: "", uptimeMs: 0, memoryBytes: 0, httpAddress: "", appliedOperations: 0, counters: 0, samples: [] };
+  return {
+    version: "",
+    uptimeMs: 0,
+    memoryBytes: 0,
+    httpAddress: "",
+    appliedOperations: 0,
+    counters: 0,
+    samples: [],
+    keyBytes: 0,
+    memoryBudgetBytes: 0,
+  };
 }
 
 export const GetActivityResponse: MessageFns<GetActivityResponse> = {
@@ -177,6 +191,20 @@ export const GetActivityResponse: MessageFns<GetActivityResponse> = {
     }
     for (const v of message.samples) {
       ActivitySample.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.keyBytes !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.keyBytes)) !== BigInt(message.keyBytes)) {
+        throw new globalThis.Error("value provided for field BigInt(message.keyBytes) of type uint64 too large");
+      }
+      writer.uint32(64).uint64(BigInt(message.keyBytes));
+    }
+    if (message.memoryBudgetBytes !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.memoryBudgetBytes)) !== BigInt(message.memoryBudgetBytes)) {
+        throw new globalThis.Error(
+          "value provided for field BigInt(message.memoryBudgetBytes) of type uint64 too large",
+        );
+      }
+      writer.uint32(72).uint64(BigInt(message.memoryBudgetBytes));
     }
     return writer;
   },
@@ -250,6 +278,22 @@ export const GetActivityResponse: MessageFns<GetActivityResponse> = {
             message.samples.push(ActivitySample.decode(reader, reader.uint32()));
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.keyBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.memoryBudgetBytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -274,6 +318,8 @@ export const GetActivityResponse: MessageFns<GetActivityResponse> = {
     message.appliedOperations = object.appliedOperations ?? 0;
     message.counters = object.counters ?? 0;
     message.samples = object.samples?.map((e) => ActivitySample.fromPartial(e)) || [];
+    message.keyBytes = object.keyBytes ?? 0;
+    message.memoryBudgetBytes = object.memoryBudgetBytes ?? 0;
     return message;
   },
 };

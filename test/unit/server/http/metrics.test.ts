@@ -1,9 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { tmpdir } from 'node:os';
+import { DEFAULT_SETTINGS } from '../../../../server/atomic/service/desired-settings.ts';
+import { OperationCounts } from '../../../../server/atomic/service/operation-counts.ts';
+import { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
 import { createServerMetrics, type ServerMetrics } from '../../../../server/http/metrics.ts';
 import type { NodeStatus, PeerId } from '../../../../server/raft/index.ts';
 import { FOLLOWER_STATUS, LEADER_STATUS } from '../../../support/leader-status.ts';
 import { peerId } from '../../../support/transport-host.ts';
+
+const state = new AtomicState();
+state.configureNow({ low: 1, high: 2 }, DEFAULT_SETTINGS);
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5].map((host) => peerId(`10.0.0.${String(host)}:8100`)) as [
   ...[PeerId, PeerId, PeerId, PeerId, PeerId],
@@ -42,7 +48,8 @@ function metricsOf(status: () => NodeStatus, group = GROUP): ServerMetrics {
       group: group.name,
       status: status(),
       appliedOperations: 7,
-      counters: 3,
+      state,
+      counts: new OperationCounts(),
       routing: { forwarded: 5, resent: 2, held: 1 },
     },
   ]);
@@ -58,6 +65,15 @@ async function samples(metrics: ServerMetrics, name: string): Promise<readonly s
 }
 
 describe('the metrics of a server', () => {
+  it('report the format version, the budget and operations by kind and status', async () => {
+    const metrics = metricsOf(() => LEADER_STATUS);
+    expect(await samples(metrics, 'atomic_format_version')).toEqual(['{} 2']);
+    expect(await samples(metrics, 'atomic_memory_budget_bytes')).toEqual(['{} 1073741824']);
+    expect(await samples(metrics, 'atomic_operations_total')).toContain(
+      '{kind="add",status="memory_full"} 0',
+    );
+  });
+
   it('report forwarded, resent and held calls', async () => {
     const metrics = metricsOf(() => LEADER_STATUS);
     expect(await samples(metrics, 'atomic_forwarded_calls_total')).toEqual(['{} 5']);
