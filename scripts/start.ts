@@ -120,9 +120,11 @@ function clientArgs(flags: StartFlags, servers: readonly LocalServer[]): readonl
     'count',
     `--conf=${servers.map((server) => server.peer).join(',')}`,
     '--group=Atomic',
+    // Without --add, the client exits when another client writes its counters.
+    '--add',
     `--thread_num=${String(flags.threadNum)}`,
     ...(flags.logEachRequest ? ['--log_each_request'] : []),
-    ...(flags.exactlyOnce ? ['--exactly_once'] : []),
+    `--exactly_once=${String(flags.exactlyOnce)}`,
   ];
 }
 

@@ -40,13 +40,16 @@ const schema = z.object({
   client: boolean(true, { section: client, help: 'Run the counting client.' }),
   threadNum: integer(
     { min: 1, max: 10_000, fallback: 1 },
-    { section: client, help: 'Number of counters to increment concurrently.' },
+    {
+      section: client,
+      help: 'Number of counters (demo:1, demo:2, ...) to increment concurrently.',
+    },
   ),
   logEachRequest: boolean(false, {
     section: client,
     help: 'Print every response, and send one request per second.',
   }),
-  exactlyOnce: boolean(false, {
+  exactlyOnce: boolean(true, {
     section: client,
     help: 'Use a registered session, so that a retried write is applied at most once.',
   }),

@@ -5,6 +5,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { connect } from '../../client/index.ts';
+import { INT64_MAX } from '../../proto/counters/operation.ts';
 import { runProgram } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 
@@ -77,6 +79,31 @@ describe('npm start', () => {
       expect(pids.some(isAlive)).toBe(false);
     },
   );
+
+  it('keeps counting whatever other clients do to its counter', async () => {
+    const child = await startAndCount();
+    const servers = `127.0.0.1:${String(PORT)}`;
+    await using client = connect({ servers, timeoutMs: HANG_GUARD_MS });
+    const commands = [
+      ['exchange', '1', '5'],
+      ['exchange', 'demo:1', '-5'],
+      ['delete', 'demo:1'],
+      ['transaction', 'exchange demo:1 7', 'expire demo:1 1ms'],
+      ['exchange', 'demo:1', String(INT64_MAX)],
+      ['admin', 'snapshot', '--group=Atomic', `--peer=${servers}`],
+    ];
+    for (const command of commands) {
+      const end = await runProgram('server/cli/main.ts', [...command, `--conf=${servers}`]);
+      expect(end).toMatchObject({ code: 0, stderr: '' });
+      let previous = INT64_MAX;
+      await until(`the counter increases after ${command.join(' ')}`, async () => {
+        const before = previous;
+        previous = await client.get('demo:1');
+        return previous > before;
+      });
+    }
+    expect(child.exitCode).toBeNull();
+  });
 
   it('reports a server that dies, and prints a command that restarts it', async () => {
     await startAndCount();
