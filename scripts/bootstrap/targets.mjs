@@ -5,6 +5,7 @@ const TARGETS = {
   start: { program: 'node', args: ['scripts/start.ts'] },
   stop: { program: 'node', args: ['scripts/stop.ts'] },
   deploy: { program: 'node', args: ['scripts/deploy.ts'] },
+  example: { program: 'node', args: ['scripts/example.ts'] },
   test: { program: 'jest', args: [] },
   coverage: { program: 'jest', args: ['--config', 'jest.coverage.config.mjs'] },
   verify: { program: 'node', args: ['scripts/verify.ts'] },

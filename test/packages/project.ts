@@ -42,12 +42,12 @@ export class Project {
   async installPacked(source: string): Promise<void> {
     const pack = ['pack', '--silent', '--pack-destination', this.folder];
     const { stdout } = await run('npm', pack, { cwd: source });
-    await this.#install(`./${stdout.trim()}`);
+    await this.install(`./${stdout.trim()}`);
   }
 
   /** Installs a Linux build of Node as `node_modules/.bin/node`. */
   async installNode(version: string): Promise<void> {
-    await this.#install(`node-linux-${process.arch}@${version}`);
+    await this.install(`node-linux-${process.arch}@${version}`);
   }
 
   /** Returns the path of an installed program. */
@@ -83,7 +83,7 @@ export class Project {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  async #install(specifier: string): Promise<void> {
-    await this.run('npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', specifier);
+  async install(...specifiers: readonly string[]): Promise<void> {
+    await this.run('npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', ...specifiers);
   }
 }

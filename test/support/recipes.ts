@@ -1,0 +1,61 @@
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { promisify } from 'node:util';
+
+/** A program and its arguments. */
+type Command = readonly [string, ...string[]];
+
+/** What the recipes that exit by themselves print when they run against a new group. */
+export const FIRST_OUTPUTS = {
+  'order-numbers': 'order 1: book\norder 2: lamp\norder 3: chair\n',
+  stock: 'sold 3, left 0\n',
+  quota:
+    'ada: allowed\nada: allowed\nada: over the user quota\n' +
+    'bob: allowed\nbob: over the tenant quota\n',
+};
+
+/** The result of `statusesOfTwoInstances` if the instances share their limit of five requests. */
+export const SHARED_LIMIT = [200, 200, 200, 200, 200, 429, 429, 429];
+
+function environmentOf(conf: string): NodeJS.ProcessEnv {
+  return { ...process.env, NODE_OPTIONS: '', NODE_NO_WARNINGS: '1', ATOMIC_CONF: conf, PORT: '0' };
+}
+
+/** Runs a recipe against the servers in `conf` and returns its output. */
+export async function runRecipe([program, ...args]: Command, conf: string): Promise<string> {
+  const { stdout } = await promisify(execFile)(program, args, { env: environmentOf(conf) });
+  return stdout;
+}
+
+/** Starts the rate limit recipe twice, sends four requests to each at once, and sorts the statuses. */
+export async function statusesOfTwoInstances(command: Command, conf: string): Promise<number[]> {
+  await using first = startWebServer(command, conf);
+  await using second = startWebServer(command, conf);
+  const urls = await Promise.all([first.url, second.url]);
+  const requests = urls.flatMap((url) => Array.from({ length: 4 }, () => statusOf(url)));
+  return (await Promise.all(requests)).sort((a, b) => a - b);
+}
+
+async function statusOf(url: string): Promise<number> {
+  const response = await fetch(url);
+  await response.text();
+  return response.status;
+}
+
+function startWebServer([program, ...args]: Command, conf: string) {
+  const env = environmentOf(conf);
+  const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const closed = once(child, 'close');
+  const firstLine = async (): Promise<string> => {
+    for await (const line of createInterface({ input: child.stdout })) return line;
+    throw new Error('the web server exited before it printed its URL');
+  };
+  return {
+    url: firstLine(),
+    async [Symbol.asyncDispose]() {
+      child.kill('SIGTERM');
+      await closed;
+    },
+  };
+}
