@@ -102,8 +102,9 @@ function printNextSteps(): void {
   print(`
 The cluster "counters" is ready.
 Count:
-  ${kubectl} exec counters-0 -- atomic exchange 7 42
-  ${kubectl} exec counters-0 -- atomic get 7
+  ${kubectl} exec counters-0 -- atomic add page-views
+  ${kubectl} exec counters-0 -- atomic get page-views
+Applications in this cluster connect to counters.default.svc:8100; see docs/counters.md.
 Scale:
   ${kubectl} scale ${CLUSTER} --replicas=5
   ${kubectl} wait ${CLUSTER} --for=condition=Ready --timeout=5m

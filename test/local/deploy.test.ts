@@ -88,7 +88,7 @@ it('keeps the data when it runs again, and updates the servers to the current im
 
   const commands = printed.match(/^ {2}npm .*/gm) ?? [];
   const output = await shell(commands.join('\n'), userEnv);
-  expect(output).toMatch(/^42\n42\n[^]*\ncounters +5 +5 /);
+  expect(output).toMatch(/^3\n3\n[^]*\ncounters +5 +5 /);
   // The last printed command stops the cluster.
   expect(hasRunningDaemons()).toBe(false);
   expect(existsSync(NETWORK)).toBe(false);

@@ -1,9 +1,15 @@
 // Packs both packages, installs each alone into an empty project, and uses them as documented.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { readFileSync, rmSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageVersion } from '../../server/version.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
+import {
+  FIRST_OUTPUTS,
+  runRecipe,
+  SHARED_LIMIT,
+  statusesOfTwoInstances,
+} from '../support/recipes.ts';
 import { requires } from '../support/requires.ts';
 import { oldestNodeVersion, Project } from './project.ts';
 import { snippetsOf } from './snippets.ts';
@@ -12,7 +18,8 @@ const CLIENT_BYTES_MAX = 20_000_000;
 const FIRST_PORT = 28_400;
 const PROGRAMS = ['atomic-server', 'atomic', 'atomic-operator', 'kubectl-atomic'];
 const OLDEST_NODE = oldestNodeVersion('package.json');
-const SNIPPETS = ['README.md', 'client/README.md', 'ARCHITECTURE.md'].flatMap(snippetsOf);
+const DOCUMENTS = ['README.md', 'client/README.md', 'docs/counters.md', 'ARCHITECTURE.md'];
+const SNIPPETS = DOCUMENTS.flatMap(snippetsOf);
 
 const root = new Project();
 const client = new Project();
@@ -124,8 +131,8 @@ describe.each([
     await withServers(node, async (cluster) => {
       const atomic = (...args: string[]) => root.run(node, root.bin('atomic'), ...args);
       const flags = [`--conf=${cluster.conf}`, '--timeout_ms=30000'];
-      await atomic('exchange', '7', '4242', ...flags);
-      expect((await atomic('get', '7', ...flags)).stdout).toContain('4242');
+      await atomic('add', 'page-views', '4242', ...flags);
+      expect((await atomic('get', 'page-views', ...flags)).stdout).toContain('4242');
 
       const server = cluster.server(0);
       const page = (await (await cluster.http(server, '/'))?.text()) ?? '';
@@ -154,6 +161,24 @@ describe.each([
       });
     });
   }
+
+  test('the recipes run from a copy of the installed examples', async () => {
+    const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as {
+      devDependencies: Record<string, string>;
+    };
+    const web = ['express', 'express-rate-limit'];
+    await root.install(...web.map((name) => `${name}@${devDependencies[name] ?? ''}`));
+    // Node does not run TypeScript inside node_modules.
+    const examples = join(root.folder, 'examples');
+    cpSync(join(root.folder, 'node_modules/atomicraft/examples'), examples, { recursive: true });
+    await withServers(node, async ({ conf }) => {
+      const commandOf = (name: string) => [node, join(examples, name, 'main.ts')] as const;
+      for (const [name, output] of Object.entries(FIRST_OUTPUTS)) {
+        expect(await runRecipe(commandOf(name), conf)).toBe(output);
+      }
+      expect(await statusesOfTwoInstances(commandOf('rate-limit'), conf)).toEqual(SHARED_LIMIT);
+    });
+  });
 
   test('the key-value example runs, and recovers its data in a second run', async () => {
     rmSync(join(root.folder, 'data'), { recursive: true, force: true });
