@@ -22,15 +22,16 @@ export const LOCAL_SERVERS = '127.0.0.1:8300,127.0.0.1:8301,127.0.0.1:8302';
  */
 export function argumentsOf(argv: readonly string[]): string[] {
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
-  return argv.flatMap((argument, at) => {
-    if (at >= end) return [argument];
-    const short = /^-([a-z])=(.*)$/s.exec(argument);
-    if (short !== null) return [`-${short[1] ?? ''}`, short[2] ?? ''];
-    const match = /^--?([a-z][a-z0-9_-]+)(=.*)?$/s.exec(argument);
-    const name = match?.[1]?.replaceAll('_', '-');
-    if (name === undefined) return [argument];
-    return switchOf(name, match?.[2]?.slice(1)) ?? [`--${name}${match?.[2] ?? ''}`];
-  });
+  return [...argv.slice(0, end).flatMap(convertArgument), ...argv.slice(end)];
+}
+
+function convertArgument(argument: string): string[] {
+  const short = /^-([a-z])=(.*)$/s.exec(argument);
+  if (short !== null) return [`-${short[1] ?? ''}`, short[2] ?? ''];
+  const match = /^--?([a-z][a-z0-9_-]+)(=.*)?$/s.exec(argument);
+  const name = match?.[1]?.replaceAll('_', '-');
+  if (name === undefined) return [argument];
+  return switchOf(name, match?.[2]?.slice(1)) ?? [`--${name}${match?.[2] ?? ''}`];
 }
 
 /** Returns `[--name]` for a true boolean flag, `falseSwitch` for a false one, else undefined. */
