@@ -1,0 +1,439 @@
+import { describe, expect, it } from '@jest/globals';
+import { status } from '@grpc/grpc-js';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import { toPeerId } from '../../../../proto/model/peer-id.ts';
+import type { LocalService } from '../../../../server/atomic/forwarding/routed-call.ts';
+import {
+  ForwardingRouter,
+  type RouterLimits,
+} from '../../../../server/atomic/forwarding/router.ts';
+import {
+  FORWARDER_EXPIRED,
+  SESSION_EXPIRED,
+  STOPPING,
+  exhausted,
+  failureOfWrite,
+  notLeader,
+  type Failure,
+} from '../../../../server/atomic/grpc/failure.ts';
+import type { Call } from '../../../../server/atomic/service/counter-service.ts';
+import type { WriteBatch } from '../../../../server/atomic/state/write-batch.ts';
+import { RaftError, type PeerId } from '../../../../server/raft/index.ts';
+import { ManualClock, settled } from '../../../support/manual-clock.ts';
+
+const SELF = toPeerId('self:1');
+const A = toPeerId('a:1');
+const B = toPeerId('b:1');
+const NONE = new Uint8Array(0);
+const RESULTS = { statuses: Uint8Array.of(1), values: NONE, ttls: NONE };
+const STEPPED_DOWN = failureOfWrite(
+  new RaftError('EPERM', 'stepped down', { outcome: 'unknown' }),
+  undefined,
+);
+const READONLY = failureOfWrite(new RaftError('EREADONLY', 'read-only'), undefined);
+/** Longer than any backoff. */
+const RETRY_MS = 250;
+
+/** A call as a member's local service receives it. */
+type Received = Pick<Call<never>, 'failed'> & {
+  readonly at: PeerId;
+  readonly method: string;
+  readonly batch: WriteBatch | undefined;
+  readonly succeed: (sessionId?: number) => void;
+};
+
+type Outcome = { result?: 'succeeded' | Failure };
+
+/** A router whose node, local service and links the test controls. */
+class Member {
+  readonly clock = new ManualClock();
+  readonly router: ForwardingRouter;
+  readonly received: Received[] = [];
+  readonly closedLinks: PeerId[] = [];
+  leader: PeerId | undefined = A;
+  lineage = 'first';
+  activation: ReturnType<LocalService['activation']> = 'active';
+  rejection: Failure | undefined;
+  candidates: PeerId[] = [];
+
+  constructor(limits: Partial<RouterLimits> = {}) {
+    this.router = new ForwardingRouter({
+      node: {
+        peer: SELF,
+        leaderId: () => this.leader,
+        origin: () => ({ clusterId: '', lineage: this.lineage, incarnation: '' }),
+      },
+      local: this.#serviceAt(SELF),
+      transport: {
+        connect: (leader) => ({
+          ...this.#serviceAt(leader),
+          close: () => this.closedLinks.push(leader),
+        }),
+      },
+      availability: { rejection: () => this.rejection, leaderCandidates: () => this.candidates },
+      clock: this.clock,
+      limits,
+    });
+  }
+
+  /** Returns a member that has registered the forwarder session 7 and used its number 1. */
+  static async registered(limits: Partial<RouterLimits> = {}): Promise<Member> {
+    const member = new Member(limits);
+    member.write();
+    await member.register(7);
+    member.next('write').succeed();
+    return member;
+  }
+
+  async register(sessionId: number): Promise<void> {
+    this.next('registerForwarder').succeed(sessionId);
+    await settled();
+  }
+
+  write(batch: Partial<WriteBatch> & { count?: number } = {}, timeoutMs = 60_000): Outcome {
+    const add = { type: 'add', key: 'k', delta: 1n } as const;
+    const rows = encodeRows(Array.from({ length: batch.count ?? 1 }, () => add));
+    return this.call((call) => {
+      this.router.write({ ...call, batch: { rows, ...batch } });
+    }, timeoutMs);
+  }
+
+  read(): Outcome {
+    const rows = encodeRows([{ type: 'get', key: 'k' }]);
+    return this.call((call) => {
+      this.router.read({ ...call, rows, consistency: 'linearizable' });
+    });
+  }
+
+  call(start: (call: Call<unknown>) => void, timeoutMs = 60_000): Outcome {
+    const outcome: Outcome = {};
+    const finish = (result: 'succeeded' | Failure): void => {
+      expect(outcome.result).toBeUndefined();
+      outcome.result = result;
+    };
+    start({
+      deadline: this.clock.now() + timeoutMs,
+      succeeded: () => {
+        finish('succeeded');
+      },
+      failed: finish,
+    });
+    return outcome;
+  }
+
+  /** Removes and returns the oldest received call, which must be `method`. */
+  next(method: string): Received {
+    const call = this.received.shift();
+    if (call?.method !== method) throw new Error(`expected ${method}, got ${String(call?.method)}`);
+    return call;
+  }
+
+  #serviceAt(at: PeerId): LocalService {
+    const record =
+      <Value>(method: string, valueOf: (sessionId: number) => Value) =>
+      ({ succeeded, failed, batch }: Call<Value> & { batch?: WriteBatch }) => {
+        const succeed = (sessionId = 0): void => {
+          succeeded(valueOf(sessionId));
+        };
+        this.received.push({ at, method, batch, succeed, failed });
+      };
+    return {
+      activation: () => this.activation,
+      write: record('write', () => RESULTS),
+      read: record('read', () => RESULTS),
+      list: record('list', () => ({ counters: [], nextPosition: undefined })),
+      registerSession: record('registerSession', (id) => id),
+      registerForwarder: record('registerForwarder', (id) => id),
+      closeSession: record('closeSession', () => undefined),
+    };
+  }
+}
+
+describe('numbering', () => {
+  it('registers one session at the first write and numbers writes in order', async () => {
+    const member = new Member();
+    member.write({ count: 3 });
+    member.write({ requestId: 'r' });
+    await member.register(7);
+    expect(member.received.map(({ at, batch }) => [at, batch?.forwarderId])).toEqual([
+      [A, { sessionId: 7, sequence: 1, lowestPending: 1 }],
+      [A, { sessionId: 7, sequence: 4, lowestPending: 1 }],
+    ]);
+    expect(member.received[1]?.batch?.requestId).toBe('r');
+  });
+
+  it("numbers the leader's own writes and resends them after it steps down", async () => {
+    const member = await Member.registered();
+    member.leader = SELF;
+    const write = member.write();
+    const first = member.next('write');
+    member.leader = B;
+    first.failed(STEPPED_DOWN);
+    await member.clock.advance(RETRY_MS);
+    const second = member.next('write');
+    expect([first.at, second.at]).toEqual([SELF, B]);
+    expect(first.batch?.forwarderId).toEqual({ sessionId: 7, sequence: 2, lowestPending: 2 });
+    expect(second.batch).toEqual(first.batch);
+    second.succeed();
+    expect(write.result).toBe('succeeded');
+    expect(member.router.stats()).toEqual({ forwarded: 3, resent: 1, held: 0 });
+  });
+
+  it("does not number a write that has the caller's own write ID", () => {
+    const member = new Member();
+    const writeId = { sessionId: 3, sequence: 1, lowestPending: 1 };
+    member.write({ writeId });
+    expect(member.next('write').batch).toMatchObject({ writeId, forwarderId: undefined });
+  });
+
+  it('holds writes beyond the window until the oldest write completes', async () => {
+    const member = await Member.registered({ windowMax: 4 });
+    member.write();
+    member.write({ count: 2 });
+    member.write({ count: 2 });
+    member.write();
+    const oldest = member.next('write');
+    member.next('write').succeed();
+    await member.clock.advance(RETRY_MS);
+    expect(member.received).toEqual([]);
+    oldest.succeed();
+    await member.clock.advance(RETRY_MS);
+    expect(member.received.map(({ batch }) => batch?.forwarderId)).toEqual([
+      { sessionId: 7, sequence: 5, lowestPending: 5 },
+      { sessionId: 7, sequence: 7, lowestPending: 5 },
+    ]);
+  });
+
+  it('renumbers after the session is lost only the writes that cannot have been applied', async () => {
+    const member = await Member.registered();
+    const uncertain = member.write();
+    member.next('write').failed(STEPPED_DOWN);
+    const fresh = member.write();
+    await member.clock.advance(RETRY_MS);
+    member.next('write').failed(FORWARDER_EXPIRED);
+    member.next('write').failed(FORWARDER_EXPIRED);
+    await member.clock.advance(RETRY_MS);
+    await member.register(9);
+    expect(uncertain.result).toMatchObject({ outcome: 'unknown', status: status.UNKNOWN });
+    const renumbered = member.next('write');
+    expect(renumbered.batch?.forwarderId).toMatchObject({ sessionId: 9, sequence: 1 });
+    renumbered.succeed();
+    expect(fresh.result).toBe('succeeded');
+    expect(member.received).toEqual([]);
+  });
+
+  it('fails calls when the lineage changes, and then registers a new session', async () => {
+    const member = await Member.registered();
+    const sent = member.write();
+    member.write();
+    const late = member.next('write');
+    member.next('write').failed(notLeader(undefined));
+    const unsent = member.write();
+    member.lineage = 'first.second';
+    late.succeed();
+    expect(sent.result).toMatchObject({ outcome: 'unknown', reason: 'ESTALE' });
+    expect(unsent.result).toMatchObject({ outcome: 'notProposed', reason: 'ESTALE' });
+    member.write();
+    member.next('registerForwarder');
+  });
+
+  it('fails waiting writes if the group rejects the registration for good', () => {
+    const member = new Member();
+    const write = member.write();
+    member.next('registerForwarder').failed(READONLY);
+    expect(write.result).toEqual(READONLY);
+  });
+});
+
+describe('resending', () => {
+  it.each<[string, Failure]>([
+    ['an unknown outcome', STEPPED_DOWN],
+    ['a redirect', notLeader(B)],
+    ['a missing leader', notLeader(undefined)],
+    ['a busy leader', exhausted('EBUSY', 'busy')],
+    ['a transfer', failureOfWrite(new RaftError('ETRANSFERLEADERSHIP', 'transfer'), undefined)],
+    ['a leader that is stopping', STOPPING],
+  ])('resends the same numbers after %s', async (_name, failure) => {
+    const member = await Member.registered();
+    const write = member.write();
+    const first = member.next('write');
+    first.failed(failure);
+    await member.clock.advance(RETRY_MS);
+    expect(write.result).toBeUndefined();
+    expect(member.next('write').batch).toEqual(first.batch);
+  });
+
+  it('leaves a silent leader as soon as the node knows another, and keeps the order', async () => {
+    const member = await Member.registered();
+    const first = member.write();
+    member.write();
+    const stale = member.received.splice(0);
+    member.leader = undefined;
+    member.write();
+    await member.clock.advance(1_000);
+    expect(member.closedLinks).toEqual([A]);
+    expect(member.router.stats().held).toBe(3);
+    member.leader = B;
+    await member.clock.advance(10);
+    stale[0]?.failed(READONLY);
+    expect(first.result).toBeUndefined();
+    const resent = member.received.map(({ at, batch }) => [at, batch?.forwarderId?.sequence]);
+    expect(resent).toEqual([2, 3, 4].map((sequence) => [B, sequence]));
+  });
+
+  it('replaces a silent link to an unchanged leader', async () => {
+    const member = await Member.registered();
+    member.write();
+    const first = member.next('write');
+    await member.clock.advance(4_000, 100);
+    expect(member.closedLinks).toEqual([A]);
+    expect(member.next('write').batch).toEqual(first.batch);
+  });
+
+  it.each<[string, Failure]>([
+    ['an expired session', SESSION_EXPIRED],
+    ['a read-only group', READONLY],
+  ])('reports %s as not proposed only if no attempt may have applied', async (_name, failure) => {
+    const member = new Member();
+    const writeId = { sessionId: 3, sequence: 1, lowestPending: 1 };
+    const once = member.write({ writeId });
+    member.next('write').failed(failure);
+    expect(once.result).toEqual(failure);
+    const twice = member.write({ writeId });
+    member.next('write').failed(STEPPED_DOWN);
+    await member.clock.advance(RETRY_MS);
+    member.next('write').failed(failure);
+    expect(twice.result).toMatchObject({ outcome: 'unknown', status: status.UNKNOWN });
+  });
+
+  it('forwards the opening and the closing of a session', () => {
+    const member = new Member();
+    member.call((call) => {
+      member.router.registerSession(call);
+    });
+    member.call((call) => {
+      member.router.closeSession({ ...call, sessionId: 3 });
+    });
+    expect([member.next('registerSession').at, member.next('closeSession').at]).toEqual([A, A]);
+  });
+});
+
+describe('holding', () => {
+  it('reports at the deadline whether the write was sent', async () => {
+    const member = await Member.registered();
+    const sent = member.write({}, 100);
+    member.leader = undefined;
+    const unsent = member.write({}, 100);
+    await member.clock.advance(90);
+    expect([sent.result, unsent.result]).toEqual([undefined, undefined]);
+    await member.clock.advance(10);
+    expect(sent.result).toMatchObject({ outcome: 'unknown', reason: 'ETIMEDOUT' });
+    expect(unsent.result).toMatchObject({
+      outcome: 'notProposed',
+      status: status.DEADLINE_EXCEEDED,
+    });
+    expect(member.router.operationsInFlight).toBe(0);
+  });
+
+  it.each([{ operationsMax: 2 }, { bytesMax: 30 }])('rejects calls beyond %o', (limits) => {
+    const member = new Member(limits);
+    member.leader = undefined;
+    expect([member.write().result, member.write().result]).toEqual([undefined, undefined]);
+    expect(member.write().result).toMatchObject({ outcome: 'notProposed', reason: 'EBUSY' });
+  });
+
+  it('holds writes while activation is imminent, also before the first lineage', async () => {
+    const member = new Member();
+    member.lineage = '';
+    member.activation = 'imminent';
+    const write = member.write();
+    await member.clock.advance(RETRY_MS);
+    expect(member.received).toEqual([]);
+    member.lineage = 'first';
+    member.activation = 'active';
+    await member.clock.advance(10);
+    await member.register(7);
+    member.next('write').succeed();
+    expect(write.result).toBe('succeeded');
+  });
+
+  it('passes on the redirect of the local service while old members remain', () => {
+    const member = new Member();
+    member.activation = 'blocked';
+    const write = member.write();
+    const local = member.next('write');
+    expect([local.at, local.batch?.forwarderId]).toEqual([SELF, undefined]);
+    local.failed(notLeader(A));
+    expect(write.result).toEqual(notLeader(A));
+  });
+
+  it('rejects new and held calls once the member is cut off', async () => {
+    const member = await Member.registered();
+    const sent = member.write();
+    member.leader = undefined;
+    const held = member.write();
+    member.rejection = notLeader(undefined);
+    expect(member.write().result).toEqual(member.rejection);
+    await member.clock.advance(10);
+    expect(held.result).toEqual(member.rejection);
+    expect(sent.result).toMatchObject({ outcome: 'unknown' });
+  });
+
+  it('searches for the leader to complete the calls of a removed member', async () => {
+    const member = await Member.registered();
+    const write = member.write();
+    member.leader = undefined;
+    member.candidates = [A, B];
+    member.rejection = STOPPING;
+    member.next('write').failed(notLeader(B));
+    await member.clock.advance(RETRY_MS);
+    const second = member.next('write');
+    expect(second.at).toBe(B);
+    second.succeed();
+    expect(write.result).toBe('succeeded');
+  });
+
+  it('fails its calls and closes its link when it closes', async () => {
+    const member = await Member.registered();
+    const sent = member.write();
+    member.router.close();
+    expect(sent.result).toMatchObject({ outcome: 'unknown', reason: 'ESHUTDOWN' });
+    expect(member.write().result).toEqual(STOPPING);
+    expect(member.closedLinks).toEqual([A]);
+  });
+});
+
+describe('reads', () => {
+  it('are served locally, and forwarded at once if the local service redirects', () => {
+    const member = new Member();
+    const read = member.read();
+    const local = member.next('read');
+    local.failed(notLeader(A));
+    const forwarded = member.next('read');
+    expect([local.at, forwarded.at]).toEqual([SELF, A]);
+    forwarded.succeed();
+    expect(read.result).toBe('succeeded');
+  });
+
+  it('are held through an election and never have an unknown outcome', async () => {
+    const member = new Member();
+    member.leader = undefined;
+    const read = member.read();
+    member.next('read').failed(notLeader(undefined));
+    member.leader = B;
+    await member.clock.advance(RETRY_MS);
+    member.next('read').failed(STEPPED_DOWN);
+    member.router.close();
+    expect(read.result).toEqual(STOPPING);
+  });
+
+  it('of a page are retried locally', async () => {
+    const member = new Member();
+    member.call((call) => {
+      member.router.list({ ...call, prefix: '', position: 0, pageSize: 1 });
+    });
+    member.next('list').failed(notLeader(undefined));
+    await member.clock.advance(RETRY_MS);
+    expect(member.next('list').at).toBe(SELF);
+  });
+});
