@@ -4,6 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import { ForwardingServiceService } from '../proto/gen/atomic/v1/forwarding.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
+import { AdminRelay } from './admin-relay.ts';
 import { ForwardingService } from './atomic/forwarding/grpc-service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
@@ -67,6 +68,7 @@ export class AtomicServer {
   readonly #transport: NetworkTransport;
   readonly #port: GrpcPort;
   readonly #observer: PeerObserver;
+  readonly #relay: AdminRelay;
   readonly #secret: SharedSecret | undefined;
   readonly #health = new HealthImplementation({ '': 'NOT_SERVING' });
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 10 });
@@ -92,6 +94,11 @@ export class AtomicServer {
     this.#transport = new NetworkTransport({ clock: systemClock, logger, secret, tls: dialing });
     const { credentials } = this.#transport;
     this.#observer = new PeerObserver({ secret, credentials });
+    this.#relay = new AdminRelay({
+      findNode: (group) => this.#groupOf(group)?.node,
+      credentials,
+      channelOptions: peerAccess(secret).channelOptions,
+    });
     const limits = {
       receiveBytesMax: Math.max(options.messageBytesMax, PEER_MESSAGE_BYTES_MAX),
       clientBytesMax: options.messageBytesMax + MESSAGE_HEADROOM_BYTES,
@@ -144,6 +151,7 @@ export class AtomicServer {
     this.#observer.close();
     await this.#transport.close();
     await this.#port.close(graceMs);
+    this.#relay.close();
     await this.#http?.close();
     await this.#healthPort?.close();
     this.#loopDelay.disable();
@@ -224,10 +232,11 @@ export class AtomicServer {
         this.#requestStop(`group ${group}: ${reason}`);
       },
     });
-    this.#port.addService(CliServiceService, admin, REQUIRED_ROLE.cli);
+    const cli = this.#options.disableCli ? admin : this.#relay.wrap(CliServiceService, admin);
+    this.#port.addService(CliServiceService, cli, REQUIRED_ROLE.cli);
     const monitoring = monitoringService(this.#monitored());
     this.#port.addService(MonitoringServiceService, monitoring, REQUIRED_ROLE.monitoring);
-    addCounterServices(this.#port, this.#groups);
+    addCounterServices(this.#port, this.#groups, this.#relay);
     this.#health.addToServer(this.#port);
     if (!this.#options.reflection) return;
     // Imported lazily, because its dependencies take as long to load as the rest of this folder.

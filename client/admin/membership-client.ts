@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { Metadata, status, type ClientUnaryCall, type ServiceError } from '@grpc/grpc-js';
+import type { BackupResponse } from '../../proto/gen/atomic/v1/atomic.ts';
 import type {
   BootstrapResponse,
   ChangeGuard,
@@ -10,26 +11,29 @@ import type {
   ListPeersResponse,
 } from '../../proto/gen/raft/v1/cli.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
-import {
-  ANY_PEER,
-  parsePeerId,
-  parsePeers,
-  peerAddress,
-  samePeer,
-} from '../../proto/model/peer-id.ts';
+import { ANY_PEER, parsePeerId, parsePeers, peerAddress } from '../../proto/model/peer-id.ts';
+import { RELAY_METADATA } from '../../proto/model/relay.ts';
 import { SECRET_METADATA, SecretFile } from '../../proto/security/secret-file.ts';
 import { ConnectionPool } from '../connection/connection-pool.ts';
 import { noConnectionText } from '../errors/failure.ts';
 import { MembershipError } from '../errors/membership-error.ts';
 import { backoffMs } from '../routing/retry.ts';
 import { dialingFrom, type ClientTls } from '../connection/tls.ts';
+import { leaderAmong } from './leader-reports.ts';
+import { findRelay, relayedBackup } from './relay.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
 export type MembershipClientOptions = {
   readonly group: string;
-  /** Comma-separated peer IDs of the members that are queried for the leader. */
+  /**
+   * Comma-separated peer IDs or addresses that are queried for the leader. One member or a load
+   * balancer is enough: it relays the calls to members that this client cannot reach.
+   */
   readonly conf: string;
-  /** Timeout in milliseconds of one call to one server. Default: -1 (no timeout), as in braft. */
+  /**
+   * Timeout in milliseconds of one call to one server. Default: -1, as in braft, which means no
+   * timeout, except 10 s for finding the leader.
+   */
   readonly timeoutMs?: number;
   /** Maximum retries after transient failures that had no effect (braft max_retry). Default: 3. */
   readonly maxRetry?: number;
@@ -62,6 +66,8 @@ type Callback<T> = (error: ServiceError | null, response: T) => void;
 /** The arguments that follow the request in a call of the generated client. */
 type Rest<T> = [metadata: Metadata, options: { deadline?: number }, callback: Callback<T>];
 type Call<T> = (cli: CliServiceClient, ...rest: Rest<T>) => ClientUnaryCall;
+/** The address to call, and the member to which it must relay the call, if any. */
+type Route = { readonly address: string; readonly relayTo?: string };
 /** The fields that all requests to the leader share. */
 type ToLeader = { groupId: string; leaderId: string; guard: ChangeGuard | undefined };
 
@@ -72,8 +78,8 @@ const ERRORS = {
   EHOSTDOWN: 112,
 } as const;
 
-/** Timeout of a GetLeader call to one member. */
-const GET_LEADER_TIMEOUT_MS = 1_000;
+/** Timeout of a GetLeader call to one member if the client has no timeout. */
+const GET_LEADER_TIMEOUT_MS = 10_000;
 
 /**
  * Administers one group. Offers braft's CLI functions (add_peer, change_peers, ...), plus learners,
@@ -101,28 +107,10 @@ export class MembershipClient implements AsyncDisposable {
   /**
    * Queries all peers in `conf` for the leader, preferring a member that reports itself as leader.
    *
-   * @throws MembershipError EAGAIN if no member knows a leader.
+   * @throws MembershipError EAGAIN if no member knows a leader after `maxRetry` retries.
    */
-  async getLeader(): Promise<PeerId> {
-    if (this.#conf.length === 0)
-      throw invalid('conf: at least one peer is required to find the leader');
-    const results = await Promise.allSettled(this.#conf.map((peer) => this.#leaderAt(peer)));
-    const reported = results.flatMap((result, at) => {
-      if (result.status === 'rejected') return [];
-      const queried = this.#conf[at];
-      return [
-        { leader: result.value, self: queried !== undefined && samePeer(result.value, queried) },
-      ];
-    });
-    const leader = (reported.find(({ self }) => self) ?? reported.at(-1))?.leader;
-    if (leader !== undefined) return leader;
-    const reasons = results.map((result, at) =>
-      result.status === 'rejected' ? `${this.#conf[at] ?? ''}: ${messageOf(result.reason)}` : '',
-    );
-    throw new MembershipError('EAGAIN', `no member knows a leader (${reasons.join('; ')})`, {
-      number: ERRORS.EAGAIN,
-      outcome: 'notProposed',
-    });
+  getLeader(): Promise<PeerId> {
+    return this.#withRetries(() => this.#findLeader());
   }
 
   async addPeer(peer: string, guard?: Guard): Promise<MembershipChange> {
@@ -220,6 +208,38 @@ export class MembershipClient implements AsyncDisposable {
     );
   }
 
+  /**
+   * Returns the status of the member that responds at `address`, which may be a load balancer or a
+   * forwarded port. The member's own ID is in `peerId`.
+   */
+  async getStatusAt(address: string): Promise<MemberStatus> {
+    const request = { groupId: this.#group, linearizable: false };
+    const route = { address: peerAddress(peerOf('address', address)) };
+    return this.#send(route, this.#timeoutMs, (cli, ...rest) => cli.getStatus(request, ...rest));
+  }
+
+  /**
+   * Streams the files of a new snapshot of one member. `timeoutMs` limits the whole transfer. Throws
+   * gRPC errors.
+   */
+  async *backup(peer: string, timeoutMs: number): AsyncGenerator<BackupResponse> {
+    const address = peerAddress(peerOf('peer', peer));
+    const relay = await this.#findRelay(address);
+    const route = relay === undefined ? { address } : { address: relay, relayTo: address };
+    const stream = this.#pool
+      .to(route.address)
+      .maintenance.backup({ group: this.#group }, this.#metadata(route), {
+        deadline: Date.now() + timeoutMs,
+      });
+    // Cancelling emits an error after the reader has gone.
+    stream.on('error', () => undefined);
+    try {
+      yield* relay === undefined ? stream : relayedBackup(stream, relay, address);
+    } finally {
+      stream.cancel();
+    }
+  }
+
   /** Verifies the log and snapshot of a member in any state and returns a summary of its disk. */
   async getReplica(peer: string): Promise<GetReplicaResponse> {
     const at = this.#at(peer);
@@ -253,9 +273,8 @@ export class MembershipClient implements AsyncDisposable {
 
   /** Returns the members according to the leader. */
   async listPeers(): Promise<MemberList> {
-    const leader = await this.getLeader();
-    return this.#callAt(leader, (cli, ...rest) =>
-      cli.listPeers({ groupId: this.#group, peerId: leader }, ...rest),
+    return this.#change(undefined, (cli, { groupId, leaderId }, ...rest) =>
+      cli.listPeers({ groupId, peerId: leaderId }, ...rest),
     );
   }
 
@@ -272,10 +291,22 @@ export class MembershipClient implements AsyncDisposable {
     return { groupId: this.#group, peerId: peerOf('peer', peer) };
   }
 
+  async #findLeader(): Promise<PeerId> {
+    if (this.#conf.length === 0) {
+      throw invalid('conf: at least one peer is required to find the leader');
+    }
+    const found = await leaderAmong(this.#conf, (peer) => this.#leaderAt(peer));
+    if (found.leader !== undefined) return found.leader;
+    throw new MembershipError('EAGAIN', `no member knows a leader (${found.errors.join('; ')})`, {
+      number: ERRORS.EAGAIN,
+      outcome: 'notProposed',
+    });
+  }
+
   async #leaderAt(peer: PeerId): Promise<PeerId> {
-    const { leaderId } = await this.#callOnce<GetLeaderResponse>(
-      peer,
-      GET_LEADER_TIMEOUT_MS,
+    const { leaderId } = await this.#send<GetLeaderResponse>(
+      { address: peerAddress(peer) },
+      this.#timeoutMs < 0 ? GET_LEADER_TIMEOUT_MS : this.#timeoutMs,
       (cli, ...rest) => cli.getLeader({ groupId: this.#group }, ...rest),
     );
     return peerOf('leader', leaderId);
@@ -287,14 +318,14 @@ export class MembershipClient implements AsyncDisposable {
     call: (cli: CliServiceClient, to: ToLeader, ...rest: Rest<T>) => ClientUnaryCall,
   ): Promise<T> {
     return this.#withRetries(async () => {
-      const leaderId = await this.getLeader();
+      const leaderId = await this.#findLeader();
       const to = { groupId: this.#group, leaderId, guard };
-      return this.#callOnce<T>(leaderId, this.#timeoutMs, (cli, ...rest) => call(cli, to, ...rest));
+      return this.#callOnce<T>(leaderId, (cli, ...rest) => call(cli, to, ...rest));
     });
   }
 
   async #callAt<T>(peer: PeerId, call: Call<T>): Promise<T> {
-    return this.#withRetries(() => this.#callOnce(peer, this.#timeoutMs, call));
+    return this.#withRetries(() => this.#callOnce(peer, call));
   }
 
   async #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
@@ -309,15 +340,39 @@ export class MembershipClient implements AsyncDisposable {
     }
   }
 
-  #callOnce<T>(peer: PeerId, timeoutMs: number, call: Call<T>): Promise<T> {
-    const { cli } = this.#pool.to(peerAddress(peer));
-    const options = timeoutMs < 0 ? {} : { deadline: Date.now() + timeoutMs };
+  async #callOnce<T>(peer: PeerId, call: Call<T>): Promise<T> {
+    const address = peerAddress(peer);
+    const relay = await this.#findRelay(address);
+    if (relay !== undefined) {
+      try {
+        return await this.#send({ address: relay, relayTo: address }, this.#timeoutMs, call);
+      } catch (error) {
+        // The member may only be slow to connect, and otherwise the direct error names the cause.
+        if (!isNotRelayed(error)) throw error;
+      }
+    }
+    return this.#send({ address }, this.#timeoutMs, call);
+  }
+
+  #findRelay(address: string): Promise<string | undefined> {
+    return findRelay(this.#pool, address, this.#conf.map(peerAddress));
+  }
+
+  #metadata({ relayTo }: Route): Metadata {
     const metadata = new Metadata();
     if (this.#secret !== undefined) metadata.set(SECRET_METADATA, this.#secret());
+    if (relayTo !== undefined) metadata.set(RELAY_METADATA, relayTo);
+    return metadata;
+  }
+
+  #send<T>(route: Route, timeoutMs: number, call: Call<T>): Promise<T> {
+    const { cli } = this.#pool.to(route.address);
+    const options = timeoutMs < 0 ? {} : { deadline: Date.now() + timeoutMs };
+    const metadata = this.#metadata(route);
     return new Promise((resolve, reject) => {
       call(cli, metadata, options, (error, response) => {
         if (error === null) resolve(response);
-        else reject(errorOf(error, peer));
+        else reject(errorOf(error, route.relayTo ?? route.address));
       });
     });
   }
@@ -347,7 +402,13 @@ function isTransient(error: unknown): boolean {
   return ['EAGAIN', 'EPERM', 'EHOSTDOWN'].includes(error.code);
 }
 
-function errorOf(error: ServiceError, peer: PeerId): MembershipError {
+/** Whether the relaying member does not know or cannot reach the target, or does not relay at all. */
+function isNotRelayed(error: unknown): boolean {
+  if (!(error instanceof MembershipError) || error.outcome === 'unknown') return false;
+  return error.code === 'ENOENT' || error.code === 'EHOSTDOWN';
+}
+
+function errorOf(error: ServiceError, address: string): MembershipError {
   const [code] = error.metadata.get('raft-error');
   const [number] = error.metadata.get('raft-error-number');
   if (typeof code === 'string') {
@@ -358,14 +419,14 @@ function errorOf(error: ServiceError, peer: PeerId): MembershipError {
   }
   const unconnected = noConnectionText(error);
   if (unconnected !== undefined) {
-    const message = `${peerAddress(peer)}${unconnected}`;
+    const message = `${address}${unconnected}`;
     const details = { number: ERRORS.EHOSTDOWN, outcome: 'notProposed', cause: error } as const;
     return new MembershipError('EHOSTDOWN', message, details);
   }
   const timedOut = error.code === status.DEADLINE_EXCEEDED;
   const name = timedOut ? 'ETIMEDOUT' : status[error.code];
   const text = timedOut ? 'timed out waiting for a response' : error.details;
-  return new MembershipError(name, `${peerAddress(peer)}: ${text}`, {
+  return new MembershipError(name, `${address}: ${text}`, {
     number: timedOut ? ERRORS.ETIMEDOUT : error.code,
     outcome: 'unknown',
     cause: error,

@@ -216,12 +216,20 @@ export class ClusterProcess {
 }
 
 /** Runs one of the project's programs and waits for it to exit. */
-export async function runProgram(program: string, args: readonly string[]): Promise<ProgramEnd> {
-  return startProgram(program, args).ended;
+export async function runProgram(
+  program: string,
+  args: readonly string[],
+  nodeFlags: readonly string[] = [],
+): Promise<ProgramEnd> {
+  return startProgram(program, args, nodeFlags).ended;
 }
 
-function startProgram(program: string, args: readonly string[]): Program {
-  const child = spawn(process.execPath, [programFile(program), ...args], {
+function startProgram(
+  program: string,
+  args: readonly string[],
+  nodeFlags: readonly string[] = [],
+): Program {
+  const child = spawn(process.execPath, [...nodeFlags, programFile(program), ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let stdout = '';

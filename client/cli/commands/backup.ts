@@ -1,8 +1,8 @@
 import { mkdir, open, readdir, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Metadata } from '@grpc/grpc-js';
 import { Command } from 'commander';
 import type { BackupResponse } from '../../../proto/gen/atomic/v1/atomic.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
 import { parsePeerId, peerAddress } from '../../../proto/model/peer-id.ts';
 import {
   isPlainName,
@@ -11,15 +11,20 @@ import {
   type BackupManifest,
   writeManifest,
 } from '../../admin/backup-manifest.ts';
-import { ConnectionPool } from '../../connection/connection-pool.ts';
 import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
 import { CommandError, EXIT, withCommandError } from '../exit-code.ts';
 import { MembershipClient } from '../../admin/membership-client.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
-import { dialingFrom } from '../../connection/tls.ts';
 import { tlsOf, wholeNumber, withGroupFlags, type GroupFlags } from './arguments.ts';
 
-type BackupFlags = GroupFlags & { readonly to: string; readonly peer?: string };
+type BackupFlags = GroupFlags & {
+  readonly to: string;
+  readonly peer?: string;
+  readonly maxRetry: number;
+};
+
+/** Limits each attempt to find the leader, because --timeout-ms is sized for the transfer. */
+const DISCOVERY_TIMEOUT_MS = 10_000;
 
 /** Creates `atomic admin backup`, which downloads and verifies a member's newest snapshot. */
 export function backupCommand(terminal: Terminal): Command {
@@ -30,31 +35,31 @@ export function backupCommand(terminal: Terminal): Command {
     .option('--max-retry <n>', 'maximum retries of leader discovery', wholeNumber(0, 1_000), 3);
   return command.action(async () => {
     const flags = command.opts<BackupFlags>();
-    const address = await sourceOf(flags);
-    const tls = tlsOf(flags);
-    using pool = new ConnectionPool(tls && dialingFrom(tls));
-    const deadline = Date.now() + flags.timeoutMs;
-    const stream = pool
-      .to(address)
-      .maintenance.backup({ group: flags.group }, new Metadata(), { deadline });
-    const manifest = await withCommandError('backup', () => receive(stream, flags));
+    const { group, conf, maxRetry } = flags;
+    const timeoutMs = Math.min(flags.timeoutMs, DISCOVERY_TIMEOUT_MS);
+    await using client = new MembershipClient({
+      group,
+      conf,
+      timeoutMs,
+      maxRetry,
+      tls: tlsOf(flags),
+    });
+    const source = await sourceOf(client, flags.peer);
+    const chunks = client.backup(source, flags.timeoutMs);
+    const manifest = await withCommandError('backup', () => receive(chunks, flags));
     const bytes = manifest.files.reduce((sum, file) => sum + file.size, 0);
     terminal.print(
       flags.json === true
-        ? jsonOf({ folder: flags.to, source: address, ...manifest })
+        ? jsonOf({ folder: flags.to, source: peerAddress(source), ...manifest })
         : `${flags.to}: ${manifest.files.length} files, ${bytes} bytes, up to log index ${manifest.lastIncludedIndex}`,
     );
   });
 }
 
-async function sourceOf(flags: BackupFlags): Promise<string> {
-  const { peer, conf, group } = flags;
-  if (peer === undefined) {
-    await using client = new MembershipClient({ group, conf, tls: tlsOf(flags) });
-    return peerAddress(await client.getLeader());
-  }
+async function sourceOf(client: MembershipClient, peer: string | undefined): Promise<PeerId> {
+  if (peer === undefined) return client.getLeader();
   const parsed = parsePeerId(peer);
-  if (parsed.ok) return peerAddress(parsed.peer);
+  if (parsed.ok) return parsed.peer;
   throw new CommandError(`--peer: ${parsed.reason}`, EXIT.braftFailure);
 }
 

@@ -12,7 +12,7 @@ type Row = { readonly peer: string; readonly status?: MemberStatus; readonly err
 
 /** Creates `atomic status`, which prints the status of every member as a table. */
 export function statusCommand(terminal: Terminal): Command {
-  const command = withSecretFlag(withGroupFlags(new Command('status'), 1_000)).description(
+  const command = withSecretFlag(withGroupFlags(new Command('status'), 3_000)).description(
     'Print the state of every member, including members that are not in --conf. Exit code 3 ' +
       'if there is no leader.',
   );
@@ -21,9 +21,7 @@ export function statusCommand(terminal: Terminal): Command {
     const { conf, group, timeoutMs, json, authSecretFile } = flags;
     const options = { conf, group, timeoutMs, maxRetry: 0, authSecretFile, tls: tlsOf(flags) };
     await using client = new MembershipClient(options);
-    const rows = await Promise.all(
-      (await membersOf(client, conf)).map((peer) => rowOf(client, peer)),
-    );
+    const rows = await rowsOf(client, conf);
     const leader = rows.find(({ status }) => status?.state === 'LEADER')?.peer;
     if (json === true) terminal.print(jsonOf({ group, leader: leader ?? null, members: rows }));
     else terminal.print(tableOf(rows));
@@ -33,25 +31,46 @@ export function statusCommand(terminal: Terminal): Command {
   });
 }
 
-/** Returns the configured peers and the members that the leader lists. */
-async function membersOf(client: MembershipClient, conf: string): Promise<string[]> {
+/** Returns a row for each server in `conf` and for each other member of the group. */
+async function rowsOf(client: MembershipClient, conf: string): Promise<Row[]> {
   const parsed = parsePeers(conf);
-  const peers = new Set<string>(parsed.ok ? parsed.peers : []);
-  try {
-    const listed = await client.listPeers();
-    for (const peer of [...listed.peers, ...listed.outgoingPeers, ...listed.learners]) {
-      peers.add(peer);
-    }
-  } catch (error) {
-    // Without a leader, the table shows only the configured peers.
-    if (!(error instanceof MembershipError)) throw error;
-  }
-  return [...peers];
+  const configured = await Promise.all(
+    [...(parsed.ok ? parsed.peers : [])].map((peer) => rowOf(peer, configuredStatus(client, peer))),
+  );
+  const rows = new Map(configured.map((row) => [row.peer, row]));
+  const others = (await membersOf(client, configured)).filter((peer) => !rows.has(peer));
+  const added = await Promise.all(others.map((peer) => rowOf(peer, client.getStatus(peer))));
+  return [...rows.values(), ...added];
 }
 
-async function rowOf(client: MembershipClient, peer: string): Promise<Row> {
+/** An entry of `conf` may be a load balancer or a forwarded port instead of a member's own ID. */
+async function configuredStatus(client: MembershipClient, peer: string): Promise<MemberStatus> {
   try {
-    return { peer, status: await client.getStatus(peer) };
+    return await client.getStatus(peer);
+  } catch (error) {
+    if (!(error instanceof MembershipError) || error.code !== 'ENOENT') throw error;
+    return client.getStatusAt(peer);
+  }
+}
+
+/** Returns the members that the leader lists or, without a leader, those that `rows` know. */
+async function membersOf(client: MembershipClient, rows: readonly Row[]): Promise<string[]> {
+  const known = rows.flatMap(({ status }) => status ?? []);
+  const lists = await client.listPeers().then(
+    (listed) => [listed],
+    (error: unknown) => {
+      if (!(error instanceof MembershipError)) throw error;
+      return known;
+    },
+  );
+  const peers = lists.flatMap((list) => [...list.peers, ...list.outgoingPeers, ...list.learners]);
+  return [...new Set(peers)];
+}
+
+async function rowOf(peer: string, response: Promise<MemberStatus>): Promise<Row> {
+  try {
+    const status = await response;
+    return { peer: status.peerId, status };
   } catch (error) {
     if (!(error instanceof MembershipError)) throw error;
     return { peer, error: error.message };

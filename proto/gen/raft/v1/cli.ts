@@ -28,6 +28,9 @@ export const protobufFileName = "raft/v1/cli.proto";
  *
  * Peer ids have the form `host:port[:index[:role]]`. Errors carry the Raft error's name and number
  * in the trailers `raft-error` and `raft-error-number`.
+ *
+ * A counter server passes a call with the metadata `atomic-relay-to: host:port` to that member of the
+ * group. Without it, a follower rejects the leader's calls, as in braft.
  */
 
 /** Optional preconditions of a membership change. */

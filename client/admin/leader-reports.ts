@@ -1,0 +1,39 @@
+import { messageOf } from '../../proto/model/error.ts';
+import type { PeerId } from '../../proto/model/ids.ts';
+import { samePeer } from '../../proto/model/peer-id.ts';
+
+/** After a follower has named a leader, the wait for a member that reports itself as the leader. */
+const CONFIRMATION_WAIT_MS = 1_000;
+
+/** The leader, if any member knows one, and the errors of the members that failed to name one. */
+export type LeaderReports = { readonly leader: PeerId | undefined; readonly errors: string[] };
+
+/** Asks all `peers` for the leader, and prefers one that names itself. */
+export async function leaderAmong(
+  peers: readonly PeerId[],
+  ask: (peer: PeerId) => Promise<PeerId>,
+): Promise<LeaderReports> {
+  let leader: PeerId | undefined;
+  const errors: string[] = [];
+  let timer: NodeJS.Timeout | undefined;
+  let isDecided = false;
+  await new Promise<void>((resolve) => {
+    const queries = peers.map(async (peer, at) => {
+      try {
+        const reported = await ask(peer);
+        if (isDecided) return;
+        leader = reported;
+        isDecided = samePeer(reported, peer);
+        if (isDecided) resolve();
+        else timer ??= setTimeout(resolve, CONFIRMATION_WAIT_MS);
+      } catch (error) {
+        errors[at] = `${peer}: ${messageOf(error)}`;
+      }
+    });
+    void Promise.all(queries).then(() => {
+      resolve();
+    });
+  });
+  clearTimeout(timer);
+  return { leader, errors };
+}

@@ -1,0 +1,226 @@
+import { once } from 'node:events';
+import {
+  Client,
+  Metadata,
+  connectivityState,
+  type ChannelCredentials,
+  type MethodDefinition,
+  type ServerUnaryCall,
+  type ServerWritableStream,
+  type ServiceDefinition,
+  type ServiceError,
+  type StatusObject,
+  type UntypedServiceImplementation,
+  type sendUnaryData,
+} from '@grpc/grpc-js';
+import { RELAY_METADATA } from '../proto/model/relay.ts';
+import { SECRET_METADATA } from '../proto/security/secret-file.ts';
+import type { PeerAccess } from './atomic/forwarding/wire.ts';
+import { membersOf } from './raft/core/configuration.ts';
+import { RaftError, peerAddress, type NodeApi } from './raft/index.ts';
+import { RAFT_ERROR_TRAILERS, grpcErrorOf } from './raft/transport/grpc-status.ts';
+
+const CONNECT_TIMEOUT_MS = 3_000;
+
+/** The requests of CliService name their group in `groupId`, and the others in `group`. */
+type Request = { readonly groupId?: string; readonly group?: string };
+type UnaryCall = ServerUnaryCall<Request, unknown>;
+type StreamCall = ServerWritableStream<Request, unknown>;
+type Method = MethodDefinition<Request, unknown>;
+
+export type AdminRelayOptions = {
+  readonly findNode: (group: string) => Pick<NodeApi<unknown>, 'status'> | undefined;
+  readonly credentials: ChannelCredentials;
+  readonly channelOptions: PeerAccess['channelOptions'];
+};
+
+/**
+ * Passes administrative calls that carry `RELAY_METADATA` to another member, so that one reachable
+ * address is enough to administer a group.
+ *
+ * The port has checked the caller's role before a call arrives here. The relayed call carries the
+ * caller's secret, never this server's, and not the relay key, so it takes at most one hop.
+ */
+export class AdminRelay {
+  readonly #options: AdminRelayOptions;
+  readonly #clients = new Map<string, Client>();
+
+  constructor(options: AdminRelayOptions) {
+    this.#options = options;
+  }
+
+  /** Wraps the handlers of a service that has only unary and server-streaming methods. */
+  wrap(
+    definition: ServiceDefinition,
+    handlers: UntypedServiceImplementation,
+  ): UntypedServiceImplementation {
+    const wrapped: UntypedServiceImplementation = {};
+    for (const [name, method] of Object.entries<Method>(definition)) {
+      const handler = handlers[name];
+      if (handler === undefined) continue;
+      const serveLocally = (...args: unknown[]): void => {
+        Reflect.apply(handler, handlers, args);
+      };
+      wrapped[name] = method.responseStream
+        ? (call: StreamCall) => {
+            this.#serveStream(method, call, serveLocally).catch((error: unknown) => {
+              call.emit('error', statusOf(error));
+            });
+          }
+        : (call: UnaryCall, done: sendUnaryData<unknown>) => {
+            this.#serveUnary(method, call, done, serveLocally).catch((error: unknown) => {
+              done(statusOf(error));
+            });
+          };
+    }
+    return wrapped;
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+    this.#clients.clear();
+  }
+
+  async #serveUnary(
+    { path, requestSerialize, responseDeserialize }: Method,
+    call: UnaryCall,
+    done: sendUnaryData<unknown>,
+    serveLocally: (call: UnaryCall, done: sendUnaryData<unknown>) => void,
+  ): Promise<void> {
+    const target = this.#targetOf(call);
+    if (target === undefined) {
+      serveLocally(call, done);
+      return;
+    }
+    const client = await this.#connect(target);
+    if (call.cancelled) return;
+    const relayed = client.makeUnaryRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      call.request,
+      secretOf(call.metadata),
+      { parent: call },
+      (error, response) => {
+        if (error === null) done(null, response);
+        else done(statusOf(error));
+      },
+    );
+    relayed.on('metadata', (headers: Metadata) => {
+      call.sendMetadata(ownEntries(headers));
+    });
+  }
+
+  async #serveStream(
+    { path, requestSerialize, responseDeserialize }: Method,
+    call: StreamCall,
+    serveLocally: (call: StreamCall) => void,
+  ): Promise<void> {
+    const target = this.#targetOf(call);
+    if (call.metadata.get(RELAY_METADATA).length > 0) {
+      // An older server ignores the key and would send its own data, so the caller checks for this.
+      const headers = new Metadata();
+      headers.set(RELAY_METADATA, 'accepted');
+      call.sendMetadata(headers);
+    }
+    if (target === undefined) {
+      serveLocally(call);
+      return;
+    }
+    const client = await this.#connect(target);
+    if (call.cancelled) return;
+    const relayed = client.makeServerStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      call.request,
+      secretOf(call.metadata),
+      { parent: call },
+    );
+    relayed.pipe(call, { end: false });
+    // An error arrives before the status and rejects both promises.
+    await Promise.all([once(relayed, 'end'), once(relayed, 'status')]);
+    call.end();
+  }
+
+  /**
+   * Returns the address to relay to, or undefined if this server must execute the call.
+   *
+   * @throws RaftError ENOENT unless the address is a member's, so that callers cannot make the
+   * server connect to arbitrary hosts.
+   */
+  #targetOf({ metadata, request }: UnaryCall | StreamCall): string | undefined {
+    const [named] = metadata.get(RELAY_METADATA);
+    if (named === undefined) return undefined;
+    const target = String(named);
+    const group = request.groupId ?? request.group ?? '';
+    const status = this.#options.findNode(group)?.status();
+    if (status === undefined) {
+      throw new RaftError('ENOENT', `no node of group "${group}" on this server`);
+    }
+    if (target === peerAddress(status.peer)) return undefined;
+    const known = [...membersOf(status.configuration.configuration), status.leader];
+    if (known.some((peer) => peer !== undefined && peerAddress(peer) === target)) return target;
+    const text = `cannot relay to ${target}: it is not a member of group "${group}"`;
+    throw new RaftError('ENOENT', `${text}; connect to it directly`);
+  }
+
+  /** Connects before the call is sent, so that an unreachable member is a definite failure. */
+  async #connect(address: string): Promise<Client> {
+    const { credentials, channelOptions } = this.#options;
+    const client =
+      this.#clients.get(address) ?? new Client(address, credentials, channelOptions(address));
+    this.#clients.set(address, client);
+    if (await connects(client)) return client;
+    // The next call resolves the name again and does not wait for a backoff.
+    if (this.#clients.get(address) === client) this.#clients.delete(address);
+    client.close();
+    throw new RaftError('EHOSTDOWN', `${address} cannot be reached from the relaying member`);
+  }
+}
+
+async function connects(client: Client): Promise<boolean> {
+  const channel = client.getChannel();
+  const deadline = Date.now() + CONNECT_TIMEOUT_MS;
+  for (;;) {
+    const state = channel.getConnectivityState(true);
+    if (state !== connectivityState.IDLE && state !== connectivityState.CONNECTING) {
+      return state === connectivityState.READY;
+    }
+    const timeout = await new Promise((resolve) => {
+      channel.watchConnectivityState(state, deadline, resolve);
+    });
+    if (timeout !== undefined) return false;
+  }
+}
+
+function secretOf(caller: Metadata): Metadata {
+  const metadata = new Metadata();
+  const [secret] = caller.get(SECRET_METADATA);
+  if (secret !== undefined) metadata.set(SECRET_METADATA, secret);
+  return metadata;
+}
+
+/** Returns the entries that our servers set, without those of HTTP/2 and gRPC. */
+function ownEntries(received: Metadata): Metadata {
+  const metadata = new Metadata();
+  for (const [key, value] of Object.entries(received.getMap())) {
+    if (key.startsWith('atomic-') || key.startsWith('raft-')) metadata.set(key, value);
+  }
+  return metadata;
+}
+
+/** Converts an error of the relay or of the relayed call to the caller's status. */
+function statusOf(error: unknown): StatusObject {
+  if (!isServiceError(error)) return grpcErrorOf(error);
+  const { code, details, metadata } = error;
+  if (metadata.get(RAFT_ERROR_TRAILERS.code).length > 0) {
+    return { code, details, metadata: ownEntries(metadata) };
+  }
+  const message = `the relayed call failed: ${details}`;
+  return grpcErrorOf(new RaftError('EHOSTUNREACH', message, { outcome: 'unknown' }));
+}
+
+function isServiceError(error: unknown): error is ServiceError {
+  return typeof error === 'object' && error !== null && 'details' in error && 'metadata' in error;
+}
