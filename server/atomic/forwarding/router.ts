@@ -7,7 +7,7 @@ import {
   notProposed,
   type Failure,
 } from '../grpc/failure.ts';
-import { DEFAULT_SESSION_LIMITS } from '../limits.ts';
+import { DEFAULT_FORWARDER_LIMITS } from '../limits.ts';
 import type {
   Call,
   CounterService,
@@ -40,7 +40,7 @@ const DEFAULT_LIMITS: RouterLimits = {
   operationsMax: 100_000,
   bytesMax: 64 * (1 << 20),
   // All forwarder sessions share the stored results; exceeding their limit would evict a session.
-  windowMax: DEFAULT_SESSION_LIMITS.resultsMax / 8,
+  windowMax: DEFAULT_FORWARDER_LIMITS.resultsMax / 8,
 };
 
 export type RouterOptions = {

@@ -12,9 +12,8 @@ const OTHER = toPeerId('other:1');
 function follower(leader: PeerId | undefined, voters = [SELF, OTHER]): NodeStatus {
   const { configuration: indexed } = LEADER_STATUS;
   const members = {
-    ...indexed.configuration,
+    incarnations: indexed.configuration.incarnations,
     voters: new Set(voters),
-    outgoing: undefined,
     learners: new Set<PeerId>(),
   };
   const configuration = { ...indexed, configuration: members };
