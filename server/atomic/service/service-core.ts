@@ -55,7 +55,8 @@ export type AtomicServiceOptions = {
   readonly onReadLatency?: (durationMs: number, operations: number) => void;
 };
 
-const REQUEST_TIMEOUT_MS = 5_000;
+/** The timeout of a call without a deadline. It covers a failover with several election rounds. */
+const REQUEST_TIMEOUT_MS = 15_000;
 /**
  * Maximum pause of a stream, so that a stalled group still reports that it is busy well within the
  * client's default timeout of one second.
