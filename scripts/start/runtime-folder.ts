@@ -4,8 +4,6 @@ import { stringify } from 'yaml';
 import type { StartFlags } from './start-flags.ts';
 
 const HTTP_PORT_OFFSET = 100;
-/** Shorter than braft's default of 5000 ms, so that failover is quick in the demo. */
-const ELECTION_TIMEOUT_MS = 1000;
 
 /** The files and addresses of one server of `npm start`. */
 export type LocalServer = {
@@ -97,7 +95,6 @@ function configOf(server: LocalServer, flags: StartFlags, conf: string): string 
     data_path: server.dataPath,
     pid_file: server.pidFile,
     http_port: server.httpPort,
-    election_timeout_ms: ELECTION_TIMEOUT_MS,
     raft_max_segment_size: flags.maxSegmentSize,
     raft_sync: flags.sync,
     log_format: 'human',

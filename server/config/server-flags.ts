@@ -203,7 +203,7 @@ const STORAGE_FLAGS = {
 
 const TIMING_FLAGS = {
   electionTimeoutMs: integer(
-    { min: 20, max: 3_600_000, fallback: 5000 },
+    { min: 20, max: 3_600_000, fallback: 1000 },
     {
       section: timing,
       help:
@@ -212,7 +212,7 @@ const TIMING_FLAGS = {
     },
   ),
   catchUpTimeoutMs: integer(
-    { min: 0, max: DAY_MS, fallback: 0 },
+    { min: 0, max: DAY_MS, fallback: 5000 },
     {
       section: timing,
       help:

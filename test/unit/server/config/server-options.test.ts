@@ -43,12 +43,13 @@ function configFile(content: string): string {
 }
 
 describe('parseServerFlags', () => {
-  it("has the defaults of braft's example", () => {
+  it("has the defaults of braft's example, except for a shorter election timeout", () => {
     expect(options()).toMatchObject({
       port: 8100,
       conf: new Set(),
       groups: [{ name: 'Atomic' }],
-      electionTimeoutMs: 5000,
+      electionTimeoutMs: 1000,
+      catchUpTimeoutMs: 5000,
       snapshotInterval: 30,
       disableCli: false,
       checkTerm: true,
@@ -162,7 +163,7 @@ describe('parseServerFlags', () => {
 
   it('explains every flag with its default', () => {
     const help = printed('--help');
-    expect(help).toMatch(/--election_timeout_ms <number> .*\(default: +5000\)/s);
+    expect(help).toMatch(/--election_timeout_ms <number> [^(]*\(default: +1000\)/s);
     expect(help).toMatch(/--allow_absent_key .*no effect/s);
     expect(help).toContain('Exit codes');
   });
