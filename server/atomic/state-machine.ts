@@ -32,7 +32,7 @@ const ACTIVATION_AT_ONCE_MAX = 20_000;
 type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
 export type AtomicStateMachineOptions = {
-  /** Number of counters to prepare the table for. This is not a limit. */
+  /** Number of counters to preallocate memory for. This is not a limit. */
   readonly mapCapacity?: number;
   /** Logs every applied operation. */
   readonly logAppliedTask?: boolean;

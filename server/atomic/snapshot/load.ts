@@ -2,7 +2,14 @@ import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { readWord } from '../../../proto/counters/words.ts';
 import { AtomicState } from '../state/atomic-state.ts';
 import type { KeyTable } from '../state/key-table.ts';
-import { INT64_WORDS, KEY_AT, WORD_BYTES, recordEnd, setHeader, setKey } from '../state/record.ts';
+import {
+  ID_RECORD_WORDS,
+  INT64_WORDS,
+  WORD_BYTES,
+  recordEnd,
+  setHeader,
+  setKey,
+} from '../state/record.ts';
 import {
   COUNTERS_BLOCK,
   COUNTER_BYTES,
@@ -22,6 +29,9 @@ import type { TurnBudget } from '../turn-budget.ts';
 
 /** The chunks of a file, in order. */
 export type FileChunks = AsyncIterable<Uint8Array>;
+
+/** Caps the preallocation, so that a corrupt counter count cannot exhaust memory. */
+const CAPACITY_HINT_MAX = 1 << 24;
 
 /**
  * Reads a snapshot file in this server's format.
@@ -95,7 +105,7 @@ class SnapshotLoader {
     if (this.#state !== undefined) throw new SnapshotFormatError('there is a second header');
     const header = decodeHeader(payload);
     this.#header = header;
-    const state = new AtomicState();
+    const state = new AtomicState(Math.min(header.counters, CAPACITY_HINT_MAX));
     this.#state = state;
     state.sessions.restoreLimits(header.limits);
     if (header.version2 === undefined) return;
@@ -124,7 +134,7 @@ function storeCounters(table: KeyTable, payload: Uint8Array): void {
   if (payload.length % COUNTER_BYTES !== 0) {
     throw new SnapshotFormatError('a counter is truncated');
   }
-  const record = new Int32Array(KEY_AT + COUNTER_BYTES / WORD_BYTES);
+  const record = new Int32Array(ID_RECORD_WORDS);
   setHeader(record, 0, INT64_WORDS);
   for (let at = 0; at < payload.length; at += COUNTER_BYTES) {
     // The value follows the ID in a record as it does here, so one copy sets both.

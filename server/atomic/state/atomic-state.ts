@@ -51,11 +51,13 @@ export class AtomicState {
   readonly sessions = new Sessions();
   /** The sessions of members that forward writes, kept apart so that clients cannot evict them. */
   readonly forwarders = new Sessions();
+  readonly #capacity: number;
   /** Receives the results that no caller waits for on this member. */
   #unusedResults = new Results(0);
 
-  /** @param capacity - number of counters to prepare the table for. This is not a limit. */
+  /** @param capacity - number of counters to preallocate memory for. This is not a limit. */
   constructor(capacity = 0) {
+    this.#capacity = capacity;
     this.counters = new Counters(new KeyTable(UNKEYED_HASHING, capacity), this);
   }
 
@@ -135,7 +137,8 @@ export class AtomicState {
    */
   *configure(seed: Seed, settings: Settings): Generator<void, void> {
     if (this.formatVersion === 1) {
-      const table = new KeyTable(new KeyedHashing(seed), this.counters.size);
+      const capacity = Math.max(this.#capacity, this.counters.size);
+      const table = new KeyTable(new KeyedHashing(seed), capacity);
       for (const chunk of this.counters.table.chunks()) {
         for (let slot = 0; slot < chunk.slotCount; slot++) {
           const at = chunk.recordAt(slot);

@@ -1,6 +1,6 @@
 import type { Hashing } from './hashing.ts';
 import { KeyChunk, NO_RECORD, logicalBytes } from './key-chunk.ts';
-import { NEVER, WORD_BYTES, expiryOf, isExpired, recordEnd } from './record.ts';
+import { ID_RECORD_WORDS, NEVER, WORD_BYTES, expiryOf, isExpired, recordEnd } from './record.ts';
 import { StateHash } from './state-hash.ts';
 
 /** The number of hash positions. */
@@ -55,13 +55,14 @@ export class KeyTable {
   #chunk: KeyChunk;
   #slot = 0;
 
-  /** @param capacity - number of records to create chunks for. This is not a limit. */
+  /** @param capacity - number of records with an ID to preallocate memory for. This is not a limit. */
   constructor(hashing: Hashing, capacity = 0) {
     this.#hashing = hashing;
     const chunks = Math.max(1, capacity / SPLIT_RECORDS);
     this.#depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(chunks)));
+    const records = Math.ceil(capacity / 2 ** this.#depth);
     this.#directory = Array.from({ length: 2 ** this.#depth }, () =>
-      KeyChunk.withRoom(this.#depth, this.#version, 0, 0),
+      KeyChunk.withRoom(this.#depth, this.#version, records, records * ID_RECORD_WORDS),
     );
     for (const chunk of this.#directory) this.#allocatedBytes += chunk.allocatedBytes;
     this.#chunk = this.#chunkOf(0);
@@ -143,7 +144,7 @@ export class KeyTable {
   /** Removes the records in `range` that are expired at `timeMs`, and returns their number. */
   sweep(range: PositionRange, timeMs: number): number {
     const before = this.#size;
-    for (let position = range.from; position < range.to && this.#expiring > 0; ) {
+    for (let position = range.from; position < range.to && this.#expiring > 0;) {
       this.#hash = position | 0;
       this.#chunk = this.#chunkOf(this.#hash);
       if (this.#chunk.earliestExpiry <= timeMs) this.#sweepChunk(range, timeMs);
@@ -154,7 +155,7 @@ export class KeyTable {
 
   /** Generates the chunks in order, starting with the one that holds the position `from`. */
   *chunks(from = 0): Generator<KeyChunk> {
-    for (let position = from; position < POSITIONS; ) {
+    for (let position = from; position < POSITIONS;) {
       const chunk = this.#chunkOf(position | 0);
       yield chunk;
       position = endOf(chunk, position);
@@ -189,7 +190,7 @@ export class KeyTable {
 
   #sweepChunk({ from, to }: PositionRange, timeMs: number): void {
     let earliest = Infinity;
-    for (let slot = 0; slot < this.#chunk.slotCount; ) {
+    for (let slot = 0; slot < this.#chunk.slotCount;) {
       const at = this.#chunk.recordAt(slot);
       const expiresAt = at === NO_RECORD ? NEVER : expiryOf(this.found, at);
       const position = this.#chunk.hashAt(slot) >>> 0;

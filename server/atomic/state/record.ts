@@ -15,6 +15,8 @@ export const KEY_AT = 3;
 export const NEVER = 0;
 /** Words of an int64, which is the length of an ID and of a counter's value. */
 export const INT64_WORDS = 2;
+/** Words of the record of a counter whose key is an ID. */
+export const ID_RECORD_WORDS = KEY_AT + 2 * INT64_WORDS;
 
 const NAME_LENGTH_BITS = 10;
 const NAME_LENGTH_MASK = (1 << NAME_LENGTH_BITS) - 1;

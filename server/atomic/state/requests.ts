@@ -26,8 +26,10 @@ import type { WriteBatch } from './write-batch.ts';
 const FINGERPRINT_WORDS = 2;
 const RESULT_WORDS = 5;
 
-/** A full table sweeps the positions of at most about 2^8 records around a new ID. */
-const SWEEP_RECORDS_BITS = 8;
+// A full table sweeps slices of at most about 2^8 records until a new ID fits. The number of slices
+// is limited, so that a rejection stays cheap when nothing has expired.
+const SLICE_RECORDS_BITS = 8;
+const SLICES_MAX = 16;
 
 type Environment = { readonly timeMs: number; readonly settings: Settings | undefined };
 
@@ -66,8 +68,7 @@ export class Requests {
       return false;
     }
     table.remove();
-    if (!this.#fits()) this.#sweepNear(table.position);
-    if (this.#fits()) return true;
+    if (this.#fits() || this.#makeRoom(table.position)) return true;
     results.reject(at, count, REQUEST_TABLE_FULL);
     return false;
   }
@@ -140,11 +141,18 @@ export class Requests {
     return bytes <= (this.#environment.settings?.requestBytesMax ?? 0);
   }
 
-  /** Reclaims expired IDs without waiting for a tick. The range depends only on the state. */
-  #sweepNear(position: number): void {
-    const prefixBits = Math.max(0, 32 - Math.clz32(this.table.size) - SWEEP_RECORDS_BITS);
+  /**
+   * Reclaims expired IDs from `position` on without waiting for a tick, and returns true once the
+   * current record fits. The slices depend only on the replicated state.
+   */
+  #makeRoom(position: number): boolean {
+    const prefixBits = Math.max(0, 32 - Math.clz32(this.table.size) - SLICE_RECORDS_BITS);
     const width = POSITIONS / 2 ** prefixBits;
-    const from = position - (position % width);
-    this.table.sweep({ from, to: from + width }, this.#environment.timeMs);
+    for (let slice = 0; slice < SLICES_MAX; slice++) {
+      const from = (position - (position % width) + slice * width) % POSITIONS;
+      this.table.sweep({ from, to: from + width }, this.#environment.timeMs);
+      if (this.#fits()) return true;
+    }
+    return false;
   }
 }
