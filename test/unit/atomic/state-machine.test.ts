@@ -4,6 +4,7 @@ import { encodeBatch, encodeRegisterSession } from '../../../server/atomic/state
 import { Results } from '../../../server/atomic/state/results.ts';
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
+import { StateLog } from '../../support/state-log.ts';
 import { silentLogger } from '../../../server/raft/index.ts';
 import { OneEntry, applyData } from '../../support/atomic-node.ts';
 import { int64Values, writes, type Write } from '../../support/atomic-writes.ts';
@@ -155,6 +156,25 @@ describe('logAppliedTask', () => {
       'Handled operation cas on id=5 at log_index=3 success=0 old_value=9 new_value=9',
       'Handled operation exchange on id=-6 at log_index=3 success=1 old_value=0 new_value=4',
       'Handled operation get on id=5 at log_index=4 success=1 old_value=9 new_value=9',
+    ]);
+  });
+
+  it('logs names and the new operations, and omits a rejected batch', () => {
+    const lines: string[] = [];
+    const logger = { ...silentLogger, info: (line: string) => void lines.push(line) };
+    const log = new StateLog(new AtomicStateMachine({ logAppliedTask: true, logger })).configure();
+    log.write([
+      { type: 'add', key: 'a\nb', delta: 3n },
+      { type: 'add', key: 'a\nb', delta: 3n, max: 5n },
+      { type: 'delete', key: 'a\nb' },
+    ]);
+    log.write([{ type: 'get', key: 1n }], {
+      writeId: { sessionId: 9, sequence: 1, lowestPending: 1 },
+    });
+    expect(lines).toEqual([
+      'Handled operation add on name="a\\nb" at log_index=2 success=1 old_value=0 new_value=3',
+      'Handled operation add on name="a\\nb" at log_index=2 success=0 old_value=3 new_value=3',
+      'Handled operation delete on name="a\\nb" at log_index=2 success=1 old_value=3 new_value=0',
     ]);
   });
 });

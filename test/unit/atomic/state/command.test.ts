@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { Operation } from '../../../../proto/counters/operation.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
 import { decodeRows } from '../../../../proto/counters/row-reader.ts';
 import {
   CommandError,
@@ -8,7 +9,9 @@ import {
   encodeBatch,
   encodeCheckpoint,
   encodeRegisterSession,
+  encodeTick,
   encodeVerdict,
+  encodeWrites,
 } from '../../../../server/atomic/state/command.ts';
 import { AtomicResponse } from '../../../../proto/gen/example/atomic.ts';
 import { writes } from '../../../support/atomic-writes.ts';
@@ -71,6 +74,24 @@ describe('decodeCommand', () => {
       expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
     }
     expect(() => decodeCommand(Buffer.concat([data, bytes('00')]))).toThrow(CommandError);
+  });
+
+  it('rejects writes that are truncated or hold an invalid row', () => {
+    const writeId = { sessionId: 3, sequence: 2, lowestPending: 1 };
+    const rows = encodeRows([{ type: 'add', key: 'a', delta: 1n }]);
+    const data = encodeWrites(1, [{ rows, writeId, forwarderId: writeId, requestId: 'r' }]);
+    for (let end = 0; end < data.length; end++) {
+      expect(() => decodeCommand(data.subarray(0, end))).toThrow(CommandError);
+    }
+    expect(() => decodeCommand(data.with(-rows.bytes.length, 99))).toThrow(/kind 99 is unknown/);
+  });
+
+  it('does not encode an entry that no member could decode', () => {
+    const rows = encodeRows([{ type: 'get', key: 1n }]);
+    expect(() => encodeWrites(1, [{ rows, requestId: '' }])).toThrow(/1 to 64/);
+    expect(() => encodeWrites(1, [{ rows, requestId: 'é'.repeat(33) }])).toThrow(/1 to 64/);
+    expect(() => encodeTick(-1, { from: 0, to: 0 })).toThrow(RangeError);
+    expect(() => encodeTick(Number.NaN, { from: 0, to: 0 })).toThrow(RangeError);
   });
 
   it('round-trips encoded commands', () => {

@@ -1,0 +1,165 @@
+import { describe, expect, it } from '@jest/globals';
+import type { Operation } from '../../../../proto/counters/operation.ts';
+import {
+  DONE,
+  FORWARDER_UNKNOWN,
+  MEMORY_FULL,
+  REQUEST_ID_REUSED,
+  REQUEST_TABLE_FULL,
+  SESSION_UNKNOWN,
+} from '../../../../proto/counters/results.ts';
+import { encodeRows } from '../../../../proto/counters/row-writer.ts';
+import {
+  encodeCloseSession,
+  encodeRegisterForwarder,
+  encodeRegisterSession,
+  encodeWrites,
+} from '../../../../server/atomic/state/command.ts';
+import { SETTINGS, StateLog, increment, type BatchOptions } from '../../../support/state-log.ts';
+
+const LIMITS = { sessionsMax: 2, resultsMax: 100 };
+const ADD = [increment('a', 500)];
+
+const numbered = (sessionId: number, sequence = 1) => ({ sessionId, sequence, lowestPending: 1 });
+const statusOf = (log: StateLog, options: BatchOptions, operations = ADD) =>
+  log.write(operations, options)[0]?.status;
+
+describe.each<[string, (log: StateLog) => BatchOptions]>([
+  ['a request ID', () => ({ requestId: 'é'.repeat(32) })],
+  ['a session', (log) => ({ writeId: numbered(log.apply(encodeRegisterSession(LIMITS))) })],
+  ['a forwarder', (log) => ({ forwarderId: numbered(log.apply(encodeRegisterForwarder())) })],
+])('a retry with %s', (_, identify) => {
+  const operations: Operation[] = [...ADD, increment(7n), { type: 'delete', key: 'absent' }];
+
+  it.each([false, true])('gets the first results after a snapshot', async (transaction) => {
+    const log = new StateLog().configure();
+    const options = { ...identify(log), transaction };
+    const first = log.write(operations, options);
+    await log.restart();
+    log.nowMs = 100;
+    log.configure({ memoryBudgetBytes: 0, requestBytesMax: 0 });
+    expect(log.write(operations, options)).toEqual(first);
+    expect(log.state.counters.get('a')).toBe(1n);
+  });
+
+  it('gets the results of an entry for which no caller waited on this member', () => {
+    const [follower, leader] = [new StateLog().configure(), new StateLog().configure()];
+    const options = identify(follower);
+    identify(leader);
+    const other = {
+      rows: encodeRows([increment(1n), increment(2n), increment(3n), increment(7n)]),
+    };
+    follower.apply(encodeWrites(0, [other, { rows: encodeRows(operations), ...options }]));
+    leader.write([increment(7n)]);
+    expect(follower.write(operations, options)).toEqual(leader.write(operations, options));
+  });
+});
+
+describe('request IDs', () => {
+  it.each<[string, Operation[], boolean]>([
+    ['another delta', [{ type: 'add', key: 'a', delta: 2n, ttlMs: 500 }], false],
+    ['another TTL', [increment('a', 501)], false],
+    ['another key', [increment('b', 500)], false],
+    ['more operations', [...ADD, ...ADD], false],
+    ['a transaction', ADD, true],
+  ])('cannot be reused for %s', (_, operations, transaction) => {
+    const log = new StateLog().configure();
+    log.write(ADD, { requestId: 'r' });
+    const hash = log.state.hash();
+    expect(statusOf(log, { requestId: 'r', transaction }, operations)).toBe(REQUEST_ID_REUSED);
+    expect(log.state.hash()).toBe(hash);
+  });
+
+  it('are remembered for exactly the window', () => {
+    const log = new StateLog().configure();
+    const add = () => log.write([increment('a')], { requestId: 'r' })[0]?.value;
+    add();
+    log.nowMs = SETTINGS.requestWindowMs - 1;
+    expect(log.tick()).toBe(0);
+    expect(add()).toBe(1n);
+    log.nowMs++;
+    expect(add()).toBe(2n);
+    log.nowMs += SETTINGS.requestWindowMs;
+    expect(log.tick()).toBe(1);
+    expect(log.state.usage()).toMatchObject({ requestIds: 0, requestBytes: 0 });
+  });
+
+  it('are rejected by a full table, which accepts new ones after the window without a tick', () => {
+    const log = new StateLog().configure({ requestBytesMax: 300_000 });
+    const send = (id: number) => statusOf(log, { requestId: String(1e6 + id) }, [increment('a')]);
+    let accepted = 0;
+    while (send(accepted) === DONE) accepted++;
+    expect(send(accepted)).toBe(REQUEST_TABLE_FULL);
+    expect(send(0)).toBe(DONE);
+    expect(log.state.counters.get('a')).toBe(BigInt(accepted));
+    log.nowMs = SETTINGS.requestWindowMs;
+    const statuses = Array.from({ length: accepted >> 1 }, (_, at) => send(accepted + at));
+    expect(new Set(statuses)).toEqual(new Set([DONE]));
+  });
+
+  it.each<[string, Operation[], boolean, number]>([
+    ['changed nothing', [increment('new')], false, DONE],
+    ['was rolled back', [increment('old'), increment('new')], true, DONE],
+    ['changed another key', [increment('old'), increment('new')], false, MEMORY_FULL],
+  ])('after a full memory: a batch that %s', (_, operations, transaction, retried) => {
+    const log = new StateLog().configure();
+    log.write([increment('old')]);
+    const send = () => log.write(operations, { requestId: 'r', transaction }).at(-1)?.status;
+    log.configure({ memoryBudgetBytes: 0 });
+    expect(send()).toBe(MEMORY_FULL);
+    log.configure();
+    expect(send()).toBe(retried);
+  });
+});
+
+describe('sessions', () => {
+  it("check a caller's own ID when it retries through another forwarder", () => {
+    const log = new StateLog().configure();
+    const writeId = numbered(log.apply(encodeRegisterSession(LIMITS)));
+    for (const options of [{ writeId }, { writeId }, { requestId: 'r' }, { requestId: 'r' }]) {
+      log.write(ADD, { ...options, forwarderId: numbered(log.apply(encodeRegisterForwarder())) });
+    }
+    expect(log.state.counters.get('a')).toBe(2n);
+  });
+
+  it('of a forwarder repeat the rejection of an inner check', async () => {
+    const log = new StateLog().configure({ requestBytesMax: 0 });
+    const options = { requestId: 'r', forwarderId: numbered(log.apply(encodeRegisterForwarder())) };
+    expect(statusOf(log, options)).toBe(REQUEST_TABLE_FULL);
+    await log.configure().restart();
+    expect(statusOf(log, options)).toBe(REQUEST_TABLE_FULL);
+  });
+
+  it('of forwarders are separate from those of clients', () => {
+    const log = new StateLog().configure();
+    const forwarder = log.apply(encodeRegisterForwarder());
+    for (let count = 0; count < 5; count++) log.apply(encodeRegisterSession(LIMITS));
+    const client = log.index;
+    log.apply(encodeCloseSession(forwarder));
+    expect(statusOf(log, { forwarderId: numbered(client) })).toBe(FORWARDER_UNKNOWN);
+    expect(statusOf(log, { writeId: numbered(forwarder) })).toBe(SESSION_UNKNOWN);
+    expect(log.write(ADD, { forwarderId: numbered(forwarder) })[0]?.value).toBe(1n);
+  });
+
+  it('that are closed do not evict live ones', () => {
+    const log = new StateLog().configure();
+    const live = log.apply(encodeRegisterSession(LIMITS));
+    for (let count = 0; count < 5; count++) {
+      const sessionId = log.apply(encodeRegisterSession(LIMITS));
+      log.write(ADD, { writeId: numbered(sessionId) });
+      log.apply(encodeCloseSession(sessionId));
+      expect(statusOf(log, { writeId: numbered(sessionId) })).toBe(SESSION_UNKNOWN);
+    }
+    expect(log.state.sessions.results).toBe(0);
+    expect(statusOf(log, { writeId: numbered(live) })).toBe(DONE);
+  });
+
+  it.each([1, 2])('never execute part of a transaction that overlaps number %i', (sequence) => {
+    const log = new StateLog().configure();
+    const sessionId = log.apply(encodeRegisterSession(LIMITS));
+    log.write(ADD, { writeId: numbered(sessionId, sequence) });
+    const options = { writeId: numbered(sessionId), transaction: true };
+    expect(statusOf(log, options, [...ADD, ...ADD])).toBe(SESSION_UNKNOWN);
+    expect(log.state.counters.get('a')).toBe(1n);
+  });
+});
