@@ -1,18 +1,23 @@
 import { expect, it } from '@jest/globals';
+import { DONE } from '../../proto/counters/results.ts';
 import { BlackBox } from './checkers/black-box.ts';
 import type { Seen } from './clients/client-record.ts';
 import type { CounterOperation } from './clients/counter-service.ts';
 
-const read: CounterOperation = { type: 'read', id: 1n, consistency: 'linearizable' };
+const read: CounterOperation = {
+  type: 'read',
+  operations: [{ type: 'get', key: 1n }],
+  consistency: 'linearizable',
+};
 const exchange = (value: bigint): CounterOperation => ({
   type: 'write',
-  write: { type: 'exchange', id: 1n, value },
+  operations: [{ type: 'exchange', key: 1n, value }],
+  transaction: false,
 });
-const written = (oldValue: bigint): Seen => ({
-  type: 'written',
-  result: { exchanged: true, oldValue },
+const found = (value: bigint): Seen => ({
+  type: 'results',
+  results: [{ status: DONE, value, exists: value !== 0n, ttlMs: undefined }],
 });
-const readResult = (value: bigint): Seen => ({ type: 'read', value });
 
 /** Records the operations in sequence, each from a different client. */
 function boxOf(operations: readonly (readonly [CounterOperation, Seen])[]): BlackBox {
@@ -26,12 +31,12 @@ function boxOf(operations: readonly (readonly [CounterOperation, Seen])[]): Blac
 
 it('accepts a linearizable history that includes a write with an unknown outcome', () => {
   const box = boxOf([
-    [exchange(5n), written(0n)],
+    [exchange(5n), found(0n)],
     [exchange(6n), { type: 'unknown' }],
-    [read, readResult(5n)],
-    [read, readResult(6n)],
+    [read, found(5n)],
+    [read, found(6n)],
     [exchange(7n), { type: 'rejected' }],
-    [read, readResult(6n)],
+    [read, found(6n)],
   ]);
   expect(() => {
     box.check();
@@ -42,22 +47,22 @@ it.each<[string, readonly (readonly [CounterOperation, Seen])[]]>([
   [
     'a stale read',
     [
-      [exchange(5n), written(0n)],
-      [read, readResult(0n)],
+      [exchange(5n), found(0n)],
+      [read, found(0n)],
     ],
   ],
   [
     'a rejected write that took effect',
     [
       [exchange(5n), { type: 'rejected' }],
-      [read, readResult(5n)],
+      [read, found(5n)],
     ],
   ],
   [
     'two writes that replaced the same value',
     [
-      [exchange(5n), written(0n)],
-      [exchange(6n), written(0n)],
+      [exchange(5n), found(0n)],
+      [exchange(6n), found(0n)],
     ],
   ],
 ])('rejects %s', (_, operations) => {

@@ -11,6 +11,10 @@ const FAST = [
   'serves reads before an entry of its own term is committed',
   'does not check its log records',
   'keeps 64-bit values in JavaScript numbers',
+  'applies a forwarded write twice',
+  'expires keys by its local clock',
+  'applies half of a transaction',
+  'omits request IDs from its snapshots',
   'uses the voters of a reset before its lineage is durable',
 ];
 

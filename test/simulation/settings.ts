@@ -65,6 +65,17 @@ export type Settings = {
   readonly sessionsMax: number;
   /** Whether a server's election timeout changes on each restart. */
   readonly otherTimeouts: boolean;
+  /** The share of calls that use names, adds, expiry, transactions or list. */
+  readonly namedShare: number;
+  /** The share of the run after which servers begin to be upgraded from format version 1. */
+  readonly upgradeAfter: number | undefined;
+  readonly memoryBudgetBytes: number;
+  readonly requestWindowMs: number;
+  readonly requestBytesMax: number;
+  /** Maximum number of sessions of members that forward writes. */
+  readonly forwardersMax: number;
+  /** Maximum number of operations whose results the group stores for one such member. */
+  readonly forwardWindowMax: number;
 };
 
 const SERVER_COUNTS = [1, 3, 3, 3, 3, 3, 5, 5] as const;
@@ -74,6 +85,10 @@ const SNAPSHOT_LOG_BYTES = [400, 2_000, 20_000] as const;
 const APPEND_BYTES = [64, 1_024, 65_536] as const;
 
 const TURNS_MS = [0, 10, 50] as const;
+
+const AMPLE_BYTES = 1 << 24;
+/** A request window that is longer than any client retries or any message is delayed. */
+export const LONG_WINDOW_MS = 120_000;
 
 /** Draws the settings for a seed. Each fault kind is enabled in about half of the seeds. */
 export function drawSettings(seed: number): Settings {
@@ -145,6 +160,22 @@ export function drawSteadySettings(seed: number): Settings {
     latencyMs: random.between(0.2, 5),
     syncMs: random.between(0.1, 3),
     turnMs: new SimulationRandom(seed, 'turns').pick(TURNS_MS) ?? 0,
+    ...drawCounterSettings(new SimulationRandom(seed, 'counters')),
+  };
+}
+
+function drawCounterSettings(random: SimulationRandom) {
+  const requestWindowMs = random.pick([500, 4_000, LONG_WINDOW_MS]) ?? LONG_WINDOW_MS;
+  // A small table with a long window would reject writes for the rest of the run.
+  const isTableSmall = requestWindowMs < LONG_WINDOW_MS && random.chance(0.5);
+  return {
+    namedShare: random.pick([0.2, 0.5, 0.9]) ?? 0.5,
+    upgradeAfter: random.chance(0.3) ? random.between(0.05, 0.5) : undefined,
+    memoryBudgetBytes: random.chance(0.3) ? random.integer(400, 1_400) : AMPLE_BYTES,
+    requestWindowMs,
+    requestBytesMax: isTableSmall ? random.integer(500, 5_000) : AMPLE_BYTES,
+    forwardersMax: random.chance(0.15) ? 2 : 1_024,
+    forwardWindowMax: random.chance(0.2) ? 4 : 4_096,
   };
 }
 

@@ -19,7 +19,9 @@ import type { ProcessGate } from './runtime/process-gate.ts';
 import { SimulationRandom } from './random.ts';
 import { RecoveryScenario } from './recovery/scenario.ts';
 import { Scheduler } from './runtime/scheduler.ts';
-import { drawSettings, type FaultKind, type Settings } from './settings.ts';
+import { simulatedForwarding } from './runtime/forwarding.ts';
+import { RollingUpgrade } from './servers/rolling-upgrade.ts';
+import { LONG_WINDOW_MS, drawSettings, type FaultKind, type Settings } from './settings.ts';
 import { SimulatedClient } from './clients/simulated-client.ts';
 import { SimulatedClock } from './runtime/simulated-clock.ts';
 import { DISK_FAULT } from '../support/simulated-disk.ts';
@@ -73,7 +75,8 @@ const RESTART_AGAIN_MS = 1_000;
 /** Time limit for a healthy node to shut down. */
 const SHUTDOWN_MS_MAX = 5_000;
 /** The linearizability search is slow, so it runs only for multiples of this seed. */
-const BLACK_BOX_EVERY = 50;
+const BLACK_BOX_EVERY = 5;
+const RETRIES = ['none', 'session', 'requestId'] as const;
 
 /** Runs one seed to completion. Returns a violation in the result instead of rejecting. */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
@@ -97,6 +100,7 @@ class Simulation {
   readonly #initialVoters: ReadonlySet<PeerId>;
   readonly #operator: SimulatedOperator;
   readonly #recovery: RecoveryScenario | undefined;
+  readonly #upgrade: RollingUpgrade;
   readonly #blackBox: BlackBox | undefined;
   readonly #faults = new Map<FaultKind, number>();
   readonly #processes = {
@@ -114,8 +118,7 @@ class Simulation {
     this.#options = options;
     this.#settings = { ...drawSettings(seed), ...options.settings };
     this.#random = new SimulationRandom(seed, 'processes');
-    const isChecked = seed % BLACK_BOX_EVERY === 0 && !this.#settings.recovery;
-    this.#blackBox = isChecked ? new BlackBox() : undefined;
+    this.#blackBox = blackBoxFor(this.#settings);
     this.#scheduler = new Scheduler(new SimulationRandom(seed, 'order'));
     this.#trace = new Trace(() => this.#scheduler.now(), options.readable ?? false);
     const { latencyMs, servers, spares } = this.#settings;
@@ -134,6 +137,7 @@ class Simulation {
     this.#lineages = new Lineages({
       initialVoters: this.#initialVoters,
       verifier: this.#verifier,
+      realTime: { now: () => this.#scheduler.now(), clockRateError: this.#settings.clockRateError },
       durableStateOf: (observer, peer, incarnation) =>
         this.#serverOf(peer)?.tracker.durableIn(observer, incarnation),
     });
@@ -150,6 +154,7 @@ class Simulation {
     this.#serversByPeer = new Map(this.#servers.map((server) => [server.peer, server]));
     this.#clients = this.#newClients();
     this.#operator = this.#newOperator();
+    this.#upgrade = this.#newUpgrade();
     this.#recovery = this.#settings.recovery ? this.#newRecovery() : undefined;
   }
 
@@ -197,6 +202,21 @@ class Simulation {
       ...this.#processes,
     };
     return new SimulatedOperator(deps, new SimulationRandom(this.#settings.seed, 'operator'));
+  }
+
+  #newUpgrade(): RollingUpgrade {
+    return new RollingUpgrade({
+      settings: this.#settings,
+      scheduler: this.#scheduler,
+      servers: this.#servers,
+      runMs: this.#options.forMs ?? RUN_MS,
+      restart: (server) => {
+        if (server.gate() === undefined) return;
+        this.#trace.event(server.peer, () => 'is upgraded');
+        this.#processes.stop(server);
+        this.#restartAfter(server, RESTART_AGAIN_MS);
+      },
+    });
   }
 
   #newRecovery(): RecoveryScenario {
@@ -252,7 +272,9 @@ class Simulation {
         leaseReads: leaderLease,
         memberReads,
         hugeValues,
-        exactlyOnce: number % 2 === 1,
+        namedShare: this.#settings.namedShare,
+        retries: RETRIES[number % RETRIES.length] ?? 'none',
+        anyMember: (seed + number) % 2 === 1,
       };
       const own = new SimulationRandom(seed, `client ${number}`);
       return new SimulatedClient(deps, profile, own);
@@ -263,11 +285,22 @@ class Simulation {
     const error = this.#settings.clockRateError;
     const rate = 1 + this.#random.between(-error, error);
     const startMs = this.#random.between(1_000, 1_000_000);
+    const clock = new SimulatedClock(this.#scheduler, gate, { rate, startMs });
+    const forwarding = simulatedForwarding({
+      peer: server.peer,
+      gate,
+      clock,
+      network: this.#network,
+      random: this.#random,
+      targetAt: (peer) => this.#serverOf(peer)?.node()?.forwardingTarget,
+    });
     return startCounterNode({
       server,
       verifier: this.#verifier,
       settings: this.#settings,
-      clock: new SimulatedClock(this.#scheduler, gate, { rate, startMs }),
+      clock,
+      forwarding,
+      isOld: this.#upgrade.isOld(server),
       transport: this.#network.attach(server.peer, gate),
       initialVoters: this.#initialVoters,
       drawSeed: () => this.#random.bits(),
@@ -479,6 +512,13 @@ class Simulation {
       lines: [...this.#trace.lines(), ...(failure === undefined ? [] : [failure.stack ?? ''])],
     };
   }
+}
+
+/** A recovery may lose writes, and a retry after a short request window may repeat one. */
+function blackBoxFor(settings: Settings): BlackBox | undefined {
+  const { seed, recovery, requestWindowMs, clockRateError } = settings;
+  const isChecked = seed % BLACK_BOX_EVERY === 0 && !recovery && requestWindowMs >= LONG_WINDOW_MS;
+  return isChecked ? new BlackBox(clockRateError) : undefined;
 }
 
 function sum<T>(from: readonly T[], of: (one: T) => number): number {

@@ -1,5 +1,3 @@
-import { LogIndex } from '../../../proto/model/ids.ts';
-import type { CounterNode } from '../servers/counter-node.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { SimulatedServer } from '../servers/simulated-server.ts';
@@ -16,29 +14,26 @@ export function disagreement(
   if (observer !== lineages.newest()) return `${leader.peer} leads a superseded lineage`;
   const { voters, learners, outgoing } = observer.configurations.latest();
   if (outgoing !== undefined) return 'joint consensus has not ended';
+  if (!observer.counters.isActivated()) return 'format version 2 is not active';
   for (const peer of [...voters, ...learners]) {
     const member = servers.find((server) => server.peer === peer);
-    const problem = memberProblem(member, { observer, leader: leader.node() });
+    const problem = memberProblem(member, observer);
     if (problem !== undefined) return `${peer} ${problem}`;
   }
   return undefined;
 }
 
-/** Returns how a member differs from its leader, or undefined if it matches. */
+/** Returns how a member lags, if it does. `StateMachineSafety` compares the states. */
 function memberProblem(
   server: SimulatedServer | undefined,
-  {
-    observer,
-    leader,
-  }: { readonly observer: GroupObserver; readonly leader: CounterNode | undefined },
+  { committed, counters }: GroupObserver,
 ): string | undefined {
   const node = server?.node();
-  const last = observer.committed.lastIndex();
   if (node === undefined) return 'is not running';
   if (node.pending() > 0) return `has ${node.pending()} pending operations`;
+  // The leader of an idle group still writes ticks, so a member may always lag behind the latest.
+  let last = committed.lastIndex();
+  while (counters.isTick(last)) last--;
   const { knownAppliedIndex, state } = node.node.status();
-  if (knownAppliedIndex !== LogIndex(last)) {
-    return `(${state}) applied ${knownAppliedIndex} of ${last}`;
-  }
-  return node.machine.state.hash() === leader?.machine.state.hash() ? undefined : 'differs';
+  return knownAppliedIndex < last ? `(${state}) applied ${knownAppliedIndex} of ${last}` : undefined;
 }

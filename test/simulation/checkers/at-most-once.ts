@@ -1,20 +1,22 @@
-import { isWrittenOnce } from '../clients/written-values.ts';
-import type { Write } from './counter-history.ts';
+import { describe } from '../clients/write-identity.ts';
+import type { Execution } from '../model/service-model.ts';
 import { check } from './violation.ts';
 
-/** Checks that each write with a unique value takes effect at most once, even if it is retried. */
+/**
+ * Checks that each unique write takes effect at most once, even if a client or a member resends it.
+ * A write with a request ID may take effect again only after the request window.
+ */
 export class AtMostOnce {
-  readonly #writtenAt = new Map<bigint, number>();
+  readonly #earlier = new Map<string, Pick<Execution, 'index' | 'repeatableAtMs'>>();
 
-  /** Records that `write` is committed at `index`. */
-  committed(index: number, write: Write): void {
-    if (!isWrittenOnce(write)) return;
-    const before = this.#writtenAt.get(write.value);
+  /** Records the execution of a unique write. */
+  executed(identity: string, { index, write, timeMs, repeatableAtMs }: Execution): void {
+    const before = this.#earlier.get(identity);
     check(
-      before === undefined,
+      before === undefined || before.repeatableAtMs <= timeMs,
       'at most once',
-      () => `the write of ${write.value} is committed at ${String(before)} and again at ${index}`,
+      () => `${describe(write)} takes effect at ${String(before?.index)} and again at ${index}`,
     );
-    this.#writtenAt.set(write.value, index);
+    this.#earlier.set(identity, { index, repeatableAtMs });
   }
 }

@@ -1,143 +1,204 @@
+import { expiresAtOf, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
+import { canonicalKey, type Key } from '../../../proto/counters/operation.ts';
+import { DONE, type Result } from '../../../proto/counters/results.ts';
+import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
+import { describe, identityOf, isUnique, type Write } from '../clients/write-identity.ts';
+import { ServiceModel, type Execution } from '../model/service-model.ts';
+import { AtMostOnce } from './at-most-once.ts';
+import { GroupTime, type RealTime } from './group-time.ts';
 import { check } from './violation.ts';
 
-/** A write as the client issued it. */
-export type Write =
-  | { readonly type: 'exchange'; readonly id: bigint; readonly value: bigint }
-  | {
-      readonly type: 'compareExchange';
-      readonly id: bigint;
-      readonly expected: bigint;
-      readonly value: bigint;
-    };
+/** The commit indexes at the start and at the end of a call. */
+export type Span = { readonly calledAfter: number; readonly returnedAt: number };
 
-export type WriteResult = { readonly exchanged: boolean; readonly oldValue: bigint };
+/** The state of a key from the log index `from` on, at which the group time was `timeMs`. */
+type Version = { readonly from: number; readonly timeMs: number; readonly state: KeyState };
 
-/** A write that took effect. It is removed from the list once a client receives its result. */
-type Execution = { readonly index: number; readonly write: Write; readonly result: WriteResult };
+/** What is known about the unique writes, by identity. All lineages of a group share it. */
+type Attempts = {
+  readonly calledAtMs: Map<string, number>;
+  /** Reported to the client as definitely not applied. */
+  readonly rejected: Set<string>;
+  readonly executed: Set<string>;
+};
 
-type Version = { readonly from: number; readonly value: bigint };
-
-const RULE = 'linearizability';
+const NEVER_WRITTEN: Version = { from: 0, timeMs: 0, state: undefined };
 
 /**
- * A reference model of the counters, which replays the committed writes in order. Checks that each
- * response matches an operation of the model between its call and its return (Herlihy and Wing),
- * and that each write is acknowledged at most once. This is stricter than searching for any order
- * that explains the responses.
+ * Replays the committed log on a reference model. Checks that each response matches the model
+ * between its call and its return (Herlihy and Wing), and that each execution is acknowledged at
+ * most once. This is stricter than searching for any order that explains the responses.
  */
 export class CounterHistory {
-  readonly #versions = new Map<bigint, Version[]>();
-  /** Executed writes that have not been acknowledged to a client, by written value. */
-  readonly #unacknowledged = new Map<bigint, Execution[]>();
-  /** Values of writes that were reported to the client as definitely not applied. */
-  readonly #rejected: Set<bigint>;
-  readonly #written: Set<bigint>;
-  #lastIndex = 0;
+  readonly #model = new ServiceModel();
+  readonly #atMostOnce = new AtMostOnce();
+  readonly #time: GroupTime;
+  readonly #versions = new Map<Key, Version[]>();
+  /** Executions that have not been acknowledged to a client, by the identity of their write. */
+  readonly #unacknowledged = new Map<string, Execution[]>();
+  readonly #attempts: Attempts;
+  readonly #ticks = new Set<number>();
 
-  /** `before` is the model of the parent lineage. Writes rejected there must not commit here. */
-  constructor(before?: CounterHistory) {
-    this.#rejected = before === undefined ? new Set() : before.#rejected;
-    this.#written = before === undefined ? new Set() : before.#written;
+  /** `before` is the history of the parent lineage. Writes rejected there must not commit here. */
+  constructor(real: RealTime, before?: CounterHistory) {
+    this.#time = new GroupTime(real);
+    this.#attempts =
+      before === undefined
+        ? { calledAtMs: new Map(), rejected: new Set(), executed: new Set() }
+        : before.#attempts;
   }
 
-  /** Applies the next committed write. */
-  committed(index: number, write: Write): void {
-    check(index >= this.#lastIndex, RULE, () => `replayed ${index} after ${this.#lastIndex}`);
-    this.#lastIndex = index;
+  /** Whether the group has switched to format version 2. */
+  isActivated(): boolean {
+    return this.#model.isActivated();
+  }
+
+  /** Whether the entry at `index` only advances the group time. */
+  isTick(index: number): boolean {
+    return this.#ticks.has(index);
+  }
+
+  /** Applies the data of the next committed entry. */
+  committed(index: number, data: Uint8Array): void {
+    const { stampMs, isTick, executions } = this.#model.apply(index, data);
+    if (isTick) this.#ticks.add(index);
+    if (stampMs !== undefined) this.#time.stamped(index, stampMs);
+    for (const execution of executions) this.#executed(execution);
+    const { timeMs } = this.#model.keys;
+    for (const [key, state] of this.#model.keys.takeChanges()) {
+      append(this.#versions, key, { from: index, timeMs, state });
+    }
+  }
+
+  writeCalled(write: Write, nowMs: number): void {
+    if (isUnique(write)) this.#attempts.calledAtMs.set(identityOf(write), nowMs);
+  }
+
+  /** Records that a write was reported as definitely not applied. */
+  writeRejected(write: Write): void {
+    if (!isUnique(write)) return;
+    const identity = identityOf(write);
     check(
-      !this.#rejected.has(write.value),
+      !this.#attempts.executed.has(identity),
       'definite failures',
-      () =>
-        `the write of ${write.value} was rejected as not proposed, but is committed at ${index}`,
+      () => `${describe(write.operations)} was rejected as not proposed, but was already committed`,
     );
-    this.#written.add(write.value);
-    const oldValue = this.#valueNow(write.id);
-    const exchanged = write.type === 'exchange' || oldValue === write.expected;
-    const execution = { index, write, result: { exchanged, oldValue } };
-    const unacknowledged = this.#unacknowledged.get(write.value);
-    if (unacknowledged === undefined) this.#unacknowledged.set(write.value, [execution]);
-    else unacknowledged.push(execution);
-    if (!exchanged) return;
-    const versions = this.#versions.get(write.id);
-    if (versions === undefined) this.#versions.set(write.id, [{ from: index, value: write.value }]);
-    else versions.push({ from: index, value: write.value });
+    this.#attempts.rejected.add(identity);
   }
 
-  /** Records that the write of the unique `value` was reported as definitely not applied. */
-  writeRejected(value: bigint): void {
-    check(
-      !this.#written.has(value),
-      'definite failures',
-      () => `the write of ${value} was rejected as not proposed, but was already committed`,
-    );
-    this.#rejected.add(value);
-  }
-
-  /**
-   * Checks the `result` of a write that ran between the commit indexes `calledAfter` (exclusive)
-   * and `returnedAt`.
-   */
-  writeCompleted(
-    write: Write,
-    result: WriteResult,
-    { calledAfter, returnedAt }: { readonly calledAfter: number; readonly returnedAt: number },
-  ): void {
-    const unacknowledged = this.#unacknowledged.get(write.value) ?? [];
+  writeCompleted(write: Write, results: readonly Result[], span: Span): void {
+    const { calledAfter, returnedAt } = span;
+    const unacknowledged = this.#unacknowledged.get(identityOf(write)) ?? [];
     // Match the earliest execution, which leaves the most candidates for later responses.
     const at = unacknowledged.findIndex(
-      (one) =>
-        one.index > calledAfter &&
-        one.index <= returnedAt &&
-        sameWrite(one.write, write) &&
-        one.result.exchanged === result.exchanged &&
-        one.result.oldValue === result.oldValue,
+      ({ index, results: expected }) =>
+        index > calledAfter &&
+        index <= returnedAt &&
+        expected.length === results.length &&
+        expected.every((one, position) => isSameResult(one, results[position])),
     );
     check(
       at >= 0,
-      RULE,
+      'linearizability',
       () =>
-        `a response says that the write of ${write.value} to ${write.id} between ${calledAfter} ` +
-        `and ${returnedAt} found ${result.oldValue} (${result.exchanged ? '' : 'not '}exchanged); ` +
-        `committed are ${unacknowledged.map(executionText).join(', ') || 'none'}`,
+        `the response to ${describe(write)} between ${calledAfter} and ${returnedAt} is ` +
+        `${describe(results)}; the model has ` +
+        describe(unacknowledged.map((one) => ({ index: one.index, results: one.results }))),
     );
     unacknowledged.splice(at, 1);
   }
 
-  /**
-   * Checks a read of `value` that ran between the commit indexes `calledAfter` and `returnedAt`.
-   */
-  readCompleted(
-    id: bigint,
-    value: bigint,
-    span: { readonly calledAfter: number; readonly returnedAt: number },
-  ): void {
-    const { calledAfter, returnedAt } = span;
-    const versions = this.#versions.get(id) ?? [];
-    let until = Number.POSITIVE_INFINITY;
-    for (let i = versions.length - 1; i >= -1; i--) {
-      const version = versions[i] ?? { from: 0, value: 0n };
-      if (until <= calledAfter) break;
-      if (version.from <= returnedAt && version.value === value) return;
-      until = version.from;
-    }
+  readCompleted(key: Key, result: Result | undefined, span: Span): void {
+    const versions = this.#versionsIn(canonicalKey(key), span);
     check(
-      false,
+      result?.status === DONE && versions.some((version) => isVersion(version, result)),
       'read safety',
-      () => `a read of ${id} between ${calledAfter} and ${returnedAt} returned ${value}`,
+      () =>
+        `a read of ${key} between ${span.calledAfter} and ${span.returnedAt} returned ` +
+        `${describe(result ?? 'nothing')}; the model has ${describe(versions)}`,
     );
   }
 
-  #valueNow(id: bigint): bigint {
-    return this.#versions.get(id)?.at(-1)?.value ?? 0n;
+  /** Checks that a scan returned every key that existed throughout it, and no invented state. */
+  scanCompleted(prefix: string, counters: CounterPage['counters'], span: Span): void {
+    for (const { name, value, ttlMs } of counters) {
+      check(name.startsWith(prefix), 'list', () => `a scan of "${prefix}" returned ${name}`);
+      this.readCompleted(name, { status: DONE, exists: true, value, ttlMs }, span);
+    }
+    for (const key of this.#versions.keys()) {
+      const mustAppear =
+        `${key}`.startsWith(prefix) &&
+        this.#versionsIn(key, span).every(({ state }) => state !== undefined);
+      check(
+        !mustAppear || counters.some(({ name }) => name === `${key}`),
+        'list',
+        () => `a scan between ${span.calledAfter} and ${span.returnedAt} missed ${key}`,
+      );
+    }
+  }
+
+  /**
+   * Compares all keys of a state machine that has applied the entry at `index` with the model. This
+   * also covers writes whose response was lost, such as a transaction that was applied in part.
+   */
+  stateReached(index: number, read: (keys: readonly Key[]) => readonly Result[]): void {
+    const keys = [...this.#versions.keys()];
+    const results = keys.length === 0 ? [] : read(keys);
+    for (const [at, key] of keys.entries()) {
+      const [version = NEVER_WRITTEN] = this.#versionsIn(key, { calledAfter: index, returnedAt: index });
+      const result = results[at];
+      check(
+        result !== undefined && isVersion(version, result),
+        'reference model',
+        () => `after ${index}, ${key} is ${describe(result)}; the model has ${describe(version)}`,
+      );
+    }
+  }
+
+  #executed(execution: Execution): void {
+    const { write, index } = execution;
+    const identity = identityOf(write);
+    append(this.#unacknowledged, identity, execution);
+    if (!isUnique(write)) return;
+    const { calledAtMs, rejected, executed } = this.#attempts;
+    check(
+      !rejected.has(identity),
+      'definite failures',
+      () => `${describe(write)} was rejected as not proposed, but is committed at ${index}`,
+    );
+    executed.add(identity);
+    this.#atMostOnce.executed(identity, execution);
+    if (this.isActivated()) this.#time.wasCalledAt(calledAtMs.get(identity) ?? 0);
+  }
+
+  /** Returns the versions that `key` had during `span`, newest first. */
+  #versionsIn(key: Key, { calledAfter, returnedAt }: Span): readonly Version[] {
+    const versions = this.#versions.get(key) ?? [];
+    const found: Version[] = [];
+    for (let at = versions.length - 1; at >= -1; at--) {
+      const version = versions[at] ?? NEVER_WRITTEN;
+      if (version.from <= returnedAt) found.push(version);
+      if (version.from <= calledAfter) break;
+    }
+    return found;
   }
 }
 
-function sameWrite(a: Write, b: Write): boolean {
-  if (a.id !== b.id || a.value !== b.value) return false;
-  if (a.type === 'exchange') return b.type === 'exchange';
-  return b.type === 'compareExchange' && a.expected === b.expected;
+function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value): void {
+  const list = lists.get(name);
+  if (list === undefined) lists.set(name, [value]);
+  else list.push(value);
 }
 
-function executionText({ index, result }: Execution): string {
-  return `${index}: found ${result.oldValue}`;
+function isSameResult(expected: Result, found: Result | undefined): boolean {
+  const { status, value, exists, ttlMs } = expected;
+  return found?.status === status && found.value === value && found.exists === exists && found.ttlMs === ttlMs;
+}
+
+/** The remaining TTL depends on when the key was read, so only its limits are known. */
+function isVersion({ state, timeMs }: Version, { value, exists, ttlMs }: Result): boolean {
+  if (value !== valueOf(state) || exists !== (state !== undefined)) return false;
+  const remainingMaxMs = expiresAtOf(state) - timeMs;
+  if (ttlMs === undefined) return remainingMaxMs === Infinity;
+  return ttlMs > 0 && ttlMs <= remainingMaxMs && remainingMaxMs < Infinity;
 }

@@ -42,17 +42,19 @@ export class StateMachineSafety {
 
   /**
    * Compares the state hash of `server` after the data entry at `index` with that of other servers.
+   * Returns true if no server has reached this index before.
    */
-  stateReached(server: PeerId, index: number, hash: string): void {
+  stateReached(server: PeerId, index: number, hash: string): boolean {
     const known = this.#stateHashes.get(index);
     if (known === undefined) {
       this.#stateHashes.set(index, { hash, by: server });
-      return;
+      return true;
     }
     check(
       known.hash === hash,
       RULE,
       () => `after ${index} the state of ${server} is ${hash}, that of ${known.by} ${known.hash}`,
     );
+    return false;
   }
 }

@@ -1,17 +1,22 @@
-import type {
-  HistoryCall,
-  HistoryOperation,
-  HistoryResult,
+import {
+  callOf,
+  observedResult,
+  type HistoryCall,
+  type HistoryOperation,
+  type HistoryResult,
 } from '../../../client/testing/history.ts';
+import { canonicalKey } from '../../../proto/counters/operation.ts';
+import { CANCELLED, DONE, MEMORY_FULL, OVERFLOW } from '../../../proto/counters/results.ts';
 import type { CounterOperation, CounterResult } from './counter-service.ts';
+import { isMarker } from './write-identity.ts';
 
 /**
  * The outcome that a client observes. `rejected`: definitely not applied. `unknown`: may have been
  * applied, or may be applied later.
  */
-export type Seen = CounterResult | { readonly type: 'rejected' | 'unknown' };
+export type Seen = CounterResult | { readonly type: 'rejected' } | { readonly type: 'unknown' };
 
-/** One operation as a client observed it. The input of the black-box checker. */
+/** One call as a client observed it. The input of the black-box checker. */
 export type ClientRecord = {
   readonly client: number;
   readonly request: CounterOperation;
@@ -20,31 +25,32 @@ export type ClientRecord = {
   readonly outcome: Seen;
 };
 
-/** Converts a client record to the operation format of the linearizability checker. */
-export function operationOf(record: ClientRecord): HistoryOperation {
-  const { client, request, calledAtMs, returnedAtMs, outcome } = record;
-  const { key, call } = callOf(request);
-  const times = { invokedAt: calledAtMs, returnedAt: returnedAtMs };
-  return { process: client, key, call, ...times, result: resultOf(outcome) };
+/** Converts a record to the format of the linearizability checker. `number` must be unique. */
+export function operationsOf(record: ClientRecord, number: number): HistoryOperation[] {
+  const { client, request, calledAtMs, returnedAtMs } = record;
+  const transaction = isTransaction(request) ? number : undefined;
+  const shared = { process: client, invokedAt: calledAtMs, returnedAt: returnedAtMs, transaction };
+  return request.operations.flatMap((operation, at) => {
+    if (isMarker(operation)) return [];
+    const call = callOf(operation);
+    return { ...shared, key: canonicalKey(operation.key), call, result: resultOf(record, call, at) };
+  });
 }
 
-function callOf(request: CounterOperation): { readonly key: bigint; readonly call: HistoryCall } {
-  if (request.type === 'read') return { key: request.id, call: { kind: 'get' } };
-  const { write } = request;
-  const { id: key, value: newValue } = write;
-  if (write.type === 'exchange') return { key, call: { kind: 'exchange', newValue } };
-  return { key, call: { kind: 'compareExchange', expectedValue: write.expected, newValue } };
+function isTransaction(request: CounterOperation): boolean {
+  return request.type === 'write' && request.transaction;
 }
 
-function resultOf(outcome: Seen): HistoryResult {
-  switch (outcome.type) {
-    case 'written':
-      return { outcome: 'ok', ...outcome.result };
-    case 'read':
-      return { outcome: 'ok', oldValue: outcome.value, exchanged: true };
-    case 'rejected':
-      return { outcome: 'failed' };
-    case 'unknown':
-      return { outcome: 'ambiguous' };
-  }
+function resultOf({ request, outcome }: ClientRecord, call: HistoryCall, at: number): HistoryResult {
+  if (outcome.type === 'unknown') return { outcome: 'ambiguous' };
+  const results = outcome.type === 'rejected' ? [] : outcome.results;
+  const result = results[at];
+  // The client library reports these two statuses as errors.
+  const hasError = (isTransaction(request) ? results : results.slice(at, at + 1)).some(
+    ({ status }) => status === OVERFLOW || status === MEMORY_FULL,
+  );
+  if (result === undefined || hasError) return { outcome: 'failed' };
+  const { status, value, exists } = result;
+  const applied = status === DONE;
+  return observedResult(call, { applied, cancelled: status === CANCELLED, value, exists });
 }

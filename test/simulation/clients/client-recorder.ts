@@ -1,12 +1,13 @@
-import { callText } from '../../../client/testing/verdict.ts';
+import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
 import { ClientLineage } from '../checkers/client-lineage.ts';
-import { operationOf, type ClientRecord, type Seen } from './client-record.ts';
-import type { CounterOperation } from './counter-service.ts';
+import { type ClientRecord, type Seen } from './client-record.ts';
+import type { CounterOperation, CounterRequest } from './counter-service.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { Lineages } from '../observers/lineages.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Trace } from '../runtime/trace.ts';
-import { isWrittenOnce } from './written-values.ts';
+import type { Span } from '../checkers/counter-history.ts';
+import { describe } from './write-identity.ts';
 
 export type RecorderDependencies = {
   readonly scheduler: Scheduler;
@@ -33,6 +34,14 @@ export class ClientRecorder {
     this.#lineage = new ClientLineage(`client ${client}`);
   }
 
+  /** Records that a request is about to be sent for the first time. */
+  begin(request: CounterRequest): OperationStart {
+    const { scheduler, lineages } = this.#deps;
+    const calledAtMs = scheduler.now();
+    if (request.type === 'write') lineages.first.counters.writeCalled(request, calledAtMs);
+    return { calledAtMs, committed: lineages.committedIndexes() };
+  }
+
   /** Records the outcome of an operation. `observer` belongs to the lineage that responded. */
   ended(
     { request, calledAtMs, committed }: OperationStart & { readonly request: CounterOperation },
@@ -43,26 +52,37 @@ export class ClientRecorder {
     const client = this.#client;
     const record = { client, request, calledAtMs, returnedAtMs: scheduler.now(), outcome };
     this.#deps.record(record);
-    trace.event(`client ${client}`, () => callText(operationOf(record)));
+    trace.event(`client ${client}`, () => `${describe(request)}: ${describe(outcome)}`);
     lineages.verifier.verify(() => {
-      if (outcome.type === 'written' || outcome.type === 'read') this.#lineage.accepted(observer);
-      this.#verify(request, outcome, { observer, calledAfter: committed.get(observer) ?? 0 });
+      const { counters } = observer;
+      if (outcome.type === 'rejected' && request.type === 'write') counters.writeRejected(request);
+      if (outcome.type !== 'results') return;
+      this.#lineage.accepted(observer);
+      const span = spanOf({ committed }, observer);
+      if (request.type === 'write') {
+        counters.writeCompleted(request, outcome.results, span);
+        return;
+      }
+      for (const [at, { key }] of request.operations.entries()) {
+        counters.readCompleted(key, outcome.results[at], span);
+      }
     });
   }
 
-  #verify(
-    request: CounterOperation,
-    outcome: Seen,
-    { observer, calledAfter }: { readonly observer: GroupObserver; readonly calledAfter: number },
+  /** Checks a complete scan, all of whose pages came from the lineage of `observer`. */
+  scanned(
+    start: OperationStart & { readonly prefix: string },
+    counters: CounterPage['counters'],
+    observer: GroupObserver,
   ): void {
-    const { counters, committed } = observer;
-    const span = { calledAfter, returnedAt: committed.lastIndex() };
-    if (outcome.type === 'written' && request.type === 'write') {
-      counters.writeCompleted(request.write, outcome.result, span);
-    } else if (outcome.type === 'read' && request.type === 'read') {
-      counters.readCompleted(request.id, outcome.value, span);
-    } else if (outcome.type === 'rejected' && request.type === 'write') {
-      if (isWrittenOnce(request.write)) counters.writeRejected(request.write.value);
-    }
+    this.#deps.trace.event(`client ${this.#client}`, () => `scan: ${describe(counters)}`);
+    this.#deps.lineages.verifier.verify(() => {
+      this.#lineage.accepted(observer);
+      observer.counters.scanCompleted(start.prefix, counters, spanOf(start, observer));
+    });
   }
+}
+
+function spanOf({ committed }: Pick<OperationStart, 'committed'>, observer: GroupObserver): Span {
+  return { calledAfter: committed.get(observer) ?? 0, returnedAt: observer.committed.lastIndex() };
 }

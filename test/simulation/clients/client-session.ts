@@ -17,16 +17,17 @@ export class ClientSession {
     this.#numbers = undefined;
   }
 
-  isOpen(): boolean {
-    return this.#numbering !== undefined;
+  /** Returns the ID of the session if it is open. */
+  id(): number | undefined {
+    return this.#numbering?.sessionId;
   }
 
   /** Returns the ID for a new write and releases the previous one, which will not be retried. */
-  nextId(): WriteId | undefined {
+  nextId(operations: number): WriteId | undefined {
     const numbering = this.#numbering;
     if (numbering === undefined) return undefined;
     if (this.#numbers !== undefined) numbering.release(this.#numbers);
-    this.#numbers = numbering.take(1);
+    this.#numbers = numbering.take(operations);
     const { sessionId, firstSequence: sequence } = this.#numbers;
     return { sessionId, sequence, lowestPending: numbering.lowestPending };
   }

@@ -1,8 +1,15 @@
+import {
+  INT64_MAX,
+  NAME_BYTES_MAX,
+  canonicalKey,
+  type Key,
+  type Operation,
+} from '../../../proto/counters/operation.ts';
+import { DONE } from '../../../proto/counters/results.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
-import type { Write } from '../checkers/counter-history.ts';
-import type { CounterOperation, CounterResult } from './counter-service.ts';
+import type { CounterOperation, CounterResult, ListRequest } from './counter-service.ts';
 import type { SimulationRandom } from '../random.ts';
-import { FIRST_COUNTER_ID, uniqueValue } from './written-values.ts';
+import { uniqueValue } from './write-identity.ts';
 
 export type ClientProfile = {
   readonly number: number;
@@ -13,46 +20,109 @@ export type ClientProfile = {
   readonly memberReads: boolean;
   /** Whether the client writes values that need all 64 bits. */
   readonly hugeValues: boolean;
-  /** Whether the client numbers its writes and retries those with an unknown outcome. */
-  readonly exactlyOnce: boolean;
+  /** The share of calls that use names, adds, expiry, transactions or list. */
+  readonly namedShare: number;
+  /** What makes it safe for the client to retry a write with an unknown outcome. */
+  readonly retries: 'none' | 'session' | 'requestId';
+  /** Whether the client sends each call to a random member instead of the leader. */
+  readonly anyMember: boolean;
 };
 
-const COUNTERS = 2;
+/** Several clients may write the same value to these IDs, unlike to a register. */
+const COUNTERS = [100n, 101n] as const;
+/** Transactions connect these keys. `'101'` is also a counter, with data from format version 1. */
+const STOCK = ['stock/a', 'stock/é', '101'] as const;
+/** Short-lived keys of different sizes, which compete for a small memory budget. */
+const WINDOWS = ['w', 'window/1', 'window/2', '07', '-3', 'window/'.padEnd(NAME_BYTES_MAX, 'x')] as const;
+const PREFIXES = ['', '', 'stock/', 'w', '1'] as const;
+const TTLS_MS = [1, 40, 300, 2_000, 15_000] as const;
 
 /** Generates the random operations of one client. */
 export class ClientWorkload {
   readonly #profile: ClientProfile;
   readonly #random: SimulationRandom;
   #sequence = 0;
-  /**
-   * The last value that the client observed for each ID, used as the expected value of a
-   * compare-exchange.
-   */
-  readonly #seen = new Map<bigint, bigint>();
+  /** The last value that the client observed for each key, which it expects in comparisons. */
+  readonly #seen = new Map<Key, bigint>();
 
   constructor(profile: ClientProfile, random: SimulationRandom) {
     this.#profile = profile;
     this.#random = random;
   }
 
-  /**
-   * Draws the next operation and returns a function that builds its request. Register writes get a
-   * new value on each call.
-   */
-  draw(): () => CounterOperation {
-    const choice = this.#random.fraction();
-    const register = BigInt(this.#random.integer(1, this.#profile.registers));
-    if (choice < 0.3) return this.#readRequest(register);
-    if (choice < 0.5) return () => this.#writeRequest('exchange', register);
-    if (choice < 0.75) return () => this.#writeRequest('compareExchange', register);
-    const counter = BigInt(FIRST_COUNTER_ID + this.#random.integer(0, COUNTERS - 1));
-    if (choice < 0.8) return this.#readRequest(counter);
-    return () => this.#countRequest(counter);
+  /** Returns the first request of a scan, if the next call is to be one. */
+  drawScan(): ListRequest | undefined {
+    if (!this.#random.chance(this.#profile.namedShare / 25)) return undefined;
+    const pageSize = this.#pick([2, 5, 100]);
+    return { type: 'list', prefix: this.#pick(PREFIXES), position: 0, pageSize };
   }
 
-  #readRequest(id: bigint): () => CounterOperation {
+  /**
+   * Draws the next call and returns a function that builds its request. Except for the increments
+   * of `COUNTERS`, each request that it builds is unique.
+   */
+  draw(): () => CounterOperation {
+    return this.#random.chance(this.#profile.namedShare) ? this.#drawNamed() : this.#drawPlain();
+  }
+
+  /** Records the values that the keys have after a call. */
+  learn({ operations }: CounterOperation, { results }: CounterResult): void {
+    for (const [at, { status, value }] of results.entries()) {
+      const operation = operations[at];
+      if (operation === undefined) continue;
+      const stored = status === DONE ? storedBy(operation) : undefined;
+      this.#seen.set(canonicalKey(operation.key), stored ?? value);
+    }
+  }
+
+  /** Draws a call that format version 1 supports. */
+  #drawPlain(): () => CounterOperation {
+    const choice = this.#random.fraction();
+    const key = BigInt(this.#random.integer(1, this.#profile.registers));
+    if (choice < 0.3) return this.#read([key]);
+    if (choice < 0.5) return () => single({ type: 'exchange', key, value: this.#unique() });
+    if (choice < 0.75) return () => single(this.#compareExchange(key, this.#unique()));
+    const counter = this.#pick(COUNTERS);
+    if (choice < 0.8) return this.#read([counter]);
+    return () => single(this.#compareExchange(counter, this.#lastSeen(counter) + 1n));
+  }
+
+  #drawNamed(): () => CounterOperation {
+    const choice = this.#random.fraction();
+    const count = this.#random.integer(2, 4);
+    const anyKey = (): Key => this.#pick(this.#random.chance(0.5) ? STOCK : WINDOWS);
+    if (choice < 0.25) return this.#read(choice < 0.05 ? Array.from({ length: count }, anyKey) : [anyKey()]);
+    const transaction = choice >= 0.8;
+    const keys = Array.from({ length: choice < 0.7 ? 1 : count }, transaction ? () => this.#pick(STOCK) : anyKey);
+    const operations = keys.map((key) => this.#operationOn(key));
+    return () => {
+      const marker: Operation = { type: 'get', key: this.#unique() };
+      return { type: 'write', operations: [...operations, marker], transaction };
+    };
+  }
+
+  #operationOn(key: Key): Operation {
+    const ttlMs = this.#random.chance(0.4) ? this.#pick(TTLS_MS) : undefined;
+    const seen = this.#lastSeen(key);
+    return this.#pick<Operation>([
+      { type: 'add', key, delta: 1n, ttlMs },
+      { type: 'add', key, delta: 1n, ttlMs },
+      { type: 'add', key, delta: 2n, max: 6n, ttlMs },
+      { type: 'add', key, delta: -1n, min: 0n },
+      // The sum overflows if the value is positive, and exceeds the bound otherwise.
+      { type: 'add', key, delta: INT64_MAX, max: 0n },
+      { type: 'exchange', key, value: 3n, ttlMs, ifAbsent: this.#random.chance(0.7) },
+      this.#compareExchange(key, seen + 1n),
+      { type: 'delete', key, expectedValue: this.#random.chance(0.5) ? seen : undefined },
+      { type: 'expire', key, ttlMs },
+      { type: 'add', key, delta: 0n, ttlMs },
+    ]);
+  }
+
+  #read(keys: readonly Key[]): () => CounterOperation {
     const consistency = this.#consistency();
-    return () => ({ type: 'read', id, consistency });
+    const operations = keys.map((key): Operation => ({ type: 'get', key }));
+    return () => ({ type: 'read', operations, consistency });
   }
 
   #consistency(): ReadConsistency {
@@ -61,29 +131,29 @@ export class ClientWorkload {
     return memberReads && this.#random.chance(0.5) ? 'member' : 'linearizable';
   }
 
-  #writeRequest(type: Write['type'], id: bigint): CounterOperation {
+  #compareExchange(key: Key, newValue: bigint): Operation {
+    return { type: 'compareExchange', key, expectedValue: this.#lastSeen(key), newValue };
+  }
+
+  #lastSeen(key: Key): bigint {
+    return this.#seen.get(canonicalKey(key)) ?? 0n;
+  }
+
+  #unique(): bigint {
     const { number, hugeValues } = this.#profile;
-    const value = uniqueValue({ client: number, sequence: ++this.#sequence, huge: hugeValues });
-    const expected = this.#seen.get(id) ?? 0n;
-    const write: Write = type === 'exchange' ? { type, id, value } : { type, id, expected, value };
-    return { type: 'write', write };
+    return uniqueValue({ client: number, sequence: ++this.#sequence, huge: hugeValues });
   }
 
-  #countRequest(id: bigint): CounterOperation {
-    const expected = this.#seen.get(id) ?? 0n;
-    return {
-      type: 'write',
-      write: { type: 'compareExchange', id, expected, value: expected + 1n },
-    };
+  #pick<T>(from: readonly [T, ...T[]]): T {
+    return this.#random.pick(from) ?? from[0];
   }
+}
 
-  /** Records the current value of the counter or register after an operation. */
-  learn(request: CounterOperation, outcome: CounterResult): void {
-    if (outcome.type === 'read' && request.type === 'read') {
-      this.#seen.set(request.id, outcome.value);
-    } else if (outcome.type === 'written' && request.type === 'write') {
-      const { id, value } = request.write;
-      this.#seen.set(id, outcome.result.exchanged ? value : outcome.result.oldValue);
-    }
-  }
+function single(operation: Operation): CounterOperation {
+  return { type: 'write', operations: [operation], transaction: false };
+}
+
+function storedBy(operation: Operation): bigint | undefined {
+  if (operation.type === 'exchange') return operation.value;
+  return operation.type === 'compareExchange' ? operation.newValue : undefined;
 }

@@ -4,26 +4,40 @@ import { STOPPING, detailOf } from '../../../server/atomic/grpc/failure.ts';
 import type { WriteId } from '../../../server/atomic/state/write-id.ts';
 import type { ReadConsistency } from '../../../server/raft/core/event.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
-import type { Write, WriteResult } from '../checkers/counter-history.ts';
+import type { Operation } from '../../../proto/counters/operation.ts';
+import type { Result } from '../../../proto/counters/results.ts';
+import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
+import type { Write } from './write-identity.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { SimulationRandom } from '../random.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 
 /** A request from a client to a server. */
-export type CounterRequest = CounterOperation | { readonly type: 'registerSession' };
+export type CounterRequest =
+  | CounterOperation
+  | ListRequest
+  | { readonly type: 'registerSession' }
+  | { readonly type: 'closeSession'; readonly sessionId: number };
 
 export type CounterOperation =
-  | { readonly type: 'write'; readonly write: Write; readonly writeId?: WriteId | undefined }
-  | { readonly type: 'read'; readonly id: bigint; readonly consistency: ReadConsistency };
+  | (Write & { readonly type: 'write'; readonly writeId?: WriteId | undefined; readonly requestId?: string | undefined })
+  | { readonly type: 'read'; readonly operations: readonly Operation[]; readonly consistency: ReadConsistency };
 
-export type CounterResult =
-  | { readonly type: 'written'; readonly result: WriteResult }
-  | { readonly type: 'read'; readonly value: bigint };
+export type ListRequest = {
+  readonly type: 'list';
+  readonly prefix: string;
+  readonly position: number;
+  readonly pageSize: number;
+};
+
+export type CounterResult = { readonly type: 'results'; readonly results: readonly Result[] };
 
 /** A server's response. */
 export type CounterResponse =
   | CounterResult
   | { readonly type: 'registered'; readonly sessionId: number }
+  | { readonly type: 'closed' }
+  | { readonly type: 'page'; readonly page: CounterPage }
   | { readonly type: 'failed'; readonly detail: OutcomeDetail };
 
 /** The outcome of a call. `noResponse` means that the call timed out. */
@@ -36,6 +50,8 @@ export type Reply<Body = CounterResponse> = {
   readonly body: Body;
   /** The server's origin metadata. Absent if no server responded. */
   readonly server?: Metadata;
+  /** The leader that the server knows. */
+  readonly leader?: PeerId | undefined;
   /** The observer of the lineage that produced the response. */
   readonly observer?: GroupObserver;
 };

@@ -5,6 +5,7 @@ import { LineageGuard } from '../../../client/routing/lineage-guard.ts';
 import type { Attempt, decide, Decision, Failure } from '../../../client/routing/retry.ts';
 import { RouteTable } from '../../../client/routing/route-table.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
+import type { CounterPage } from '../../../server/atomic/service/counter-service.ts';
 import type { Seen } from './client-record.ts';
 import { ClientSession } from './client-session.ts';
 import {
@@ -13,7 +14,7 @@ import {
   type RecorderDependencies,
 } from './client-recorder.ts';
 import { ClientWorkload, type ClientProfile } from './client-workload.ts';
-import type { Call, CallOutcome, CounterRequest, CounterResponse } from './counter-service.ts';
+import type { Call, CallOutcome, CounterRequest, CounterResponse, ListRequest } from './counter-service.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { SimulationRandom } from '../random.ts';
 
@@ -31,12 +32,17 @@ type Retry = Extract<Decision, { readonly type: 'retry' }>;
 
 type Ended = Exclude<CounterResponse, { readonly type: 'failed' }> | Failed;
 
+type Response = { readonly ended: Ended; readonly observer: GroupObserver };
+
 type PendingRequest = OperationStart & { readonly request: CounterRequest };
 
 const GROUP = 'simulated';
 /** Time without a response after which the connection is considered lost. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const OPERATION_TIMEOUT_MS = 5_000;
+const CLOSE_SESSION_CHANCE = 0.01;
+/** The chance that a write has the request ID of the previous one, which had other operations. */
+const REUSE_ID_CHANCE = 0.03;
 
 /** The failure of a call whose connection was lost. */
 const CONNECTION_LOST = failureOfCall({
@@ -66,6 +72,7 @@ export class SimulatedClient {
   #awake = false;
   #completed = 0;
   #written = 0;
+  #requestIds = 0;
 
   constructor(deps: ClientDependencies, profile: ClientProfile, random: SimulationRandom) {
     this.#deps = deps;
@@ -148,10 +155,44 @@ export class SimulatedClient {
   }
 
   async #operate(): Promise<void> {
+    const sessionId = this.#session.id();
+    if (sessionId === undefined && this.#profile.retries === 'session') {
+      await this.#call(() => ({ type: 'registerSession' }));
+    } else if (sessionId !== undefined && this.#random.chance(CLOSE_SESSION_CHANCE)) {
+      const request: CounterRequest = { type: 'closeSession', sessionId };
+      // No retry, because after a reset the ID may belong to another client.
+      await this.#attempt(request, firstAttempt(request));
+      this.#session.close();
+    } else {
+      const scan = this.#workload.drawScan();
+      await (scan === undefined ? this.#call(this.#workload.draw()) : this.#scan(scan));
+    }
+  }
+
+  /** Reads all pages, each from a random member. Gives up at a failure or a change of lineage. */
+  async #scan(first: ListRequest): Promise<void> {
+    const start = { ...this.#recorder.begin(first), prefix: first.prefix };
+    const counters: CounterPage['counters'][number][] = [];
+    let source: GroupObserver | undefined;
+    for (let request = first; !this.#stopped; ) {
+      const page = request;
+      const { ended, observer } = await this.#call(() => page);
+      source ??= observer;
+      if (ended.type !== 'page' || observer !== source) return;
+      counters.push(...ended.page.counters);
+      const position = ended.page.nextPosition;
+      if (position === undefined) {
+        this.#recorder.scanned(start, counters, observer);
+        return;
+      }
+      request = { ...first, position };
+    }
+  }
+
+  /** Sends a request until it succeeds or may not be retried. Returns the last response. */
+  async #call(makeRequest: () => CounterRequest): Promise<Response> {
     const { scheduler } = this.#deps;
     const deadline = scheduler.now() + OPERATION_TIMEOUT_MS;
-    const wantsSession = this.#profile.exactlyOnce && !this.#session.isOpen();
-    const makeRequest = wantsSession ? registerSession : this.#workload.draw();
     let pending = this.#begin(makeRequest());
     let attempt = firstAttempt(pending.request);
     for (;;) {
@@ -160,7 +201,7 @@ export class SimulatedClient {
       const maybeDone = attempt.maybeDone || isOpen;
       const retry = this.#retryOf(pending.request, ended, deadline);
       if (retry === undefined || !maybeDone) this.#end(pending, seen(ended, maybeDone), observer);
-      if (retry === undefined) return;
+      if (retry === undefined) return { ended, observer };
       await scheduler.sleep(retry.afterMs);
       attempt = { ...attempt, failures: attempt.failures + 1, maybeDone };
       // Retry a possibly applied write unchanged. Otherwise use a new value, so that checkers can
@@ -169,20 +210,29 @@ export class SimulatedClient {
     }
   }
 
-  #begin(request: CounterRequest): PendingRequest {
-    const { scheduler, lineages } = this.#deps;
-    const isNumbered = request.type === 'write' && this.#profile.exactlyOnce;
-    return {
-      request: isNumbered ? { ...request, writeId: this.#session.nextId() } : request,
-      calledAtMs: scheduler.now(),
-      committed: lineages.committedIndexes(),
-    };
+  #begin(plain: CounterRequest): PendingRequest {
+    const request = this.#identified(plain);
+    return { request, ...this.#recorder.begin(request) };
+  }
+
+  /** Adds the ID that makes a write safe to retry, if the client uses one. */
+  #identified(request: CounterRequest): CounterRequest {
+    if (request.type !== 'write') return request;
+    switch (this.#profile.retries) {
+      case 'none':
+        return request;
+      case 'session':
+        return { ...request, writeId: this.#session.nextId(request.operations.length) };
+      case 'requestId':
+        if (!this.#random.chance(REUSE_ID_CHANCE)) this.#requestIds++;
+        return { ...request, requestId: `${this.#profile.number}-${this.#requestIds}` };
+    }
   }
 
   async #attempt(
     request: CounterRequest,
     attempt: Attempt,
-  ): Promise<{ readonly ended: Ended; readonly observer: GroupObserver }> {
+  ): Promise<Response> {
     const { call, lineages } = this.#deps;
     const target = this.#targetOf(request);
     const envelope = { request, caller: callMetadata(GROUP, this.#guard.seen) };
@@ -193,7 +243,8 @@ export class SimulatedClient {
     const body = mismatch === undefined ? reply.body : discardResult(reply.body);
     const ended = this.#classify(body, attempt);
     if (ended.type === 'failed') this.#updateRoute(ended);
-    else if (ended.type === 'registered') this.#session.open(ended.sessionId);
+    else if (reply.leader !== undefined) this.#routes.updateLeader(GROUP, reply.leader);
+    if (ended.type === 'registered') this.#session.open(ended.sessionId);
     return { ended, observer: reply.observer ?? lineages.first };
   }
 
@@ -211,17 +262,18 @@ export class SimulatedClient {
 
   #end(pending: PendingRequest, outcome: Seen, observer: GroupObserver): void {
     const { request } = pending;
-    if (request.type === 'registerSession') return;
+    if (request.type !== 'write' && request.type !== 'read') return;
     this.#recorder.ended({ ...pending, request }, outcome, observer);
-    if (outcome.type !== 'written' && outcome.type !== 'read') return;
+    if (outcome.type !== 'results') return;
     this.#completed++;
-    if (outcome.type === 'written') this.#written++;
+    if (request.type === 'write') this.#written++;
     this.#workload.learn(request, outcome);
   }
 
   #targetOf(request: CounterRequest): PeerId {
     const isMemberRead = request.type === 'read' && request.consistency === 'member';
-    const member = isMemberRead ? this.#random.pick(this.#routes.refreshPlan(GROUP)) : undefined;
+    const isAnyMember = this.#profile.anyMember || isMemberRead || request.type === 'list';
+    const member = isAnyMember ? this.#random.pick(this.#routes.refreshPlan(GROUP)) : undefined;
     return member ?? this.#leader();
   }
 
@@ -253,14 +305,13 @@ export class SimulatedClient {
   }
 }
 
-const registerSession = (): CounterRequest => ({ type: 'registerSession' });
-
 function firstAttempt(request: CounterRequest): Attempt {
-  const isNumbered =
-    request.type === 'registerSession' ||
-    (request.type === 'write' && request.writeId !== undefined);
-  const operation = isNumbered ? 'numberedWrite' : request.type;
-  return { operation, failures: 1, maybeDone: false };
+  const attempt = { failures: 1, maybeDone: false };
+  if (request.type === 'read' || request.type === 'list') return { ...attempt, operation: 'read' };
+  if (request.type !== 'write') return { ...attempt, operation: 'numberedWrite' };
+  const hasRequestId = request.requestId !== undefined;
+  const isNumbered = hasRequestId || request.writeId !== undefined;
+  return { ...attempt, operation: isNumbered ? 'numberedWrite' : 'write', hasRequestId };
 }
 
 function mayHaveHappened({ type }: CounterRequest, { failure }: Failed): boolean {
@@ -269,7 +320,7 @@ function mayHaveHappened({ type }: CounterRequest, { failure }: Failed): boolean
 
 /** Returns the outcome that the caller of an operation observes. */
 function seen(ended: Ended, maybeDone: boolean): Seen {
-  if (ended.type === 'written' || ended.type === 'read') return ended;
+  if (ended.type === 'results') return ended;
   const isUnknown =
     ended.type === 'failed' && ended.decision.type === 'giveUp'
       ? ended.decision.outcome === 'unknown'

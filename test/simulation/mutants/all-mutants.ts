@@ -1,5 +1,6 @@
 import { CLIENTS } from './clients.ts';
 import { COMMITS } from './commits.ts';
+import { COUNTERS } from './counters.ts';
 import { DISKS } from './disks.ts';
 import { ELECTIONS } from './elections.ts';
 import { FOLLOWER_LOGS } from './follower-logs.ts';
@@ -21,6 +22,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEADERSHIP,
   ...DISKS,
   ...CLIENTS,
+  ...COUNTERS,
   ...LINEAGES,
 ];
 

@@ -1,6 +1,9 @@
 import type { decide } from '../../../client/routing/retry.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import type { UnaryOperations } from '../../../server/atomic/grpc/unary.ts';
+import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
+import type { CounterService } from '../../../server/atomic/service/counter-service.ts';
+import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
+import type { Clock } from '../../../server/raft/node/clock.ts';
 import type { Lineage } from '../../../proto/model/ids.ts';
 import type { step } from '../../../server/raft/core/step.ts';
 import type { StateMachine } from '../../../server/raft/node/state-machine.ts';
@@ -17,11 +20,13 @@ export type Bug = {
   /** Wraps the file system for the lifetime of one process. */
   readonly disk?: (disk: FileSystem) => FileSystem;
   readonly storage?: (open: () => Promise<OpenStorage>, disk: FileSystem) => Promise<OpenStorage>;
-  readonly machine?: (machine: StateMachine<Proposal>) => StateMachine<Proposal>;
+  readonly machine?: (machine: AtomicStateMachine, clock: Clock) => StateMachine<Proposal>;
   /** Replaces the function that corrupts a disk. */
   readonly corrupt?: typeof flipSomeBit;
-  /** Wraps the operations that a server offers to clients. */
-  readonly operations?: (operations: UnaryOperations) => UnaryOperations;
+  /** Wraps the router, which receives the clients' calls. */
+  readonly service?: (service: CounterService) => CounterService;
+  /** Wraps the local service, which receives the routers' calls. */
+  readonly local?: (local: LocalService) => LocalService;
   /** Replaces the client's retry decision after a failed attempt. */
   readonly decide?: typeof decide;
 };

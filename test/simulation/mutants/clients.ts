@@ -1,5 +1,5 @@
 import { decide } from '../../../client/routing/retry.ts';
-import type { UnaryResult } from '../../../server/atomic/grpc/unary.ts';
+import type { ResultColumns } from '../../../proto/counters/results.ts';
 import { replaced } from './bug.ts';
 import type { Mutant } from './mutant.ts';
 
@@ -30,13 +30,14 @@ export const CLIENTS: readonly Mutant[] = [
   {
     name: 'keeps 64-bit values in JavaScript numbers',
     bug: {
-      operations: (operations) =>
-        replaced(operations, {
-          get: async (id, options) => rounded(await operations.get(id, options)),
-          exchange: async (id, value, options) =>
-            rounded(await operations.exchange(id, value, options)),
-          compareExchange: async (request, options) =>
-            rounded(await operations.compareExchange(request, options)),
+      service: (service) =>
+        replaced(service, {
+          write: (call) => {
+            const succeeded = (results: ResultColumns): void => {
+              call.succeeded(rounded(results));
+            };
+            service.write({ ...call, succeeded });
+          },
         }),
     },
     settings: { hugeValues: true },
@@ -44,16 +45,18 @@ export const CLIENTS: readonly Mutant[] = [
   {
     name: 'does not deduplicate numbered writes',
     bug: {
-      operations: (operations) =>
-        replaced(operations, {
-          exchange: (id, value, { deadline }) => operations.exchange(id, value, { deadline }),
-          compareExchange: (request, { deadline }) =>
-            operations.compareExchange(request, { deadline }),
+      service: (service) =>
+        replaced(service, {
+          write: (call) => {
+            service.write({ ...call, batch: { ...call.batch, writeId: undefined } });
+          },
         }),
     },
   },
 ];
 
-function rounded(result: UnaryResult): UnaryResult {
-  return result.ok ? { ...result, oldValue: BigInt(Number(result.oldValue)) } : result;
+function rounded(results: ResultColumns): ResultColumns {
+  const exact = new BigInt64Array(Uint8Array.from(results.values).buffer);
+  const values = new Uint8Array(exact.map((value) => BigInt(Number(value))).buffer);
+  return { ...results, values };
 }

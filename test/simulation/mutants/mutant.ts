@@ -17,6 +17,8 @@ export const MUTANT_SETTINGS: Partial<Settings> = {
   clients: 10,
   thinkMs: 100,
   registers: 1,
+  namedShare: 0.2,
+  upgradeAfter: undefined,
   leaderLease: false,
   clockDriftMaxMs: 0,
   clockRateError: 0.05,

@@ -63,7 +63,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
         replaced(machine, {
           onSnapshotLoad: (reader) => {
             // The mutant ignores the result of the load.
-            machine.onSnapshotLoad?.(reader).catch(() => undefined);
+            machine.onSnapshotLoad(reader).catch(() => undefined);
             return Promise.resolve();
           },
         }),

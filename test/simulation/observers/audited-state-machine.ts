@@ -13,8 +13,8 @@ type Audit = {
   readonly peer: PeerId;
   readonly tracker: DiskTracker;
   readonly verifier: Verifier;
-  /** Returns a hash of the state machine's entire state. */
-  readonly stateHash: () => string;
+  /** Checks the state after the data entry at `index`. */
+  readonly checkState: (index: number) => void;
   readonly onError: (error: NodeError) => void;
 };
 
@@ -31,9 +31,10 @@ export function auditedStateMachine<Context>(
   return {
     order,
     onApply: (iterator) => {
-      inner.onApply(auditedIterator(iterator, { ...audit, order }));
+      // Applying is asynchronous only for tables that are much larger than those simulated.
+      void inner.onApply(auditedIterator(iterator, { ...audit, order }));
       verify(() => {
-        tracker.observer.machines.stateReached(peer, order.appliedIndex(), audit.stateHash());
+        audit.checkState(order.appliedIndex());
       });
     },
     onSnapshotSave: async (writer) => {
@@ -45,9 +46,8 @@ export function auditedStateMachine<Context>(
       });
       await inner.onSnapshotLoad?.(reader);
       verify(() => {
-        const { committed, machines } = tracker.observer;
-        const index = committed.lastDataIndexUpTo(reader.meta.lastIncluded.index);
-        machines.stateReached(peer, index, audit.stateHash());
+        const { committed } = tracker.observer;
+        audit.checkState(committed.lastDataIndexUpTo(reader.meta.lastIncluded.index));
       });
     },
     onLeaderStart: (term) => {

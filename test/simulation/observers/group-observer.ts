@@ -6,13 +6,12 @@ import { peersText } from '../../../proto/model/peer-id.ts';
 import { LogIndex, type LogId, type PeerId } from '../../../proto/model/ids.ts';
 import type { RaftState } from '../../../server/raft/core/state.ts';
 import type { AddressedMessage } from '../../../server/raft/transport/transport.ts';
-import { AtMostOnce } from '../checkers/at-most-once.ts';
 import { CommittedLog, type Committer, type DiskLookup } from '../checkers/committed-log.ts';
 import { checkActiveConfiguration } from '../checkers/active-configuration.ts';
 import { ConfigurationRules } from '../checkers/configuration-rules.ts';
 import { CounterHistory } from '../checkers/counter-history.ts';
 import { ElectionSafety } from '../checkers/election-safety.ts';
-import { ExecutedWrites } from '../checkers/executed-writes.ts';
+import type { RealTime } from '../checkers/group-time.ts';
 import type { KeptLog } from '../checkers/kept-log.ts';
 import { checkTransfer, checkLease, checkMayLead } from '../checkers/leader-duties.ts';
 import { LogMatching } from '../checkers/log-matching.ts';
@@ -61,21 +60,20 @@ export class GroupObserver {
   readonly configurations: ConfigurationRules;
   readonly committed: CommittedLog;
   readonly machines: StateMachineSafety;
-  readonly #writes = new AtMostOnce();
   readonly #rounds = new ReadRounds();
   readonly #diskOf: DiskLookup;
-  readonly #executed = new ExecutedWrites();
   readonly #verifier: Verifier;
 
   constructor(options: {
     readonly beginning: LineageStart;
     readonly diskOf: DiskLookup;
     readonly verifier: Verifier;
+    readonly realTime: RealTime;
   }) {
     this.beginning = options.beginning;
     this.#diskOf = options.diskOf;
     this.#verifier = options.verifier;
-    this.counters = new CounterHistory(options.beginning.from?.counters);
+    this.counters = new CounterHistory(options.realTime, options.beginning.from?.counters);
     this.configurations = new ConfigurationRules(options.beginning);
     this.committed = new CommittedLog({
       written: this.logs,
@@ -190,11 +188,7 @@ export class GroupObserver {
   #entryCommitted(entry: LogEntry): void {
     this.beginning.kept?.committed(entry.id);
     this.configurations.committed(entry);
-    if (entry.kind !== 'data') return;
-    for (const write of this.#executed.at(entry.id.index, entry.data)) {
-      this.counters.committed(entry.id.index, write);
-      this.#writes.committed(entry.id.index, write);
-    }
+    if (entry.kind === 'data') this.counters.committed(entry.id.index, entry.data);
   }
 }
 

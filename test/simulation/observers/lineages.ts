@@ -1,5 +1,6 @@
 import type { Incarnation, Lineage, PeerId } from '../../../proto/model/ids.ts';
 import type { DurableState } from '../checkers/durable-state.ts';
+import type { RealTime } from '../checkers/group-time.ts';
 import type { KeptLog } from '../checkers/kept-log.ts';
 import { GroupObserver, type LineageStart } from './group-observer.ts';
 import type { Verifier } from '../checkers/verifier.ts';
@@ -23,12 +24,15 @@ export class Lineages {
   readonly #all = new Set<GroupObserver>();
   readonly #keptLogs = new Map<Lineage, KeptLog>();
   readonly #durableStateOf: DurableStateLookup;
+  readonly #realTime: RealTime;
 
   constructor(options: {
     readonly initialVoters: ReadonlySet<PeerId>;
     readonly durableStateOf: DurableStateLookup;
     readonly verifier: Verifier;
+    readonly realTime: RealTime;
   }) {
+    this.#realTime = options.realTime;
     this.verifier = options.verifier;
     this.#durableStateOf = options.durableStateOf;
     this.first = this.#createObserver({
@@ -77,6 +81,7 @@ export class Lineages {
     const observer: GroupObserver = new GroupObserver({
       beginning,
       verifier: this.verifier,
+      realTime: this.#realTime,
       diskOf: (peer, incarnation) => this.#durableStateOf(observer, peer, incarnation),
     });
     this.#all.add(observer);

@@ -1,8 +1,12 @@
-import { DEFAULT_SESSION_LIMITS } from '../../../server/atomic/limits.ts';
+import { resultAt, type Result } from '../../../proto/counters/results.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import type { Key } from '../../../proto/counters/operation.ts';
+import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
-import { detailOf, type Failure } from '../../../server/atomic/grpc/failure.ts';
-import { UnaryOperations, type UnaryResult } from '../../../server/atomic/grpc/unary.ts';
+import { FORMAT_VERSION_MAX } from '../../../server/atomic/service/activation.ts';
+import { check } from '../checkers/violation.ts';
+import type { ForwardingTarget } from '../runtime/forwarding.ts';
+import { CounterFront } from './counter-front.ts';
 import type { CreateFile } from '../../../server/atomic/snapshot/files.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { step } from '../../../server/raft/core/step.ts';
@@ -23,12 +27,7 @@ import { tamperedTransport, type Bug } from '../mutants/bug.ts';
 import { checkBounded } from '../checkers/bounded-resources.ts';
 import { checkOpen } from '../checkers/closed-disk.ts';
 import { checkNoLeaks } from '../checkers/no-leaks.ts';
-import type {
-  RequestEnvelope,
-  CounterOperation,
-  CounterResponse,
-  Reply,
-} from '../clients/counter-service.ts';
+import type { RequestEnvelope, Reply } from '../clients/counter-service.ts';
 import type { Verifier } from '../checkers/verifier.ts';
 import type { Settings } from '../settings.ts';
 import { checkErasedTail } from '../checkers/erased-tail.ts';
@@ -38,8 +37,7 @@ import type { SimulatedDisk } from '../../support/simulated-disk.ts';
 
 const GROUP = 'simulated';
 const DATA_PATH = '/data';
-/** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
-const REQUEST_TIMEOUT_MS = 2_000;
+const HASH_SEED_BYTES = 8;
 
 /** The dependencies and settings of a node. */
 export type CounterNodeParts = {
@@ -54,6 +52,9 @@ export type CounterNodeParts = {
   };
   readonly clock: SimulatedClock;
   readonly transport: Transport;
+  readonly forwarding: ForwardingTransport;
+  /** Whether the server supports only format version 1. */
+  readonly isOld: boolean;
   readonly verifier: Verifier;
   readonly settings: Settings;
   readonly initialVoters: ReadonlySet<PeerId>;
@@ -63,108 +64,63 @@ export type CounterNodeParts = {
   readonly onError: (error: NodeError) => void;
 };
 
-/** The parts of one server process: a Raft node, its counter state machine and the service. */
+type RunningParts = {
+  readonly node: Node<Proposal>;
+  readonly machine: AtomicStateMachine;
+  readonly front: CounterFront;
+  readonly identity: () => Identity;
+  readonly tracker: DiskTracker;
+  readonly verifier: Verifier;
+  readonly held: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock };
+};
+
+/** The parts of one server process: a Raft node with its counters, the service and the router. */
 export class CounterNode {
   readonly node: Node<Proposal>;
   readonly machine: AtomicStateMachine;
-  readonly #identity: () => Identity;
-  readonly #tracker: DiskTracker;
-  readonly #service: AtomicServiceCore;
-  readonly #operations: UnaryOperations;
-  readonly #verifier: Verifier;
-  readonly #held: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock };
+  readonly forwardingTarget: ForwardingTarget;
+  readonly #parts: RunningParts;
 
-  constructor(parts: {
-    readonly node: Node<Proposal>;
-    readonly machine: AtomicStateMachine;
-    readonly service: AtomicServiceCore;
-    readonly operations: UnaryOperations;
-    readonly identity: () => Identity;
-    readonly tracker: DiskTracker;
-    readonly verifier: Verifier;
-    readonly held: { readonly disk: SimulatedDisk; readonly clock: SimulatedClock };
-  }) {
-    this.node = parts.node;
+  constructor(parts: RunningParts) {
+    const { node, front, held } = parts;
+    this.node = node;
     this.machine = parts.machine;
-    this.#identity = parts.identity;
-    this.#tracker = parts.tracker;
-    this.#service = parts.service;
-    this.#operations = parts.operations;
-    this.#verifier = parts.verifier;
-    this.#held = parts.held;
+    this.forwardingTarget = { local: front.local, clock: held.clock, origin: () => node.origin() };
+    this.#parts = parts;
   }
 
   /** Shuts down gracefully and checks that no resources leak. */
   async shutDown(): Promise<void> {
-    this.#service.close();
-    // Let the service propose the requests that arrived in this event loop turn.
-    await new Promise<void>((resolve) => {
-      this.#service.clock.afterPendingInput(resolve);
-    });
-    await this.node.shutdown();
-    this.#verifier.verify(() => {
-      checkNoLeaks(this.node.peer, this.#held);
+    const { front, verifier, held } = this.#parts;
+    await front.shutDown(() => this.node.shutdown());
+    verifier.verify(() => {
+      checkNoLeaks(this.node.peer, held);
     });
   }
 
   /** Returns the incarnation of the node's disk. */
   disk(): string {
-    return this.#identity().incarnation;
+    return this.#parts.identity().incarnation;
   }
 
-  /** Returns the number of operations in flight. */
+  /** Returns the number of calls and operations in flight. */
   pending(): number {
-    return this.#service.operationsInFlight;
+    return this.#parts.front.pending();
   }
 
   /** Handles a request and calls `respond` when it completes or fails. */
   handle(envelope: RequestEnvelope, respond: (reply: Reply) => void): void {
-    void this.#execute(envelope).then((body) => {
-      if (body.type === 'written' || body.type === 'read') {
-        this.#verifier.tryVerify(() => {
-          checkOpen(this.#identity(), 'responds to a client');
+    const { front, verifier, identity, tracker } = this.#parts;
+    front.handle(envelope, (body) => {
+      if (body.type === 'results') {
+        verifier.tryVerify(() => {
+          checkOpen(identity(), 'responds to a client');
         });
       }
-      respond({ body, server: this.#service.origin.current(), observer: this.#tracker.observer });
+      const server = front.core.origin.current();
+      respond({ body, server, leader: this.node.leaderId(), observer: tracker.observer });
     });
   }
-
-  async #execute({ request, caller }: RequestEnvelope): Promise<CounterResponse> {
-    const isNumbered = request.type === 'write' && request.writeId !== undefined;
-    const rejection = this.#service.origin.checkCaller(caller, isNumbered);
-    if (rejection !== undefined) return failed(rejection);
-    if (request.type === 'registerSession') {
-      const registered = await new Promise<number | Failure>((resolve) => {
-        const deadline = this.#service.deadlineAfter(REQUEST_TIMEOUT_MS);
-        this.#service.registerSession({ deadline, succeeded: resolve, failed: resolve });
-      });
-      if (typeof registered !== 'number') return failed(registered);
-      return { type: 'registered', sessionId: registered };
-    }
-    const result = await this.#operate(request);
-    if (!result.ok) return failed(result.failure);
-    const { done: exchanged, oldValue } = result;
-    if (request.type === 'read') return { type: 'read', value: oldValue };
-    return { type: 'written', result: { exchanged, oldValue } };
-  }
-
-  #operate(request: CounterOperation): Promise<UnaryResult> {
-    const deadline = this.#service.deadlineAfter(REQUEST_TIMEOUT_MS);
-    if (request.type === 'read') {
-      const { id, consistency } = request;
-      return this.#operations.get(id, { deadline, consistency });
-    }
-    const { write, writeId } = request;
-    const { id, value } = write;
-    const options = { deadline, writeId };
-    if (write.type === 'exchange') return this.#operations.exchange(id, value, options);
-    const { expected: expectedValue } = write;
-    return this.#operations.compareExchange({ id, expectedValue, newValue: value }, options);
-  }
-}
-
-function failed(failure: Failure): CounterResponse {
-  return { type: 'failed', detail: detailOf(failure) };
 }
 
 /** Opens the server's disk and starts its node. */
@@ -184,12 +140,21 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
   const identity = (): Identity => storage.identity.current();
   const machine = new AtomicStateMachine({ clock, createFile: filesOn(disk) });
   const node = new Node<Proposal>(GROUP, peer);
-  const stateHash = (): string => machine.state.hash().toString(16);
-  const audit = { peer, tracker, verifier, stateHash, onError: parts.onError };
+  const formatVersionMax = parts.isOld ? 1 : FORMAT_VERSION_MAX;
+  const checkState = (index: number): void => {
+    const { state } = machine;
+    const { machines, counters } = tracker.observer;
+    const isReadable = state.formatVersion <= formatVersionMax;
+    check(isReadable, 'activation', () => `${peer} is not upgraded, but got format version 2`);
+    const isFirst = machines.stateReached(peer, index, state.hash().toString(16));
+    if (isFirst) counters.stateReached(index, (keys) => readKeys(machine, keys));
+  };
+  const audit = { peer, tracker, verifier, checkState, onError: parts.onError };
   const checkTruncation = (): void => checkErasedTail(server.disk, settings.faultKinds);
   await node.init({
     ...timingOf(settings, server.starts),
-    stateMachine: auditedStateMachine(bug.machine?.(machine) ?? machine, audit),
+    formatVersionMax,
+    stateMachine: auditedStateMachine(bug.machine?.(machine, clock) ?? machine, audit),
     storage: auditedStorage(storage, { peer, tracker, verifier, checkTruncation }),
     transport: transportOf(parts, () => identity().lineage),
     clock,
@@ -201,16 +166,23 @@ export async function startCounterNode(parts: CounterNodeParts): Promise<Counter
     newCopyId: () => `copy-${parts.drawSeed()}`,
     step: observedStep(parts),
   });
-  const service = new AtomicServiceCore({
+  const front = new CounterFront({
+    ...parts,
     node,
-    stateMachine: machine,
+    machine,
     clock: clock.withTurnsOf(settings.turnMs),
-    sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax: settings.sessionsMax },
+    hashSeed: Uint8Array.from({ length: HASH_SEED_BYTES }, parts.drawSeed),
   });
-  const plain = new UnaryOperations(service);
-  const operations = bug.operations?.(plain) ?? plain;
   const held = { disk: server.disk, clock };
-  return new CounterNode({ node, machine, service, operations, identity, tracker, verifier, held });
+  return new CounterNode({ node, machine, front, identity, tracker, verifier, held });
+}
+
+function readKeys({ state }: AtomicStateMachine, keys: readonly Key[]): readonly Result[] {
+  const { results } = state.read(
+    encodeRows(keys.map((key) => ({ type: 'get', key }))),
+    state.timeMs,
+  );
+  return keys.map((_, at) => resultAt(results, at));
 }
 
 function filesOn(disk: FileSystem): CreateFile {

@@ -1,0 +1,49 @@
+import { Buffer } from 'node:buffer';
+import type { Operation } from '../../../proto/counters/operation.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+
+/** The operations of one call that are applied together. */
+export type Write = { readonly operations: readonly Operation[]; readonly transaction: boolean };
+
+/**
+ * Puts values below the sign bit but above the range that a JavaScript number represents exactly.
+ */
+const HUGE_SHIFT = 56n;
+const SHIFT = 40n;
+const UNIQUE_MIN = 1n << SHIFT;
+
+/** Returns a value that identifies one write attempt of one client. */
+export function uniqueValue(author: {
+  readonly client: number;
+  readonly sequence: number;
+  readonly huge: boolean;
+}): bigint {
+  const shift = author.huge ? HUGE_SHIFT : SHIFT;
+  return (BigInt(author.client + 1) << shift) | BigInt(author.sequence);
+}
+
+/** Two adds look the same in the log, so clients mark such a write with a get of a unique ID. */
+export function isMarker({ type, key }: Operation): boolean {
+  return type === 'get' && typeof key === 'bigint' && key >= UNIQUE_MIN;
+}
+
+/** Returns whether no other write has the same identity. */
+export function isUnique({ operations }: Write): boolean {
+  return operations.some((operation) => {
+    if (operation.type === 'compareExchange') return operation.newValue >= UNIQUE_MIN;
+    if (operation.type === 'exchange') return operation.value >= UNIQUE_MIN;
+    return isMarker(operation);
+  });
+}
+
+/** Returns a text that is equal for a client's write and for the same write in the log. */
+export function identityOf({ operations, transaction }: Write): string {
+  const { bytes } = encodeRows(operations);
+  return `${transaction ? 'T' : 'B'}${Buffer.from(bytes).toString('latin1')}`;
+}
+
+/** Formats operations or results for a trace or a violation. */
+export function describe(value: unknown): string {
+  const text = JSON.stringify(value, (_, one: unknown) => (typeof one === 'bigint' ? `${one}` : one));
+  return text.replaceAll('"', '');
+}

@@ -1,0 +1,86 @@
+import { expiresAtOf, transition, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
+import { callOf } from '../../../client/testing/history.ts';
+import type { Key, Operation } from '../../../proto/counters/operation.ts';
+import { CANCELLED, DONE, MEMORY_FULL, NOT_APPLIED, OVERFLOW, type Result } from '../../../proto/counters/results.ts';
+import type { Write } from '../clients/write-identity.ts';
+import { keyBytes } from './logical-size.ts';
+
+/** The reference model of the keys: operations, transactions, expiry and the memory budget. */
+export class KeysModel {
+  timeMs = 0;
+  budgetBytes = Infinity;
+  /** Includes expired keys, which use memory until they are swept. */
+  #stored = new Map<Key, KeyState>();
+  /** The states that `takeChanges` has reported. */
+  readonly #reported = new Map<Key, KeyState>();
+
+  /** Executes a write. `hasChanged` is true if it stored or removed a key. */
+  execute({ operations, transaction }: Write): { results: Result[]; hasChanged: boolean } {
+    const before = new Map(this.#stored);
+    const results: Result[] = [];
+    let hasChanged = false;
+    for (const [at, operation] of operations.entries()) {
+      const found = this.#live(operation.key);
+      const result = this.#apply(operation);
+      if (transaction && result.status !== DONE) {
+        this.#stored = before;
+        const cancelled = operations.map(({ key }) => this.#resultOf(CANCELLED, this.#live(key)));
+        return { results: cancelled.with(at, result), hasChanged: false };
+      }
+      results.push(result);
+      hasChanged ||= found !== this.#live(operation.key);
+    }
+    return { results, hasChanged };
+  }
+
+  sweep(): void {
+    for (const key of this.#stored.keys()) {
+      if (this.#live(key) === undefined) this.#stored.delete(key);
+    }
+  }
+
+  /** Returns the keys that were written or have expired since the previous call. */
+  takeChanges(): (readonly [Key, KeyState])[] {
+    const keys = new Set([...this.#reported.keys(), ...this.#stored.keys()]);
+    const changes = [...keys]
+      .map((key) => [key, this.#live(key)] as const)
+      .filter(([key, state]) => state !== this.#reported.get(key));
+    for (const [key, state] of changes) this.#reported.set(key, state);
+    return changes;
+  }
+
+  #apply(operation: Operation): Result {
+    const { key, type } = operation;
+    const before = this.#live(key);
+    const next = transition(before, callOf(operation), (ttlMs) => this.timeMs + ttlMs);
+    if (next.type !== 'applied') {
+      return this.#resultOf(next.type === 'overflow' ? OVERFLOW : NOT_APPLIED, before);
+    }
+    const { after } = next;
+    if (after !== undefined) {
+      if (!this.#fits(key)) return this.#resultOf(MEMORY_FULL, before);
+      this.#stored.set(key, after);
+    } else if (before !== undefined) {
+      this.#stored.delete(key);
+    }
+    return this.#resultOf(DONE, type === 'add' || type === 'expire' ? after : before);
+  }
+
+  #fits(key: Key): boolean {
+    if (this.#stored.has(key)) return true;
+    let bytes = keyBytes(key);
+    for (const other of this.#stored.keys()) bytes += keyBytes(other);
+    return bytes <= this.budgetBytes;
+  }
+
+  #live(key: Key): KeyState {
+    const state = this.#stored.get(key);
+    return expiresAtOf(state) <= this.timeMs ? undefined : state;
+  }
+
+  #resultOf(status: number, state: KeyState): Result {
+    const remainingMs = expiresAtOf(state) - this.timeMs;
+    const ttlMs = remainingMs === Infinity ? undefined : remainingMs;
+    return { status, value: valueOf(state), exists: state !== undefined, ttlMs };
+  }
+}

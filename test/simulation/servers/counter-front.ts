@@ -1,0 +1,177 @@
+import { Buffer } from 'node:buffer';
+import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
+import { encodeRows } from '../../../proto/counters/row-writer.ts';
+import { Availability } from '../../../server/atomic/forwarding/availability.ts';
+import type { LocalService } from '../../../server/atomic/forwarding/routed-call.ts';
+import { ForwardingRouter } from '../../../server/atomic/forwarding/router.ts';
+import type { ForwardingTransport } from '../../../server/atomic/forwarding/transport.ts';
+import { detailOf, type Failure } from '../../../server/atomic/grpc/failure.ts';
+import { DEFAULT_FORWARDER_LIMITS, DEFAULT_SESSION_LIMITS } from '../../../server/atomic/limits.ts';
+import type { Proposal } from '../../../server/atomic/proposal.ts';
+import type { Call, CounterPage, CounterService } from '../../../server/atomic/service/counter-service.ts';
+import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
+import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
+import { encodeRegisterForwarder } from '../../../server/atomic/state/command.ts';
+import type { Clock } from '../../../server/raft/index.ts';
+import type { Node } from '../../../server/raft/node/node.ts';
+import { OpenCalls } from '../checkers/open-calls.ts';
+import type { Verifier } from '../checkers/verifier.ts';
+import type { CounterRequest, CounterResponse, RequestEnvelope } from '../clients/counter-service.ts';
+import { replaced, type Bug } from '../mutants/bug.ts';
+import type { Settings } from '../settings.ts';
+
+/** Shorter than the client's timeout, so that clients receive "outcome unknown" responses. */
+const REQUEST_TIMEOUT_MS = 2_000;
+/** The real server checks its availability at this interval. */
+const WATCH_INTERVAL_MS = 250;
+/** How long a server that is stopping waits for its own and for forwarded calls. */
+const DRAIN_MS_MAX = 200;
+const DRAIN_POLL_MS = 10;
+
+export type FrontParts = {
+  readonly node: Node<Proposal>;
+  readonly machine: AtomicStateMachine;
+  readonly clock: Clock;
+  readonly forwarding: ForwardingTransport;
+  readonly settings: Settings;
+  readonly hashSeed: Uint8Array;
+  /** Whether the server stands for a release that knows only format version 1. */
+  readonly isOld: boolean;
+  readonly verifier: Verifier;
+  readonly bug: Bug;
+};
+
+/** The layers of one server above its Raft node: the local service and the router. */
+export class CounterFront {
+  readonly core: AtomicServiceCore;
+  /** The local service as the routers see it. */
+  readonly local: LocalService;
+  readonly #availability: Availability;
+  readonly #router: ForwardingRouter;
+  readonly #service: CounterService;
+  readonly #calls: OpenCalls;
+  #cancelWatch: (() => void) | undefined;
+
+  constructor({ node, machine, clock, forwarding, settings, hashSeed, isOld, verifier, bug }: FrontParts) {
+    const { memoryBudgetBytes, requestWindowMs, requestBytesMax, sessionsMax } = settings;
+    this.core = new AtomicServiceCore({
+      node: withForwardersMax(node, settings.forwardersMax),
+      stateMachine: machine,
+      clock,
+      hashSeed,
+      sessionLimits: { ...DEFAULT_SESSION_LIMITS, sessionsMax },
+      settings: { memoryBudgetBytes, requestWindowMs, requestBytesMax },
+    });
+    const local = isOld ? replaced(this.core, { activation: () => 'blocked' }) : this.core;
+    this.local = bug.local?.(local) ?? local;
+    this.#availability = new Availability(node, clock);
+    this.#router = new ForwardingRouter({
+      node,
+      clock,
+      local: this.local,
+      transport: forwarding,
+      availability: this.#availability,
+      limits: { windowMax: settings.forwardWindowMax },
+    });
+    this.#service = bug.service?.(this.#router) ?? this.#router;
+    this.#calls = new OpenCalls(node.peer, verifier);
+    this.#watch();
+  }
+
+  /** Returns the number of calls and operations in flight. */
+  pending(): number {
+    return this.#calls.count() + this.#router.operationsInFlight + this.core.operationsInFlight;
+  }
+
+  /** Stops in the order of the real server, around `stopNode`. */
+  async shutDown(stopNode: () => Promise<void>): Promise<void> {
+    this.#cancelWatch?.();
+    this.core.close();
+    await this.#drain(this.core);
+    this.#availability.stop();
+    await stopNode();
+    await this.#drain(this.#router);
+    this.#router.close();
+    // The service may still have to reject the calls of this event loop turn.
+    await new Promise<void>((resolve) => {
+      this.core.clock.afterPendingInput(resolve);
+    });
+    await this.#drain(this.core);
+    this.#calls.checkNoneOpen();
+  }
+
+  /** Does the work of the gRPC adapter. */
+  handle({ request, caller }: RequestEnvelope, respond: (body: CounterResponse) => void): void {
+    const failed = (failure: Failure): void => {
+      respond({ type: 'failed', detail: detailOf(failure) });
+    };
+    const usesSession =
+      request.type === 'closeSession' || (request.type === 'write' && request.writeId !== undefined);
+    const rejection = this.core.origin.checkCaller(caller, usesSession);
+    if (rejection !== undefined) {
+      failed(rejection);
+      return;
+    }
+    const deadline = this.core.deadlineAfter(REQUEST_TIMEOUT_MS);
+    this.#submit(request, this.#calls.track({ deadline, succeeded: respond, failed }));
+  }
+
+  #submit(request: CounterRequest, reply: Call<CounterResponse>): void {
+    const callOf = <Value>(convert: (value: Value) => CounterResponse): Call<Value> => ({
+      ...reply,
+      succeeded: (value) => {
+        reply.succeeded(convert(value));
+      },
+    });
+    switch (request.type) {
+      case 'write': {
+        const { operations, transaction, writeId, requestId } = request;
+        const batch = { rows: encodeRows(operations), transaction, writeId, requestId };
+        this.#service.write({ ...callOf(resultsOf), batch });
+        return;
+      }
+      case 'read': {
+        const rows = encodeRows(request.operations);
+        this.#service.read({ ...callOf(resultsOf), rows, consistency: request.consistency });
+        return;
+      }
+      case 'list':
+        this.#service.list({ ...request, ...callOf((page: CounterPage) => ({ type: 'page', page })) });
+        return;
+      case 'registerSession':
+        this.#service.registerSession(callOf((sessionId) => ({ type: 'registered', sessionId })));
+        return;
+      case 'closeSession':
+        this.#service.closeSession({ ...request, ...callOf(() => ({ type: 'closed' })) });
+    }
+  }
+
+  async #drain(layer: { readonly operationsInFlight: number }): Promise<void> {
+    for (let waitedMs = 0; waitedMs < DRAIN_MS_MAX && layer.operationsInFlight > 0; waitedMs += DRAIN_POLL_MS) {
+      await new Promise<void>((resolve) => {
+        this.core.clock.after(DRAIN_POLL_MS, resolve);
+      });
+    }
+  }
+
+  #watch(): void {
+    this.#cancelWatch = this.core.clock.after(WATCH_INTERVAL_MS, () => {
+      this.#availability.update();
+      this.#watch();
+    });
+  }
+}
+
+function resultsOf(columns: ResultColumns): CounterResponse {
+  const results = Array.from(columns.statuses, (_, at) => resultAt(columns, at));
+  return { type: 'results', results };
+}
+
+/** Lowers the limit in the entries that register forwarders, for which the server has no option. */
+function withForwardersMax(node: Node<Proposal>, sessionsMax: number): Node<Proposal> {
+  const original = Buffer.from(encodeRegisterForwarder());
+  const data = encodeRegisterForwarder({ ...DEFAULT_FORWARDER_LIMITS, sessionsMax });
+  return replaced(node, {
+    apply: (task) => node.apply(original.equals(task.data) ? { ...task, data } : task),
+  });
+}
