@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { ATOMIC_SERVICE } from '../../server/atomic/grpc/definition.ts';
+import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import { RAFT_SERVICE } from '../../server/raft/transport/raft-service.ts';
 import { METHODS } from './methods.ts';
-import { framesTo, sessionRequests } from './sample-messages.ts';
+import { forwardRequests, framesTo, sessionRequests, unaryRequests } from './sample-messages.ts';
 import type { Ports, Recordings } from './target-server.ts';
 import { mutated, randomMessage } from './random-bytes.ts';
 
@@ -36,6 +37,7 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
   const { peer, grpc, http, health } = ports;
   const talk = mutated([...recordings.client, PREFACE]);
   const handshakes = mutated([recordings.clientHello]);
+  const unary = unaryRequests();
   return fc.oneof(
     on(grpc, fc.oneof(talk, frames, handshakes)),
     on(health, fc.oneof(talk, frames)),
@@ -43,6 +45,10 @@ export function attacks(ports: Ports, recordings: Recordings): fc.Arbitrary<Atta
     on(grpc, replays(recordings.peers)),
     { weight: 12, arbitrary: calls(grpc) },
     call(grpc, ATOMIC_SERVICE.session.path, mutated(sessionRequests())),
+    call(grpc, ATOMIC_SERVICE.add.path, mutated([unary.add])),
+    call(grpc, ATOMIC_SERVICE.transaction.path, mutated([unary.transaction])),
+    call(grpc, ATOMIC_SERVICE.list.path, mutated([unary.list])),
+    call(grpc, ForwardingServiceService.forward.path, mutated(forwardRequests())),
     call(grpc, RAFT_SERVICE.streamFrames.path, mutated(framesTo(peer))),
     fc.constantFrom(...HEALTH).chain((path) => call(health, path, randomMessage(['']))),
   );

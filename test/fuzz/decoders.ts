@@ -1,9 +1,16 @@
 import fc from 'fast-check';
+import assert from 'node:assert/strict';
+import { RowError, decodeRows, parseRows } from '../../proto/counters/row-reader.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { checkOperation } from '../../proto/counters/validation.ts';
+import { OPERATIONS, version2Entries, version2State } from './sample-operations.ts';
 import {
   CommandError,
   decodeCommand,
   encodeBatch,
+  encodeCloseSession,
   encodeRegisterSession,
+  encodeTick,
   encodeVerdict,
 } from '../../server/atomic/state/command.ts';
 import { LogIndex } from '../../proto/model/ids.ts';
@@ -34,6 +41,7 @@ export async function allDecoders(): Promise<readonly Decoder[]> {
     requests(),
     logRecords(),
     logCommands(),
+    rows(),
     configurations(),
     ...(await snapshotDecoders()),
     ...(await dataFolderDecoders()),
@@ -97,9 +105,32 @@ function logCommands(): Decoder {
       encodeBatch([columns, { ...columns, writeId: WRITE_ID }]),
       encodeRegisterSession({ sessionsMax: 4, resultsMax: 4 }),
       encodeVerdict(1, 2n),
+      ...version2Entries(),
+      encodeTick(9, { from: 0, to: 2 ** 32 }),
+      encodeCloseSession(2),
     ]),
-    decode: decodeCommand,
+    // An entry that decodes must not make the state machine throw or hang.
+    decode: (bytes) => {
+      const command = decodeCommand(bytes);
+      if (command.type === 'writes') version2State().applyWrites(command.batches, 5, undefined);
+      if (command.type === 'tick') version2State().sweep(command.sweep);
+    },
     rejection: CommandError,
+  };
+}
+
+/** Rows have one encoding, so the rows that are accepted must encode to the same bytes. */
+function rows(): Decoder {
+  const samples = [OPERATIONS, ...OPERATIONS.map((operation) => [operation])];
+  return {
+    name: 'rows of operations',
+    inputs: mutated(samples.map((operations) => encodeRows(operations).bytes)),
+    decode: (bytes) => {
+      const operations = decodeRows(parseRows(bytes));
+      assert.deepEqual(operations.map(checkOperation).filter(Boolean), []);
+      assert.deepEqual(asBuffer(encodeRows(operations).bytes), asBuffer(bytes));
+    },
+    rejection: RowError,
   };
 }
 

@@ -1,5 +1,12 @@
 import fc from 'fast-check';
-import { SessionRequest } from '../../proto/gen/atomic/v1/atomic.ts';
+import { ForwardRequest, ForwardedCall_Kind } from '../../proto/gen/atomic/v1/forwarding.ts';
+import { BATCHES } from './sample-operations.ts';
+import {
+  AddRequest,
+  ListRequest,
+  SessionRequest,
+  TransactionRequest,
+} from '../../proto/gen/atomic/v1/atomic.ts';
 import type { PeerId } from '../../proto/model/ids.ts';
 import { encodeFrame } from '../../server/raft/transport/codec/frame-encoder.ts';
 import { anyAddressed } from '../support/message-arbitraries.ts';
@@ -37,7 +44,42 @@ export function sessionRequests(): readonly Uint8Array[] {
       newValues: column,
     });
   });
-  return fc.sample(fc.array(batch, { minLength: 1, maxLength: 3 }), SAMPLES).map((batches) => {
+  const asRows = fc
+    .constantFrom(...BATCHES)
+    .map(({ rows, transaction = false, requestId = '' }) => {
+      return { operations: rows.bytes, transaction, requestId };
+    });
+  const several = fc.array(fc.oneof(batch, asRows), { minLength: 1, maxLength: 3 });
+  return fc.sample(several, SAMPLES).map((batches) => {
     return SessionRequest.encode(SessionRequest.fromPartial({ batches })).finish();
+  });
+}
+
+/** Returns a valid request for each of the unary methods that have the most fields. */
+export function unaryRequests(): Record<'add' | 'transaction' | 'list', Uint8Array> {
+  const add = { name: 'zähler', delta: 2n, min: -5n, max: 5n, ttl: { seconds: 1n, nanos: 5 } };
+  const requests = [
+    { $case: 'add', add },
+    { $case: 'exchange', exchange: { name: 'stock', value: 7n, ifAbsent: true } },
+    { $case: 'expire', expire: { name: 'stock', ttl: add.ttl } },
+    { $case: 'delete', delete: { name: 'zähler', expectedValue: 1n } },
+  ] as const;
+  const operations = requests.map((request) => ({ request }));
+  const list = { prefix: 'z', pageToken: '12345', pageSize: 3 };
+  return {
+    add: AddRequest.encode(AddRequest.fromPartial({ ...add, requestId: 'one' })).finish(),
+    transaction: TransactionRequest.encode(TransactionRequest.fromPartial({ operations })).finish(),
+    list: ListRequest.encode(ListRequest.fromPartial(list)).finish(),
+  };
+}
+
+/** Returns requests of a forwarding member, one with each kind of call. */
+export function forwardRequests(): readonly Uint8Array[] {
+  const kinds = Object.values(ForwardedCall_Kind).filter((kind) => typeof kind === 'number');
+  return kinds.map((kind) => {
+    const calls = BATCHES.map(({ rows, writeId, forwarderId }) => {
+      return { kind, operations: rows.bytes, writeId, forwarderId };
+    });
+    return ForwardRequest.encode(ForwardRequest.fromPartial({ group: GROUP, calls })).finish();
   });
 }

@@ -1,6 +1,7 @@
 import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
 import {
   BLOCK_HEADER_BYTES,
+  HEADER_BLOCK,
   encodeBlock,
   SnapshotFormatError,
 } from '../../server/atomic/snapshot/format.ts';
@@ -9,35 +10,45 @@ import { freezeState, snapshotBlocks } from '../../server/atomic/snapshot/save.t
 import { TurnBudget } from '../../server/atomic/turn-budget.ts';
 import { systemClock } from '../../server/raft/node/clock.ts';
 import type { Decoder } from './decoder.ts';
+import { version2State } from './sample-operations.ts';
 import { mutated } from './random-bytes.ts';
 
 const TEXT = '1 12\n2 21\n-9223372036854775808 9223372036854775807\n';
 
-/** Returns decoders for the counters file of a snapshot, in our format and in braft's. */
+/** Returns decoders for the counters file of a snapshot, in our formats and in braft's. */
 export async function snapshotDecoders(): Promise<readonly Decoder[]> {
+  return [
+    ...(await decodersOf(usedState())),
+    ...(await decodersOf(version2State())),
+    {
+      name: "snapshots of braft's example",
+      inputs: mutated([Buffer.from(TEXT)]),
+      decode: (bytes) => loadBraftText(only(bytes), budget()),
+      rejection: SnapshotFormatError,
+    },
+  ];
+}
+
+async function decodersOf(state: AtomicState): Promise<readonly Decoder[]> {
   const blocks: Uint8Array[] = [];
-  for await (const block of snapshotBlocks(freezeState(usedState()), budget())) blocks.push(block);
+  for await (const block of snapshotBlocks(freezeState(state), budget())) blocks.push(block);
   const [header = new Uint8Array(0), ...rest] = blocks;
+  const name = `counter snapshots of format ${state.formatVersion}`;
   return [
     {
-      name: 'counter snapshots',
+      name,
       inputs: mutated([Buffer.concat(blocks)]),
       decode: (bytes) => loadSnapshot(only(bytes), budget()),
       rejection: SnapshotFormatError,
     },
     {
-      name: 'snapshots with valid checksums',
+      name: `${name} with valid checksums`,
       inputs: mutated(blocks.map(unsealed)),
       decode: (bytes) => {
         const block = encodeBlock(bytes[0] ?? 0, bytes.subarray(1));
-        return loadSnapshot(only(Buffer.concat([header, block, ...rest])), budget());
+        const start = bytes[0] === HEADER_BLOCK ? [block] : [header, block];
+        return loadSnapshot(only(Buffer.concat([...start, ...rest])), budget());
       },
-      rejection: SnapshotFormatError,
-    },
-    {
-      name: "snapshots of braft's example",
-      inputs: mutated([Buffer.from(TEXT)]),
-      decode: (bytes) => loadBraftText(only(bytes), budget()),
       rejection: SnapshotFormatError,
     },
   ];

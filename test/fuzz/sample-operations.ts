@@ -1,0 +1,55 @@
+import type { Operation } from '../../proto/counters/operation.ts';
+import { encodeRows } from '../../proto/counters/row-writer.ts';
+import { AtomicState } from '../../server/atomic/state/atomic-state.ts';
+import type { WriteBatch } from '../../server/atomic/state/write-batch.ts';
+import {
+  encodeConfigure,
+  encodeRegisterForwarder,
+  encodeRegisterSession,
+  encodeWrites,
+} from '../../server/atomic/state/command.ts';
+
+/** Every kind of operation, with every optional field. */
+export const OPERATIONS: readonly Operation[] = [
+  { type: 'get', key: 'a' },
+  { type: 'add', key: 'zähler', delta: 1n, min: -5n, max: 5n, ttlMs: 1_000 },
+  { type: 'exchange', key: 'stock', value: 7n, ttlMs: 50, ifAbsent: true },
+  { type: 'compareExchange', key: -77n, expectedValue: 0n, newValue: 1n },
+  { type: 'delete', key: '07', expectedValue: 0n },
+  { type: 'expire', key: 'stock', ttlMs: 9 },
+];
+
+const SEED = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
+const LIMITS = { sessionsMax: 4, resultsMax: 16 };
+const SETTINGS = { memoryBudgetBytes: 4_096, requestWindowMs: 1_000, requestBytesMax: 4_096 };
+
+/** Batches with every kind of ID, for the sessions of `version2Entries`. */
+export const BATCHES: readonly WriteBatch[] = [
+  { rows: encodeRows(OPERATIONS), transaction: true, requestId: 'first' },
+  {
+    rows: encodeRows(OPERATIONS.slice(1, 3)),
+    writeId: { sessionId: 2, sequence: 1, lowestPending: 1 },
+    forwarderId: { sessionId: 3, sequence: 1, lowestPending: 1 },
+  },
+];
+
+/** Returns the entries from index 1 of a log that fills every table of format version 2. */
+export function version2Entries(): readonly Uint8Array[] {
+  return [
+    encodeConfigure(SEED, SETTINGS),
+    encodeRegisterSession(LIMITS),
+    encodeRegisterForwarder(),
+    encodeWrites(5, BATCHES),
+  ];
+}
+
+/** Returns a state like the one that `version2Entries` produce. */
+export function version2State(): AtomicState {
+  const state = new AtomicState();
+  state.configureNow({ low: 1, high: 2 }, SETTINGS);
+  state.sessions.register(2, LIMITS);
+  state.forwarders.register(3, LIMITS);
+  state.advanceTime(5);
+  state.applyWrites(BATCHES, 4, undefined);
+  return state;
+}
