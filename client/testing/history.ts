@@ -154,7 +154,7 @@ export class HistoryRecorder {
     calls: readonly { readonly key: Key; readonly call: HistoryCall }[],
   ): readonly OpenCall[] {
     const invokedAt = this.#tick();
-    const transaction = ++this.#transactions;
+    const transaction = calls.length > 1 ? ++this.#transactions : undefined;
     return calls.map(({ key, call }) => {
       const open = { process, key: canonicalKey(key), call, invokedAt, transaction };
       this.#open.add(open);

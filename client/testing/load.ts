@@ -1,8 +1,16 @@
 import { performance } from 'node:perf_hooks';
 import type { AtomicClient } from '../atomic-client.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
-import { HistoryRecorder, type History, type RegisterCall, type HistoryResult } from './history.ts';
+import {
+  HistoryRecorder,
+  type History,
+  type RegisterCall,
+  type HistoryResult,
+  type OpenCall,
+} from './history.ts';
 import { Latencies, type LatencySummary } from './latencies.ts';
+import { resultOfError, runNamed, variedOperations, type NamedTarget } from './named-calls.ts';
+import type { Operation } from '../../proto/counters/operation.ts';
 import type { CompareExchangeResult } from '../api/types.ts';
 
 export type LoadKind = 'get' | 'exchange' | 'cas';
@@ -24,6 +32,14 @@ export type LoadOptions = {
   readonly paceMs: number;
   /** Relative weights of the operation kinds. */
   readonly mix: Readonly<Record<LoadKind, number>>;
+  /**
+   * Further weights, for calls on the counters named `load/ID`, which need format version 2. `add`
+   * increments. `varied` also uses bounds, TTLs, deletes and transactions. The load first deletes
+   * these counters. `client` is called for each call.
+   */
+  readonly named?:
+    | { readonly add: number; readonly varied: number; readonly client: () => NamedTarget }
+    | undefined;
   /** Whether to record a history. The load stops early after `RECORDED_MAX` operations. */
   readonly record: boolean;
   readonly stop: AbortSignal;
@@ -33,7 +49,7 @@ export type LoadReport = {
   readonly operations: number;
   readonly seconds: number;
   readonly operationsPerSecond: number;
-  /** Compare-exchanges that found another value. */
+  /** Calls whose comparison or bound failed. */
   readonly mismatches: number;
   readonly failures: number;
   /** Failures whose outcome is unknown. */
@@ -156,37 +172,69 @@ class Load {
     const id = firstId + BigInt(register);
     while (!this.#ended) {
       if ((this.#recorder?.size ?? 0) >= RECORDED_MAX) this.#ended = true;
-      const call = this.#nextCall(register);
       const start = performance.now();
-      const open = this.#recorder?.invoke(worker, id, call);
-      let result: HistoryResult;
-      try {
-        // Awaited directly, because the cost of another async function would distort the
-        // measurement.
-        result = resultOf(await this.#begin(id, call));
-      } catch (error) {
-        result = resultOfError(error);
+      let result = this.#options.named && (await this.#tryNamed(worker, register));
+      if (result === undefined) {
+        const call = this.#nextCall(register);
+        const open = this.#recorder?.invoke(worker, id, call);
+        try {
+          // Awaited directly, because the cost of another async function would distort the
+          // measurement.
+          result = resultOf(await this.#begin(id, call));
+        } catch (error) {
+          result = resultOfError(error);
+        }
+        this.#finishCall(register, { call, open, result });
       }
-      if (open !== undefined) this.#recorder?.return(open, result);
-      if (result.outcome === 'ok') this.#recordSuccess(register, call, result, start);
+      if (result.outcome === 'ok') this.#recordSuccess(result, start);
       else await this.#recordFailure(result);
       if (paceMs > 0) await pauseFor(paceMs, stop);
     }
   }
 
-  #recordSuccess(
+  /** Runs a call on a named counter, or returns undefined if a register call is drawn instead. */
+  #tryNamed(worker: number, register: number): Promise<HistoryResult | undefined> | undefined {
+    const { mix, named: { add = 0, varied = 0 } = {}, keys } = this.#options;
+    const roll = Math.random() * (add + varied + mix.get + mix.exchange + mix.cas);
+    if (roll >= add + varied) return undefined;
+    const key = this.#nameOf(register);
+    if (roll < add) return this.#runNamed(worker, [{ type: 'add', key, delta: 1n }]);
+    // Transactions connect only pairs of keys, which keeps the history easy to check.
+    return this.#runNamed(
+      worker,
+      variedOperations(key, this.#nameOf(Math.min(register ^ 1, keys - 1))),
+    );
+  }
+
+  #runNamed(process: number, operations: readonly Operation[]): Promise<HistoryResult> | undefined {
+    const client = this.#options.named?.client();
+    return client && runNamed(client, operations, { recorder: this.#recorder, process });
+  }
+
+  #nameOf(register: number): string {
+    return `load/${this.#options.firstId + BigInt(register)}`;
+  }
+
+  #finishCall(
     register: number,
-    call: RegisterCall,
-    result: Extract<HistoryResult, { outcome: 'ok' }>,
-    start: number,
+    {
+      call,
+      open,
+      result,
+    }: { call: RegisterCall; open: OpenCall | undefined; result: HistoryResult },
   ): void {
+    if (open !== undefined) this.#recorder?.return(open, result);
+    if (result.outcome !== 'ok') return;
+    const written = call.kind !== 'get' && result.exchanged;
+    this.#seen[register] = written ? call.newValue : result.oldValue;
+  }
+
+  #recordSuccess(result: Extract<HistoryResult, { outcome: 'ok' }>, start: number): void {
     const now = performance.now();
     this.#operations += 1;
     this.#recordGap(now);
     this.#latencies.record(now - start);
     if (!result.exchanged) this.#mismatches += 1;
-    const written = call.kind !== 'get' && result.exchanged;
-    this.#seen[register] = written ? call.newValue : result.oldValue;
   }
 
   #recordGap(now: number): void {
@@ -227,7 +275,10 @@ class Load {
     const open = this.#recorder?.invoke(OBSERVER, id, { kind: 'get' });
     const result = await this.#begin(id, { kind: 'get' }).then(resultOf, resultOfError);
     if (open !== undefined) this.#recorder?.return(open, result);
-    if (when === 'last') return;
+    if (when === 'last') {
+      await this.#runNamed(OBSERVER, [{ type: 'get', key: this.#nameOf(register) }]);
+      return;
+    }
     // Retry until the initial value is known, because no operation in the history writes it.
     if (result.outcome !== 'ok') {
       await pauseFor(FAILURE_PAUSE_MS, this.#options.stop);
@@ -236,18 +287,33 @@ class Load {
     this.#seen[register] = result.oldValue;
     this.#recorder?.startsWith(id, result.oldValue);
     if (result.oldValue > this.#nextValue) this.#nextValue = result.oldValue;
+    await this.#deleteNamed(this.#nameOf(register));
+  }
+
+  /**
+   * Makes a named counter absent, as the history assumes: an earlier load may have left a TTL.
+   *
+   * @throws AtomicError `upgradePending` if the group does not support names yet.
+   */
+  async #deleteNamed(key: string): Promise<void> {
+    const { named, stop } = this.#options;
+    while (named !== undefined && !stop.aborted) {
+      try {
+        await named.client().delete(key);
+        return;
+      } catch (error) {
+        if (error instanceof AtomicError && error.code === 'upgradePending') throw error;
+        const result = resultOfError(error);
+        this.#recorder?.return(this.#recorder.invoke(OBSERVER, key, { kind: 'delete' }), result);
+        await pauseFor(FAILURE_PAUSE_MS, stop);
+      }
+    }
   }
 }
 
 function resultOf(response: bigint | CompareExchangeResult): HistoryResult {
   if (typeof response === 'bigint') return { outcome: 'ok', oldValue: response, exchanged: true };
   return { outcome: 'ok', oldValue: response.oldValue, exchanged: response.exchanged };
-}
-
-/** Converts an AtomicError to a history result. Rethrows other errors. */
-function resultOfError(error: unknown): HistoryResult {
-  if (!(error instanceof AtomicError)) throw error;
-  return { outcome: error.outcome === 'unknown' ? 'ambiguous' : 'failed' };
 }
 
 /** Interval at which a pause checks whether to end early. */

@@ -23,6 +23,8 @@ export class ClientPool implements LoadTarget, AsyncDisposable {
    * checking its leadership.
    */
   readonly #sticky: AtomicClient;
+  /** Each uses only one server, which forwards the calls unless it is the leader. */
+  readonly #pinned: readonly AtomicClient[];
   readonly #consistency: ReadConsistency;
   #turn = 0;
   #reads = 0;
@@ -35,6 +37,10 @@ export class ClientPool implements LoadTarget, AsyncDisposable {
     );
     const numbering = { exactlyOnce: true, timeoutMs: EXACTLY_ONCE_TIMEOUT_MS };
     this.#clients = [connect({ servers, ...numbering }), ...others];
+    this.#pinned = servers.split(',').map((server, at) => {
+      const options = at % 2 === 0 ? numbering : { exactlyOnce: false, timeoutMs: TIMEOUT_MS };
+      return connect({ servers: server, direct: false, ...options });
+    });
   }
 
   /** The cached leader of one of the clients. */
@@ -58,8 +64,16 @@ export class ClientPool implements LoadTarget, AsyncDisposable {
     return this.#next().compareExchange(...call);
   }
 
+  /** Returns the client for the next call on a named counter. Half of them go to any member. */
+  readonly named = (): AtomicClient => {
+    const at = Math.floor(Math.random() * 2 * this.#pinned.length);
+    return this.#pinned[at] ?? this.#next();
+  };
+
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.#sticky, ...this.#clients].map((client) => client.close()));
+    await Promise.all(
+      [this.#sticky, ...this.#clients, ...this.#pinned].map((client) => client.close()),
+    );
   }
 
   #next(): AtomicClient {

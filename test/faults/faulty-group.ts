@@ -50,6 +50,7 @@ const OPEN_FILES_MAX = 300;
 
 /** The continuous background load. */
 const USUAL_LOAD = { inFlight: 48, keys: 12, paceMs: 5, durationMs: Infinity };
+const NAMED_LOAD = { inFlight: 24, keys: 12, paceMs: 5, durationMs: Infinity };
 const STORM = { inFlight: 512, keys: 128, paceMs: 0 };
 
 /**
@@ -114,6 +115,8 @@ export class FaultyGroup implements AsyncDisposable {
     this.#windowEnded = new AbortController();
     this.#loads = [];
     this.#load(USUAL_LOAD);
+    const named = { add: 1, varied: 4, client: this.#clients.named };
+    this.#load({ ...NAMED_LOAD, named });
     try {
       await this.#disturb(number);
       await this.#heal();
@@ -152,12 +155,12 @@ export class FaultyGroup implements AsyncDisposable {
   }
 
   /** Starts a load that runs for its duration or until the window ends. */
-  #load(load: Pick<LoadOptions, 'inFlight' | 'keys' | 'paceMs' | 'durationMs'>): void {
+  #load(load: Pick<LoadOptions, 'inFlight' | 'keys' | 'paceMs' | 'durationMs' | 'named'>): void {
     // Use new registers, because a write from an earlier load may still take effect.
     const firstId = BigInt(this.#registers + 1);
     this.#registers += load.keys;
     const stop = AbortSignal.any([this.#windowEnded.signal, this.#options.stop]);
-    const mix = { get: 2, exchange: 1, cas: 2 };
+    const mix = load.named ? { get: 0, exchange: 0, cas: 0 } : { get: 2, exchange: 1, cas: 2 };
     const options = { ...load, firstId, warmUpMs: 0, mix, record: true, stop };
     this.#loads.push(runLoad(this.#clients, options));
   }

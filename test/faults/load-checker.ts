@@ -17,7 +17,7 @@ export type LoadViolation = { readonly reasons: readonly string[]; readonly hist
 /**
  * Checks the histories of consecutive loads for linearizability. Each load uses its own registers
  * and writes unique values. After each load, the checker reads all registers, including those of
- * earlier loads, to detect lost writes.
+ * earlier loads, to detect lost writes. Named counters are checked only within their own load.
  */
 export class LoadChecker {
   readonly #reader: Pick<AtomicClient, 'get'>;

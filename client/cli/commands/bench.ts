@@ -16,7 +16,7 @@ import {
 } from './counter-flags.ts';
 import { messageOf } from '../../../proto/model/error.ts';
 
-type Mix = Readonly<Record<LoadKind, number>>;
+type Mix = Readonly<Record<LoadKind | 'add' | 'varied', number>>;
 
 type BenchFlags = CounterFlags & {
   readonly inFlight: number;
@@ -53,7 +53,8 @@ export function benchCommand(terminal: Terminal): Command {
     .option('--pace-ms <ms>', 'pause of each worker between operations', wholeNumber(0, 60_000), 0)
     .option(
       '--mix <shares>',
-      'cas, get, exchange, or weights such as get=90,cas=10',
+      'cas, get, exchange, add, varied (bounds, TTLs, deletes and transactions), or weights such ' +
+        'as get=90,cas=10; add and varied first delete the counters named load/ID',
       mix,
       mix('cas'),
     )
@@ -67,8 +68,10 @@ export function benchCommand(terminal: Terminal): Command {
 async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   const { verify = false } = flags;
   await using client = connect(connectOptionsOf(flags));
+  const { add, varied } = flags.mix;
   const { report, history } = await runLoad(client, {
     ...flags,
+    named: add + varied > 0 ? { add, varied, client: () => client } : undefined,
     keys: flags.keys ?? flags.inFlight,
     durationMs: flags.duration === 0 ? Infinity : flags.duration * 1_000,
     warmUpMs: flags.warmUp * 1_000,
@@ -120,17 +123,17 @@ async function save(file: string | undefined, history: History): Promise<void> {
 }
 
 function mix(text: string): Mix {
-  const shares = { get: 0, exchange: 0, cas: 0 };
+  const shares = { get: 0, exchange: 0, cas: 0, add: 0, varied: 0 };
+  const isKind = (name: string): name is keyof Mix => Object.hasOwn(shares, name);
   for (const part of text.split(',')) {
-    const match = /^(get|exchange|cas)(?:=(\d{1,6}))?$/.exec(part.trim());
-    const kind = match?.[1];
-    if (kind !== 'get' && kind !== 'exchange' && kind !== 'cas') {
+    const [, kind = '', weight = 1] = /^([a-z]+)(?:=(\d{1,6}))?$/.exec(part.trim()) ?? [];
+    if (!isKind(kind)) {
       throw new InvalidArgumentError(
-        'expected get, exchange, cas, or weights such as get=90,cas=10.',
+        'expected get, exchange, cas, add, varied, or weights such as get=90,cas=10.',
       );
     }
-    shares[kind] = Number(match?.[2] ?? 1);
+    shares[kind] = Number(weight);
   }
-  if (shares.get + shares.exchange + shares.cas > 0) return shares;
+  if (Object.values(shares).some((share) => share > 0)) return shares;
   throw new InvalidArgumentError('at least one weight must be positive.');
 }

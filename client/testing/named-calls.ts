@@ -1,0 +1,113 @@
+import type { Operation } from '../../proto/counters/operation.ts';
+import type { OperationResults } from '../api/types.ts';
+import type { AtomicClient } from '../atomic-client.ts';
+import { AtomicError } from '../errors/atomic-error.ts';
+import { callOf, observedResult, type HistoryRecorder, type HistoryResult } from './history.ts';
+
+/** The client methods that the calls on named counters use. */
+export type NamedTarget = Pick<
+  AtomicClient,
+  'add' | 'lookup' | 'delete' | 'expire' | 'transaction'
+>;
+
+type Response = OperationResults[keyof OperationResults];
+
+const LIMIT = 50n;
+const TTL_MS = 400;
+
+/** Returns a random call: one operation on `key`, or a transaction that also involves `other`. */
+export function variedOperations(key: string, other: string): readonly Operation[] {
+  const choices: (readonly Operation[])[] = [
+    [{ type: 'get', key }],
+    [{ type: 'get', key }],
+    [{ type: 'add', key, delta: 1n }],
+    [{ type: 'add', key, delta: 1n, max: LIMIT, ttlMs: TTL_MS }],
+    [{ type: 'add', key, delta: 1n, max: LIMIT, ttlMs: TTL_MS }],
+    [
+      { type: 'add', key: other, delta: 1n, max: LIMIT },
+      { type: 'add', key, delta: -1n, min: 0n },
+    ],
+    [
+      { type: 'get', key: other },
+      { type: 'exchange', key, value: LIMIT / 2n, ifAbsent: true },
+    ],
+  ];
+  // These are rare, so that most keys live long enough to expire.
+  const roll = Math.random();
+  if (roll < 0.002) return [{ type: 'delete', key }];
+  if (roll < 0.004) return [{ type: 'expire', key }];
+  return choices[Math.floor(Math.random() * choices.length)] ?? [];
+}
+
+/** Runs and records one operation, or several as a transaction. Returns the last one's result. */
+export async function runNamed(
+  client: NamedTarget,
+  operations: readonly Operation[],
+  {
+    recorder,
+    process,
+  }: { readonly recorder: HistoryRecorder | undefined; readonly process: number },
+): Promise<HistoryResult> {
+  const calls = operations.map((operation) => ({ key: operation.key, call: callOf(operation) }));
+  const open = recorder?.invokeTransaction(process, calls) ?? [];
+  let resultAt: (index: number) => HistoryResult;
+  try {
+    const { results, failedIndex } = await send(client, operations);
+    resultAt = (index) => {
+      const [response, call] = [results[index], calls[index]?.call];
+      if (response === undefined || call === undefined) return { outcome: 'ambiguous' };
+      const applied = failedIndex === undefined;
+      const cancelled = !applied && index !== failedIndex;
+      return observedResult(call, { ...stateOf(response), applied, cancelled });
+    };
+  } catch (error) {
+    resultAt = () => resultOfError(error);
+  }
+  recorder?.returnTransaction(open, resultAt);
+  return resultAt(operations.length - 1);
+}
+
+/** Converts an AtomicError to a history result. Rethrows other errors. */
+export function resultOfError(error: unknown): HistoryResult {
+  if (!(error instanceof AtomicError)) throw error;
+  return { outcome: error.outcome === 'unknown' ? 'ambiguous' : 'failed' };
+}
+
+async function send(
+  client: NamedTarget,
+  operations: readonly Operation[],
+): Promise<{ readonly results: readonly Response[]; readonly failedIndex: number | undefined }> {
+  const [first] = operations;
+  const alone =
+    operations.length === 1 && first !== undefined ? sendAlone(client, first) : undefined;
+  if (alone === undefined) return client.transaction(operations);
+  const response = await alone;
+  return {
+    results: [response],
+    failedIndex: 'applied' in response && !response.applied ? 0 : undefined,
+  };
+}
+
+/** Returns undefined for the operations whose own methods do not report whether the key existed. */
+function sendAlone(client: NamedTarget, operation: Operation): Promise<Response> | undefined {
+  switch (operation.type) {
+    case 'get':
+      return client.lookup(operation.key);
+    case 'add': {
+      const { key, delta, min, max, ttlMs } = operation;
+      return client.add(key, delta, { min, max, ttlMs });
+    }
+    case 'delete':
+      return client.delete(operation.key, { expectedValue: operation.expectedValue });
+    case 'expire':
+      return client.expire(operation.key, operation.ttlMs);
+    case 'exchange':
+    case 'compareExchange':
+      return undefined;
+  }
+}
+
+function stateOf(response: Response): { value: bigint; exists: boolean | undefined } {
+  if ('value' in response) return { value: response.value, exists: response.exists };
+  return { value: response.oldValue, exists: 'existed' in response ? response.existed : undefined };
+}
