@@ -2714,6 +2714,14 @@ spec:
           annotations:
             summary: Only {{ $value | humanizePercentage }} of the disk of {{ $labels.namespace }}/{{ $labels.pod }} is free.
             runbook_url: docs/operations.md#atomicdiskfillingup
+        - alert: AtomicMemoryBudgetFillingUp
+          expr: max by (namespace, atomicraft_dev_cluster, group) (atomic_memory_used_bytes / atomic_memory_budget_bytes) > 0.85
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The keys of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} use {{ $value | humanizePercentage }} of the memory budget.
+            runbook_url: docs/operations.md#atomicmemorybudgetfillingup
         # If the fault tolerance is zero, AtomicClusterToleranceZero fires instead.
         - alert: AtomicMemberUnresponsive
           expr: |

@@ -8,6 +8,7 @@ import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
 import { ClusterMetrics } from '../../../operator/reconciler/cluster-metrics.ts';
 import { ClusterStores } from '../../../operator/reconciler/cluster-stores.ts';
 import { createControllerMetrics } from '../../../operator/controller/metrics.ts';
+import { STOPPING } from '../../../server/atomic/grpc/failure.ts';
 import { DEFAULT_SETTINGS } from '../../../server/atomic/service/desired-settings.ts';
 import { OperationCounts } from '../../../server/atomic/service/operation-counts.ts';
 import { AtomicState } from '../../../server/atomic/state/atomic-state.ts';
@@ -47,7 +48,9 @@ const TARGET_LABELS = ['namespace', 'atomicraft_dev_cluster', 'pod'];
 /** Returns the metrics text of a leader that has a sample of every metric. */
 async function serverText(): Promise<string> {
   const groups = [{ name: 'Atomic', dataPath: tmpdir() }];
-  const measured = { group: 'Atomic', appliedOperations: 1, state, counts: new OperationCounts() };
+  const counts = new OperationCounts();
+  counts.recordRejection(STOPPING);
+  const measured = { group: 'Atomic', appliedOperations: 1, state, counts };
   const rejectedMessages = { lineageMismatch: 1 };
   const metrics = createServerMetrics('1.0.0', groups, () => [
     {
