@@ -281,7 +281,9 @@ function knownLeader(
     const leader = node.leaderId();
     if (leader === undefined) continue;
     const { configuration } = node.status().configuration;
-    return { leaderId: leader, members: [...membersOf(configuration)] };
+    const members = [...membersOf(configuration)];
+    const incarnations = members.map((peer) => configuration.incarnations.get(peer) ?? '');
+    return { leaderId: leader, members, incarnations };
   }
   throw new RaftError('EAGAIN', 'Unknown leader');
 }

@@ -110,6 +110,12 @@ export interface GetLeaderResponse {
   leaderId: string;
   /** Voters, outgoing voters and learners, as known to the responding server. */
   members: string[];
+  /**
+   * The incarnation of each element of `members`, or an empty string if it is not known yet. A
+   * client can compare it with the `atomic-incarnation` metadata from the member's address, which
+   * may lead to another group from where the client runs.
+   */
+  incarnations: string[];
 }
 
 export interface TransferLeaderRequest {
@@ -1267,7 +1273,7 @@ export const GetLeaderRequest: MessageFns<GetLeaderRequest> = {
 };
 
 function createBaseGetLeaderResponse(): GetLeaderResponse {
-  return { leaderId: "", members: [] };
+  return { leaderId: "", members: [], incarnations: [] };
 }
 
 export const GetLeaderResponse: MessageFns<GetLeaderResponse> = {
@@ -1277,6 +1283,9 @@ export const GetLeaderResponse: MessageFns<GetLeaderResponse> = {
     }
     for (const v of message.members) {
       writer.uint32(18).string(v!);
+    }
+    for (const v of message.incarnations) {
+      writer.uint32(26).string(v!);
     }
     return writer;
   },
@@ -1310,6 +1319,14 @@ export const GetLeaderResponse: MessageFns<GetLeaderResponse> = {
             message.members.push(reader.string());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.incarnations.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1329,6 +1346,7 @@ export const GetLeaderResponse: MessageFns<GetLeaderResponse> = {
     const message = createBaseGetLeaderResponse();
     message.leaderId = object.leaderId ?? "";
     message.members = object.members?.map((e) => e) || [];
+    message.incarnations = object.incarnations?.map((e) => e) || [];
     return message;
   },
 };

@@ -356,7 +356,7 @@ describe('CliService', () => {
 
     it('serves GetLeader and ListPeers without the secret', async () => {
       const leader = responseTo((done) => secretClient.getLeader({ groupId }, done));
-      expect(await leader).toEqual({ leaderId: A, members: [A, B, C] });
+      expect(await leader).toEqual({ leaderId: A, members: [A, B, C], incarnations: ['', '', ''] });
       const list = responseTo((done) => secretClient.listPeers({ groupId }, done));
       expect(await list).toMatchObject({ peers: [A, B] });
     });
@@ -394,7 +394,7 @@ describe('CliService', () => {
     await expect(change).rejects.toMatchObject({ code: 'EACCES' });
     expect(node.calls).toEqual([]);
     const leader = await responseTo((done) => disabledClient.getLeader({ groupId }, done));
-    expect(leader).toEqual({ leaderId: A, members: [A, B, C] });
+    expect(leader).toEqual({ leaderId: A, members: [A, B, C], incarnations: ['', '', ''] });
   });
 });
 
@@ -441,7 +441,11 @@ describe('the node that a CliService call selects', () => {
       responseTo((done) =>
         client.getLeader({ groupId, ...(peer !== undefined && { peerId: peer }) }, done),
       );
-    expect(await request()).toEqual({ leaderId: A, members: [A, B, C] });
+    expect(await request()).toEqual({
+      leaderId: A,
+      members: [A, B, C],
+      incarnations: ['', '', ''],
+    });
     await expect(request(A1)).rejects.toMatchObject({ code: 'EAGAIN', message: 'Unknown leader' });
     nodes = [];
     await expect(request()).rejects.toMatchObject({ code: 'ENOENT' });
