@@ -4,6 +4,7 @@ import { DONE, resultAt, type Result } from '../proto/counters/results.ts';
 import type { ListResponse } from '../proto/gen/atomic/v1/atomic.ts';
 import { messageOf } from '../proto/model/error.ts';
 import { percentEncoded } from '../proto/model/lineage-path.ts';
+import { parsePeers } from '../proto/model/peer-id.ts';
 import {
   OPTION_NAMES,
   addOperation,
@@ -57,10 +58,9 @@ import { dialingFrom, type ClientTls } from './connection/tls.ts';
 import { AtomicError, cancelledError } from './errors/atomic-error.ts';
 import { Call, type Request } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
-import { LeaderFinder } from './routing/leader-finder.ts';
+import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
-import { MemberFinder } from './routing/member-finder.ts';
-import { RouteTable } from './routing/route-table.ts';
+import { ServerFinder } from './routing/server-finder.ts';
 import { UnaryReader } from './routing/unary-reader.ts';
 import { Sequence, type SequenceOptions } from './sequence.ts';
 
@@ -155,6 +155,7 @@ export function connect(options: ConnectOptions): AtomicClient {
  */
 export class AtomicClient implements AsyncDisposable {
   readonly #pool: ConnectionPool;
+  readonly #finder: ServerFinder;
   readonly #dispatcher: Dispatcher;
   /** Dispatches reads with `member` consistency. */
   readonly #members: Dispatcher;
@@ -165,17 +166,16 @@ export class AtomicClient implements AsyncDisposable {
 
   constructor(options: ConnectOptions) {
     const { servers, group, lineage, clusterId, tls, ...rest } = settingsOf(options);
-    const table = new RouteTable();
-    const registered = table.updateConfiguration(group, servers);
-    if (registered.type === 'invalid') throw invalidArgument('servers', registered.reason);
+    const addresses = addressBookOf(servers, rest.direct);
     const guard = new LineageGuard({
       lineage: percentEncoded(lineage),
       clusterId: percentEncoded(clusterId),
     });
     const pool = poolWith(tls);
-    const shared = { group, table, guard, pool };
-    const finder = new LeaderFinder({
+    const shared = { group, guard, pool };
+    const finder = new ServerFinder({
       ...shared,
+      addresses,
       onAllForeign: (error) => {
         this.#dispatcher.failWaiting(error);
         this.#members.failWaiting(error);
@@ -185,15 +185,20 @@ export class AtomicClient implements AsyncDisposable {
     this.#pool = pool;
     this.#guard = guard;
     this.#timeoutMs = rest.timeoutMs;
-    this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder });
-    const members = new MemberFinder({ group, table, leaders: finder });
-    this.#members = new Dispatcher({ ...rest, ...shared, finder: members });
+    this.#finder = finder;
+    this.#dispatcher = new Dispatcher({ ...rest, ...shared, finder, preference: 'leader' });
+    this.#members = new Dispatcher({ ...rest, ...shared, finder, preference: 'member' });
     this.#pages = new UnaryReader(shared, finder);
   }
 
-  /** Peer ID of the server that currently receives calls, or undefined if there is none. */
+  /** The `host:port` that currently receives calls, or undefined if there is none. */
+  get server(): string | undefined {
+    return this.#dispatcher.server?.address;
+  }
+
+  /** Peer ID of the leader, as last reported by `server`. */
   get leader(): string | undefined {
-    return this.#dispatcher.server;
+    return this.#dispatcher.server?.leader;
   }
 
   /**
@@ -358,6 +363,7 @@ export class AtomicClient implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#pages[Symbol.dispose]();
+    this.#finder[Symbol.dispose]();
     await Promise.all([this.#dispatcher.close(), this.#members.close()]);
     this.#pool[Symbol.dispose]();
   }
@@ -422,6 +428,13 @@ function settingsOf(options: ConnectOptions) {
     checkType(name, settings[name], 'string');
   }
   return settings;
+}
+
+function addressBookOf(servers: string, direct: boolean): AddressBook {
+  const parsed = parsePeers(servers);
+  if (!parsed.ok) throw invalidArgument('servers', parsed.reason);
+  if (parsed.peers.size === 0) throw invalidArgument('servers', 'the list of servers is empty');
+  return new AddressBook(parsed.peers, { direct });
 }
 
 function poolWith(tls: ClientTls | undefined): ConnectionPool {

@@ -99,6 +99,18 @@ export class ConnectionPool implements Disposable {
     });
   }
 
+  /** Returns whether a connection to the address is established. Does not start one. */
+  isConnected(address: string): boolean {
+    const channel = this.#pooled.get(address)?.connection.atomic.getChannel();
+    return channel?.getConnectivityState(false) === connectivityState.READY;
+  }
+
+  /** Closes the connection once its calls have ended, and stops reconnecting. */
+  drop(address: string): void {
+    this.#pooled.get(address)?.connection.atomic.close();
+    this.#pooled.delete(address);
+  }
+
   [Symbol.dispose](): void {
     for (const { connection } of this.#pooled.values()) connection.atomic.close();
     this.#pooled.clear();

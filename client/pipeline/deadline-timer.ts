@@ -7,7 +7,7 @@ const SWEEP_PAUSE_MIN_MS = 5;
  * A single timer for the deadlines of all operations. `sweep` fails the expired operations and
  * returns the earliest remaining deadline, or Infinity if there is none.
  */
-export class DeadlineTimer implements Disposable {
+export class DeadlineTimer {
   readonly #sweep: (now: number) => number;
   #at = Infinity;
   #timer: NodeJS.Timeout | undefined;
@@ -31,8 +31,9 @@ export class DeadlineTimer implements Disposable {
     if (next !== Infinity) this.add(Math.max(next, now + SWEEP_PAUSE_MIN_MS));
   };
 
-  [Symbol.dispose](): void {
+  /** Cancels the scheduled sweep. */
+  clear(): void {
     clearTimeout(this.#timer);
-    this.#at = -Infinity;
+    this.#at = Infinity;
   }
 }

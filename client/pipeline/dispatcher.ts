@@ -1,8 +1,8 @@
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
-import { peerAddress } from '../../proto/model/peer-id.ts';
 import { AtomicError, closedError, type AtomicErrorCode } from '../errors/atomic-error.ts';
 import { decide, type Attempt, type Decision, type Failure } from '../routing/retry.ts';
+import type { Server } from '../routing/server-query.ts';
 import { batchesOf, type Batch } from './batch.ts';
 import type { Call } from './call.ts';
 import { CallQueue, type Budget } from './call-queue.ts';
@@ -58,6 +58,10 @@ export class Dispatcher {
         failed: (batch, failure, session) => {
           this.#handle(batch, failure, session);
         },
+        hasWork: () => this.#hasWork(),
+        idle: () => {
+          this.#deadlines.clear();
+        },
       },
     });
     options.guard.onChange((message) => {
@@ -65,8 +69,8 @@ export class Dispatcher {
     });
   }
 
-  /** Peer ID of the server that currently receives calls. */
-  get server(): string | undefined {
+  /** The server that currently receives calls. */
+  get server(): Server | undefined {
     return this.#link.server;
   }
 
@@ -99,12 +103,12 @@ export class Dispatcher {
   /** Fails the calls in progress at once, and then releases the exactly-once session. */
   async close(): Promise<void> {
     this.#closed = true;
-    this.#deadlines[Symbol.dispose]();
+    this.#deadlines.clear();
     clearTimeout(this.#pauseTimer);
     for (const call of this.#outstanding()) call.fail(closedError(call.outcome));
     const { server } = this.#link;
     this.#link[Symbol.dispose]();
-    if (server !== undefined) await this.#writeSession.close(peerAddress(server));
+    if (server !== undefined) await this.#writeSession.close(server.address);
   }
 
   /**
@@ -128,6 +132,10 @@ export class Dispatcher {
     return this.#reads.size + this.#writes.size;
   }
 
+  #hasWork(): boolean {
+    return this.#waiting() > 0 || this.#resend.length > 0;
+  }
+
   #schedule(): void {
     if (this.#flushScheduled || this.#closed) return;
     this.#flushScheduled = true;
@@ -149,12 +157,13 @@ export class Dispatcher {
   readonly #flush = (): void => {
     this.#flushScheduled = false;
     if (this.#closed || this.#pauseTimer !== undefined) return;
-    while (this.#waiting() > 0 || this.#resend.length > 0) {
-      const session = this.#link.acquire();
+    while (this.#hasWork()) {
+      const now = performance.now();
+      const session = this.#link.acquire(now);
       if (session === undefined) return;
       const batches = this.#takeBatches(session);
       if (batches.length === 0) return;
-      session.send(batches, performance.now(), this.#writeSession.numbering?.lowestPending ?? 0);
+      session.send(batches, now, this.#writeSession.numbering?.lowestPending ?? 0);
     }
   };
 
@@ -202,10 +211,10 @@ export class Dispatcher {
 
   async #register(session: Session): Promise<void> {
     if (this.#writeSession.isRegistering) return;
-    const failure = await this.#writeSession.register(session.address, session.ended);
+    const failure = await this.#writeSession.register(session.address, session.abandoned);
     if (this.#closed) return;
     this.#schedule();
-    if (failure === undefined || session.ended.aborted) return;
+    if (failure === undefined || session.abandoned.aborted) return;
     this.#lastFailure = failure.message;
     // Registering twice is harmless: the server eventually evicts the unused session.
     const { failures } = this.#writeSession;
@@ -314,11 +323,11 @@ export class Dispatcher {
 
   #timeout({ outcome }: Call): AtomicError {
     const { server } = this.#link;
-    const { target, mismatch, lastError } = this.#options.finder;
+    const { mismatch, lastError } = this.#options.finder;
     const where =
       server === undefined
-        ? `no ${target} was found in time`
-        : `no response from ${server} in time`;
+        ? 'no leader was found in time'
+        : `no response from ${server.address} in time`;
     const failures =
       server === undefined ? [mismatch, this.#lastFailure, lastError] : [this.#lastFailure];
     const failure = failures.find((text) => text !== '');

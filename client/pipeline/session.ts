@@ -1,3 +1,5 @@
+import { performance } from 'node:perf_hooks';
+import { Buffer } from 'node:buffer';
 import { status, type Metadata } from '@grpc/grpc-js';
 import type {
   BatchResult,
@@ -22,14 +24,14 @@ export type SessionStream = {
   cancel(): void;
 };
 
-/** Events of a session. Each sent batch is reported once: as completed, failed or broken. */
+/** Events of a session. Each sent batch is reported once: as completed, failed or ended. */
 export type SessionListener = {
-  /** All operations of the batch were resolved. */
+  /** All calls of the batch were settled. */
   completed: (batch: Batch) => void;
   /** The server rejected the batch or does not know its outcome. The stream stays open. */
   failed: (batch: Batch, failure: Failure) => void;
   /** The stream ended with these batches pending. This is the last event. */
-  broken: (batches: readonly Batch[], failure: Failure) => void;
+  ended: (batches: readonly Batch[], failure: Failure) => void;
   /** The session has capacity again after `capacity()` was 0. */
   writable: () => void;
 };
@@ -39,6 +41,14 @@ export type SessionListener = {
  * batches far below the servers' limit.
  */
 export const MESSAGE_BYTES = 128 * 1_024;
+
+/**
+ * A stream is retired after this many bytes, because nginx cuts it after 1 MiB by default
+ * (`client_max_body_size`). The difference leaves room for the largest possible message.
+ */
+const STREAM_BYTES = 720 * 1_024;
+/** Upper bound for an encoded batch without its operations and its request ID. */
+const BATCH_OVERHEAD_BYTES = 72;
 
 const INVALID_ARGUMENT: number = status.INVALID_ARGUMENT;
 
@@ -58,7 +68,7 @@ const PROTOCOL_FAILURE: Failure = {
  */
 export class Session {
   readonly address: string;
-  readonly #ended = new AbortController();
+  readonly #abandoned = new AbortController();
   readonly #stream: SessionStream;
   readonly #listener: SessionListener;
   readonly #operationsMax: number;
@@ -67,6 +77,10 @@ export class Session {
   #nextNumber = 1;
   #blocked = false;
   #acceptsRows = false;
+  #sentBytes = 0;
+  /** When the last response arrived, in `performance.now()` milliseconds. */
+  #receivedAt = 0;
+  #wasRetired = false;
   #state: 'open' | 'retired' | 'ended' = 'open';
   /** The lineage mismatch for which the server's responses are rejected, if any. */
   #mismatch: string | undefined;
@@ -103,9 +117,35 @@ export class Session {
     return this.#acceptsRows;
   }
 
-  /** Aborts when the stream has ended. */
-  get ended(): AbortSignal {
-    return this.#ended.signal;
+  /** Aborts when the client gives up on the server. */
+  get abandoned(): AbortSignal {
+    return this.#abandoned.signal;
+  }
+
+  /** Whether the session accepts more batches, now or when it has capacity again. */
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
+  /** Whether the client chose to end the stream. */
+  get wasRetired(): boolean {
+    return this.#wasRetired;
+  }
+
+  get hasPending(): boolean {
+    return this.#inFlight.size > 0;
+  }
+
+  /** Whether any caller waits for a pending batch. */
+  get isAwaited(): boolean {
+    return [...this.#inFlight.values()].some((batch) => batch.isAwaited);
+  }
+
+  /** Whether all pending batches that a caller waits for may be sent again. */
+  get isResendable(): boolean {
+    return [...this.#inFlight.values()].every(
+      (batch) => batch.path !== 'write' || batch.isDeduplicated || !batch.isAwaited,
+    );
   }
 
   /** Returns how many more operations may be sent now. */
@@ -114,16 +154,11 @@ export class Session {
     return this.#operationsMax - this.#operationsInFlight;
   }
 
-  /** Returns the age in milliseconds of the oldest pending batch, or 0 if there is none. */
-  oldestWaitMs(now: number): number {
+  /** Returns for how many milliseconds a response has been outstanding without any arriving. */
+  silentMs(now: number): number {
     const [oldest] = this.#inFlight.values();
-    return oldest === undefined ? 0 : now - oldest.sentAt;
-  }
-
-  /** Returns whether all callers of the oldest pending batch have stopped waiting. */
-  oldestIsAbandoned(): boolean {
-    const [oldest] = this.#inFlight.values();
-    return oldest?.isAwaited === false;
+    if (oldest === undefined) return 0;
+    return now - Math.max(oldest.sentAt, this.#receivedAt);
   }
 
   /** Returns the pending batches in the order in which they were sent. */
@@ -144,12 +179,15 @@ export class Session {
       encoded.push(batch.encode({ number, lowestPending, now, acceptsRows: this.#acceptsRows }));
     }
     if (!this.#stream.write({ batches: encoded })) this.#blocked = true;
+    for (const batch of encoded) this.#sentBytes += bytesOf(batch);
+    if (this.#sentBytes >= STREAM_BYTES) this.retire();
   }
 
   /** Stops sending, and ends the stream once all pending batches have a response. */
   retire(): void {
     if (this.#state !== 'open') return;
     this.#state = 'retired';
+    this.#wasRetired = true;
     if (this.#inFlight.size === 0) this.#stream.end();
   }
 
@@ -161,10 +199,11 @@ export class Session {
     this.#mismatch = reason;
   }
 
-  /** Aborts the stream and reports its in-flight batches as broken. */
+  /** Aborts the stream and reports its in-flight batches as failed. */
   abandon(reason: string): void {
     if (this.#state === 'ended') return;
     this.#stream.cancel();
+    this.#abandoned.abort();
     this.#end({
       outcome: 'unknown',
       status: status.CANCELLED,
@@ -180,6 +219,7 @@ export class Session {
       this.abandon(this.#mismatch);
       return;
     }
+    this.#receivedAt = performance.now();
     const wasFull = this.capacity() <= 0;
     for (const result of response.results) this.#settle(result);
     if (this.#state === 'retired' && this.#inFlight.size === 0) this.#stream.end();
@@ -209,7 +249,12 @@ export class Session {
     const pending = [...this.#inFlight.values()];
     this.#inFlight.clear();
     this.#operationsInFlight = 0;
-    this.#ended.abort();
-    this.#listener.broken(pending, failure);
+    this.#listener.ended(pending, failure);
   }
+}
+
+function bytesOf(batch: OperationBatch): number {
+  const { operations, kinds, ids, expectedValues, newValues, requestId } = batch;
+  const columnBytes = kinds.length + ids.length + expectedValues.length + newValues.length;
+  return BATCH_OVERHEAD_BYTES + operations.length + columnBytes + Buffer.byteLength(requestId);
 }

@@ -1,30 +1,194 @@
-import type { PeerId } from '../../proto/model/ids.ts';
+import { performance } from 'node:perf_hooks';
+import type { GroupAccess } from '../connection/unary-call.ts';
+import { AtomicError } from '../errors/atomic-error.ts';
+import { addressOf, type AddressBook } from './address-book.ts';
+import { ServerQueries, type QueryResult, type Server } from './server-query.ts';
 
-/** Selects the member of a group that receives operations. */
-export type ServerFinder = {
-  /** Kind of server to find, for use in error messages. */
-  readonly target: 'leader' | 'member';
-  /** The last error from a leader query, for use in timeout messages. */
-  readonly lastError: string;
-  /** The last lineage mismatch since a server was found, or an empty string. */
-  readonly mismatch: string;
-  /** Milliseconds since the member list was last requested. */
-  readonly membersAgeMs: number;
-  /**
-   * Resolves with a member that appears usable. Rejects only when `signal` aborts.
-   *
-   * @param options.selfReportedOnly - accept only a leader that reports itself.
-   */
-  find(options: {
-    readonly signal: AbortSignal;
-    readonly selfReportedOnly?: boolean;
-  }): Promise<PeerId>;
-  /** Records that operations go to this peer. Returns false if it is no longer a member. */
-  choose(peer: PeerId): boolean;
-  /** Records that this peer failed to serve operations. */
-  suspect(peer: PeerId): void;
-  /** Returns the peer that a redirect names, if the redirect may be followed. */
-  trusted(leader: string, namedBy: PeerId): Promise<PeerId | undefined>;
-  /** Fetches the member list from `peer`. Returns false if the call fails. */
-  refreshMembers(peer: PeerId): Promise<boolean>;
+/** Number of addresses queried in each round. */
+const QUERIES_PER_ROUND = 3;
+/** The pause between rounds is short, because an election may finish at any moment. */
+const ROUND_PAUSE_FIRST_MS = 15;
+const ROUND_PAUSE_MAX_MS = 60;
+/** After this long without a leader, the client polls less often. */
+const SLOW_POLLING_AFTER_MS = 10_000;
+const ROUND_PAUSE_SLOW_MS = 250;
+/** For this long after a server has failed, other servers are preferred. */
+const SUSPICION_MS = 2_000;
+
+/** A search returns a preferred server at once, and otherwise the best one when a round ends. */
+const RANK = { ignored: 0, lastResort: 1, acceptable: 2, preferred: 3 } as const;
+
+/** The kind of server that a caller prefers. Any member can serve its calls. */
+export type Preference = 'leader' | 'member';
+
+export type ServerFinderOptions = GroupAccess & {
+  readonly addresses: AddressBook;
+  /** Called when the given addresses belong to another group and no known member is left. */
+  readonly onAllForeign: (error: AtomicError) => void;
 };
+
+type Search = {
+  readonly rank: (server: Server) => number;
+  /** Addresses with a query in progress. */
+  readonly open: Set<string>;
+  /** Addresses that do not lead to the group. */
+  readonly ruledOut: Set<string>;
+  best?: { readonly server: Server; readonly rank: number };
+  endRound?: () => void;
+};
+
+/** Finds a server of the group that knows a leader, by querying several addresses at a time. */
+export class ServerFinder implements Disposable {
+  readonly #addresses: AddressBook;
+  readonly #queries: ServerQueries;
+  readonly #onAllForeign: ServerFinderOptions['onAllForeign'];
+  readonly #suspectedUntil = new Map<string, number>();
+  #lastError: Extract<QueryResult, { message: string }> | undefined;
+  #mismatch = '';
+
+  constructor(options: ServerFinderOptions) {
+    this.#addresses = options.addresses;
+    this.#queries = new ServerQueries(options, options.addresses);
+    this.#onAllForeign = options.onAllForeign;
+  }
+
+  /** The last error of a query in the latest search, or an empty string. */
+  get lastError(): string {
+    return this.#lastError?.message ?? '';
+  }
+
+  /** The last lineage mismatch since a server was found, or an empty string. */
+  get mismatch(): string {
+    return this.#mismatch;
+  }
+
+  /** Records that the server failed to serve calls. */
+  suspect(address: string): void {
+    const now = performance.now();
+    for (const [one, until] of this.#suspectedUntil) {
+      if (until <= now) this.#suspectedUntil.delete(one);
+    }
+    this.#suspectedUntil.set(address, now + SUSPICION_MS);
+  }
+
+  /** Returns a server, or undefined if `signal` aborts first. */
+  async find(preference: Preference, signal: AbortSignal): Promise<Server | undefined> {
+    this.#lastError = undefined;
+    // Start at a random position to spread the clients across the members.
+    const first = preference === 'member' ? Math.floor(Math.random() * 1_000) : 0;
+    const server = await this.#search(first, signal, ({ address, isLeader }) => {
+      const isSuspect = (this.#suspectedUntil.get(address) ?? 0) > performance.now();
+      if (isSuspect) return RANK.lastResort;
+      return preference === 'member' || isLeader ? RANK.preferred : RANK.acceptable;
+    });
+    if (server !== undefined) this.#mismatch = '';
+    return server;
+  }
+
+  /** Returns a server other than `address` that reports itself as the leader. */
+  findSuccessor(address: string, signal: AbortSignal): Promise<Server | undefined> {
+    return this.#search(0, signal, (server) =>
+      server.isLeader && server.address !== address ? RANK.preferred : RANK.ignored,
+    );
+  }
+
+  /** Queries one address, if it may be used. Returns undefined unless it leads to the group. */
+  async verify(address: string | undefined): Promise<Server | undefined> {
+    if (address === undefined || !this.#addresses.candidates().includes(address)) return undefined;
+    const result = await this.#queries.query(address);
+    return result.type === 'found' ? result.server : undefined;
+  }
+
+  /** Like `verify`, for the leader that a redirect names. */
+  verifyRedirect(leader: string): Promise<Server | undefined> {
+    const address = addressOf(leader);
+    if (address !== undefined) this.#addresses.redirect(address);
+    return this.verify(address);
+  }
+
+  [Symbol.dispose](): void {
+    this.#queries[Symbol.dispose]();
+  }
+
+  /** Queries in rounds. A slow server does not delay the next round, and may still be chosen. */
+  async #search(
+    first: number,
+    signal: AbortSignal,
+    rank: Search['rank'],
+  ): Promise<Server | undefined> {
+    const search: Search = { rank, open: new Set(), ruledOut: new Set() };
+    const start = performance.now();
+    for (let round = 0; !signal.aborted; round++) {
+      if (search.best !== undefined) return search.best.server;
+      const candidates = this.#addresses.candidates();
+      for (let query = 0; query < QUERIES_PER_ROUND; query++) {
+        const address = candidates[(first + round * QUERIES_PER_ROUND + query) % candidates.length];
+        if (address !== undefined && !search.open.has(address)) void this.#query(search, address);
+      }
+      const rest = pause(roundPauseMs(round, performance.now() - start), signal);
+      search.endRound = rest.end;
+      await rest.ended;
+    }
+    return undefined;
+  }
+
+  async #query(search: Search, address: string): Promise<void> {
+    search.open.add(address);
+    const result = await this.#queries.query(address);
+    search.open.delete(address);
+    switch (result.type) {
+      case 'found':
+        offer(search, result.server);
+        break;
+      case 'mismatch':
+        this.#mismatch = result.mismatch.message;
+        if (result.mismatch.type === 'foreign') this.#ruleOut(search, address);
+        break;
+      case 'unusable':
+        this.#ruleOut(search, address);
+        break;
+      case 'rejected':
+        this.#lastError = result;
+        break;
+      case 'silent':
+        // A rejection is more informative than a later timeout.
+        if (this.#lastError?.type !== 'rejected') this.#lastError = result;
+        break;
+    }
+  }
+
+  #ruleOut({ ruledOut }: Search, address: string): void {
+    ruledOut.add(address);
+    if (this.#mismatch === '' || !this.#addresses.candidates().every((one) => ruledOut.has(one))) {
+      return;
+    }
+    this.#onAllForeign(new AtomicError('lineageMismatch', this.#mismatch));
+  }
+}
+
+function offer(search: Search, server: Server): void {
+  const rank = search.rank(server);
+  if (rank <= (search.best?.rank ?? RANK.ignored)) return;
+  search.best = { server, rank };
+  const isLast = rank === RANK.acceptable && search.open.size === 0;
+  if (rank === RANK.preferred || isLast) search.endRound?.();
+}
+
+function roundPauseMs(round: number, elapsedMs: number): number {
+  if (elapsedMs > SLOW_POLLING_AFTER_MS) return ROUND_PAUSE_SLOW_MS * (0.5 + Math.random());
+  const pauseMs = Math.min(ROUND_PAUSE_MAX_MS, ROUND_PAUSE_FIRST_MS * 2 ** Math.min(round, 10));
+  return pauseMs * (0.5 + Math.random() / 2);
+}
+
+/** Starts a pause that ends early when the signal aborts or `end` is called. */
+function pause(forMs: number, signal: AbortSignal): { ended: Promise<undefined>; end: () => void } {
+  const { promise, resolve } = Promise.withResolvers<undefined>();
+  const end = (): void => {
+    clearTimeout(timer);
+    signal.removeEventListener('abort', end);
+    resolve(undefined);
+  };
+  const timer = setTimeout(end, forMs);
+  signal.addEventListener('abort', end, { once: true });
+  return { ended: promise, end };
+}

@@ -1,7 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
-import type { PeerId } from '../../proto/model/ids.ts';
-import { peerAddress } from '../../proto/model/peer-id.ts';
 import { callOnce, type GroupAccess, type UnaryMethod } from '../connection/unary-call.ts';
 import { AtomicError, cancelledError, closedError } from '../errors/atomic-error.ts';
 import { serverTooOld } from '../errors/failure.ts';
@@ -18,7 +16,7 @@ export class UnaryReader implements Disposable {
   readonly #finder: ServerFinder;
   /** One per call in progress. The abort reason is the call's error. */
   readonly #calls = new Set<AbortController>();
-  #server: PeerId | undefined;
+  #address: string | undefined;
   #lastFailure = '';
   #closed = false;
 
@@ -67,13 +65,11 @@ export class UnaryReader implements Disposable {
 
   async #retry<Response>(method: UnaryMethod<Response>, signal: AbortSignal): Promise<Response> {
     for (let failures = 1; ; failures++) {
-      const server = this.#server ?? (await this.#finder.find({ signal }));
-      signal.throwIfAborted();
-      const address = peerAddress(server);
+      const address = await this.#findAddress(signal);
       const attempt = { address, timeoutMs: ATTEMPT_TIMEOUT_MS, signal };
       const result = await callOnce(this.#access, method, attempt);
       signal.throwIfAborted();
-      this.#server = result.ok ? server : undefined;
+      this.#address = result.ok ? address : undefined;
       if (result.ok) return result.response;
       const isOld = result.failure.status === UNIMPLEMENTED;
       const failure = isOld ? serverTooOld(address) : result.failure;
@@ -82,9 +78,17 @@ export class UnaryReader implements Disposable {
       if (decision.type === 'giveUp') {
         throw new AtomicError(decision.code, failure.message, { reason: failure.reason });
       }
-      this.#finder.suspect(server);
+      this.#finder.suspect(address);
       await sleep(backoffMs(failures, Math.random()), undefined, { signal });
     }
+  }
+
+  async #findAddress(signal: AbortSignal): Promise<string> {
+    const last = this.#address;
+    if (last !== undefined && this.#access.pool.isConnected(last)) return last;
+    const server = await this.#finder.find('leader', signal);
+    if (server === undefined || signal.aborted) throw cancelledError();
+    return server.address;
   }
 
   #timeoutError(): AtomicError {

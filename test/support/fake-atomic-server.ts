@@ -21,7 +21,11 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '../../proto/gen/atomic/v1/atomic.ts';
-import { CliServiceService, type GetStatusResponse } from '../../proto/gen/raft/v1/cli.ts';
+import {
+  CliServiceService,
+  type GetLeaderResponse,
+  type GetStatusResponse,
+} from '../../proto/gen/raft/v1/cli.ts';
 import { grpcErrorOf, invalid } from '../../server/atomic/grpc/failure.ts';
 import { OriginMetadata } from '../../server/atomic/grpc/origin.ts';
 import { FakeState } from './fake-state.ts';
@@ -45,7 +49,7 @@ export type FakeServerOptions = {
   readonly script?: (batch: OperationBatch) => Reply;
   /** Result of GetLeader; undefined causes an "Unknown leader" error. Default: this server. */
   readonly leader?: () => string | undefined;
-  /** Result of ListPeers. Default: this server. */
+  /** Members reported by ListPeers and GetLeader. Default: this server. */
   readonly peers?: () => readonly string[];
   /** Shared by the servers of one fake group. */
   readonly state?: FakeState;
@@ -65,6 +69,8 @@ export class FakeAtomicServer implements AsyncDisposable {
   readonly adminCalls: { readonly method: string; readonly request: unknown }[] = [];
   /** Replies of the admin methods, by method name. Other methods return a default response. */
   readonly adminReplies = new Map<string, (request: unknown) => AdminReply>();
+  /** Incarnations that GetLeader reports, by peer ID. That of a fake server is its address. */
+  readonly incarnations = new Map<string, string>();
   backup: readonly BackupResponse[] = [];
   sessionsOpened = 0;
   leaderQueries = 0;
@@ -92,6 +98,7 @@ export class FakeAtomicServer implements AsyncDisposable {
     this.peers = options.peers ?? (() => [this.peerId]);
     this.origin = options.origin ?? {};
     this.#apiVersion = options.apiVersion ?? 2;
+    this.incarnations.set(this.peerId, this.address);
     this.#server = new Server();
     this.#addServices();
   }
@@ -114,6 +121,10 @@ export class FakeAtomicServer implements AsyncDisposable {
 
   get peerId(): string {
     return `${this.address}:0:0`;
+  }
+
+  get openStreams(): number {
+    return this.#streams.size;
   }
 
   /** Every batch received so far. */
@@ -163,14 +174,13 @@ export class FakeAtomicServer implements AsyncDisposable {
     const admin = ADMIN_METHODS.map((method) => [method, this.#admin(method)] as const);
     const services: UntypedServiceImplementation = {
       ...Object.fromEntries<handleUnaryCall<unknown, unknown>>(admin),
-      getLeader: (
-        call: CallWithMetadata,
-        done: sendUnaryData<{ leaderId: string; members: string[] }>,
-      ) => {
+      getLeader: (call: CallWithMetadata, done: sendUnaryData<GetLeaderResponse>) => {
         this.#sendOrigin(call);
         this.leaderQueries += 1;
         const leaderId = this.leader();
-        if (leaderId !== undefined) done(null, { leaderId, members: [] });
+        const members = [...this.peers()];
+        const incarnations = members.map((peer) => this.incarnations.get(peer) ?? '');
+        if (leaderId !== undefined) done(null, { leaderId, members, incarnations });
         else done(adminError({ code: 'EAGAIN', number: 11, message: 'Unknown leader' }));
       },
     };
@@ -278,6 +288,7 @@ export class FakeAtomicServer implements AsyncDisposable {
       if (results.length > 0) stream.write({ results });
     });
     stream.on('end', () => {
+      this.#streams.delete(stream);
       stream.end();
     });
     stream.on('close', () => {

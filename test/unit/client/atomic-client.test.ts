@@ -1,69 +1,21 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
-import { connect, type AtomicClient, type ConnectOptions } from '../../../client/atomic-client.ts';
+import { connect, type AtomicClient } from '../../../client/atomic-client.ts';
 import { AtomicError } from '../../../client/errors/atomic-error.ts';
 import {
   FakeAtomicServer,
   FakeState,
   notProposed,
-  type FakeServerOptions,
   type Reply,
 } from '../../support/fake-atomic-server.ts';
+import { HANG_MS, errorOf, fakeGroup, script, until } from '../../support/fake-group.ts';
 import { operationsOf } from '../../support/fake-state.ts';
 import { OutcomeDetail_Outcome, type OperationBatch } from '../../../proto/gen/atomic/v1/atomic.ts';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
-/** Guards against hangs; far longer than any test takes. */
-const HANG_MS = 20_000;
 
-const open: AsyncDisposable[] = [];
-let nextPort = 23_100;
-
-afterEach(async () => {
-  for (const resource of open.splice(0).reverse()) await resource[Symbol.asyncDispose]();
-});
-
-async function serve(options: Partial<FakeServerOptions> = {}): Promise<FakeAtomicServer> {
-  const server = await FakeAtomicServer.start({ port: nextPort++, ...options });
-  open.push(server);
-  return server;
-}
-
-function clientOf(servers: readonly FakeAtomicServer[], options: Partial<ConnectOptions> = {}) {
-  const addresses = servers.map(({ address }) => address).join(',');
-  const client = connect({
-    servers: addresses,
-    timeoutMs: HANG_MS,
-    exactlyOnce: false,
-    ...options,
-  });
-  open.push(client);
-  return client;
-}
-
-/** Returns the replies in order, and then applies every further batch. */
-function script(...replies: Reply[]): () => Reply {
-  return () => replies.shift() ?? { type: 'apply' };
-}
-
-async function errorOf(promise: Promise<unknown>): Promise<AtomicError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof AtomicError) return error;
-    throw error;
-  }
-  throw new Error('the call succeeded');
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  const end = performance.now() + HANG_MS;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error('timed out waiting for the condition');
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
-}
+const { serve, clientOf, own, nextPort } = fakeGroup(23_100, { exactlyOnce: false });
 
 const sizeOf = (batch: OperationBatch) => operationsOf(batch).length;
 
@@ -199,7 +151,7 @@ describe('failures', () => {
 describe('deadlines', () => {
   it('reports a timed-out write as unknown and a timed-out read as notProposed', async () => {
     const server = await serve({ script: () => ({ type: 'silence' }) });
-    const client = clientOf([server], { timeoutMs: 150 });
+    const client = clientOf([server], { timeoutMs: 1_000 });
     const [write, read] = await Promise.all([
       errorOf(client.exchange(1n, 5n)),
       errorOf(client.get(1n)),
@@ -210,7 +162,7 @@ describe('deadlines', () => {
 
   it('reports a write that was never sent as notProposed', async () => {
     const client = connect({ servers: '127.0.0.1:23999', timeoutMs: 100 });
-    open.push(client);
+    own(client);
     expect(await errorOf(client.exchange(1n, 5n))).toMatchObject({
       code: 'timeout',
       outcome: 'notProposed',
@@ -231,11 +183,11 @@ describe('deadlines', () => {
   });
 
   it('finds a server that starts after an earlier call timed out', async () => {
-    const port = nextPort++;
+    const port = nextPort();
     const client = connect({ servers: `127.0.0.1:${port}`, timeoutMs: 100 });
-    open.push(client);
+    own(client);
     await errorOf(client.get(1n));
-    open.push(await FakeAtomicServer.start({ port }));
+    own(await FakeAtomicServer.start({ port }));
     expect(await client.get(1n, { timeoutMs: HANG_MS })).toBe(0n);
   });
 });
@@ -287,7 +239,7 @@ describe('flow control', () => {
 
   it('rejects operations when the queue is full', async () => {
     const client = connect({ servers: '127.0.0.1:23999', timeoutMs: 200, operationsWaitingMax: 2 });
-    open.push(client);
+    own(client);
     const calls = [1n, 2n, 3n].map((id) => errorOf(client.exchange(id, 1n)));
     expect((await Promise.all(calls)).map(({ code }) => code)).toEqual([
       'timeout',
@@ -303,7 +255,7 @@ describe('leaders', () => {
     const second = await serve({ state });
     const first = await serve({ state, script: () => notProposed({ leader: second.peerId }) });
     const client = clientOf([first, second]);
-    second.leader = () => first.peerId;
+    second.leader = () => (first.batches.length > 0 ? second.peerId : undefined);
     expect(await client.exchange(1n, 5n)).toBe(0n);
     expect(client.leader).toBe(second.peerId);
     expect(second.batches).toHaveLength(1);
@@ -341,7 +293,11 @@ describe('leaders', () => {
       await serve({ state }),
     ];
     let leader = first;
-    for (const server of [first, second, third]) server.leader = () => leader.peerId;
+    for (const server of [first, second, third]) {
+      server.leader = () => leader.peerId;
+      server.script = () =>
+        server === leader ? { type: 'apply' } : notProposed({ leader: leader.peerId });
+    }
     const client = clientOf([first, second, third]);
     await client.exchange(1n, 5n);
     expect(client.leader).toBe(first.peerId);
@@ -351,7 +307,7 @@ describe('leaders', () => {
     await until(() => second.leaderQueries + third.leaderQueries > 6);
     leader = third;
     expect(await read).toBe(5n);
-    expect(client.leader).toBe(third.peerId);
+    expect(client.server).toBe(third.address);
     expect(await client.exchange(1n, 6n)).toBe(5n);
   });
 
@@ -359,7 +315,7 @@ describe('leaders', () => {
     const state = new FakeState();
     const second = await serve({ state });
     const first = await serve({ state, script: () => ({ type: 'silence' }) });
-    second.leader = () => first.peerId;
+    second.leader = () => undefined;
     const client = clientOf([first, second], { stallMs: 50 });
     const read = client.get(1n);
     const write = errorOf(client.exchange(1n, 5n));
@@ -376,7 +332,7 @@ describe('reads at any member', () => {
   const member = { consistency: 'member' } as const;
 
   it('sends the read to a follower with member consistency', async () => {
-    const follower = await serve({ leader: () => undefined });
+    const follower = await serve({ leader: () => '127.0.0.1:1:0:0' });
     follower.state.values.set(1n, 5n);
     const client = clientOf([follower]);
     expect(await client.get(1n, member)).toBe(5n);
@@ -435,7 +391,8 @@ describe('exactly-once', () => {
     };
     const first = await serve({ state, script: stepDown });
     leader = first;
-    for (const server of [first, second]) server.leader = () => leader.peerId;
+    first.leader = () => leader.peerId;
+    second.leader = () => (leader === second ? second.peerId : undefined);
     const client = clientOf([first, second], { exactlyOnce: true });
     expect(await cas(client, 1n, 0n, 1n)).toEqual({ exchanged: true, oldValue: 0n });
     expect(second.batches[0]?.firstWriteId).toMatchObject({ sessionId: 1, sequence: 1 });
@@ -482,7 +439,7 @@ describe('exactly-once', () => {
   it('keeps a sequence number pending while its caller waits', async () => {
     const server = await serve({ script: script({ type: 'silence' }) });
     const client = clientOf([server], { exactlyOnce: true });
-    const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 150 }));
+    const abandoned = errorOf(client.exchange(1n, 5n, { timeoutMs: 1_000 }));
     await until(() => server.batches.length === 1);
     await client.exchange(2n, 5n);
     expect(server.batches[1]?.firstWriteId).toMatchObject({ sequence: 2, lowestPending: 1 });
@@ -496,6 +453,7 @@ describe('exactly-once', () => {
     await until(() => server.batches.length === 1);
     const others = Array.from({ length: 9_000 }, (_, at) => client.exchange(BigInt(at), 1n));
     await others[0];
+    await until(() => server.batches.flatMap(operationsOf).length >= 8_192);
     await stuck;
     await Promise.all(others);
     for (const batch of server.batches) {

@@ -6,7 +6,7 @@ import { notProposed } from '../../support/fake-atomic-server.ts';
 import { errorOf, fakeGroup, script } from '../../support/fake-group.ts';
 import { operationsOf } from '../../support/fake-state.ts';
 
-const { serve, clientOf } = fakeGroup(23_300);
+const { serve, clientOf } = fakeGroup(23_200);
 
 /** Passes a value that the types forbid, as a JavaScript caller can. */
 const untyped = (value: unknown) => value as never;

@@ -1,48 +1,12 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
-import { connect, type ConnectOptions } from '../../../../client/atomic-client.ts';
-import { AtomicError } from '../../../../client/errors/atomic-error.ts';
+import { describe, expect, it } from '@jest/globals';
 import { OutcomeDetail_Outcome } from '../../../../proto/gen/atomic/v1/atomic.ts';
-import { FakeAtomicServer, type FakeServerOptions } from '../../../support/fake-atomic-server.ts';
+import { notProposed } from '../../../support/fake-atomic-server.ts';
+import { errorOf, fakeGroup, until } from '../../../support/fake-group.ts';
 
 const OLD = { lineage: 'a1' };
 const NEW = { lineage: 'a1.c0de' };
-/** Guards against hangs; far longer than any test takes. */
-const HANG_MS = 30_000;
 
-const open: AsyncDisposable[] = [];
-let nextPort = 23_950;
-
-afterEach(async () => {
-  for (const resource of open.splice(0).reverse()) await resource[Symbol.asyncDispose]();
-});
-
-async function serve(options: Partial<FakeServerOptions> = {}): Promise<FakeAtomicServer> {
-  const server = await FakeAtomicServer.start({ port: nextPort++, ...options });
-  open.push(server);
-  return server;
-}
-
-function clientOf(servers: readonly FakeAtomicServer[], options: Partial<ConnectOptions> = {}) {
-  const addresses = servers.map(({ address }) => address).join(',');
-  const client = connect({
-    servers: addresses,
-    timeoutMs: HANG_MS,
-    exactlyOnce: false,
-    ...options,
-  });
-  open.push(client);
-  return client;
-}
-
-async function errorOf(promise: Promise<unknown>): Promise<AtomicError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof AtomicError) return error;
-    throw error;
-  }
-  throw new Error('the call succeeded');
-}
+const { serve, clientOf } = fakeGroup(23_950, { exactlyOnce: false });
 
 /** Retries a call until its timeout message contains `why`. A short call may reach no server. */
 async function expectRejection(call: () => Promise<unknown>, why: string): Promise<void> {
@@ -139,6 +103,19 @@ describe('a client that learns of the new lineage', () => {
   });
 });
 
+describe('an idle client', () => {
+  it('learns the new lineage from the trailers of a rejected stream', async () => {
+    const server = await serve({ origin: OLD });
+    const client = clientOf([server], { exactlyOnce: true });
+    await client.add('a');
+    await until(() => server.openStreams === 0);
+    server.origin = NEW;
+    expect(await client.add('a')).toMatchObject({ value: 2n });
+    expect(client.lineage).toBe(NEW.lineage);
+    expect(server.batches.map(({ firstWriteId }) => firstWriteId?.sessionId)).toEqual([1, 2]);
+  });
+});
+
 describe('rollback of a recovery', () => {
   it('returns the clients of the new lineage to the old one', async () => {
     const survivor = await serve({ origin: NEW });
@@ -148,6 +125,7 @@ describe('rollback of a recovery', () => {
     // The survivor returns to its old lineage and its old leader.
     survivor.origin = OLD;
     for (const server of [survivor, old]) server.leader = () => old.peerId;
+    survivor.script = () => notProposed({ leader: old.peerId });
     survivor.endStreams({ outcome: OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED });
     expect(await client.exchange(1n, 5n)).toBe(0n);
     expect(old.state.values.get(1n)).toBe(5n);
