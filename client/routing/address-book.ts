@@ -24,6 +24,7 @@ export class AddressBook {
 
   /** Returns the addresses that are worth a query, the given ones first. */
   candidates(): string[] {
+    if (!this.#usesAdvertised) return [...this.#given];
     const advertised = [...this.#advertised.keys()].filter((address) => this.#isUsable(address));
     return [...new Set([...this.#given, ...advertised])];
   }
@@ -32,15 +33,24 @@ export class AddressBook {
     return this.#given.has(address);
   }
 
-  /** Replaces the advertised addresses with those that a verified member reported. */
-  update({ members, incarnations }: Omit<GetLeaderResponse, 'leaderId'>): void {
-    if (!this.#usesAdvertised || members.length === 0) return;
+  /**
+   * Replaces the advertised addresses with those that a verified member reported. Returns whether
+   * the group seems to have been created again: the same addresses now hold only other disks.
+   */
+  update({ members, incarnations }: Omit<GetLeaderResponse, 'leaderId'>): boolean {
+    if (members.length === 0) return false;
+    const previous = this.#advertised;
     this.#advertised = new Map();
     for (const [index, member] of members.entries()) {
       const address = addressOf(member);
       const incarnation = percentEncoded(incarnations[index] ?? '');
       if (address !== undefined) this.#advertised.set(address, incarnation);
     }
+    const comparable = [...this.#advertised].filter(
+      ([address, incarnation]) => incarnation !== '' && (previous.get(address) ?? '') !== '',
+    );
+    const isKept = comparable.some(([address, one]) => previous.get(address) === one);
+    return comparable.length > 0 && !isKept;
   }
 
   /** Records that a server will not serve calls and has named the leader at `address`. */

@@ -47,6 +47,11 @@ export class LineageGuard {
     this.#listeners.push(listener);
   }
 
+  /** Tells the listeners that the group may no longer have the log that the client has used. */
+  invalidate(message: string): void {
+    for (const listener of this.#listeners) listener(message);
+  }
+
   /**
    * Registers the start of a call to `address`. Returns a function that checks the response
    * metadata.
@@ -105,8 +110,7 @@ export class LineageGuard {
     this.#holders.clear();
     this.#superseded.clear();
     if (seen.lineage === '') return;
-    const message = `the group has changed from lineage ${seen.lineage} to ${lineage}`;
-    for (const listener of this.#listeners) listener(message);
+    this.invalidate(`the group has changed from lineage ${seen.lineage} to ${lineage}`);
   }
 
   /**

@@ -143,7 +143,9 @@ export class ServerQueries implements Disposable {
       return { type: isSilent ? 'silent' : 'rejected', message };
     }
     if (response === undefined) return UNUSABLE;
-    this.#addresses.update(response);
+    if (this.#addresses.update(response)) {
+      this.#access.guard.invalidate('the disks of all members of the group were replaced');
+    }
     const leader = response.leaderId;
     return { type: 'found', server: { address, leader, isLeader: addressOf(leader) === address } };
   }

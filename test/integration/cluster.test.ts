@@ -33,7 +33,7 @@ class Counting {
   }
 
   async #run(servers: string): Promise<void> {
-    await using client = connect({ servers, timeoutMs: 5_000 });
+    await using client = connect({ servers, timeoutMs: 5_000, exactlyOnce: false });
     let value = 0n;
     while (this.#running) {
       try {

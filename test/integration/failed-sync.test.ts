@@ -59,7 +59,7 @@ describe('a server whose disk fails to sync', () => {
       const ended = once(server.child, 'exit');
       await failSyncs(server);
       // A short timeout, because no server will be left to respond to retries.
-      await using writer = connect({ servers: cluster.conf, timeoutMs: 3_000 });
+      await using writer = connect({ servers: cluster.conf, timeoutMs: 3_000, exactlyOnce: false });
       const writes = Array.from({ length: 8 }, (_, at) => writer.exchange(BigInt(at + 2), 1n));
       const outcomes = await Promise.allSettled(writes);
       expect(outcomes.filter(({ status }) => status === 'fulfilled')).toEqual([]);

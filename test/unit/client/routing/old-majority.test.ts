@@ -114,6 +114,19 @@ describe('an idle client', () => {
     expect(client.lineage).toBe(NEW.lineage);
     expect(server.batches.map(({ firstWriteId }) => firstWriteId?.sessionId)).toEqual([1, 2]);
   });
+
+  it('drops its session when the group is created again with the same lineage', async () => {
+    const first = await serve({ origin: OLD });
+    const client = clientOf([first], { exactlyOnce: true });
+    await client.add('a');
+    await first[Symbol.asyncDispose]();
+    await until(() => client.server === undefined);
+    const second = await serve({ origin: OLD, port: first.port });
+    second.incarnations.set(second.peerId, 'a new disk');
+    await clientOf([second], { exactlyOnce: true }).add('a');
+    await client.add('a');
+    expect(second.batches.map(({ firstWriteId }) => firstWriteId?.sessionId)).toEqual([1, 2]);
+  });
 });
 
 describe('rollback of a recovery', () => {
