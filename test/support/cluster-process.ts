@@ -31,6 +31,8 @@ export type ClusterProcessOptions = {
   readonly flags?: readonly string[];
   /** The file to run. Default: see `programFile`. */
   readonly program?: string;
+  /** Overrides `program`, each time a server starts. */
+  readonly programOf?: (number: number) => string;
   /** Flags for the Node.js runtime. */
   readonly nodeFlags?: readonly string[];
   readonly flagsOf?: (number: number) => readonly string[];
@@ -184,6 +186,11 @@ export class ClusterProcess {
     return `${this.#hosts.addressOf(number)}:${String(this.#options.firstPort + number)}`;
   }
 
+  #programOf(number: number): string {
+    const { programOf, program } = this.#options;
+    return programOf?.(number) ?? program ?? programFile('server/main.ts');
+  }
+
   #launch(number: number, extra: readonly string[], last: readonly string[] = []): ServerProcess {
     const port = this.#options.firstPort + number;
     const httpPort = port + 100;
@@ -194,7 +201,7 @@ export class ClusterProcess {
     const command = [
       process.execPath,
       ...(this.#options.nodeFlags ?? []),
-      this.#options.program ?? programFile('server/main.ts'),
+      this.#programOf(number),
       `--port=${String(port)}`,
       `--peer=${peer}`,
       `--http_port=${String(httpPort)}`,

@@ -1,0 +1,13 @@
+// Preloaded into a server with --import, to run its self-check every second instead of every
+// minute. The baseline build has no flag for the interval, and tests must not change its code.
+
+const DEFAULT_INTERVAL_MS = 60_000;
+const INTERVAL_MS = 1_000;
+
+globalThis.setTimeout = new Proxy(setTimeout, {
+  apply(target, self, [callback, delayMs, ...rest]: unknown[]): unknown {
+    const isSelfCheck =
+      delayMs === DEFAULT_INTERVAL_MS && new Error().stack?.includes('SelfCheck.start') === true;
+    return Reflect.apply(target, self, [callback, isSelfCheck ? INTERVAL_MS : delayMs, ...rest]);
+  },
+});
