@@ -1,9 +1,16 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { programFile } from '../support/programs.ts';
+import { runInCluster } from './support/cluster-access.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { installCrds } from './support/install.ts';
 import { apply, kubectlError, restrictedNamespace } from './support/kubectl.ts';
 import { startLoadPod, underLoad } from './support/load.ts';
 import { OperatorProcess } from './support/operator-process.ts';
+import { forwardPort } from './support/port-forward.ts';
+import { whileStockClientAdds } from './support/stock-client.ts';
 
 const NAMESPACE = 'operator-test';
 const MINUTES = 60_000;
@@ -61,6 +68,48 @@ describe('an AtomicCluster on a real cluster', () => {
     },
     10 * MINUTES,
   );
+});
+
+describe('any member serves', () => {
+  const follower = async (): Promise<number> => ((await cluster.leader()) === 'counters-0' ? 1 : 0);
+
+  it('accepts every write of a stock gRPC client through the Service', async () => {
+    // With this many connections, it is practically certain that some reach a follower.
+    await whileStockClientAdds(cluster, { service: 'counters', connections: 16 });
+  });
+
+  it('keeps a channel to the leader Service working after a leadership transfer', async () => {
+    await cluster.eventually('the leader Service selects the leader', async () => {
+      const selector = '--selector=kubernetes.io/service-name=counters-leader';
+      const path = '-o=jsonpath={.items[*].endpoints[*].targetRef.name}';
+      const selected = await cluster.kubectl('get', 'endpointslices', selector, path);
+      return selected === (await cluster.leader());
+    });
+    const next = await follower();
+    await whileStockClientAdds(cluster, { service: 'counters-leader', connections: 1 }, () =>
+      cluster.transferLeadership(next),
+    );
+  });
+
+  it('runs get, add, status and admin backup through a port-forward to a follower', async () => {
+    await using resources = new AsyncDisposableStack();
+    const folder = resources.adopt(mkdtempSync(join(tmpdir(), 'atomicraft-')), (path) => {
+      rmSync(path, { recursive: true, force: true });
+    });
+    const { address } = resources.use(await forwardPort(cluster, `counters-${await follower()}`));
+    // The CLI runs outside the pods, where the members' names do not resolve.
+    const cli = [process.execPath, programFile('server/cli/main.ts')];
+    const atomic = (...args: readonly string[]): Promise<string> =>
+      runInCluster([...cli, ...args, `--conf=${address}`, '--timeout-ms=60000']);
+
+    expect(await atomic('get', '7')).toBe('42');
+    expect(await atomic('add', 'forwarded')).toBe('1');
+    const status = await atomic('status');
+    expect(status.match(/\b(LEADER|FOLLOWER) +\d/g)).toHaveLength(3);
+    expect(status).toMatch(new RegExp(`^${await cluster.leader()}\\.\\S+ +LEADER`, 'm'));
+    const backup = await atomic('admin', 'backup', `--to=${join(folder, 'backup')}`);
+    expect(backup).toContain('up to log index');
+  });
 });
 
 describe('a rolling update', () => {

@@ -3,7 +3,7 @@ import { PRODUCT_IMAGE } from '../../../scripts/local-kubernetes/images.ts';
 import { apply } from './kubectl.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 
-const POD = 'load';
+export const LOAD_POD = 'load';
 const WORKERS = 8;
 /** The first counter that `atomic bench` uses. */
 const LOAD_COUNTER = '1000000';
@@ -74,8 +74,8 @@ export async function startLoadPod(
   cluster: ClusterUnderTest,
   tls?: ClientCertificate,
 ): Promise<void> {
-  await apply(loadPod(POD, cluster.namespace, tls));
-  await cluster.kubectl('wait', '--for=condition=Ready', `pod/${POD}`, '--timeout=300s');
+  await apply(loadPod(LOAD_POD, cluster.namespace, tls));
+  await cluster.kubectl('wait', '--for=condition=Ready', `pod/${LOAD_POD}`, '--timeout=300s');
 }
 
 /**
@@ -101,7 +101,7 @@ export async function underLoad(
     '--duration=0',
   ];
   const counted = (): Promise<string> =>
-    cluster.client(POD, 'get', LOAD_COUNTER, flags[0] ?? '', '--timeout-ms=60000');
+    cluster.client(LOAD_POD, 'get', LOAD_COUNTER, flags[0] ?? '', '--timeout-ms=60000');
   const before = await counted();
   // Detached, so that it survives a restart of the API server. SIGINT stops it.
   const bench = `echo $$ >${PID_FILE}; exec atomic bench ${flags.join(' ')}`;
@@ -133,5 +133,5 @@ export async function underLoad(
 }
 
 function inPod(cluster: ClusterUnderTest, script: string): Promise<string> {
-  return cluster.kubectl('exec', POD, '--', 'sh', '-c', script);
+  return cluster.kubectl('exec', LOAD_POD, '--', 'sh', '-c', script);
 }
