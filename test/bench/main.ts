@@ -4,6 +4,7 @@ import { wholeNumber } from '../../client/cli/commands/arguments.ts';
 import type { LoadKind } from '../../client/testing/load.ts';
 import { measureFailover } from './modes/failover.ts';
 import { measureGoals } from './modes/goals.ts';
+import { measureChurn, measureNames, measureRequestIds } from './modes/key-memory.ts';
 import { measureLoad } from './modes/load.ts';
 import { measureLoopDelay } from './modes/loop-delay.ts';
 import { measureMemory } from './modes/memory.ts';
@@ -11,6 +12,7 @@ import type { ModeOptions, Outcome } from './modes/mode.ts';
 import { measureOverload } from './modes/overload.ts';
 import { measureRestart } from './modes/restart.ts';
 import { DIMENSIONS, measureScale, type Dimension } from './modes/scale.ts';
+import { measureSharedCounter } from './modes/shared-counter.ts';
 import { measureSoak } from './modes/soak.ts';
 import { svgOf } from './report/chart.ts';
 import { machineLine, requireRealDisk } from './report/machine.ts';
@@ -18,11 +20,14 @@ import { machineLine, requireRealDisk } from './report/machine.ts';
 type Flags = {
   readonly inFlight: readonly number[];
   readonly operations: readonly LoadKind[];
-  readonly peer?: 'etcd';
+  readonly peer?: 'etcd' | 'valkey';
   readonly failover?: number;
   readonly signal: 'SIGKILL' | 'SIGTERM';
   readonly restart?: number;
   readonly memory?: number;
+  readonly names?: number;
+  readonly churn?: number;
+  readonly requestIds?: number;
   readonly snapshot?: number;
   readonly scale?: readonly number[];
   readonly of: Dimension;
@@ -72,13 +77,26 @@ const MODES = [
   'failover',
   'restart',
   'memory',
+  'names',
+  'churn',
+  'requestIds',
   'snapshot',
   'scale',
   'overload',
   'soak',
 ] as const;
 /** Modes that have no equivalent for etcd. */
-const OWN_MODES: readonly string[] = ['snapshot', 'scale', 'overload', 'soak'];
+const OWN_MODES: readonly string[] = [
+  'names',
+  'churn',
+  'requestIds',
+  'snapshot',
+  'scale',
+  'overload',
+  'soak',
+];
+/** The comparison with Valkey has a fixed workload. */
+const NOT_WITH_VALKEY: readonly string[] = [...MODES, 'inFlight', 'operations', 'servers', 'svg'];
 /** Flags that apply to one mode only. */
 const MODE_OF_FLAG = { of: 'scale', signal: 'failover', counters: 'restart' } as const;
 
@@ -108,6 +126,18 @@ function modeOptions(): readonly Option[] {
     new Option('--memory <counters>', 'measure server memory with this many counters').argParser(
       counters,
     ),
+    new Option(
+      '--names <keys>',
+      'measure the memory per key for 24-byte names with a TTL',
+    ).argParser(counters),
+    new Option(
+      '--churn <keys>',
+      'check that memory stays flat while this many short-lived keys are created',
+    ).argParser(wholeNumber(1_000, 1_000_000_000)),
+    new Option(
+      '--request-ids <seconds>',
+      'check that memory stays flat under writes with request ids, for three windows of this length',
+    ).argParser(wholeNumber(1, 3_600)),
     new Option(
       '--snapshot <counters>',
       'measure event loop delay during table growth, snapshot creation and snapshot installation',
@@ -149,8 +179,8 @@ function commandLine(): Command {
     .addOption(
       new Option(
         '--peer <system>',
-        'also measure this system, and our servers with a standard Go client; the first build requires Go',
-      ).choices(['etcd']),
+        'etcd: also measure etcd, and our servers with a standard Go client; valkey: compare additions to one shared counter with Valkey and with the baseline build; the first build requires Go',
+      ).choices(['etcd', 'valkey']),
     )
     .addOption(
       new Option('--signal <name>', 'signal that stops the leader with --failover')
@@ -208,20 +238,38 @@ function readFlags(): Flags {
     if (command.getOptionValueSource(flag) !== 'cli' || flags[mode] !== undefined) continue;
     command.error(`error: --${flag} requires --${mode}; add --${mode} or remove --${flag}`);
   }
+  if (flags.peer !== 'valkey') return flags;
+  for (const option of command.options) {
+    const name = option.attributeName();
+    if (command.getOptionValueSource(name) !== 'cli' || !NOT_WITH_VALKEY.includes(name)) continue;
+    command.error(`error: option '${option.flags}' cannot be used with --peer valkey`);
+  }
   return flags;
+}
+
+/** Returns the measurement of key memory or shared counters that the flags select, if any. */
+function measureCounterService(flags: Flags, options: ModeOptions): Promise<Outcome> | undefined {
+  const { peer, names, churn, requestIds } = flags;
+  if (peer === 'valkey') return measureSharedCounter(options);
+  if (names !== undefined) return measureNames({ ...options, keys: names });
+  if (churn !== undefined) return measureChurn({ ...options, keys: churn });
+  if (requestIds === undefined) return undefined;
+  return measureRequestIds({ ...options, windowSeconds: requestIds });
 }
 
 function measure(flags: Flags, options: ModeOptions): Promise<Outcome> {
   const { failover, restart, memory, snapshot, scale, overload, soak, counters } = flags;
   if (flags.goals === true) return measureGoals(options);
-  if (failover !== undefined) return measureFailover({ ...flags, ...options, times: failover });
+  if (failover !== undefined)
+    return measureFailover({ ...options, signal: flags.signal, times: failover });
   if (restart !== undefined) return measureRestart({ ...options, times: restart, counters });
   if (memory !== undefined) return measureMemory({ ...options, counters: memory });
   if (snapshot !== undefined) return measureLoopDelay({ ...options, counters: snapshot });
   if (scale !== undefined) return measureScale({ ...options, sizes: scale, of: flags.of });
   if (overload !== undefined) return measureOverload({ ...options, times: overload });
   if (soak !== undefined) return measureSoak({ ...options, minutes: soak });
-  return measureLoad({ ...flags, ...options });
+  const { inFlight, operations, sync } = flags;
+  return measureLoad({ ...options, inFlight, operations, sync });
 }
 
 async function main(): Promise<void> {
@@ -247,9 +295,10 @@ async function main(): Promise<void> {
     rounds,
     stop: stop.signal,
     print,
-    ...(peer && { peer }),
+    ...(peer === 'etcd' && { peer }),
   };
-  const { table, data, chart, failures } = await measure(flags, options).catch((error: unknown) => {
+  const measurement = measureCounterService(flags, options) ?? measure(flags, options);
+  const { table, data, chart, failures } = await measurement.catch((error: unknown) => {
     // Stop any running load, which would keep this process alive.
     stop.abort();
     throw error;

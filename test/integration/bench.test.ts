@@ -14,6 +14,12 @@ it('rejects a flag that belongs to another mode', async () => {
   expect(stderr).toContain('--of requires --scale');
 });
 
+it('rejects a workload flag in the comparison with Valkey', async () => {
+  const { code, stderr } = await runProgram('test/bench/main.ts', ['--peer=valkey', '--servers=5']);
+  expect(code).toBe(1);
+  expect(stderr).toContain('cannot be used with --peer valkey');
+});
+
 it('rejects a size that is out of range', async () => {
   const { code, stderr } = await runProgram('test/bench/main.ts', ['--scale=3,9', '--of=servers']);
   expect(code).toBe(1);

@@ -45,6 +45,16 @@ it.each([
     { downtimesSeconds: [{ system: 'atomicraft', values: [expect.any(Number)] }] },
   ],
   ['--memory=1000', { memory: [{ when: 'empty' }, { when: 'written' }, { when: 'restarted' }] }],
+  ['--names=1000', { samples: [{ keys: 0 }, { keys: 1_000 }, { keys: 1_000 }] }],
+  [
+    '--churn=12000',
+    { goals: [{ measured: expect.any(Number) }, { measured: expect.any(Number) }] },
+  ],
+  ['--request-ids=1', { samples: Array(12).fill({ keys: 1, requestIds: expect.any(Number) }) }],
+  [
+    '--peer=valkey',
+    { results: Array(6).fill({ opsPerSecond: expect.any(Number), failures: 0, isExact: true }) },
+  ],
   ['--snapshot=1000', { loopDelays: [{}, {}, {}, { during: 'snapshot' }, { during: 'install' }] }],
   [
     '--scale=100,1000',

@@ -51,7 +51,8 @@ export async function fillAndMeasureMemory(
   };
 }
 
-async function maxMemoryOf({ servers }: Target): Promise<MemoryUse> {
+/** Returns the highest memory usage of any server in a group. */
+export async function maxMemoryOf({ servers }: Target): Promise<MemoryUse> {
   const { leader, followers } = await servers.pids();
   const all = [leader, ...followers].map(memoryOf);
   return {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -21,7 +22,7 @@ const callTimeout = 10 * time.Second
 // Time after which an unavailable group is considered hung.
 const hangGuard = time.Minute
 
-// A plan is one slot of the benchmark: a closed loop of InFlight callers, each with a key of its own.
+// A plan is one slot of the benchmark: a closed loop of InFlight callers.
 type plan struct {
 	Operation  string `json:"operation"`
 	InFlight   int    `json:"inFlight"`
@@ -37,7 +38,7 @@ func (p plan) try() time.Duration {
 	return time.Duration(p.TryMs) * time.Millisecond
 }
 
-// A report has the same JSON fields as LoadOutcome in systems/target.ts.
+// A report has the JSON fields of LoadOutcome in systems/target.ts, and the calls per caller.
 type report struct {
 	Operations   int64   `json:"operations"`
 	Seconds      float64 `json:"seconds"`
@@ -48,13 +49,24 @@ type report struct {
 	ProcessCPUUs int64   `json:"processCpuUs"`
 	// The longest time that a caller waited for a successful response.
 	LongestGapMs int64 `json:"longestGapMs"`
+	// The number of measured calls of the slowest and the fastest caller.
+	CallsLeast int64 `json:"callsLeast"`
+	CallsMost  int64 `json:"callsMost"`
 }
 
-// run measures every call that completes before the end of the slot.
+// An attempt makes one call for a caller, given the result of that caller's previous call.
+type attempt func(caller, held int64) (int64, error)
+
+// run measures compare-exchanges or reads, with one key per caller.
 func run(c client, p plan) (report, error) {
 	if p.Operation != "cas" && p.Operation != "get" {
 		return report{}, fmt.Errorf("unknown operation %q", p.Operation)
 	}
+	return measure(p, func(key, held int64) (int64, error) { return call(c, p, key, held) }), nil
+}
+
+// measure reports every call that completes before the end of the slot.
+func measure(p plan, try attempt) report {
 	var ended atomic.Bool
 	callers := make([]caller, p.InFlight)
 	for key := range callers {
@@ -64,7 +76,7 @@ func run(c client, p plan) (report, error) {
 	var running sync.WaitGroup
 	for key := range callers {
 		one := &callers[key]
-		running.Go(func() { one.loop(c, p, int64(key), &ended) })
+		running.Go(func() { one.loop(try, int64(key), &ended) })
 	}
 	time.Sleep(time.Duration(p.DurationMs) * time.Millisecond)
 	ended.Store(true)
@@ -73,9 +85,11 @@ func run(c client, p plan) (report, error) {
 	all := hdrhistogram.New(1, latencyMaxUs, 3)
 	var failures int64
 	var longest time.Duration
+	var calls []int64
 	for _, one := range callers {
 		all.Merge(one.latencies)
 		failures += one.failures
+		calls = append(calls, one.latencies.TotalCount())
 		longest = max(longest, one.longestGap)
 	}
 	return report{
@@ -87,7 +101,9 @@ func run(c client, p plan) (report, error) {
 		Failures:     failures,
 		ProcessCPUUs: used,
 		LongestGapMs: longest.Milliseconds(),
-	}, nil
+		CallsLeast:   slices.Min(calls),
+		CallsMost:    slices.Max(calls),
+	}
 }
 
 // A caller has one call in flight at any time.
@@ -97,13 +113,13 @@ type caller struct {
 	longestGap time.Duration
 }
 
-func (one *caller) loop(c client, p plan, key int64, ended *atomic.Bool) {
+func (one *caller) loop(try attempt, key int64, ended *atomic.Bool) {
 	// The first call learns the value that an earlier slot left.
 	held := int64(0)
 	lastSuccess := time.Now()
 	for !ended.Load() {
 		start := time.Now()
-		next, err := call(c, p, key, held)
+		next, err := try(key, held)
 		if ended.Load() {
 			break
 		}

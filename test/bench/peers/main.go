@@ -1,5 +1,6 @@
-// Command peers contains the baselines of the benchmark: etcd, and load generators that make unary
-// calls with standard Go clients. The program name (argv[0]) selects which one runs.
+// Command peers contains the baselines of the benchmark: etcd, load generators that make unary
+// calls with standard Go clients, and one for the Redis protocol.
+// The program name (argv[0]) selects which one runs.
 package main
 
 import (
@@ -22,9 +23,10 @@ type client interface {
 	close() error
 }
 
-var clients = map[string]func(address string) (client, error){
-	"etcd-load":   connectEtcd,
-	"atomic-load": connectAtomic,
+var generators = map[string]func(address string) error{
+	"etcd-load":   func(address string) error { return serveClient(connectEtcd, address) },
+	"atomic-load": func(address string) error { return serveClient(connectAtomic, address) },
+	"resp-load":   serveResp,
 }
 
 func main() {
@@ -34,12 +36,12 @@ func main() {
 		etcdmain.Main(os.Args)
 		return
 	}
-	connect, known := clients[name]
+	generate, known := generators[name]
 	if !known || len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load or atomic-load with the server addresses (fastest with only the leader's)")
+		fmt.Fprintln(os.Stderr, "usage: run as etcd, or as etcd-load, atomic-load or resp-load with the server addresses (fastest with only the leader's)")
 		os.Exit(2)
 	}
-	if err := serve(connect, os.Args[1]); err != nil {
+	if err := generate(os.Args[1]); err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
 		os.Exit(1)
 	}
@@ -51,21 +53,27 @@ func endWithInput() {
 	os.Exit(1)
 }
 
-// serve executes one JSON command per input line and writes one JSON report per line.
-func serve(connect func(address string) (client, error), address string) error {
+func serveClient(connect func(address string) (client, error), address string) error {
 	c, err := connect(address)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.close() }()
+	return serve(func(o command) (report, error) {
+		return execute(o, c, func() (client, error) { return connect(address) })
+	})
+}
+
+// serve handles one JSON command per input line and writes one JSON report per line.
+func serve[Command, Report any](handle func(Command) (Report, error)) error {
 	commands := bufio.NewScanner(os.Stdin)
 	reports := json.NewEncoder(os.Stdout)
 	for commands.Scan() {
-		var o command
+		var o Command
 		if err := json.Unmarshal(commands.Bytes(), &o); err != nil {
 			return err
 		}
-		r, err := execute(o, c, func() (client, error) { return connect(address) })
+		r, err := handle(o)
 		if err != nil {
 			return err
 		}

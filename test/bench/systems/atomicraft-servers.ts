@@ -10,6 +10,8 @@ export const SNAPSHOT_MAX_MS = 600_000;
 export type AtomicraftOptions = {
   readonly size: number;
   readonly firstPort: number;
+  /** The server to run. Default: a bundle of the working tree. */
+  readonly program?: string;
   readonly flags?: readonly string[];
   /** Flags for the Node runtime. */
   readonly nodeFlags?: readonly string[];
@@ -26,7 +28,8 @@ export class AtomicraftServers implements Servers, AsyncDisposable {
 
   /** Starts a new group and resolves when it is available. */
   static async start(options: AtomicraftOptions): Promise<AtomicraftServers> {
-    const servers = new AtomicraftServers(options, await bundleProgram('atomic-server'));
+    const program = options.program ?? (await bundleProgram('atomic-server'));
+    const servers = new AtomicraftServers(options, program);
     try {
       await servers.cluster.start();
       return servers;

@@ -2,13 +2,21 @@ import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import type { CountingOutcome } from './closed-loop.ts';
 import { FILL_IN_FLIGHT, FIRST_READ_TRY_MS, type LoadOutcome, type LoadPlan } from './target.ts';
 
 /** Program name that selects the load generator; see test/bench/peers/main.go. */
-type LoadName = 'etcd-load' | 'atomic-load';
+type LoadName = 'etcd-load' | 'atomic-load' | 'resp-load';
+
+/** A closed loop of callers that send INCR for one key, each on its own connection. */
+export type IncrPlan = Pick<LoadPlan, 'inFlight' | 'durationMs'> & {
+  /** How `WAITAOF 1 1` follows each INCR: not at all, in the same write, or after the reply. */
+  readonly wait: 'none' | 'pipelined' | 'apart';
+};
 
 /** One input line of the program; see test/bench/peers/main.go. */
-type Command = Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean };
+type Command =
+  IncrPlan | (Partial<LoadPlan> & { readonly fill?: number; readonly firstRead?: boolean });
 
 type Running = {
   readonly address: string;
@@ -32,6 +40,11 @@ export class GoClient implements AsyncDisposable {
     return this.#send(address, plan);
   }
 
+  /** Runs a load over the Redis protocol, spread over the comma-separated `addresses`. */
+  increment(addresses: string, plan: IncrPlan): Promise<CountingOutcome> {
+    return this.#send(addresses, plan);
+  }
+
   /** Writes the keys 0 to `keys` - 1 once each. */
   async fill(address: string, keys: number): Promise<void> {
     await this.#send(address, { fill: keys, inFlight: FILL_IN_FLIGHT });
@@ -51,13 +64,13 @@ export class GoClient implements AsyncDisposable {
     await ended;
   }
 
-  async #send(address: string, command: Command): Promise<LoadOutcome> {
+  async #send<Report>(address: string, command: Command): Promise<Report> {
     const { child, responses } = await this.#connected(address);
     child.stdin.write(`${JSON.stringify(command)}\n`);
     const response = await responses.next();
     if (response.done === true)
       throw new Error(`${this.#name} exited unexpectedly; see its output above`);
-    return JSON.parse(response.value) as LoadOutcome;
+    return JSON.parse(response.value) as Report;
   }
 
   async #connected(address: string): Promise<Running> {

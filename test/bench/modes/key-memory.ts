@@ -1,0 +1,193 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { AtomicClient } from '../../../client/atomic-client.ts';
+import { MembershipClient } from '../../../client/admin/membership-client.ts';
+import { tenths } from '../report/results.ts';
+import { table } from '../report/table.ts';
+import { verdictTable, type Goal } from '../report/verdict.ts';
+import { SNAPSHOT_MAX_MS } from '../systems/atomicraft-servers.ts';
+import { FILL_IN_FLIGHT, QUICK_FILL_IN_FLIGHT } from '../systems/target.ts';
+import { atomicraft, type AtomicraftTarget } from '../systems/targets.ts';
+import { maxMemoryOf } from './memory.ts';
+import type { ModeOptions, Outcome } from './mode.ts';
+
+const MIB = 2 ** 20;
+const NAME_BYTES = 24;
+const LONG_TTL_MS = 86_400_000;
+const SHORT_TTL_MS = 1_000;
+const BYTES_PER_KEY_MAX = 100;
+/** Number of samples in a run whose memory must stay flat. */
+const PARTS = 12;
+const WINDOWS = 3;
+/** A fixed rate, because the number of stored request ids is proportional to it. */
+const REQUESTS_PER_SECOND = 8_000;
+const PACING_MS = 20;
+/** Memory counts as flat if the last third of a run uses at most this multiple of the second. */
+const GROWTH_MAX = 1.15;
+
+type KeysOptions = ModeOptions & { readonly keys: number };
+
+/** The highest values among the servers of a group. Memory is in MiB. */
+type Sample = {
+  readonly keys: number;
+  readonly requestIds: number;
+  /** Memory that the state machine has allocated outside the JavaScript heap. */
+  readonly state: number;
+  readonly anonymous: number;
+};
+
+/**
+ * Measures the memory of 24-byte names with a TTL. The process memory is compared after restarts,
+ * because under load it also holds log entries and garbage, which do not depend on the keys.
+ */
+export async function measureNames(options: KeysOptions): Promise<Outcome> {
+  const { keys, print } = options;
+  await using running = new AsyncDisposableStack();
+  const own = await atomicraft(running, options);
+  await restartFromSnapshots(own);
+  const empty = await sampleOf(own);
+  print(`writing ${keys} keys`);
+  await addKeys(own.client, { from: 0, to: keys, ttlMs: LONG_TTL_MS }, options.stop);
+  const written = await sampleOf(own);
+  await restartFromSnapshots(own);
+  const restarted = await sampleOf(own);
+  const perKey = (sample: Sample, field: 'state' | 'anonymous'): number =>
+    ((sample[field] - empty[field]) * MIB) / keys;
+  const goals = [
+    { what: 'bytes per key, allocated by the state machine', measured: perKey(written, 'state') },
+    { what: 'bytes per key, process after a restart', measured: perKey(restarted, 'anonymous') },
+  ].map((goal) => ({ ...goal, atMost: BYTES_PER_KEY_MAX }));
+  const samples = { empty, written, restarted };
+  const failures = restarted.keys === keys ? 0 : 1;
+  return { ...outcomeOf('when', samples, goals), failures };
+}
+
+/** Creates keys that expire after a second, and samples the memory along the way. */
+export async function measureChurn(options: KeysOptions): Promise<Outcome> {
+  await using running = new AsyncDisposableStack();
+  const own = await atomicraft(running, options);
+  const keysBefore = (part: number): number => Math.round((options.keys * part) / PARTS);
+  return await sampleParts(own, options, async (part) => {
+    const range = { from: keysBefore(part), to: keysBefore(part + 1) };
+    await addKeys(own.client, { ...range, ttlMs: SHORT_TTL_MS }, options.stop);
+    return range.to - range.from;
+  });
+}
+
+/** Adds to one counter with a new request id in each call, for three request windows. */
+export async function measureRequestIds(
+  options: ModeOptions & { readonly windowSeconds: number },
+): Promise<Outcome> {
+  const { windowSeconds, stop } = options;
+  await using running = new AsyncDisposableStack();
+  const flags = [`--request_window_s=${windowSeconds}`];
+  const own = await atomicraft(running, { ...options, flags });
+  const partMs = (WINDOWS * windowSeconds * 1_000) / PARTS;
+  return await sampleParts(own, options, async () => {
+    const start = performance.now();
+    let calls = 0;
+    const caller = async (): Promise<void> => {
+      for (let now = start; now < start + partMs && !stop.aborted; now = performance.now()) {
+        if (calls > ((now - start) / 1_000) * REQUESTS_PER_SECOND) {
+          await pause(PACING_MS);
+          continue;
+        }
+        calls++;
+        await own.client.add('page-views', 1n, { requestId: randomUUID() });
+      }
+    };
+    await Promise.all(Array.from({ length: FILL_IN_FLIGHT }, caller));
+    return calls;
+  });
+}
+
+/** Samples the memory after each part of a load. `runPart` resolves with its number of calls. */
+async function sampleParts(
+  own: AtomicraftTarget,
+  { stop, print }: ModeOptions,
+  runPart: (part: number) => Promise<number>,
+): Promise<Outcome> {
+  const samples: Record<string, Sample> = {};
+  let calls = 0;
+  for (let part = 0; part < PARTS && !stop.aborted; part++) {
+    calls += await runPart(part);
+    const sample = await sampleOf(own);
+    samples[`${part + 1}: ${calls.toLocaleString('en-US')}`] = sample;
+    print(`part ${part + 1} of ${PARTS}: ${calls} calls, ${sample.anonymous} MiB`);
+  }
+  const growthOf = (field: 'state' | 'anonymous'): number => {
+    const values = Object.values(samples).map((sample) => sample[field]);
+    const third = PARTS / 3;
+    return Math.max(...values.slice(2 * third)) / Math.max(...values.slice(third, 2 * third));
+  };
+  const goals = [
+    { what: 'state machine memory, last / second third', measured: growthOf('state') },
+    { what: 'process memory, last / second third', measured: growthOf('anonymous') },
+  ].map((goal) => ({ ...goal, atMost: GROWTH_MAX }));
+  return outcomeOf('part: calls', samples, goals);
+}
+
+function outcomeOf(
+  title: string,
+  samples: Readonly<Record<string, Sample>>,
+  goals: readonly Goal[],
+): Outcome {
+  const head = [title, 'keys', 'request ids', 'state machine MiB', 'anonymous MiB'];
+  const rows = Object.entries(samples).map(([label, { keys, requestIds, state, anonymous }]) => [
+    label,
+    keys,
+    requestIds,
+    tenths(state),
+    anonymous,
+  ]);
+  return {
+    table: `${table([head, ...rows])}\n\n${verdictTable(goals)}`,
+    data: { samples: Object.values(samples), goals },
+    failures: 0,
+  };
+}
+
+async function addKeys(
+  client: AtomicClient,
+  { from, to, ttlMs }: { readonly from: number; readonly to: number; readonly ttlMs: number },
+  stop: AbortSignal,
+): Promise<void> {
+  let next = from;
+  const caller = async (): Promise<void> => {
+    while (next < to && !stop.aborted) {
+      await client.add(String(next++).padStart(NAME_BYTES, 'user:'), 1n, { ttlMs });
+    }
+  };
+  await Promise.all(Array.from({ length: QUICK_FILL_IN_FLIGHT }, caller));
+}
+
+/** Restarts all servers with almost no log, so that they hold only the state. */
+async function restartFromSnapshots({
+  servers,
+  client,
+  firstRead,
+}: AtomicraftTarget): Promise<void> {
+  const { conf, servers: members } = servers.cluster;
+  await using admin = new MembershipClient({ group: 'Atomic', conf, timeoutMs: SNAPSHOT_MAX_MS });
+  // A server compacts its log up to its previous snapshot, and needs a new entry for a new one.
+  for (let count = 0; count < 2; count++) {
+    await client.delete('absent');
+    await servers.healthy();
+    for (const { peer } of members) await admin.snapshot(peer);
+  }
+  await servers.killAll();
+  servers.startAll();
+  await firstRead();
+  await servers.healthy();
+}
+
+async function sampleOf(own: AtomicraftTarget): Promise<Sample> {
+  const highest = async (name: string): Promise<number> =>
+    Math.max(...(await own.servers.metric(name)));
+  return {
+    keys: await highest('atomic_counters'),
+    requestIds: await highest('atomic_request_ids'),
+    state: (await highest('atomic_memory_allocated_bytes')) / MIB,
+    anonymous: (await maxMemoryOf(own)).anonymous,
+  };
+}

@@ -1,0 +1,90 @@
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createConnection } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
+import { installCondaPackages } from '../../../scripts/local-kubernetes/conda.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
+import { HANG_GUARD_MS } from './target.ts';
+
+const PROGRAM = 'valkey-server';
+const REPLICAS = 2;
+
+/** Returns Valkey 9.1 from the PATH, or installs it from conda-forge. */
+export async function findValkey(print: (line: string) => void): Promise<string> {
+  if ((await run(PROGRAM, ['--version']).catch(() => '')).includes(' v=9.1.')) return PROGRAM;
+  const programs = await installCondaPackages([`${PROGRAM}=9.1.0`], {
+    folder: resolve(import.meta.dirname, '../../../.cache/bench'),
+    alternative: `put ${PROGRAM} 9.1 on the PATH`,
+    print,
+  });
+  return join(programs, PROGRAM);
+}
+
+/** A Valkey primary and two replicas with `appendfsync always`, on the same disk as our servers. */
+export class ValkeyServers implements AsyncDisposable {
+  readonly #port: number;
+  readonly #folder = mkdtempSync(join(tmpdir(), 'valkey-bench-'));
+  readonly #children: readonly ChildProcess[];
+
+  /** The primary listens on `firstPort`, and the replicas on the following ports. */
+  constructor(program: string, firstPort: number) {
+    this.#port = firstPort;
+    this.#children = Array.from({ length: 1 + REPLICAS }, (_, at) => this.#launch(program, at));
+  }
+
+  get primaryAddress(): string {
+    return `127.0.0.1:${this.#port}`;
+  }
+
+  /** Resolves when all servers have synced a write. @throws Error if a server has exited. */
+  async healthy(): Promise<void> {
+    const isHealthy = async (): Promise<boolean> => {
+      const exited = this.#children.findIndex(({ exitCode }) => exitCode !== null);
+      if (exited >= 0) {
+        const log = readFileSync(join(this.#folder, String(exited), 'valkey.log'), 'utf8');
+        throw new Error(`Valkey has exited:\n${log}`);
+      }
+      const commands = `INCR probe\r\nWAITAOF 1 ${REPLICAS} 2000\r\nQUIT\r\n`;
+      const replies = await this.#send(commands).catch(() => '');
+      return replies.includes(`*2\r\n:1\r\n:${REPLICAS}\r\n`);
+    };
+    await eventually('the Valkey replicas have caught up', isHealthy, HANG_GUARD_MS);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const child of this.#children) {
+      if (child.exitCode !== null || child.signalCode !== null) continue;
+      const ended = once(child, 'exit');
+      child.kill('SIGKILL');
+      await ended;
+    }
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  /** Sends inline commands to the primary and returns all replies until it disconnects. */
+  async #send(commands: string): Promise<string> {
+    const socket = createConnection(this.#port, '127.0.0.1').setEncoding('utf8');
+    socket.write(commands);
+    return (await socket.toArray()).join('');
+  }
+
+  #launch(program: string, at: number): ChildProcess {
+    const cwd = join(this.#folder, String(at));
+    mkdirSync(cwd);
+    const settings = {
+      bind: ['127.0.0.1'],
+      port: [String(this.#port + at)],
+      logfile: ['valkey.log'],
+      save: [''],
+      appendonly: ['yes'],
+      appendfsync: ['always'],
+      'repl-diskless-sync-delay': ['0'],
+      ...(at > 0 && { replicaof: ['127.0.0.1', String(this.#port)] }),
+    };
+    const args = Object.entries(settings).flatMap(([name, values]) => [`--${name}`, ...values]);
+    return spawn(program, args, { cwd, stdio: 'ignore' });
+  }
+}
