@@ -29,7 +29,7 @@ export type SelfCheckOptions = {
 export type StateCheckResult = 'agrees' | 'differs' | 'undecided';
 
 export type SelfCheckOutcome =
-  | { readonly type: 'skipped'; readonly reason: 'notLeader' | 'unchanged' }
+  | { readonly type: 'skipped'; readonly reason: 'notLeader' | 'unchanged' | 'closed' }
   | { readonly type: 'noMajority'; readonly index: number }
   | {
       readonly type: 'checked';
@@ -88,6 +88,8 @@ export class SelfCheck {
     const { index } = await node.apply({ data: encodeCheckpoint(), expectedTerm: term });
     const voters = node.listPeers();
     const hashes = await this.#collect(voters, index);
+    // Closing cancels the requests, so missing hashes say nothing about the members.
+    if (this.#closed) return { type: 'skipped', reason: 'closed' };
     const hash = majorityHash(hashes, voters.length);
     // Report first: applying the verdict stops this member if its own hash differs.
     onResult?.(resultOf(hashes, hash));

@@ -88,6 +88,15 @@ describe('SelfCheck', () => {
     expect(await group.check.run()).toEqual({ type: 'noMajority', index: 2 });
   });
 
+  it('reports no result if it is closed during a check', async () => {
+    const group = new Group();
+    await group.write(5n);
+    const running = group.check.run();
+    group.check.close();
+    expect(await running).toEqual({ type: 'skipped', reason: 'closed' });
+    expect(group.results).toEqual([]);
+  });
+
   it('does not stop a member that has no hash for the checkpoint', async () => {
     const group = new Group();
     await group.write(5n);
