@@ -55,10 +55,6 @@ export class OneEntry implements ApplyIterator<Proposal> {
     return this.#task.data;
   }
 
-  peek(): undefined {
-    return undefined;
-  }
-
   context(): Proposal | undefined {
     return this.#task.context;
   }
@@ -75,7 +71,7 @@ export function applyData(
   data: Uint8Array,
 ): string | undefined {
   const entry = new OneEntry(index, { data });
-  machine.onApply(entry);
+  void machine.onApply(entry);
   return entry.failure;
 }
 
@@ -140,7 +136,7 @@ export class FakeAtomicNode implements Pick<
     const index = ++this.#index;
     const entry = new OneEntry(index, task);
     for (const follower of this.followers) applyData(follower, index, task.data);
-    this.machine.onApply(entry);
+    void this.machine.onApply(entry);
     if (entry.failure !== undefined) {
       throw new RaftError('ESTATEMACHINE', entry.failure, { outcome: 'unknown' });
     }

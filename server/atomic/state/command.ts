@@ -84,13 +84,13 @@ export class CommandError extends Error {
 }
 
 /** Returns the size in bytes of `operations` writes within an entry of format version 1. */
-export function sectionBytes(operations: number, writeId: WriteId | undefined): number {
+function sectionBytes(operations: number, writeId: WriteId | undefined): number {
   const id = writeId === undefined ? 0 : WRITE_ID_BYTES;
   return BATCH_HEADER_BYTES + id + operations * COLUMNS_BYTES_PER_OPERATION;
 }
 
 /** Returns the size in bytes of a batch within an entry of format version 2. */
-export function batchBytes({ rows, writeId, forwarderId, requestId }: WriteBatch): number {
+function batchBytes({ rows, writeId, forwarderId, requestId }: WriteBatch): number {
   let bytes = BATCH_HEADER_BYTES + rows.bytes.length;
   if (writeId !== undefined) bytes += WRITE_ID_BYTES;
   if (forwarderId !== undefined) bytes += WRITE_ID_BYTES;

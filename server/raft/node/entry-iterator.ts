@@ -37,10 +37,6 @@ export class EntryIterator<Context> implements ApplyIterator<Context> {
     return this.#current().data;
   }
 
-  peek(ahead: number): Uint8Array | undefined {
-    return this.#entries[this.#position + ahead]?.data;
-  }
-
   context(): Context | undefined {
     return this.#contextAt(this.#current().id);
   }

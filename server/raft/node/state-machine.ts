@@ -77,8 +77,6 @@ export type ApplyIterator<Context = unknown> = {
   index(): LogIndex;
   term(): Term;
   data(): Uint8Array;
-  /** The data `ahead` entries after the current one; undefined past the batch. Not in braft. */
-  peek(ahead: number): Uint8Array | undefined;
   /** The task's context, if this node proposed the entry and the task is still pending. */
   context(): Context | undefined;
   /**

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { credentials, status, type ClientDuplexStream } from '@grpc/grpc-js';
-import { EXCHANGE } from '../../../proto/model/operation-kind.ts';
+import { EXCHANGE } from '../../../proto/counters/rows.ts';
 import { Latencies } from '../../../client/testing/latencies.ts';
 import {
   AtomicServiceClient,

@@ -118,7 +118,6 @@ function auditedIterator<Context>(
     index: () => inner.index(),
     term: () => inner.term(),
     data: () => inner.data(),
-    peek: (ahead) => inner.peek(ahead),
     context: () => inner.context(),
     setErrorAndRollback: (entries, reason) => {
       inner.setErrorAndRollback(entries, reason);
