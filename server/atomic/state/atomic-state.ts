@@ -17,7 +17,7 @@ const COMBINED_HASH_SEED = 4;
 const NO_SEED: Seed = { low: 0, high: 0 };
 
 /** The size of the state. Keys and request IDs include expired ones that have not been swept. */
-export type Usage = {
+type Usage = {
   readonly keys: number;
   /** Keys that have a TTL. */
   readonly expiringKeys: number;
