@@ -3,7 +3,7 @@ import type { CounterPage } from '../service/counter-service.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
 import { KeyedHashing, UNKEYED_HASHING, type Seed } from './hashing.ts';
-import { NO_RECORD } from './key-chunk.ts';
+import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
 import { listPage, type ListQuery } from './list.ts';
 import { Requests } from './requests.ts';
@@ -140,10 +140,7 @@ export class AtomicState {
       const capacity = Math.max(this.#capacity, this.counters.size);
       const table = new KeyTable(new KeyedHashing(seed), capacity);
       for (const chunk of this.counters.table.chunks()) {
-        for (let slot = 0; slot < chunk.slotCount; slot++) {
-          const at = chunk.recordAt(slot);
-          if (at !== NO_RECORD) table.set(chunk.words, at);
-        }
+        copyRecords(chunk, table);
         yield;
       }
       this.counters = new Counters(table, this);
@@ -163,6 +160,13 @@ export class AtomicState {
   #scratchResults(count: number): Results {
     if (this.#unusedResults.statuses.length < count) this.#unusedResults = new Results(count);
     return this.#unusedResults;
+  }
+}
+
+function copyRecords(chunk: KeyChunk, table: KeyTable): void {
+  for (let slot = 0; slot < chunk.slotCount; slot++) {
+    const at = chunk.recordAt(slot);
+    if (at !== NO_RECORD) table.set(chunk.words, at);
   }
 }
 
