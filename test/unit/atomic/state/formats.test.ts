@@ -115,7 +115,7 @@ describe('activation', () => {
     expect(log.state.hash()).toBe(hash);
   });
 
-  it('answers the retry of an earlier write, which has no TTL column', async () => {
+  it('returns the stored result of an earlier write, which has no TTL column', async () => {
     const log = new StateLog();
     const sessionId = log.apply(encodeRegisterSession({ sessionsMax: 1, resultsMax: 9 }));
     const writeId = { sessionId, sequence: 1, lowestPending: 1 };
