@@ -301,9 +301,24 @@ spec:
                       default: false
                       description: Allow lease-based reads; unsafe if nodes can be suspended.
                       type: boolean
+                    memoryBudgetMiB:
+                      description: "Memory for keys; new keys beyond it are rejected. Lowering it deletes no key. Default: derived from the server's memory limit."
+                      type: integer
+                      minimum: 1
+                      maximum: 1000000
+                    requestWindowSeconds:
+                      description: "Time for which a request_id is remembered. Default: 120."
+                      type: integer
+                      minimum: 1
+                      maximum: 86400
+                    requestCapacityMiB:
+                      description: "Memory for request IDs and their results; new IDs beyond it are rejected. Default: a quarter of the memory budget."
+                      type: integer
+                      minimum: 1
+                      maximum: 1000000
                     mapEntriesMax:
                       default: 16777216
-                      description: Maximum number of counters. Lowering it deletes no counter.
+                      description: "Deprecated: use memoryBudgetMiB. Maximum number of counters while the cluster has members of a version without a memory budget."
                       type: integer
                       minimum: 1
                       maximum: 134000000
