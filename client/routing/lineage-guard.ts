@@ -1,5 +1,5 @@
 import type { ClientUnaryCall, Metadata } from '@grpc/grpc-js';
-import { continues, resetsOf, type Origin } from '../../proto/model/lineage-path.ts';
+import { continues, resetsOf, rootOf, type Origin } from '../../proto/model/lineage-path.ts';
 import { hasOrigin, reportedOrigin, type ReportedOrigin } from '../connection/call-metadata.ts';
 
 /** Reason for rejecting a server's responses. */
@@ -115,13 +115,16 @@ export class LineageGuard {
 
   /**
    * Detects a rollback, which is possible while a recovered group is read-only: a disk that held
-   * the new lineage reports an older one, in a call that started after its earlier report. If no
-   * member of the new lineage has responded, trusts a member that the new lineage superseded.
+   * the new lineage reports an older one, in a call that started after its earlier report. The
+   * disk may also report the lineage of a later recovery. If no member of the new lineage has
+   * responded, trusts a member that the new lineage superseded.
    */
   #isRolledBack(reported: ReportedOrigin, call: number): boolean {
-    const witnesses = this.#holders.size > 0 ? this.#holders : this.#superseded;
-    const reportedAt = witnesses.get(reported.incarnation);
-    return reportedAt !== undefined && call > reportedAt && continues(this.#seen, reported);
+    const hasHolders = this.#holders.size > 0;
+    const reportedAt = (hasHolders ? this.#holders : this.#superseded).get(reported.incarnation);
+    if (reportedAt === undefined || call <= reportedAt) return false;
+    const lineage = hasHolders ? rootOf(reported.lineage) : reported.lineage;
+    return continues(this.#seen, { ...reported, lineage });
   }
 
   /**

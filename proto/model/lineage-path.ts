@@ -47,6 +47,11 @@ export function resetsOf(lineage: string): number {
   return lineage.split(/[.~]/).length - 1;
 }
 
+/** Returns the lineage with which the group first started. */
+export function rootOf(lineage: string): string {
+  return lineage.replace(/[.~].*/, '');
+}
+
 /** The cluster id and lineage of a response. Each is empty if unknown. */
 export type Origin = { readonly clusterId: string; readonly lineage: string };
 

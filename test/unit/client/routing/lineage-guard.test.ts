@@ -115,6 +115,15 @@ describe('rollback of a recovery', () => {
     fc.record({ type: fc.constant('arrive'), at: fc.nat(5) }),
   );
 
+  it('lets a client that missed the rollback follow a disk to the next recovery', () => {
+    const guard = new LineageGuard(NOTHING);
+    respond(guard, { lineage: 'a1.c0', incarnation: 'survivor' });
+    expect(respond(guard, { lineage: 'a1.c1', incarnation: 'other' })?.type).toBe('foreign');
+    expect(respond(guard, { lineage: 'b2.c1', incarnation: 'survivor' })?.type).toBe('foreign');
+    expect(respond(guard, { lineage: 'a1.c1', incarnation: 'survivor' })).toBeUndefined();
+    expect(guard.seen.lineage).toBe('a1.c1');
+  });
+
   it('lets clients return to the old lineage, but never leave an active one', () => {
     let wentBack = 0;
     const rule = fc.property(fc.array(event, { minLength: 40, maxLength: 80 }), (events) => {
