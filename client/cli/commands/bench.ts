@@ -1,10 +1,10 @@
 import { writeFile } from 'node:fs/promises';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { connect } from '../../atomic-client.ts';
+import { connect, type AtomicClient } from '../../atomic-client.ts';
 import { CommandError, EXIT } from '../exit-code.ts';
 import { historyToJson, type History } from '../../testing/history.ts';
 import { latencyText } from '../../testing/latencies.ts';
-import { runLoad, type LoadKind, type LoadReport } from '../../testing/load.ts';
+import { runLoad, type LoadKind, type LoadOptions, type LoadReport } from '../../testing/load.ts';
 import { jsonOf, type Terminal } from '../terminal.ts';
 import { checkHistory, operationText, type Verdict } from '../../testing/verdict.ts';
 import { int64, seconds, wholeNumber } from './arguments.ts';
@@ -68,10 +68,9 @@ export function benchCommand(terminal: Terminal): Command {
 async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   const { verify = false } = flags;
   await using client = connect(connectOptionsOf(flags));
-  const { add, varied } = flags.mix;
   const { report, history } = await runLoad(client, {
     ...flags,
-    named: add + varied > 0 ? { add, varied, client: () => client } : undefined,
+    named: namedLoad(flags.mix, client),
     keys: flags.keys ?? flags.inFlight,
     durationMs: flags.duration === 0 ? Infinity : flags.duration * 1_000,
     warmUpMs: flags.warmUp * 1_000,
@@ -87,6 +86,10 @@ async function bench(flags: BenchFlags, terminal: Terminal): Promise<void> {
   else if (report.operations === 0) {
     throw new CommandError('no operation succeeded', EXIT.failed);
   }
+}
+
+function namedLoad({ add, varied }: Mix, client: AtomicClient): LoadOptions['named'] {
+  return add + varied > 0 ? { add, varied, client: () => client } : undefined;
 }
 
 function reportText(inFlight: number, report: LoadReport): string {

@@ -230,11 +230,7 @@ function correctHistory(seed: number, calls: number): History {
     for (const [key, state] of states) if (state && state.expiresAt <= now) states.delete(key);
     const isTransaction = random.chance(0.1);
     const keys = isTransaction ? ['a', 'b'] : [random.pick(['a', 'b', 'c']) ?? 'a'];
-    const parts = keys.map((key) => {
-      const call = random.pick(CALLS) ?? get;
-      return { key, call, next: transition(states.get(key), call, (ttlMs) => now + ttlMs) };
-    });
-    const failed = parts.findIndex(({ next }) => next.type !== 'applied');
+    const { parts, after } = runOnModel(states, { keys, now, random });
     const isLost = random.chance(0.01);
     const shared = {
       process: now,
@@ -242,19 +238,35 @@ function correctHistory(seed: number, calls: number): History {
       returnedAt: now + random.between(0, CONCURRENCY / 2),
       transaction: isTransaction ? now : undefined,
     };
-    const after = new Map(states);
-    for (const [at, { key, call, next }] of parts.entries()) {
-      const result: HistoryResult = {
-        outcome: 'ok',
-        oldValue: valueOf(states.get(key)),
-        existed: states.get(key) !== undefined,
-        exchanged: failed < 0,
-        cancelled: failed >= 0 && failed !== at,
-      };
-      operations.push({ ...shared, key, call, result: isLost ? ambiguous : result });
-      if (next.type === 'applied') after.set(key, next.after);
-    }
-    if (failed < 0 && (!isLost || random.chance(0.5))) states = after;
+    operations.push(
+      ...parts.map((part) => ({ ...shared, ...part, ...(isLost && { result: ambiguous }) })),
+    );
+    if (!isLost || random.chance(0.5)) states = after;
   }
   return { initialValues: new Map(), operations };
+}
+
+/** Runs a random call on each of the distinct `keys`, all or nothing. */
+function runOnModel(
+  states: Map<string, KeyState>,
+  { keys, now, random }: { keys: readonly string[]; now: number; random: SimulationRandom },
+) {
+  const steps = keys.map((key) => {
+    const call = random.pick(CALLS) ?? get;
+    return { key, call, next: transition(states.get(key), call, (ttlMs) => now + ttlMs) };
+  });
+  const failed = steps.findIndex(({ next }) => next.type !== 'applied');
+  const after = new Map(states);
+  const parts = steps.map(({ key, call, next }, at) => {
+    if (next.type === 'applied') after.set(key, next.after);
+    const result: HistoryResult = {
+      outcome: 'ok',
+      oldValue: valueOf(states.get(key)),
+      existed: states.get(key) !== undefined,
+      exchanged: failed < 0,
+      cancelled: failed >= 0 && failed !== at,
+    };
+    return { key, call, result };
+  });
+  return { parts, after: failed < 0 ? after : states };
 }
