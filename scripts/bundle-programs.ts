@@ -25,7 +25,7 @@ const PROGRAMS = {
 const NAMES = ['atomic-server', 'atomic', 'atomic-operator'] as const;
 
 /** Packages that read files from their own folders, so only the image bundles them. */
-const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection', '@grpc/proto-loader'];
+const EXTERNAL_PACKAGES = ['grpc-health-check', '@grpc/reflection'];
 
 /** `debug` uses this if it is installed. It is not a production dependency, so not in the SBOM. */
 const OPTIONAL_PACKAGES = ['supports-color'];
@@ -114,8 +114,6 @@ export async function bundle(
 
 function copyAssets(assets: readonly string[], folder: string): void {
   for (const asset of assets) copy(asset, join(folder, basename(asset)));
-  // gRPC reflection loads these from ../proto, relative to the bundle.
-  for (const file of globSync('proto/**/*.proto')) copy(file, join(dirname(folder), file));
 }
 
 /** Copies a file atomically, because a running program may be reading the destination. */

@@ -9,6 +9,7 @@ import { ForwardingService } from './atomic/forwarding/grpc-service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';
+import { addReflection } from './reflection.ts';
 import { addCounterServices } from './counter-services.ts';
 import { HealthPort } from './observability/health-port.ts';
 import { openHttpPort } from './http-port.ts';
@@ -238,10 +239,7 @@ export class AtomicServer {
     this.#port.addService(MonitoringServiceService, monitoring, REQUIRED_ROLE.monitoring);
     addCounterServices(this.#port, this.#groups, this.#relay);
     this.#health.addToServer(this.#port);
-    if (!this.#options.reflection) return;
-    // Imported lazily, because its dependencies take as long to load as the rest of this folder.
-    const { addReflection } = await import('./reflection.ts');
-    addReflection(this.#port);
+    addReflection(this.#port, { allServices: this.#options.reflection });
   }
 
   #groupOf(name: string): GroupServer | undefined {

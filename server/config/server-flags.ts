@@ -376,7 +376,10 @@ const OBSERVING_FLAGS = {
         'before any data is read. 0 disables it.',
     },
   ),
-  reflection: boolean(false, { section: observing, help: 'Serve gRPC reflection.' }),
+  reflection: boolean(false, {
+    section: observing,
+    help: 'Extend gRPC reflection from the counter service to the administration services.',
+  }),
   logLevel: choice(['info', 'error', 'warn', 'debug'], 'info', {
     section: observing,
     help: 'The least severe level that is logged.',

@@ -42,7 +42,8 @@ export const protobufFileName = "atomic/v1/atomic.proto";
  * most 64 bytes; reusing it with other arguments fails with INVALID_ARGUMENT.
  *
  * Errors. An error from the server has no response headers (trailers-only), so gRPC retry policies
- * apply to it. Its `atomic-outcome-bin` trailer is an OutcomeDetail that describes that attempt.
+ * apply to it; see service-config.json.
+ * Its `atomic-outcome-bin` trailer is an OutcomeDetail that describes that attempt.
  *
  * Time to live. A TTL is rounded up to whole milliseconds and is at most 100 years. It is measured
  * in group time, which stands still while there is no leader, so keys may expire late but not early.
@@ -55,7 +56,8 @@ export const protobufFileName = "atomic/v1/atomic.proto";
  * sequence of resets, and the incarnation identifies the server's disk (see GetReplicaResponse). A
  * server that knows that it was superseded by a reset reports the new lineage, with
  * `atomic-superseded` in place of `atomic-incarnation`. If a client sends the lineage and cluster id
- * that it last saw, a server of an older lineage rejects the call without executing it.
+ * that it last saw, a server of an older lineage rejects the call without executing it. The same
+ * metadata holds `atomic-api-version: 2`; servers without it support only the columns of a batch.
  */
 
 /** How fresh a read must be. */
