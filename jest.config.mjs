@@ -7,10 +7,11 @@ const resultsFile = env['JEST_RESULTS_FILE'];
 export default {
   testEnvironment: '<rootDir>/scripts/jest-environment.mjs',
   testMatch: ['<rootDir>/test/**/*.test.ts'],
-  // These run in `npm run test:cluster`, `npm run test:long` and `npm run test:packages`.
+  // These run in `npm run test:cluster`, `test:languages`, `test:long` and `test:packages`.
   testPathIgnorePatterns: [
     '/node_modules/',
     '<rootDir>/test/cluster/',
+    '<rootDir>/test/languages/',
     '<rootDir>/test/local/',
     '<rootDir>/test/long/',
     '<rootDir>/test/packages/',

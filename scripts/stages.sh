@@ -18,6 +18,24 @@ install_test_tools() {
   scripts/install-packages.sh "${packages[@]}"
 }
 
+# Puts Go, Python and grpcurl on the PATH, from conda-forge if the machine lacks them.
+install_language_tools() {
+  local prefix=$PWD/.cache/language-tools packages=()
+  PATH=$PATH:$prefix/bin
+  command -v go >/dev/null || packages+=(go-nocgo=1.26)
+  command -v grpcurl >/dev/null || packages+=(grpcurl=1.9.3)
+  scripts/install-packages.sh haproxy || return
+  if ! python3 -c 'import ensurepip' 2>/dev/null; then
+    PATH=$prefix/bin:$PATH
+    [ -x "$prefix/bin/python3" ] || packages+=(python=3.12)
+  fi
+  if [ ${#packages[@]} -eq 0 ]; then return 0; fi
+  local action=create
+  if [ -d "$prefix/conda-meta" ]; then action=install; fi
+  micromamba "$action" --yes --quiet "--prefix=$prefix" --override-channels --channel=conda-forge \
+    "${packages[@]}"
+}
+
 install_fault_tools() {
   scripts/install-packages.sh iptables=iptables-restore iproute2=tc e2fsprogs=mkfs.ext4
 }

@@ -18,7 +18,8 @@ start_mutants() {
 }
 
 stage_jest() {
-  install_test_tools && run_tests long npm run --silent x -- jest --config jest.long.config.mjs
+  install_test_tools && install_language_tools &&
+    run_tests long npm run --silent x -- jest --config jest.long.config.mjs
 }
 
 # The cluster tests mostly wait, so the searches that are limited by CPU time run at the same time.

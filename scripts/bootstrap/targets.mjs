@@ -20,6 +20,7 @@ const TARGETS = {
   fuzz: { program: 'node', args: ['--expose-gc', 'test/fuzz/main.ts'] },
   bench: { program: 'node', args: ['test/bench/main.ts'] },
   'bench:operator': { program: 'node', args: ['--expose-gc', 'test/bench/operator/main.ts'] },
+  'test:languages': { program: 'jest', args: ['--config', 'jest.languages.config.mjs'] },
   'test:packages': { program: 'jest', args: ['--config', 'jest.packages.config.mjs'] },
   'test:faults': { program: 'node', args: ['test/faults/main.ts'] },
   'test:cluster': { program: 'node', args: ['test/cluster/run.ts'] },

@@ -34,20 +34,33 @@ function nginxConfig(folder: string, routes: readonly Route[]): string {
     }`;
 }
 
-/** The settings of docs/proxies.md. */
+/** The HAProxy settings are those of docs/proxies.md. */
+const HAPROXY_DEFAULTS = `defaults
+  mode http
+  retries 0
+  timeout connect 5s
+  timeout client 1h
+  timeout server 1h`;
+
+function balancerConfig(port: number, backendPorts: readonly number[]): string {
+  const servers = backendPorts.map((backend) => `server member${backend} 127.0.0.1:${backend}`);
+  return `${HAPROXY_DEFAULTS}
+    listen counters
+      bind 127.0.0.1:${port} proto h2
+      balance roundrobin
+      retries 2
+      option redispatch 1
+      default-server proto h2 check inter 1s
+      ${servers.join('\n')}\n`;
+}
+
 function haproxyConfig(routes: readonly Route[]): string {
-  const defaults = `defaults
-    mode http
-    retries 0
-    timeout connect 5s
-    timeout client 1h
-    timeout server 1h`;
   const proxies = routes.map(
     ({ port, backendPort }) => `listen port${port}
       bind 127.0.0.1:${port} proto h2
       server member 127.0.0.1:${backendPort} proto h2`,
   );
-  return `${[defaults, ...proxies].join('\n')}\n`;
+  return `${[HAPROXY_DEFAULTS, ...proxies].join('\n')}\n`;
 }
 
 /** A real nginx or HAProxy process that terminates HTTP/2. */
@@ -58,23 +71,34 @@ export class GrpcProxy implements AsyncDisposable {
   readonly #log = join(this.#folder, 'proxy.log');
   #child: ChildProcess;
 
-  private constructor(name: ProxyName, routes: readonly Route[]) {
+  private constructor(name: ProxyName, configOf: (folder: string) => string) {
     this.#name = name;
-    const config = name === 'nginx' ? nginxConfig(this.#folder, routes) : haproxyConfig(routes);
-    writeFileSync(this.#config, config);
+    writeFileSync(this.#config, configOf(this.#folder));
     this.#child = this.#spawn();
   }
 
   /** @throws Error with the output of the proxy if it exits instead of listening. */
-  static async start(name: ProxyName, routes: readonly Route[]): Promise<GrpcProxy> {
-    const proxy = new GrpcProxy(name, routes);
+  static start(name: ProxyName, routes: readonly Route[]): Promise<GrpcProxy> {
+    const configOf = (folder: string): string =>
+      name === 'nginx' ? nginxConfig(folder, routes) : haproxyConfig(routes);
+    return new GrpcProxy(name, configOf).#listening(routes);
+  }
+
+  /** Starts HAProxy with one port that spreads calls over all of `backendPorts`. */
+  static balance(port: number, backendPorts: readonly number[]): Promise<GrpcProxy> {
+    return new GrpcProxy('haproxy', () => balancerConfig(port, backendPorts)).#listening([
+      { port },
+    ]);
+  }
+
+  async #listening(routes: readonly Pick<Route, 'port'>[]): Promise<this> {
     for (const { port } of routes) {
       while (!(await isListening(port))) {
-        if (proxy.#child.exitCode !== null) throw new Error(readFileSync(proxy.#log, 'utf8'));
+        if (this.#child.exitCode !== null) throw new Error(readFileSync(this.#log, 'utf8'));
         await pause(POLL_MS);
       }
     }
-    return proxy;
+    return this;
   }
 
   /**

@@ -7,12 +7,15 @@ import { delimiter, join } from 'node:path';
 export type Facility =
   | 'chromium'
   | 'expendableNodes'
+  | 'go'
+  | 'grpcurl'
   | 'haproxy'
   | 'ipv6'
   | 'linux'
   | 'loopDevice'
   | 'nginx'
   | 'promtool'
+  | 'python3'
   | 'root'
   | 'strace';
 
@@ -33,6 +36,11 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
   expendableNodes: {
     isMet: () => process.env['KUBECONFIG'] === undefined,
     remedy: 'unset KUBECONFIG: only nodes of the test cluster may be crashed',
+  },
+  go: { isMet: () => isOnPath('go'), remedy: 'install Go 1.25 or newer' },
+  grpcurl: {
+    isMet: () => isOnPath('grpcurl'),
+    remedy: 'install grpcurl, for example from conda-forge',
   },
   haproxy: {
     isMet: () => isOnPath('haproxy'),
@@ -58,6 +66,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => isOnPath('promtool'),
     remedy: 'apt-get install prometheus, or put promtool of another package on the PATH',
   },
+  python3: { isMet: () => isOnPath('python3'), remedy: 'apt-get install python3-venv' },
   root: { isMet: () => process.getuid?.() === 0, remedy: 'run it as root' },
   strace: { isMet: () => isOnPath('strace'), remedy: 'apt-get install strace' },
 };

@@ -1,0 +1,111 @@
+import { afterAll, beforeAll, describe, expect } from '@jest/globals';
+import {
+  STOPPING,
+  WRITE_TIMED_OUT,
+  exhausted,
+  notLeader,
+} from '../../server/atomic/grpc/failure.ts';
+import { AtomicGrpc } from '../support/atomic-grpc.ts';
+import { ClusterProcess } from '../support/cluster-process.ts';
+import { requires } from '../support/requires.ts';
+import { goPrograms, pythonPrograms, run, type Command } from './programs.ts';
+
+const PUBLIC = '127.0.0.1:27700';
+/** This member runs with --reflection. */
+const REFLECTING = '127.0.0.1:27701';
+const LOGINS = 'login allowed: true\nlogin allowed: true\nlogin allowed: false\n';
+
+const LANGUAGES = [
+  { facility: 'go', programs: goPrograms },
+  { facility: 'python3', programs: pythonPrograms },
+] as const;
+
+const cluster = new ClusterProcess({
+  size: 3,
+  firstPort: 27_700,
+  flagsOf: (number) => (number === 1 ? ['--reflection'] : []),
+});
+
+beforeAll(() => cluster.start());
+afterAll(() => cluster.stop());
+
+async function outputOf([program, ...args]: Command, ...more: readonly string[]): Promise<string> {
+  return (await run(program, [...args, ...more])).stdout;
+}
+
+function grpcurl(...args: readonly string[]): Promise<string> {
+  return outputOf(['grpcurl', '-plaintext'], ...args);
+}
+
+describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) => {
+  requires(facility)('counts and applies a rate limit', async () => {
+    const output = await outputOf((await programs()).example, PUBLIC);
+    expect(output.toLowerCase()).toMatch(new RegExp(`^page views: [12]\n${LOGINS}$`));
+  });
+
+  requires(facility)(
+    "retries the server's rejections by the published service config",
+    async () => {
+      const { example } = await programs();
+      await using rig = await AtomicGrpc.start(27_705);
+      await rig.activate();
+      const rejections = [
+        notLeader(undefined),
+        exhausted('EBUSY', 'busy'),
+        STOPPING,
+        WRITE_TIMED_OUT,
+      ];
+      const write = rig.core.write.bind(rig.core);
+      rig.core.write = (call) => {
+        const rejection = rejections.pop();
+        if (rejection === undefined) write(call);
+        else call.failed(rejection);
+      };
+      expect((await outputOf(example, rig.address)).toLowerCase()).toBe(`page views: 1\n${LOGINS}`);
+      expect(rejections).toEqual([]);
+    },
+  );
+
+  requires(facility)('does not retry when the memory budget is used up', async () => {
+    const { example } = await programs();
+    await using rig = await AtomicGrpc.start(27_705);
+    let attempts = 0;
+    rig.core.write = (call) => {
+      attempts++;
+      call.failed(exhausted('ENOSPC', 'no space'));
+    };
+    await expect(outputOf(example, rig.address)).rejects.toThrow('no space');
+    expect(attempts).toBe(1);
+  });
+});
+
+describe('reflection', () => {
+  requires('grpcurl')('lists only the counter service by default', async () => {
+    expect(await grpcurl(PUBLIC, 'list')).toBe('atomic.v1.AtomicService\n');
+    await expect(grpcurl(PUBLIC, 'describe', 'raft.v1.CliService')).rejects.toThrow('not found');
+    expect(await grpcurl(REFLECTING, 'describe')).toContain('raft.v1.CliService is a service');
+  });
+
+  requires('grpcurl')('lets grpcurl send a Duration to any member', async () => {
+    for (const { port } of cluster.servers) {
+      const request = JSON.stringify({ name: `grpcurl/${port}`, delta: 0, ttl: '90.5s' });
+      const output = await grpcurl(
+        '-d',
+        request,
+        `127.0.0.1:${port}`,
+        'atomic.v1.AtomicService/Add',
+      );
+      expect(JSON.parse(output)).toEqual({
+        value: '0',
+        applied: true,
+        ttl: '90.500s',
+        exists: true,
+      });
+    }
+  });
+
+  requires('python3')('lets Python build the messages', async () => {
+    const [interpreter] = (await pythonPrograms()).example;
+    expect(await outputOf([interpreter, 'test/languages/reflection.py'], PUBLIC)).toBe('0 90\n');
+  });
+});
