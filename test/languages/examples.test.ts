@@ -10,9 +10,9 @@ import { ClusterProcess } from '../support/cluster-process.ts';
 import { requires } from '../support/requires.ts';
 import { goPrograms, pythonPrograms, run, type Command } from './programs.ts';
 
-const PUBLIC = '127.0.0.1:27700';
+const PUBLIC = '127.0.0.1:27730';
 /** This member runs with --reflection. */
-const REFLECTING = '127.0.0.1:27701';
+const REFLECTING = '127.0.0.1:27731';
 const LOGINS = 'login allowed: true\nlogin allowed: true\nlogin allowed: false\n';
 
 const LANGUAGES = [
@@ -22,7 +22,7 @@ const LANGUAGES = [
 
 const cluster = new ClusterProcess({
   size: 3,
-  firstPort: 27_700,
+  firstPort: 27_730,
   flagsOf: (number) => (number === 1 ? ['--reflection'] : []),
 });
 
@@ -47,7 +47,7 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
     "retries the server's rejections by the published service config",
     async () => {
       const { example } = await programs();
-      await using rig = await AtomicGrpc.start(27_705);
+      await using rig = await AtomicGrpc.start(27_735);
       await rig.activate();
       const rejections = [
         notLeader(undefined),
@@ -68,7 +68,7 @@ describe.each(LANGUAGES)('the example for $facility', ({ facility, programs }) =
 
   requires(facility)('does not retry when the memory budget is used up', async () => {
     const { example } = await programs();
-    await using rig = await AtomicGrpc.start(27_705);
+    await using rig = await AtomicGrpc.start(27_735);
     let attempts = 0;
     rig.core.write = (call) => {
       attempts++;

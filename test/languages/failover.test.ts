@@ -84,6 +84,7 @@ describe(`stock gRPC clients during ${KILLS} leader kills`, () => {
         await cluster.atomic(
           'admin',
           'transfer_leader',
+          '--group=Atomic',
           `--conf=${cluster.conf}`,
           `--peer=${target}`,
         );

@@ -1,11 +1,15 @@
 import { credentials, type ServiceError } from '@grpc/grpc-js';
+import { setTimeout } from 'node:timers/promises';
 import {
   AtomicServiceClient,
   MaintenanceServiceService,
   OutcomeDetail,
 } from '../../proto/gen/atomic/v1/atomic.ts';
 import { AtomicServiceClient as BraftServiceClient } from '../../proto/gen/example/atomic.ts';
-import { AtomicServiceCore } from '../../server/atomic/service/service-core.ts';
+import {
+  AtomicServiceCore,
+  type AtomicServiceOptions,
+} from '../../server/atomic/service/service-core.ts';
 import { ServedGroups } from '../../server/atomic/grpc/groups.ts';
 import {
   createMaintenanceService,
@@ -28,16 +32,20 @@ export class AtomicGrpc implements AsyncDisposable {
   readonly braft: BraftServiceClient;
   readonly #server = new GrpcPort({ clock: systemClock });
 
-  private constructor(port: number) {
+  private constructor(port: number, options: Partial<AtomicServiceOptions>) {
     const { machine: stateMachine, node, clock } = this;
-    this.core = new AtomicServiceCore({ node, stateMachine, clock });
+    this.core = new AtomicServiceCore({ node, stateMachine, clock, ...options });
     this.address = `127.0.0.1:${port}`;
     this.atomic = new AtomicServiceClient(this.address, credentials.createInsecure());
     this.braft = new BraftServiceClient(this.address, credentials.createInsecure());
   }
 
-  static async start(port: number, maintained?: MaintainedGroup): Promise<AtomicGrpc> {
-    const rig = new AtomicGrpc(port);
+  static async start(
+    port: number,
+    maintained?: MaintainedGroup,
+    options: Partial<AtomicServiceOptions> = {},
+  ): Promise<AtomicGrpc> {
+    const rig = new AtomicGrpc(port, options);
     const server = rig.#server;
     const groups = new ServedGroups(new Map([['Atomic', { core: rig.core, service: rig.core }]]));
     addServedGroups(server, groups);
@@ -47,6 +55,12 @@ export class AtomicGrpc implements AsyncDisposable {
     }
     await server.listen('127.0.0.1', port);
     return rig;
+  }
+
+  /** Enables format version 2. */
+  async activate(): Promise<void> {
+    this.node.formats = { ...this.node.formats, version: 2, older: [], unknown: [] };
+    while (this.core.activation() !== 'active') await setTimeout(5);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

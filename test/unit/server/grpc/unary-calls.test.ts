@@ -107,11 +107,29 @@ const HEADERS = 1;
 const RST_STREAM = 3;
 const SETTINGS = 4;
 const GOAWAY = 7;
+const END_STREAM = 1;
 const END_HEADERS = 4;
 
-function http2Frame(type: number, stream: number, payload: readonly number[]): Buffer {
-  const flags = type === HEADERS ? END_HEADERS : 0;
+function http2Frame(type: number, stream: number, payload: readonly number[], flags = 0): Buffer {
   return Buffer.from([0, 0, payload.length, type, flags, 0, 0, 0, stream, ...payload]);
+}
+
+/** Returns the bytes that open a connection and start a call on stream 1. */
+function openingFrames(path: string): Buffer {
+  const headers = [':method', 'POST', ':scheme', 'http', ':authority', 'x', ':path', path];
+  headers.push('content-type', 'application/grpc');
+  // HPACK literals: a zero byte, then the length-prefixed name and value.
+  const fields = headers.flatMap((text, at) => [
+    ...(at % 2 === 0 ? [0] : []),
+    text.length,
+    ...Buffer.from(text),
+  ]);
+  const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+  return Buffer.concat([
+    preface,
+    http2Frame(SETTINGS, 0, []),
+    http2Frame(HEADERS, 1, fields, END_HEADERS),
+  ]);
 }
 
 /** Whether grpc-js handled the call; only it sends `grpc-accept-encoding`. */
@@ -145,6 +163,20 @@ describe('a plain unary call', () => {
       trailers: { 'grpc-status': '0' },
     });
     expect(byGrpcJs(result)).toBe(false);
+  });
+
+  it('sends its status in the same packet as its headers, so that a crash cannot separate them', async () => {
+    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1');
+    const request = http2Frame(DATA, 1, [...framed('marker')], END_STREAM);
+    socket.write(Buffer.concat([openingFrames(METHOD.path), request]));
+    for await (const chunk of socket as AsyncIterable<Buffer>) {
+      const at = chunk.indexOf('MARKER');
+      if (at === -1) continue;
+      // The fourth byte of the next frame is its type.
+      expect(chunk[at + 'MARKER'.length + 3]).toBe(HEADERS);
+      return;
+    }
+    throw new Error('the connection closed without a response');
   });
 
   it('reaches the handler only when all its chunks have arrived', async () => {
@@ -315,17 +347,7 @@ describe('a call that ends before it is dispatched', () => {
   it.each(calls)('does not disturb the server: $path with $name', async ({ path, end }) => {
     const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1');
     socket.on('error', () => undefined);
-    const headers = [':method', 'POST', ':scheme', 'http', ':authority', 'x', ':path', path];
-    headers.push('content-type', 'application/grpc');
-    // HPACK literals: a zero byte, then the length-prefixed name and value.
-    const fields = headers.flatMap((text, at) => [
-      ...(at % 2 === 0 ? [0] : []),
-      text.length,
-      ...Buffer.from(text),
-    ]);
-    const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
-    const frames = [http2Frame(SETTINGS, 0, []), http2Frame(HEADERS, 1, fields), end];
-    socket.end(Buffer.concat([preface, ...frames]));
+    socket.end(Buffer.concat([openingFrames(path), end]));
     socket.resume();
     await once(socket, 'close');
     expect(await callWith('next')).toMatchObject({ body: 'NEXT' });
