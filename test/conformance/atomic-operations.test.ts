@@ -15,7 +15,7 @@ const MINUTE = { seconds: 60n, nanos: 0 };
 let rig: AtomicGrpc;
 
 beforeEach(async () => {
-  const settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: 100_000 };
+  const settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: 200_000 };
   rig = await AtomicGrpc.start(22_055, undefined, { settings });
   await rig.activate();
 });

@@ -37,7 +37,7 @@ const REQUIREMENTS: Readonly<Record<Facility, Requirement>> = {
     isMet: () => process.env['KUBECONFIG'] === undefined,
     remedy: 'unset KUBECONFIG: only nodes of the test cluster may be crashed',
   },
-  go: { isMet: () => isOnPath('go'), remedy: 'install Go 1.25 or newer' },
+  go: { isMet: () => isOnPath('go'), remedy: 'install Go 1.26 or newer' },
   grpcurl: {
     isMet: () => isOnPath('grpcurl'),
     remedy: 'install grpcurl, for example from conda-forge',
