@@ -56,10 +56,11 @@ describe(`stock gRPC clients during ${KILLS} leader kills`, () => {
     async () => {
       const [go, python] = await Promise.all([goPrograms(), pythonPrograms()]);
       const backendPorts = cluster.servers.map(({ port }) => port);
-      await using _balancer = await GrpcProxy.balance(BALANCER_PORT, backendPorts);
+      await using running = new AsyncDisposableStack();
+      running.use(await GrpcProxy.balance(BALANCER_PORT, backendPorts));
       using goLoad = new Load(go.load, BALANCER, 'go');
       using pythonLoad = new Load(python.load, BALANCER, 'python');
-      // Without a retry policy, grpc-go still resends a call that HAProxy reports as refused.
+      // Without a retry policy, grpc-go still resends a call that HAProxy ends with REFUSED_STREAM.
       using plainLoad = new Load([...go.load, '--retries=false'], BALANCER, 'plain');
       await killLeaders([goLoad, pythonLoad, plainLoad]);
 
