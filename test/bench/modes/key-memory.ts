@@ -2,6 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { AtomicClient } from '../../../client/atomic-client.ts';
 import { MembershipClient } from '../../../client/admin/membership-client.ts';
+import { MembershipError } from '../../../client/errors/membership-error.ts';
+import { eventually } from '../../../scripts/local-kubernetes/wait.ts';
 import { tenths } from '../report/results.ts';
 import { table } from '../report/table.ts';
 import { verdictTable, type Goal } from '../report/verdict.ts';
@@ -173,12 +175,25 @@ async function restartFromSnapshots({
   for (let count = 0; count < 2; count++) {
     await client.delete('absent');
     await servers.healthy();
-    for (const { peer } of members) await admin.snapshot(peer);
+    for (const { peer } of members) await saveSnapshot(admin, peer);
   }
   await servers.killAll();
   servers.startAll();
   await firstRead();
   await servers.healthy();
+}
+
+/** Saves a snapshot, after the one that the server may be saving by itself. */
+function saveSnapshot(admin: MembershipClient, peer: string): Promise<void> {
+  return eventually(`${peer} saves a snapshot`, async () => {
+    try {
+      await admin.snapshot(peer);
+      return true;
+    } catch (error) {
+      if (error instanceof MembershipError && error.code === 'EBUSY') return false;
+      throw error;
+    }
+  });
 }
 
 async function sampleOf(own: AtomicraftTarget): Promise<Sample> {
