@@ -44,6 +44,10 @@ function programOf(terminal: Terminal, version: string, deps: AdminDependencies)
   const program = new Command('atomic')
     .description('Read, write and benchmark replicated counters, and administer their servers.')
     .version(version, '-V, --version', 'Print the version and exit.')
+    // Without aliases and "[options]", the descriptions fit into 80 columns.
+    .configureHelp({
+      subcommandTerm: (command) => `${command.name()}${command.usage().replace('[options]', '')}`,
+    })
     .addHelpText('afterAll', EXIT_CODES_HELP)
     .addHelpText('afterAll', 'Flags may be written with hyphens or underscores, as -x=y or --x y.');
   for (const command of dataCommands(terminal)) program.addCommand(command);
