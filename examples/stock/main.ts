@@ -1,8 +1,8 @@
-// Stock that cannot be oversold: ten buyers compete for three tickets. A second run sells none.
+// Stock that cannot be oversold: ten buyers compete for three seats. A second run sells none.
 import { connect } from 'atomicraft/client';
 
 const client = connect({ servers: process.env['ATOMIC_CONF'] ?? '127.0.0.1:8300' });
-const key = 'stock:tickets';
+const key = 'stock:seats';
 
 // `create` writes only if the key is absent, so every instance can call it when it starts.
 // compareExchange from 0 would refill stock that is sold out.
