@@ -144,9 +144,10 @@ describe('a rolling update', () => {
       await underLoad(cluster, 'broken image', async () => {
         await cluster.patch({ version: 'does-not-exist' });
         await cluster.conditionIs('Stalled', 'True/RolloutFailed');
+        // After the rollback, no pod has the template of the spec.
         await cluster.eventually('all members run the good image', async () => {
           const { readyReplicas, updatedReplicas } = await cluster.status();
-          return readyReplicas === 3 && updatedReplicas === 3;
+          return readyReplicas === 3 && updatedReplicas === 0;
         });
       });
       const images = await cluster.kubectl(
