@@ -26,7 +26,8 @@ stage_jest() {
 stage_cluster() {
   if is_selected simulation; then start_simulations "$SIMULATION_CPU_MINUTES"; fi
   if is_selected mutants; then start_mutants; fi
-  run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
+  install_language_tools &&
+    run_tests cluster/long npm run --silent test:cluster -- test/cluster/long/
 }
 
 # These tests start and stop the local Kubernetes cluster themselves.
