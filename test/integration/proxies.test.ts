@@ -1,11 +1,13 @@
-import { describe, expect } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { readFileSync } from 'node:fs';
+import net from 'node:net';
 import { connect, type AtomicClient } from '../../client/index.ts';
 import { runLoad } from '../../client/testing/load.ts';
 import { checkHistory } from '../../client/testing/verdict.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 import { GrpcProxy, type ProxyName } from '../support/grpc-proxies.ts';
 import { requires } from '../support/requires.ts';
+import { TcpProxy } from '../support/tcp-proxy.ts';
 
 const SIZE = 3;
 /** A server's own port is this far above the port in its peer ID, which belongs to the proxy. */
@@ -104,3 +106,103 @@ describe.each(PROXIES)('three servers that reach each other only through $name',
     HANG_GUARD_MS,
   );
 });
+
+/** Starts three servers, and makes their own ports unreachable for this process's gRPC clients. */
+async function startHidden(firstPort: number, running: AsyncDisposableStack) {
+  const cluster = new ClusterProcess({ size: SIZE, firstPort, electionTimeoutMs: 2_000 });
+  running.defer(() => cluster.stop());
+  await cluster.start();
+  const leader = await cluster.leader();
+  const hidden = new Set(cluster.servers.map(({ port }) => port));
+  // grpc-js dials through the module object. Named imports, as in TcpProxy, are not affected.
+  const dial = net.connect;
+  const spy = jest
+    .spyOn(net, 'connect')
+    .mockImplementation((target: unknown, listener: unknown) => {
+      const options = target as net.TcpNetConnectOpts;
+      const isHidden = hidden.has(options.port);
+      return dial(isHidden ? { ...options, port: 1 } : options, listener as () => void);
+    });
+  running.defer(() => {
+    spy.mockRestore();
+  });
+  return { cluster, leader, follower: cluster.server((leader.number + 1) % SIZE) };
+}
+
+/** Lets 64 callers add to one counter, and checks that every add was applied exactly once. */
+async function addConcurrently(client: AtomicClient, key: string, each: number): Promise<void> {
+  const before = Number(await client.get(key));
+  const values: number[] = [];
+  const caller = async (): Promise<void> => {
+    for (let call = 0; call < each; call++) values.push(Number((await client.add(key)).value));
+  };
+  await Promise.all(Array.from({ length: 64 }, caller));
+  const expected = Array.from({ length: 64 * each }, (_, index) => before + index + 1);
+  expect(values.sort((one, other) => one - other)).toEqual(expected);
+  expect(Number(await client.get(key))).toBe(before + 64 * each);
+}
+
+describe('a client that can reach only one follower', () => {
+  it(
+    'counts exactly through a TCP forwarder while connections break and the leader is killed',
+    async () => {
+      await using running = new AsyncDisposableStack();
+      const { cluster, leader, follower } = await startHidden(27_320, running);
+      await using proxy = await TcpProxy.listen(27_329, () => follower.port);
+      await using client = connect({ servers: '127.0.0.1:27329', timeoutMs: TIMEOUT_MS });
+      await addConcurrently(client, 'views', 20);
+      const adding = addConcurrently(client, 'views', 200);
+      await client.add('other');
+      proxy.reset();
+      await client.add('other');
+      await cluster.kill(leader);
+      await adding;
+      expect(client.server).toBe('127.0.0.1:27329');
+      const counters: Record<string, bigint> = {};
+      for await (const { name, value } of client.list()) counters[name] = value;
+      expect(counters).toEqual({ views: 64n * 220n, other: 2n });
+    },
+    HANG_GUARD_MS,
+  );
+
+  requires('nginx')(
+    'sends 4 MiB through nginx with no write in doubt, and survives a reload',
+    async () => {
+      await using running = new AsyncDisposableStack();
+      const { follower } = await startHidden(27_330, running);
+      const route = { port: 27_339, backendPort: follower.port };
+      await using proxy = await GrpcProxy.start('nginx', [route]);
+      // Without a session, a cut stream would fail the writes in flight.
+      await using client = connect({
+        servers: '127.0.0.1:27339',
+        timeoutMs: TIMEOUT_MS,
+        exactlyOnce: false,
+      });
+      await addConcurrently(client, 'k'.repeat(512), 128);
+      await using retrying = connect({ servers: '127.0.0.1:27339', timeoutMs: TIMEOUT_MS });
+      const adding = addConcurrently(retrying, 'k'.repeat(512), 64);
+      await retrying.add('other');
+      await proxy.reload();
+      await adding;
+      expect(retrying.server).toBe('127.0.0.1:27339');
+    },
+    HANG_GUARD_MS,
+  );
+});
+
+it(
+  'moves a client from a forwarded port to the leader if it can reach it',
+  async () => {
+    await using running = new AsyncDisposableStack();
+    const cluster = new ClusterProcess({ size: SIZE, firstPort: 27_340 });
+    running.defer(() => cluster.stop());
+    await cluster.start();
+    running.use(await TcpProxy.listen(27_349, () => cluster.server(0).port));
+    await using client = connect({ servers: '127.0.0.1:27349', timeoutMs: TIMEOUT_MS });
+    await cluster.until('the client uses the address of the leader', async () => {
+      await addConcurrently(client, 'views', 5);
+      return client.server === `127.0.0.1:${(await cluster.leader()).port}`;
+    });
+  },
+  HANG_GUARD_MS,
+);
