@@ -86,16 +86,16 @@ describe('a client that knows only a follower', () => {
     ['a later lineage', { lineage: 'a1.c0de' }, 'disk'],
     ['the same lineage, if the incarnation is not known', ORIGIN, ''],
   ])("ignores a group at the leader's address that has %s", async (_, origin, incarnation) => {
-    const stranger = await serve({ origin });
-    const follower = await followerOf(stranger.address, new FakeState(), incarnation);
+    const nonMember = await serve({ origin });
+    const follower = await followerOf(nonMember.address, new FakeState(), incarnation);
     const client = clientOf([follower]);
     await addUntil(client, () => follower.leaderQueries >= 3);
-    // The stranger is not used during an election either.
+    // The other group is not used during an election either.
     const { leader, leaderQueries } = follower;
     follower.leader = () => (follower.leaderQueries > leaderQueries + 15 ? leader() : undefined);
     follower.breakStreams();
     await addUntil(client, () => follower.sessionsOpened > 1);
-    expect([stranger.sessionsOpened, stranger.state.sessions.size]).toEqual([0, 0]);
+    expect([nonMember.sessionsOpened, nonMember.state.sessions.size]).toEqual([0, 0]);
     expect(client.lineage).toBe(ORIGIN.lineage);
   });
 
