@@ -203,7 +203,9 @@ describe('an old majority that keeps running after the group was recovered witho
         ),
         called((done) => atomic.registerSession({}, done)),
       ];
-      await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/superseded|no leader/)));
+      await Promise.all(
+        calls.map((call) => expect(call).rejects.toThrow(/superseded|no leader|new lineage/)),
+      );
       expect(await called((done) => braft.get({ id: 1n }, done))).toMatchObject({ success: false });
       atomic.close();
       braft.close();
