@@ -132,7 +132,7 @@ export class GrpcPort {
     for (const server of this.#servers.values()) server.dismissClients();
   }
 
-  /** Refuses new connections. Existing ones continue. Idempotent. */
+  /** Stops accepting connections. Existing ones continue. Idempotent. */
   stopListening(): void {
     if (!this.#listener.listening) return;
     this.#connectionsClosed = once(this.#listener, 'close');

@@ -115,7 +115,7 @@ export class ForwardingRouter implements CounterService {
   #retryAt = 0;
   #backoffMs = TICK_MS;
   /** The member that was last tried as the leader has not served the calls. */
-  #wasRefused = false;
+  #wasRejected = false;
   #isClosed = false;
   #cancelTick: (() => void) | undefined;
 
@@ -379,7 +379,7 @@ export class ForwardingRouter implements CounterService {
       call.request.kind === 'read' && service === local && this.#leader !== node.peer;
     if (isLeaderRead && this.#route(call)) return;
     this.#held.add(call);
-    this.#wasRefused ||= service !== local;
+    this.#wasRejected ||= service !== local;
     this.#backOff();
   }
 
@@ -421,7 +421,7 @@ export class ForwardingRouter implements CounterService {
     const link = this.#link;
     if (link !== undefined && link.owed > 0 && now - link.progressAt >= LINK_SILENCE_MAX_MS) {
       this.#abandonLink();
-      this.#wasRefused = true;
+      this.#wasRejected = true;
     }
     const rejection = this.#options.availability?.rejection();
     if (rejection !== undefined && this.#leader === undefined) {
@@ -444,7 +444,7 @@ export class ForwardingRouter implements CounterService {
     this.#observeOrigin();
     const { node, availability } = this.#options;
     const candidate = this.#chooseCandidate(availability?.leaderCandidates() ?? []);
-    this.#wasRefused = false;
+    this.#wasRejected = false;
     const leader = candidate ?? node.leaderId();
     if (leader === this.#leader) return;
     this.#leader = leader;
@@ -458,7 +458,7 @@ export class ForwardingRouter implements CounterService {
   #chooseCandidate(candidates: readonly PeerId[]): PeerId | undefined {
     if (candidates.length === 0) return undefined;
     const at = this.#leader === undefined ? -1 : candidates.indexOf(this.#leader);
-    if (at >= 0 && !this.#wasRefused) return this.#leader;
+    if (at >= 0 && !this.#wasRejected) return this.#leader;
     return candidates[(at + 1) % candidates.length];
   }
 
