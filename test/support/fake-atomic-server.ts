@@ -7,6 +7,7 @@ import type {
 } from '@grpc/grpc-js';
 import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import type { ReportedOrigin } from '../../client/connection/call-metadata.ts';
+import { RELAY_METADATA } from '../../proto/model/relay.ts';
 import {
   AtomicServiceService,
   MaintenanceServiceService,
@@ -225,6 +226,10 @@ export class FakeAtomicServer implements AsyncDisposable {
     return (call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>) => {
       this.#sendOrigin(call);
       this.adminCalls.push({ method, request: call.request });
+      if (call.metadata.get(RELAY_METADATA).length > 0) {
+        done(adminError({ code: 'ENOENT', number: 2, message: 'the fake server does not relay' }));
+        return;
+      }
       const reply = this.adminReplies.get(method)?.(call.request) ?? this.#defaultAdmin(method);
       if (reply.error !== undefined) done(adminError(reply.error));
       else done(null, reply.response);
