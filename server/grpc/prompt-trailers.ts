@@ -8,14 +8,30 @@ type QueuedImmediate = NodeJS.Immediate & {
 };
 
 /**
- * Sends non-empty trailers in the same socket write as the response. Call it from `wantTrailers`.
+ * Ends a response so that its headers, `body` and non-empty `trailers` leave in one socket write.
+ * Call it right after `respond` with `waitForTrailers`.
  *
- * Node.js submits trailers in an Immediate, so they leave one event loop turn after the headers. If
- * the server dies in between, the client has seen headers, and gRPC no longer retries the call. This
- * function runs that Immediate at once; nghttp2 allows trailers to be submitted at this point. If
- * Node.js changes its private fields, the trailers are sent as usual.
+ * Node.js normally writes the trailers separately. If the server dies between the two writes, the
+ * client has seen headers, and gRPC no longer retries the call.
  */
-export function sendTrailersNow(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
+export function endWithTrailers(
+  stream: ServerHttp2Stream,
+  body: Buffer,
+  trailers: OutgoingHttpHeaders,
+): void {
+  stream.once('wantTrailers', () => {
+    sendTrailersNow(stream, trailers);
+  });
+  stream.end(body);
+  // Node.js would mark the end of the body only after writing it. It ignores its own later call.
+  stream._final(() => undefined);
+}
+
+/**
+ * Node.js submits trailers in an Immediate. This function runs that Immediate at once; nghttp2 allows
+ * trailers to be submitted at this point. If the private fields change, the Immediate runs as usual.
+ */
+function sendTrailersNow(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
   stream.sendTrailers(trailers);
   const marker: QueuedImmediate = setImmediate(() => undefined);
   const submission = marker._idlePrev;

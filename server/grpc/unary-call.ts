@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { status, type Metadata, type MethodDefinition, type StatusObject } from '@grpc/grpc-js';
-import { sendTrailersNow } from './prompt-trailers.ts';
+import { endWithTrailers } from './prompt-trailers.ts';
 import { timeoutMsOf } from './timeout-header.ts';
 import { PREFIX_BYTES } from './unfinished-messages.ts';
 
@@ -124,10 +124,7 @@ export class UnaryCall implements HandledCall<never> {
     if (!this.#canRespond()) return;
     const stream = this.#stream;
     stream.respond(this.#responseHeaders, WITH_TRAILERS);
-    stream.once('wantTrailers', () => {
-      sendTrailersNow(stream, OK_TRAILERS);
-    });
-    stream.end(message);
+    endWithTrailers(stream, message, OK_TRAILERS);
   }
 }
 

@@ -40,6 +40,9 @@ const METHOD: MethodDefinition<string, string> = {
   responseDeserialize: text,
 };
 
+/** Far above the flow control window. */
+const LARGE_BYTES = 1_000_000;
+
 const port = new GrpcPort({ clock: systemClock });
 let address = '';
 let session: ClientHttp2Session;
@@ -57,6 +60,7 @@ const handlers: UnaryHandlers = {
     if (call.request === 'throw') throw new Error('a handler that is broken');
     if (call.request === 'wait') pending.push(() => respond(null, 'too late'));
     else if (call.request === 'fail') respond({ code: status.ABORTED, details, metadata });
+    else if (call.request === 'large') respond(null, 'x'.repeat(LARGE_BYTES));
     else respond(null, call.request.toUpperCase());
   },
 };
@@ -177,6 +181,11 @@ describe('a plain unary call', () => {
       return;
     }
     throw new Error('the connection closed without a response');
+  });
+
+  it('sends its status after the last byte of a large response', async () => {
+    const { body, trailers } = await callWith('large');
+    expect([body.length, trailers?.['grpc-status']]).toEqual([LARGE_BYTES, '0']);
   });
 
   it('reaches the handler only when all its chunks have arrived', async () => {
