@@ -196,7 +196,7 @@ export class AtomicServer {
         await startGroup(group, this.#options, deps).catch(rethrowWithAdvice(group.dataPath)),
       );
     }
-    await this.#addServices();
+    this.#addServices();
     await this.#port.listen(listenAddress, port);
     await this.#startHttp();
     this.#healthPort?.started();
@@ -213,7 +213,7 @@ export class AtomicServer {
     this.#logger.info('serving', { peer, address: listenAddress, port });
   }
 
-  async #addServices(): Promise<void> {
+  #addServices(): void {
     this.#port.addService(RAFT_SERVICE, raftService(this.#transport), REQUIRED_ROLE.raft);
     const groups = new Map(this.#groups.map((group) => [group.group, group]));
     this.#forwarding = new ForwardingService(groups, peerAccess(this.#secret));

@@ -11,7 +11,7 @@ const LAG_ENTRIES_MAX = 10_000;
  */
 export function notReadyReason(
   status: NodeStatus,
-  { expectsLeader = false } = {},
+  { expectsLeader } = { expectsLeader: false },
 ): string | undefined {
   switch (status.state) {
     case 'leader':
@@ -20,7 +20,7 @@ export function notReadyReason(
     case 'follower':
       return followerReason(status, expectsLeader);
     case 'candidate':
-      return expectsLeader ? undefined : 'no leader is known: an election is in progress';
+      return candidateReason(expectsLeader);
     case 'superseded':
       return 'superseded: the group was reset to a new lineage without this member';
     case 'closed':
@@ -32,6 +32,10 @@ export function notReadyReason(
     case 'shutdown':
       return `the node is ${status.state}`;
   }
+}
+
+function candidateReason(expectsLeader: boolean): string | undefined {
+  return expectsLeader ? undefined : 'no leader is known: an election is in progress';
 }
 
 function followerReason(status: NodeStatus, expectsLeader: boolean): string | undefined {

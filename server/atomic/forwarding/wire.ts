@@ -23,6 +23,12 @@ export const WIRE_CONSISTENCY: Readonly<Record<ReadConsistency, Consistency>> = 
   member: Consistency.CONSISTENCY_MEMBER,
 };
 
+const STATUS_CODES = new Map<number, status>(
+  Object.values(status).flatMap((code) =>
+    typeof code === 'string' ? [] : [[code, code] as const],
+  ),
+);
+
 const SERVICE_REASONS: Readonly<Record<Exclude<Failure['reason'], RaftErrorCode>, true>> = {
   SESSION_EXPIRED: true,
   FORWARDER_EXPIRED: true,
@@ -36,7 +42,7 @@ export function failureFromWire(detail: OutcomeDetail): Failure {
   const { outcome, reason, message, leader } = detail;
   return {
     outcome: outcome === OutcomeDetail_Outcome.OUTCOME_NOT_PROPOSED ? 'notProposed' : 'unknown',
-    status: detail.status in status ? detail.status : status.UNKNOWN,
+    status: STATUS_CODES.get(detail.status) ?? status.UNKNOWN,
     reason: isReason(reason) ? reason : 'INTERNAL',
     message,
     leader,
