@@ -74,7 +74,7 @@ export function operationText(operation: HistoryOperation): string {
 }
 
 /** Like `operationText`, without the client. The value after the arrow is the one it found. */
-export function callText({ key, call, result }: HistoryOperation): string {
+function callText({ key, call, result }: HistoryOperation): string {
   const invocation = `${call.kind}(${[key, ...argumentTexts(call)].join(', ')})`;
   if (result.outcome !== 'ok') return `${invocation} ${result.outcome}`;
   const found = `${invocation} -> ${result.existed === false ? 'absent' : result.oldValue}`;
