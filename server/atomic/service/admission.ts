@@ -10,8 +10,8 @@ import type { WriteBatch } from '../state/write-batch.ts';
 import type { WriteId } from '../state/write-id.ts';
 import { exhausted, invalid, type Failure } from '../grpc/failure.ts';
 
-/** Approximate size of a batch's header in an entry. */
-const BATCH_HEADER_BYTES = 32;
+/** The most that an entry's header and a batch's header with both write IDs take together. */
+const BATCH_HEADER_BYTES = 68;
 
 /** Limits of one group's service. */
 export type ServiceLimits = {
@@ -121,6 +121,11 @@ export class Admission {
         `the batch has ${operations} operations, but the limit is ${batchOperationsMax}`,
       );
     }
+    // As "busy", a router would resend this batch until its deadline and hold all later writes.
+    if (bytes > inFlightBytesMax) {
+      const text = `the batch has ${bytes} bytes, but the limit is ${inFlightBytesMax}`;
+      return invalid(`${text}: send smaller batches or raise pending_bytes_max at the servers`);
+    }
     if (this.#operations + operations > inFlightOperationsMax) {
       return exhausted('EBUSY', 'too many operations are in flight; try again later');
     }
@@ -151,9 +156,10 @@ export class Admission {
   }
 }
 
-/** Returns the approximate size of a batch in an entry. */
+/** Returns an upper bound of the size of a batch in an entry of format version 2. */
 export function batchBytes({ rows, requestId }: WriteBatch): number {
-  return BATCH_HEADER_BYTES + rows.bytes.length + (requestId?.length ?? 0);
+  const idBytes = requestId === undefined ? 0 : Buffer.byteLength(requestId);
+  return BATCH_HEADER_BYTES + rows.bytes.length + idBytes;
 }
 
 /** Every member stops at an invalid entry, so the leader does not rely on the adapters for this. */

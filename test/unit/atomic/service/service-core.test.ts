@@ -291,7 +291,7 @@ const WITH_ID: WriteColumns = { ...ONE, writeId: { sessionId: 1, sequence: 1, lo
 const LIMITS = {
   batchOperationsMax: 4,
   inFlightOperationsMax: 8,
-  inFlightBytesMax: 230,
+  inFlightBytesMax: 380,
   mapEntriesMax: 100,
 };
 

@@ -1,0 +1,29 @@
+import { status } from '@grpc/grpc-js';
+import { describe, expect, it } from '@jest/globals';
+import { isTransient } from '../../../../server/atomic/forwarding/routed-call.ts';
+import { ServiceRig } from '../../../support/service-rig.ts';
+
+const ADD = { type: 'add', key: 'views', delta: 1n } as const;
+
+describe('a batch that exceeds the limit of bytes in flight by itself', () => {
+  it('is rejected permanently, so that no router holds other writes behind it', async () => {
+    const rig = await ServiceRig.activated({ limits: { inFlightBytesMax: 1_000 } });
+    const failure = await rig.write(Array.from({ length: 100 }, () => ADD));
+    expect(failure).toMatchObject({
+      outcome: 'notProposed',
+      status: status.INVALID_ARGUMENT,
+      message: expect.stringContaining('pending_bytes_max'),
+    });
+    expect('reason' in failure && isTransient(failure)).toBe(false);
+  });
+
+  it('includes every batch whose entry the node would reject as too large', async () => {
+    const writeId = { sessionId: 1, sequence: 1, lowestPending: 1 };
+    const options = { writeId, forwarderId: writeId, requestId: '€'.repeat(21) };
+    const unlimited = await ServiceRig.activated();
+    await unlimited.write([ADD], options);
+    const entryBytes = unlimited.node.proposed.at(-1)?.data.length ?? 0;
+    const rig = await ServiceRig.activated({ limits: { inFlightBytesMax: entryBytes - 1 } });
+    expect(await rig.write([ADD], options)).toMatchObject({ status: status.INVALID_ARGUMENT });
+  });
+});
