@@ -20,6 +20,8 @@ export class ReadBatcher {
     lease: [],
     member: [],
   };
+  /** Confirmed list calls that wait for their turn, oldest first. */
+  readonly #lists = new Map<PendingRead, ListCall>();
 
   constructor(deps: BatcherDependencies) {
     this.#deps = deps;
@@ -67,8 +69,8 @@ export class ReadBatcher {
     const { state, leaderTerm } = stateMachine;
     const { request } = read;
     if (!('rows' in request)) {
-      read.finish();
-      request.succeeded(state.list(request));
+      if (this.#lists.size === 0) this.#deps.clock.afterPendingInput(this.#serveList);
+      this.#lists.set(read, request);
       return 'served';
     }
     const { results, hasTtl, isDue } = state.read(request.rows, nowMs);
@@ -83,6 +85,21 @@ export class ReadBatcher {
     request.succeeded(results);
     return 'served';
   }
+
+  /**
+   * Serves one page per event loop turn. A page can take milliseconds, so a thousand in one turn
+   * would delay heartbeats for longer than the election timeout.
+   */
+  readonly #serveList = (): void => {
+    for (const [read, request] of this.#lists) {
+      this.#lists.delete(read);
+      if (read.isFinished) continue;
+      read.finish();
+      request.succeeded(this.#deps.stateMachine.state.list(request));
+      break;
+    }
+    if (this.#lists.size > 0) this.#deps.clock.afterPendingInput(this.#serveList);
+  };
 
   /** Commits a stamp first, so that a key that was read as absent stays absent after a failover. */
   async #serveAfterStamp(reads: readonly PendingRead[], term: Term, nowMs: number): Promise<void> {

@@ -1,6 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { isTransient } from '../../../../server/atomic/forwarding/routed-call.ts';
+import type { CounterPage } from '../../../../server/atomic/service/counter-service.ts';
 import { ServiceRig } from '../../../support/service-rig.ts';
 
 const ADD = { type: 'add', key: 'views', delta: 1n } as const;
@@ -25,5 +26,23 @@ describe('a batch that exceeds the limit of bytes in flight by itself', () => {
     const entryBytes = unlimited.node.proposed.at(-1)?.data.length ?? 0;
     const rig = await ServiceRig.activated({ limits: { inFlightBytesMax: entryBytes - 1 } });
     expect(await rig.write([ADD], options)).toMatchObject({ status: status.INVALID_ARGUMENT });
+  });
+});
+
+describe('many concurrent list calls', () => {
+  it('do not keep the event loop from a write that arrives after them', async () => {
+    const rig = await ServiceRig.activated();
+    let pages = 0;
+    const lists = Array.from({ length: 100 }, async () => {
+      await rig.call<CounterPage>((call) => {
+        rig.core.list({ ...call, prefix: '', position: 0, pageSize: 10 });
+      });
+      pages++;
+    });
+    await Promise.race(lists);
+    await rig.write([ADD]);
+    expect(pages).toBeLessThan(10);
+    await Promise.all(lists);
+    expect(rig.core.operationsInFlight).toBe(0);
   });
 });
