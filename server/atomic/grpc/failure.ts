@@ -83,12 +83,15 @@ export function upgradePending(oldMembers: readonly string[]): Failure {
     oldMembers.length === 0
       ? 'try again shortly'
       : `upgrade, start or remove ${oldMembers.join(', ')}`;
+  return notActivated(`every member has confirmed that it supports them: ${remedy}`);
+}
+
+/** Returns the failure of a request that needs format version 2, which waits for `condition`. */
+export function notActivated(condition: string): Failure {
   return notProposed({
     status: status.FAILED_PRECONDITION,
     reason: 'UPGRADE_PENDING',
-    message:
-      'add, delete, expiry, names, transactions and request IDs are enabled only after every ' +
-      `member has confirmed that it supports them: ${remedy}`,
+    message: `add, delete, expiry, names, transactions and request IDs are enabled only after ${condition}`,
   });
 }
 

@@ -20,6 +20,7 @@ import {
   WRITE_TIMED_OUT,
   failureOfWrite,
   invalid,
+  notActivated,
   notLeader,
   type Failure,
 } from '../grpc/failure.ts';
@@ -58,8 +59,8 @@ export type AtomicServiceOptions = {
 /** The timeout of a call without a deadline. It covers a failover with several election rounds. */
 const REQUEST_TIMEOUT_MS = 15_000;
 /**
- * Maximum pause of a stream, so that a stalled group still reports that it is busy well within the
- * client's default timeout of one second.
+ * Maximum pause of a stream, so that a stalled group still reports that it is busy well within a
+ * client's timeout.
  */
 const HELD_MS_MAX = 250;
 const HASH_SEED_BYTES = 8;
@@ -297,7 +298,9 @@ export class AtomicServiceCore implements CounterService {
   }
 
   #checkActive(): Failure | undefined {
-    return this.#isActive() ? undefined : this.#activation.rejection();
+    if (this.#isActive()) return undefined;
+    const condition = this.#settings.awaitedCondition;
+    return condition === undefined ? this.#activation.rejection() : notActivated(condition);
   }
 
   #checkLeader(deadline: number): Failure | undefined {

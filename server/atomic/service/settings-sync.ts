@@ -18,6 +18,9 @@ export type SettingsSyncDependencies = {
 
 const REFRESH_INTERVAL_MS = 5_000;
 const RETRY_MS = 200;
+const MIB = 1 << 20;
+/** The smallest budget that a server can have. Counters below it fit at every member. */
+const BUDGET_BYTES_MIN = MIB;
 
 /**
  * Activates format version 2 and keeps the replicated settings in line with the members' flags and
@@ -29,9 +32,15 @@ export class SettingsSync {
   #refreshedFor = '';
   #dueAt = -Infinity;
   #isRunning = false;
+  #awaitedCondition: string | undefined;
 
   constructor(deps: SettingsSyncDependencies) {
     this.#deps = deps;
+  }
+
+  /** What activation waits for although every member supports it, with the remedy. */
+  get awaitedCondition(): string | undefined {
+    return this.#awaitedCondition;
   }
 
   /** Starts a refresh if this member is the leader and one is due. */
@@ -48,13 +57,11 @@ export class SettingsSync {
   }
 
   async #refresh(term: Term): Promise<void> {
-    const { stateMachine, clock, logger, desired } = this.#deps;
+    const { stateMachine, clock, logger } = this.#deps;
     this.#isRunning = true;
     try {
-      // Callers are waiting for the activation, so it does not wait for the other members.
-      const current = stateMachine.state.settings ?? (await this.#configure(term, desired));
-      const agreed = await this.#agreedSettings(current);
-      if (!areEqual(agreed, current)) await this.#configure(term, agreed);
+      const current = stateMachine.state.settings ?? (await this.#activate(term));
+      if (current !== undefined) await this.#update(term, current);
       this.#dueAt = clock.now() + REFRESH_INTERVAL_MS;
     } catch (error) {
       logger.debug('cannot replicate the settings now', { reason: messageOf(error) });
@@ -63,6 +70,30 @@ export class SettingsSync {
     } finally {
       this.#isRunning = false;
     }
+  }
+
+  /**
+   * Activates format version 2, unless the existing counters exceed the memory budget. Converting
+   * them could then exhaust the memory of all members at the same entry, again after each restart.
+   */
+  async #activate(term: Term): Promise<Settings | undefined> {
+    const { stateMachine, logger, desired } = this.#deps;
+    const { keyBytes } = stateMachine.state.usage();
+    // Callers of a new group are waiting, so it does not wait for the other members.
+    if (keyBytes <= BUDGET_BYTES_MIN) return this.#configure(term, desired);
+    const settings = await this.#agreedSettings(desired);
+    const previous = this.#awaitedCondition;
+    this.#awaitedCondition = budgetCondition(keyBytes, settings);
+    if (this.#awaitedCondition === undefined) return this.#configure(term, settings);
+    if (previous === undefined) {
+      logger.warn(`format version 2 is activated only after ${this.#awaitedCondition}`);
+    }
+    return undefined;
+  }
+
+  async #update(term: Term, current: Settings): Promise<void> {
+    const agreed = await this.#agreedSettings(current);
+    if (!areEqual(agreed, current)) await this.#configure(term, agreed);
   }
 
   async #configure(term: Term, settings: Settings): Promise<Settings> {
@@ -92,6 +123,15 @@ export class SettingsSync {
       requestBytesMax: Math.min(...all.map((each) => each.requestBytesMax)),
     };
   }
+}
+
+function budgetCondition(keyBytes: number, { memoryBudgetBytes }: Settings): string | undefined {
+  if (keyBytes <= memoryBudgetBytes) return undefined;
+  return (
+    `the existing counters (${Math.ceil(keyBytes / MIB)} MiB) fit in the memory budget ` +
+    `(${Math.floor(memoryBudgetBytes / MIB)} MiB): raise the memory limit or memory_budget_mib ` +
+    'of every member'
+  );
 }
 
 function areEqual(first: Settings, second: Settings): boolean {

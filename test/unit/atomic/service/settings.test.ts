@@ -73,3 +73,24 @@ describe('the replicated settings', () => {
     expect(await settingsLater()).toEqual(DEFAULT_SETTINGS);
   });
 });
+
+describe('a group whose counters exceed the budget of a member', () => {
+  it('keeps format version 1 until the budget is raised', async () => {
+    let desired: Settings = { ...DEFAULT_SETTINGS, memoryBudgetBytes: MIB };
+    const rig = new ServiceRig({ fetchSettings: () => Promise.resolve(desired) });
+    const exchangeOf = (id: number) => ({ type: 'exchange', key: BigInt(id), value: 1n }) as const;
+    await rig.write(Array.from({ length: 30_000 }, (_, id) => exchangeOf(id)));
+    rig.node.formats = { ...rig.node.formats, version: 2, older: [], unknown: [] };
+    await rig.clock.advance(12_000, 250);
+    expect(rig.core.activation()).toBe('blocked');
+    expect(await rig.write([{ type: 'add', key: 1n, delta: 1n }])).toMatchObject({
+      reason: 'UPGRADE_PENDING',
+      message: expect.stringContaining('raise the memory limit'),
+    });
+    expect(await rig.write([exchangeOf(-1)])).toMatchObject([{ value: 0n }]);
+
+    desired = DEFAULT_SETTINGS;
+    await rig.activate();
+    expect(rig.machine.state.settings).toEqual(DEFAULT_SETTINGS);
+  });
+});
