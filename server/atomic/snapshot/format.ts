@@ -34,7 +34,7 @@ const PAYLOAD_BYTES_MAX = 1 << 28;
 /** "ATOMICR". The format version follows it. */
 const MAGIC = Uint8Array.of(0x41, 0x54, 0x4f, 0x4d, 0x49, 0x43, 0x52);
 const HEADER_BYTES = 40;
-const VERSION_2_BYTES = SEED_BYTES + SETTINGS_BYTES + FIELD_BYTES + LIMITS_BYTES;
+const VERSION_2_BYTES = SEED_BYTES + SETTINGS_BYTES + LIMITS_BYTES + 2 * FIELD_BYTES;
 const SESSION_HEADER_BYTES = 28;
 const RESULTS_HEADER_BYTES = 12;
 
@@ -56,6 +56,8 @@ export type SnapshotHeader = {
         readonly settings: Settings;
         readonly timeMs: number;
         readonly forwarderLimits: SessionLimits;
+        /** Total size of the counters' records. */
+        readonly counterBytes: number;
       }
     | undefined;
 };
@@ -98,8 +100,9 @@ export function encodeHeader(header: SnapshotHeader): Uint8Array {
   writer.bytes(MAGIC).byte(version2 === undefined ? 1 : 2);
   writer.number(counters).number(sessions).limits(limits).uint64(hash);
   if (version2 !== undefined) {
-    const { seed, settings, timeMs, forwarderLimits } = version2;
+    const { seed, settings, timeMs, forwarderLimits, counterBytes } = version2;
     writer.word(seed.low).word(seed.high).settings(settings).number(timeMs).limits(forwarderLimits);
+    writer.number(counterBytes);
   }
   return encodeBlock(HEADER_BLOCK, writer.data);
 }
@@ -166,6 +169,7 @@ function readVersion2(reader: FieldReader): SnapshotHeader['version2'] {
     settings: reader.settings(),
     timeMs: reader.number(),
     forwarderLimits: reader.limits(),
+    counterBytes: reader.number(),
   };
 }
 

@@ -1,7 +1,8 @@
 import { INT64_MAX, INT64_MIN } from '../../../proto/counters/operation.ts';
 import { readWord } from '../../../proto/counters/words.ts';
 import { AtomicState } from '../state/atomic-state.ts';
-import type { KeyTable } from '../state/key-table.ts';
+import { KeyedHashing } from '../state/hashing.ts';
+import { KeyTable } from '../state/key-table.ts';
 import {
   ID_RECORD_WORDS,
   INT64_WORDS,
@@ -17,6 +18,7 @@ import {
   FORWARDER_BLOCK,
   HEADER_BLOCK,
   KEYS_BLOCK,
+  RECORDS_BLOCK_BYTES,
   REQUESTS_BLOCK,
   SESSION_BLOCK,
   SnapshotFormatError,
@@ -30,8 +32,9 @@ import type { TurnBudget } from '../turn-budget.ts';
 /** The chunks of a file, in order. */
 export type FileChunks = AsyncIterable<Uint8Array>;
 
-/** Caps the preallocation, so that a corrupt counter count cannot exhaust memory. */
+// These cap the preallocation, so that a corrupt header cannot exhaust memory.
 const CAPACITY_HINT_MAX = 1 << 24;
+const WORDS_HINT_MAX = 1 << 27;
 
 /**
  * Reads a snapshot file in this server's format.
@@ -40,9 +43,14 @@ const CAPACITY_HINT_MAX = 1 << 24;
  */
 export async function loadSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<AtomicState> {
   const loader = new SnapshotLoader();
-  let rest: Uint8Array = new Uint8Array(0);
+  let buffer = new Uint8Array(0);
+  let rest = buffer;
   for await (const chunk of chunks) {
-    rest = rest.length === 0 ? chunk : joined(rest, chunk);
+    const length = rest.length + chunk.length;
+    if (length > buffer.length) buffer = new Uint8Array(2 * length);
+    buffer.set(rest);
+    buffer.set(chunk, rest.length);
+    rest = buffer.subarray(0, length);
     for (let block = decodeBlock(rest); block !== undefined; block = decodeBlock(rest)) {
       loader.add(block.type, block.payload);
       rest = rest.subarray(block.length);
@@ -73,7 +81,7 @@ export async function loadBraftText(chunks: FileChunks, budget: TurnBudget): Pro
   return state;
 }
 
-/** Builds the state from blocks and checks their order. */
+/** Builds the state from blocks and checks their order. It keeps no reference to a payload. */
 class SnapshotLoader {
   #state: AtomicState | undefined;
   #header: SnapshotHeader | undefined;
@@ -105,11 +113,16 @@ class SnapshotLoader {
     if (this.#state !== undefined) throw new SnapshotFormatError('there is a second header');
     const header = decodeHeader(payload);
     this.#header = header;
-    const state = new AtomicState(Math.min(header.counters, CAPACITY_HINT_MAX));
+    const capacity = Math.min(header.counters, CAPACITY_HINT_MAX);
+    const state = new AtomicState(header.version2 === undefined ? capacity : 0);
     this.#state = state;
     state.sessions.restoreLimits(header.limits);
     if (header.version2 === undefined) return;
-    const { seed, settings, timeMs, forwarderLimits } = header.version2;
+    const { seed, settings, timeMs, forwarderLimits, counterBytes } = header.version2;
+    // Chunks of the final size need no rebuilding, which would leave garbage of that size behind.
+    const words = Math.min(counterBytes / WORD_BYTES, WORDS_HINT_MAX);
+    const recordWords = capacity === 0 ? 0 : words / capacity;
+    state.activate(seed, new KeyTable(new KeyedHashing(seed), capacity, recordWords));
     state.configureNow(seed, settings);
     state.advanceTime(timeMs);
     state.forwarders.restoreLimits(forwarderLimits);
@@ -143,8 +156,13 @@ function storeCounters(table: KeyTable, payload: Uint8Array): void {
   }
 }
 
+/** Holds the words of any block that this server writes, so that loading leaves little garbage. */
+const blockWords = new Int32Array((2 * RECORDS_BLOCK_BYTES) / WORD_BYTES);
+
 function storeRecords(table: KeyTable, payload: Uint8Array): void {
-  const words = new Int32Array(Math.ceil(payload.length / WORD_BYTES));
+  const length = Math.ceil(payload.length / WORD_BYTES);
+  const words =
+    length <= blockWords.length ? blockWords.subarray(0, length) : new Int32Array(length);
   for (let at = 0; at < words.length; at++) words[at] = readWord(payload, at * WORD_BYTES);
   for (let at = 0; at < words.length; at = recordEnd(words, at)) {
     if (recordEnd(words, at) * WORD_BYTES > payload.length) {
@@ -171,11 +189,4 @@ function int64(text: string): bigint {
     throw new SnapshotFormatError(`${text} is outside int64`);
   }
   return value;
-}
-
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(first.length + second.length);
-  bytes.set(first);
-  bytes.set(second, first.length);
-  return bytes;
 }

@@ -38,7 +38,13 @@ export function freezeState(state: AtomicState): FrozenState {
     sessions: sessions.size,
     limits: sessions.limits,
     hash: state.hash(),
-    version2: settings && { seed, settings, timeMs, forwarderLimits: forwarders.limits },
+    version2: settings && {
+      seed,
+      settings,
+      timeMs,
+      forwarderLimits: forwarders.limits,
+      counterBytes: state.counters.table.recordBytes,
+    },
   });
   const counters = state.counters.table.freeze();
   const requests = state.requests.table.freeze();

@@ -143,10 +143,7 @@ export class AtomicState {
         copyRecords(chunk, table);
         yield;
       }
-      this.counters = new Counters(table, this);
-      this.requests = new Requests(seed, this);
-      this.seed = seed;
-      this.formatVersion = 2;
+      this.activate(seed, table);
     }
     this.settings = settings;
   }
@@ -155,6 +152,14 @@ export class AtomicState {
   configureNow(seed: Seed, settings: Settings): void {
     const steps = this.configure(seed, settings);
     while (steps.next().done !== true);
+  }
+
+  /** Switches to format version 2. `table` holds the counters and is keyed with `seed`. */
+  activate(seed: Seed, table: KeyTable): void {
+    this.counters = new Counters(table, this);
+    this.requests = new Requests(seed, this);
+    this.seed = seed;
+    this.formatVersion = 2;
   }
 
   #scratchResults(count: number): Results {

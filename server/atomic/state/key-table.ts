@@ -55,14 +55,14 @@ export class KeyTable {
   #chunk: KeyChunk;
   #slot = 0;
 
-  /** @param capacity - number of records with an ID to preallocate memory for. This is not a limit. */
-  constructor(hashing: Hashing, capacity = 0) {
+  /** Preallocates memory for `capacity` records of `recordWords` words each. This is not a limit. */
+  constructor(hashing: Hashing, capacity = 0, recordWords = ID_RECORD_WORDS) {
     this.#hashing = hashing;
     const chunks = Math.max(1, capacity / SPLIT_RECORDS);
     this.#depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(chunks)));
     const records = Math.ceil(capacity / 2 ** this.#depth);
     this.#directory = Array.from({ length: 2 ** this.#depth }, () =>
-      KeyChunk.withRoom(this.#depth, this.#version, records, records * ID_RECORD_WORDS),
+      KeyChunk.withRoom(this.#depth, this.#version, records, records * recordWords),
     );
     for (const chunk of this.#directory) this.#allocatedBytes += chunk.allocatedBytes;
     this.#chunk = this.#chunkOf(0);

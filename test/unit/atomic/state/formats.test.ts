@@ -77,7 +77,7 @@ describe('format version 2', () => {
     ]).toEqual([
       '6213bb596c5d9e80c56af2e669a28d97577adb6594fe2f58b8c408b0396585dc',
       '3a8b3fd458c7b9c8',
-      '2b90eb29be31a212f0b494b6a494341d8e22dc536bd394e27fac1b22ee041650',
+      '6a1a42bbfcd57235c41298b6105738e7e8c7bd700966cbb08bb385e9b3aa400f',
     ]);
   });
 
