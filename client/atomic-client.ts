@@ -52,7 +52,7 @@ import type {
   TransactionOperation,
   TransactionResult,
   WriteOptions,
-} from './api/types.ts';
+} from './api/call-types.ts';
 import { ConnectionPool } from './connection/connection-pool.ts';
 import { dialingFrom, type ClientTls } from './connection/tls.ts';
 import { AtomicError, cancelledError } from './errors/atomic-error.ts';

@@ -24,7 +24,7 @@ import type {
   ReadConsistency,
   TransactionOperation,
   WriteOptions,
-} from './types.ts';
+} from './call-types.ts';
 
 const CALL = ['timeoutMs', 'signal'];
 const WRITE = ['requestId', ...CALL];

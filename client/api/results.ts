@@ -10,7 +10,7 @@ import type {
   LookupResult,
   OperationResults,
   TransactionResult,
-} from './types.ts';
+} from './call-types.ts';
 
 export function valueOf({ value }: Result): bigint {
   return value;

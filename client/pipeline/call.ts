@@ -1,6 +1,6 @@
 import { canonicalKey, type Operation } from '../../proto/counters/operation.ts';
 import { MEMORY_FULL, OVERFLOW, type ResultColumns } from '../../proto/counters/results.ts';
-import type { ReadConsistency } from '../api/types.ts';
+import type { ReadConsistency } from '../api/call-types.ts';
 import { AtomicError, type Outcome } from '../errors/atomic-error.ts';
 
 /** Reads of one consistency, or writes. Only calls of one path share a batch. */

@@ -11,7 +11,7 @@ import {
 import { Latencies, type LatencySummary } from './latencies.ts';
 import { resultOfError, runNamed, variedOperations, type NamedTarget } from './named-calls.ts';
 import type { Operation } from '../../proto/counters/operation.ts';
-import type { CompareExchangeResult } from '../api/types.ts';
+import type { CompareExchangeResult } from '../api/call-types.ts';
 
 export type LoadKind = 'get' | 'exchange' | 'cas';
 

@@ -1,5 +1,5 @@
 import type { Operation } from '../../proto/counters/operation.ts';
-import type { OperationResults } from '../api/types.ts';
+import type { OperationResults } from '../api/call-types.ts';
 import type { AtomicClient } from '../atomic-client.ts';
 import { AtomicError } from '../errors/atomic-error.ts';
 import { callOf, observedResult, type HistoryRecorder, type HistoryResult } from './history.ts';

@@ -1,5 +1,5 @@
 import { connect, type AtomicClient } from '../../client/atomic-client.ts';
-import type { ReadConsistency } from '../../client/api/types.ts';
+import type { ReadConsistency } from '../../client/api/call-types.ts';
 import type { LoadTarget } from '../../client/testing/load.ts';
 
 const CLIENTS = 4;

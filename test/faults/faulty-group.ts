@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type AtomicClient } from '../../client/atomic-client.ts';
-import type { ReadConsistency } from '../../client/api/types.ts';
+import type { ReadConsistency } from '../../client/api/call-types.ts';
 import { AtomicError } from '../../client/errors/atomic-error.ts';
 import { historyToJson, type History } from '../../client/testing/history.ts';
 import { runLoad, type LoadOptions, type LoadReport } from '../../client/testing/load.ts';

@@ -1,4 +1,4 @@
-import type { ReadConsistency } from '../../client/api/types.ts';
+import type { ReadConsistency } from '../../client/api/call-types.ts';
 import { updateTable } from '../simulation/report/proof-page.ts';
 import type { Column } from '../support/markdown-table.ts';
 import { commit } from '../simulation/report/record.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { ReadConsistency } from '../../client/api/types.ts';
+import type { ReadConsistency } from '../../client/api/call-types.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { SmallDisk } from '../support/small-disk.ts';
 import { FaultyGroup, type FaultyGroupOptions } from './faulty-group.ts';

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import type { Key, Operation } from '../../../proto/counters/operation.ts';
-import type { WriteOptions } from '../../api/types.ts';
+import type { WriteOptions } from '../../api/call-types.ts';
 import { connect, DEFAULT_TIMEOUT_MS, type AtomicClient } from '../../atomic-client.ts';
 import { AtomicError } from '../../errors/atomic-error.ts';
 import { CommandError, EXIT } from '../exit-code.ts';

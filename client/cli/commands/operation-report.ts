@@ -1,6 +1,6 @@
 import prettyMs from 'pretty-ms';
 import type { Key, Operation } from '../../../proto/counters/operation.ts';
-import type { OperationResults } from '../../api/types.ts';
+import type { OperationResults } from '../../api/call-types.ts';
 import { CommandError, EXIT } from '../exit-code.ts';
 import { printableName } from '../terminal.ts';
 import { NO_TTL } from './operation-syntax.ts';

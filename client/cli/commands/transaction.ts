@@ -1,6 +1,6 @@
 import { CommanderError } from 'commander';
 import { TRANSACTION_OPERATIONS_MAX, type Operation } from '../../../proto/counters/operation.ts';
-import type { TransactionResult } from '../../api/types.ts';
+import type { TransactionResult } from '../../api/call-types.ts';
 import { CommandError, EXIT, usageText } from '../exit-code.ts';
 import { jsonOf } from '../terminal.ts';
 import { argumentsOf } from './arguments.ts';
