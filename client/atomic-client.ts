@@ -330,10 +330,19 @@ export class AtomicClient implements AsyncDisposable {
     checkNames('options', options, OPTION_NAMES.list);
     checkCallOptions(options);
     const request = listRequest(options);
-    const response = await this.#pages.read<ListResponse>(
-      (service, ...rest) => service.list(request, ...rest),
-      { timeoutMs: options.timeoutMs ?? this.#timeoutMs, signal: options.signal },
-    );
+    const response = await this.#pages
+      .read<ListResponse>((service, ...rest) => service.list(request, ...rest), {
+        timeoutMs: options.timeoutMs ?? this.#timeoutMs,
+        signal: options.signal,
+      })
+      .catch((error: unknown) => {
+        // Only the servers can validate a token; the other arguments were checked above.
+        if (!(error instanceof AtomicError) || error.reason !== 'EINVAL') throw error;
+        throw invalidArgument(
+          'pageToken',
+          'is not valid; pass the previous nextPageToken or omit it',
+        );
+      });
     return counterPage(response);
   }
 
@@ -424,6 +433,10 @@ function settingsOf(options: ConnectOptions) {
   const settings = { ...DEFAULTS, ...defined, servers: options.servers };
   for (const name of LIMITS) checkLimit(name, settings[name]);
   for (const name of ['exactlyOnce', 'direct'] as const) checkType(name, settings[name], 'boolean');
+  if (Array.isArray(settings.servers)) {
+    throw invalidArgument('servers', 'got an array; join the addresses with commas');
+  }
+  if (settings.tls !== undefined) checkType('tls', settings.tls, 'object');
   for (const name of ['servers', 'group', 'lineage', 'clusterId'] as const) {
     checkType(name, settings[name], 'string');
   }

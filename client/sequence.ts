@@ -44,7 +44,8 @@ export class Sequence {
   /** @throws AtomicError `invalidArgument` if `blockSize` is not a positive integer. */
   constructor(client: Adder, key: Key, { blockSize = DEFAULT_BLOCK_SIZE }: SequenceOptions = {}) {
     if (!Number.isSafeInteger(blockSize) || blockSize < 1) {
-      const message = `blockSize: expected a positive integer, got ${blockSize}`;
+      const given = typeof blockSize === 'number' ? blockSize : typeof blockSize;
+      const message = `blockSize: expected a positive integer, got ${given}`;
       throw new AtomicError('invalidArgument', message);
     }
     this.#client = client;

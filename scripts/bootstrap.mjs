@@ -1,12 +1,14 @@
 // The entry point of every npm script. Plain JavaScript and built-in modules only: it must run on
 // an older Node, in a fresh clone, before anything is installed.
 import { install } from './bootstrap/install.mjs';
+import { rejectLostFlags } from './bootstrap/lost-flags.mjs';
 import { run } from './bootstrap/run.mjs';
 import { runtime } from './bootstrap/runtime.mjs';
 import { commandFor } from './bootstrap/targets.mjs';
 
 async function main([target, ...rest]) {
   const command = commandFor(target, rest);
+  if (target === 'atomic') rejectLostFlags(process.env);
   await install();
   process.exitCode = await run(command, runtime());
 }

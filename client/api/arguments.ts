@@ -28,15 +28,14 @@ import type {
 
 const CALL = ['timeoutMs', 'signal'];
 const WRITE = ['requestId', ...CALL];
-const EXPIRY = ['ttlMs', 'ttl'];
 
 /** The options of each method. */
 export const OPTION_NAMES = {
   read: new Set(['consistency', ...CALL]),
   write: new Set(WRITE),
-  add: new Set(['min', 'max', ...EXPIRY, ...WRITE]),
-  create: new Set([...EXPIRY, ...WRITE]),
-  exchange: new Set(['ifAbsent', ...EXPIRY, ...WRITE]),
+  add: new Set(['min', 'max', 'ttlMs', ...WRITE]),
+  create: new Set(['ttlMs', ...WRITE]),
+  exchange: new Set(['ifAbsent', 'ttlMs', ...WRITE]),
   delete: new Set(['expectedValue', ...WRITE]),
   sequence: new Set(['blockSize']),
   list: new Set(['prefix', 'pageToken', 'pageSize', ...CALL]),
@@ -45,11 +44,11 @@ export const OPTION_NAMES = {
 const TRANSACTION_FIELDS = new Map<unknown, ReadonlySet<string>>(
   Object.entries({
     get: [],
-    add: ['delta', 'min', 'max', ...EXPIRY],
-    exchange: ['value', 'ifAbsent', ...EXPIRY],
+    add: ['delta', 'min', 'max', 'ttlMs'],
+    exchange: ['value', 'ifAbsent', 'ttlMs'],
     compareExchange: ['expectedValue', 'newValue'],
     delete: ['expectedValue'],
-    expire: EXPIRY,
+    expire: ['ttlMs'],
   } satisfies Record<Operation['type'], string[]>).map(([type, fields]) => [
     type,
     new Set(['type', 'key', ...fields]),
@@ -189,7 +188,8 @@ export function listRequest(options: ListOptions) {
 
 export function checkLimit(field: string, value: number, max = TIMEOUT_MAX_MS): void {
   if (Number.isInteger(value) && value >= 1 && value <= max) return;
-  throw invalidArgument(field, `expected a positive integer up to ${max}, got ${value}`);
+  const given = typeof value === 'number' ? value : typeName(value);
+  throw invalidArgument(field, `expected a positive integer up to ${max}, got ${given}`);
 }
 
 export function checkType(
@@ -220,15 +220,9 @@ function checked(operation: Operation): Operation {
   return operation;
 }
 
-function ttlOf({ ttlMs, ttl }: CreateOptions): number | undefined {
-  if (ttl === undefined) return milliseconds('ttlMs', ttlMs);
-  if (ttlMs !== undefined) throw invalidArgument('ttl', 'is another name for ttlMs; use only one');
-  return milliseconds('ttl', ttl);
-}
-
-function milliseconds(field: string, value: unknown): number | undefined {
-  if (value === undefined || typeof value === 'number') return value;
-  throw invalidArgument(field, `expected a number of milliseconds, got ${typeName(value)}`);
+function ttlOf({ ttlMs }: { readonly ttlMs?: unknown }): number | undefined {
+  if (ttlMs === undefined || typeof ttlMs === 'number') return ttlMs;
+  throw invalidArgument('ttlMs', `expected a number of milliseconds, got ${typeName(ttlMs)}`);
 }
 
 function optionalInt64(field: string, value: unknown): bigint | undefined {

@@ -38,8 +38,6 @@ export type WriteOptions = CallOptions & {
 type Expiry = {
   /** Time to live in whole milliseconds, from 1 ms to 100 years. */
   readonly ttlMs?: number | undefined;
-  /** Another name for `ttlMs`, also in milliseconds. */
-  readonly ttl?: number | undefined;
 };
 
 type Bounds = {

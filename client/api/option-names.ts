@@ -3,7 +3,17 @@ import { AtomicError } from '../errors/atomic-error.ts';
 /** Names that callers may know from other libraries, in lower case, and our name for each. */
 const SYNONYMS = new Map(
   Object.entries({
-    ttlMs: ['ex', 'px', 'expire', 'expires', 'expiresin', 'expiry', 'ttlseconds', 'windowms'],
+    ttlMs: [
+      'ttl',
+      'ex',
+      'px',
+      'expire',
+      'expires',
+      'expiresin',
+      'expiry',
+      'ttlseconds',
+      'windowms',
+    ],
     max: ['maximum', 'maxvalue', 'limit'],
     min: ['minimum', 'minvalue'],
     ifAbsent: ['nx', 'ifnotexists'],

@@ -144,7 +144,8 @@ function mismatchOf(address: string, reported: Origin, seen: Origin): LineageMis
     return { type: 'superseded', message: `${address} has a superseded lineage: ${text}` };
   }
   const text = `expected ${originText(seen)} or a descendant, found ${originText(reported)}`;
-  return { type: 'foreign', message: `${address} belongs to another lineage: ${text}` };
+  const remedy = 'check the address, or create a new client if the group was restored or recreated';
+  return { type: 'foreign', message: `${address} belongs to another lineage: ${text}; ${remedy}` };
 }
 
 function originText({ lineage, clusterId }: Origin): string {

@@ -34,6 +34,13 @@ const failed = (code: number, message: string) => ({
   stderr: expect.stringContaining(message),
 });
 
+it('the client names an invalid page token', async () => {
+  await expect(client.listPage({ pageToken: 'junk' })).rejects.toMatchObject({
+    code: 'invalidArgument',
+    message: expect.stringMatching(/^pageToken: /),
+  });
+});
+
 describe('the documents', () => {
   it.each(['README.md', 'docs/counters.md'])('%s shows what its commands print', async (file) => {
     const examples = readFileSync(file, 'utf8').matchAll(/^\$ atomic (.*)\n((?:[^$`].*\n)*)/gm);
@@ -97,6 +104,10 @@ describe('the counter commands', () => {
       'list:café\t2\tnone',
     ]);
     expect(await jsonOf('list', '--prefix=list:\u009b')).toEqual({ name: names[2], value: '2' });
+  });
+
+  it('reject a name in which invalid bytes were replaced', async () => {
+    expect(await atomic('add', 'a\uFFFD')).toMatchObject(failed(2, 'not valid UTF-8'));
   });
 
   it('name the operation that cancels a transaction', async () => {

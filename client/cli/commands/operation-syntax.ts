@@ -115,6 +115,10 @@ export function keyCommand(name: string): Command {
 function parseKey(text: string): Key {
   const problem = checkOperation({ type: 'get', key: text });
   if (problem !== undefined) throw new InvalidArgumentError(`it ${problem.text}.`);
+  // Node.js decodes invalid bytes in arguments as U+FFFD, which would merge different names.
+  if (text.includes('\uFFFD')) {
+    throw new InvalidArgumentError('it is not valid UTF-8 or contains U+FFFD; use another name.');
+  }
   return canonicalKey(text);
 }
 

@@ -1,3 +1,4 @@
+// The negotiation of format versions is an extension; neither the Raft paper nor braft has one.
 import type { PeerId } from '../../../proto/model/ids.ts';
 import { membersOf } from './configuration.ts';
 import type { Configuration } from './membership.ts';

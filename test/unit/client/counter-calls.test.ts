@@ -19,7 +19,7 @@ describe('operations', () => {
     expect(await client.add('views', 4, { max: 5 })).toMatchObject({ value: 5n, applied: true });
     expect(await client.add('views', 1n, { max: 5n })).toMatchObject({ value: 5n, applied: false });
     expect(await client.add('stock', -1, { min: 0 })).toMatchObject({ exists: false, value: 0n });
-    expect(await client.add('window', 1, { ttl: 500 })).toMatchObject({ ttlMs: 500 });
+    expect(await client.add('window', 1, { ttlMs: 500 })).toMatchObject({ ttlMs: 500 });
   });
 
   it('creates, looks up, expires and deletes a key', async () => {
@@ -49,12 +49,14 @@ describe('operations', () => {
   it('lists all pages, including empty ones', async () => {
     const client = clientOf([await serve()]);
     await Promise.all(
-      ['a1', 'b1', 'b2', 'b3', 'a2'].map((key) => client.add(key, 2, { ttl: 1_500 })),
+      ['a1', 'b1', 'b2', 'b3', 'a2'].map((key) => client.add(key, 2, { ttlMs: 1_500 })),
     );
     const counters = [];
     for await (const counter of client.list({ prefix: 'a', pageSize: 2 })) counters.push(counter);
     expect(counters).toEqual(['a1', 'a2'].map((name) => ({ name, value: 2n, ttlMs: 1_500 })));
-    expect(await errorOf(client.listPage({ pageToken: 'x' }))).toMatchObject({ code: 'rejected' });
+    expect(await errorOf(client.listPage({ pageToken: 'x' }))).toMatchObject({
+      code: 'invalidArgument',
+    });
   });
 
   it('keeps the order of writes that are not awaited', async () => {
@@ -136,8 +138,8 @@ describe('invalid arguments', () => {
     ['max: unknown in options', (client) => client.exchange('a', 1, untyped({ max: 1 }))],
     ['options: expected an object', (client) => client.add('a', 1, untyped(1_000))],
     ['ttlMs: 0 ms is not valid', (client) => client.expire('a', 0)],
-    ['ttl: expected a number of milli', (client) => client.add('a', 1, untyped({ ttl: '1s' }))],
-    ['use only one', (client) => client.add('a', 1, { ttl: 1, ttlMs: 1 })],
+    ['ttlMs: expected a number of', (client) => client.add('a', 1, untyped({ ttlMs: '1s' }))],
+    ['ttl: unknown in options; use ttlMs', (client) => client.add('a', 1, untyped({ ttl: 60 }))],
     ['ifAbsent: expected a boolean', (client) => client.exchange('a', 1, untyped({ ifAbsent: 1 }))],
     ['requestId: is empty', (client) => client.delete('a', { requestId: '' })],
     ['requestId: has 66 bytes', (client) => client.delete('a', { requestId: 'é'.repeat(33) })],

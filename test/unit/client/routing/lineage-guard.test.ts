@@ -220,7 +220,8 @@ describe('the mismatch message', () => {
 
   it('names the expected and the actual origin of an unrelated server', () => {
     expect(respond(guard, { lineage: 'b2', clusterId: 'two' }, 'other:8100')?.message).toBe(
-      'other:8100 belongs to another lineage: expected lineage a1.c0 of cluster one or a descendant, found lineage b2 of cluster two',
+      'other:8100 belongs to another lineage: expected lineage a1.c0 of cluster one or a descendant, found lineage b2 of cluster two; ' +
+        'check the address, or create a new client if the group was restored or recreated',
     );
   });
 });

@@ -1,0 +1,14 @@
+import { spawnSync } from 'node:child_process';
+import { expect, it } from '@jest/globals';
+
+it.each([
+  ['--max', '10'],
+  ['--ttl', '1m'],
+])('does not run a write whose %s was taken by npm', (flag, value) => {
+  const args = ['run', '--silent', 'atomic', 'add', 'seats', flag, value];
+  const { status, stderr } = spawnSync('npm', args, { encoding: 'utf8' });
+  expect({ status, stderr }).toEqual({
+    status: 1,
+    stderr: expect.stringContaining(`npm took ${flag} as its own option`),
+  });
+});
