@@ -5,7 +5,7 @@ import { ForwardingServiceService } from '../proto/gen/atomic/v1/forwarding.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { AdminRelay } from './admin-relay.ts';
-import { ForwardingService } from './atomic/forwarding/grpc-service.ts';
+import { ForwardingService } from './atomic/grpc/forwarding/service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
 import { startGroup, type GroupServer } from './group-server.ts';

@@ -4,9 +4,9 @@ import { resolve } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { ActivityLog } from './observability/activity-log.ts';
 import { Availability } from './atomic/forwarding/availability.ts';
-import { grpcForwardingTransport } from './atomic/forwarding/grpc-transport.ts';
+import { grpcForwardingTransport } from './atomic/grpc/forwarding/transport.ts';
 import { ForwardingRouter } from './atomic/forwarding/router.ts';
-import type { PeerAccess } from './atomic/forwarding/wire.ts';
+import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
 import type { Proposal } from './atomic/proposal.ts';
 import { FORMAT_VERSION_MAX } from './atomic/service/activation.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
@@ -192,5 +192,15 @@ function serve(
     selfCheck.close();
     hashes[Symbol.dispose]();
   };
-  return { group, node, stateMachine, service, router, availability, activity, desiredSettings: settings, close };
+  return {
+    group,
+    node,
+    stateMachine,
+    service,
+    router,
+    availability,
+    activity,
+    desiredSettings: settings,
+    close,
+  };
 }

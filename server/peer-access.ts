@@ -1,4 +1,4 @@
-import type { PeerAccess } from './atomic/forwarding/wire.ts';
+import type { PeerAccess } from './atomic/grpc/forwarding/wire.ts';
 import { grpcErrorOf } from './raft/transport/grpc-status.ts';
 import {
   PEER_MESSAGE_BYTES_MAX,

@@ -1,5 +1,4 @@
-import { status } from '@grpc/grpc-js';
-import { notProposed, type Failure } from '../grpc/failure.ts';
+import { notProposed, status, type Failure } from '../grpc/failure.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 import type { WriteId } from '../state/write-id.ts';
 import type { Reservation } from './forwarder-session.ts';

@@ -1,10 +1,10 @@
-import { status } from '@grpc/grpc-js';
 import type { Clock, NodeApi, Origin, PeerId } from '../../raft/index.ts';
 import {
   DEADLINE_PASSED,
   STOPPING,
   exhausted,
   notProposed,
+  status,
   type Failure,
 } from '../grpc/failure.ts';
 import { DEFAULT_FORWARDER_LIMITS } from '../limits.ts';

@@ -1,6 +1,5 @@
-import { status } from '@grpc/grpc-js';
 import { continues, type Origin, type PeerId } from '../../raft/index.ts';
-import { notProposed, type Failure } from '../grpc/failure.ts';
+import { notProposed, status, type Failure } from '../grpc/failure.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 
 /** The calls that a member forwards. The leader's local service implements them. */

@@ -73,7 +73,14 @@ function handlerOf<Request extends object>(
       const rows = encodeRows([operation]);
       const deadline = deadlineOf(call, core);
       if (operation.type === 'get') {
-        core.read({ rows, consistency: 'linearizable', leaderOnly: true, deadline, succeeded, failed });
+        core.read({
+          rows,
+          consistency: 'linearizable',
+          leaderOnly: true,
+          deadline,
+          succeeded,
+          failed,
+        });
       } else {
         core.write({ batch: { rows }, deadline, succeeded, failed });
       }

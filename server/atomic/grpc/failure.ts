@@ -2,6 +2,9 @@ import { Metadata, status, type StatusObject } from '@grpc/grpc-js';
 import { OutcomeDetail, OutcomeDetail_Outcome } from '../../../proto/gen/atomic/v1/atomic.ts';
 import { RaftError, type RaftErrorCode } from '../../raft/index.ts';
 
+// Failures use gRPC's status codes in every layer, also in those that do not depend on gRPC.
+export { status };
+
 /** Name of the binary trailer that reports whether a failed call was proposed. */
 export const OUTCOME_TRAILER = 'atomic-outcome-bin';
 

@@ -96,7 +96,7 @@ function record(sessions: Sessions, session: Session, sequence: number, from: Ex
 
 /** Copies the stored results of a batch. Returns false if the session lacks some of them. */
 function replay(session: Session, id: WriteId, { batch, results, at }: Execution): boolean {
-  for (let first = 0; first < batch.rows.count; ) {
+  for (let first = 0; first < batch.rows.count;) {
     const { block } = blockAt(session, id.sequence + first);
     if (block === undefined) return false;
     const from = id.sequence + first - block.firstSequence;
@@ -114,7 +114,7 @@ function replay(session: Session, id: WriteId, { batch, results, at }: Execution
 function executeMissing(tables: Tables, session: Session, id: WriteId, execution: Execution): void {
   const { batch, results } = execution;
   const row = new RowReader(batch.rows.bytes);
-  for (let first = 0; first < batch.rows.count; ) {
+  for (let first = 0; first < batch.rows.count;) {
     const sequence = id.sequence + first;
     const at = execution.at + first;
     const { block, nextStart } = blockAt(session, sequence);

@@ -139,7 +139,11 @@ export class KeyChunk {
     // Move back every following record whose probe sequence passes through the hole.
     const mask = this.slotCount - 1;
     let hole = slot;
-    for (let next = (hole + 1) & mask; this.recordAt(next) !== NO_RECORD; next = (next + 1) & mask) {
+    for (
+      let next = (hole + 1) & mask;
+      this.recordAt(next) !== NO_RECORD;
+      next = (next + 1) & mask
+    ) {
       const hash = this.hashAt(next);
       if (((next - hash) & mask) < ((next - hole) & mask)) continue;
       this.#setSlot(hole, hash, this.recordAt(next));
@@ -163,7 +167,8 @@ export class KeyChunk {
   rebuilt(version: number, extraWords: number): KeyChunk {
     const words = this.liveWords + extraWords;
     const isCompact = this.#end === this.liveWords + 1;
-    if (isCompact && this.#hasFreeSlot && !this.isSparse) return this.copy(version, newArena(words));
+    if (isCompact && this.#hasFreeSlot && !this.isSparse)
+      return this.copy(version, newArena(words));
     const chunk = KeyChunk.withRoom(this.depth, version, this.count + 1, words);
     this.#distribute(chunk, chunk);
     return chunk;

@@ -35,5 +35,7 @@ function memberProblem(
   let last = committed.lastIndex();
   while (counters.isTick(last)) last--;
   const { knownAppliedIndex, state } = node.node.status();
-  return knownAppliedIndex < last ? `(${state}) applied ${knownAppliedIndex} of ${last}` : undefined;
+  return knownAppliedIndex < last
+    ? `(${state}) applied ${knownAppliedIndex} of ${last}`
+    : undefined;
 }

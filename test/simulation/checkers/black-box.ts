@@ -21,7 +21,10 @@ export class BlackBox {
 
   /** Throws a Violation if no order of the operations explains the responses. */
   check(): void {
-    const { violations, undecided } = checkHistory({ initialValues: new Map(), operations: this.#operations }, { clockRateError: this.#clockRateError });
+    const { violations, undecided } = checkHistory(
+      { initialValues: new Map(), operations: this.#operations },
+      { clockRateError: this.#clockRateError },
+    );
     const [violation] = violations;
     check(undecided.length === 0, 'linearizability', () => 'the history is too complex to check');
     check(violation === undefined, 'linearizability', () =>

@@ -145,7 +145,10 @@ export class CounterHistory {
     const keys = [...this.#versions.keys()];
     const results = keys.length === 0 ? [] : read(keys);
     for (const [at, key] of keys.entries()) {
-      const [version = NEVER_WRITTEN] = this.#versionsIn(key, { calledAfter: index, returnedAt: index });
+      const [version = NEVER_WRITTEN] = this.#versionsIn(key, {
+        calledAfter: index,
+        returnedAt: index,
+      });
       const result = results[at];
       check(
         result !== undefined && isVersion(version, result),
@@ -192,7 +195,12 @@ function append<Name, Value>(lists: Map<Name, Value[]>, name: Name, value: Value
 
 function isSameResult(expected: Result, found: Result | undefined): boolean {
   const { status, value, exists, ttlMs } = expected;
-  return found?.status === status && found.value === value && found.exists === exists && found.ttlMs === ttlMs;
+  return (
+    found?.status === status &&
+    found.value === value &&
+    found.exists === exists &&
+    found.ttlMs === ttlMs
+  );
 }
 
 /** The remaining TTL depends on when the key was read, so only its limits are known. */

@@ -25,7 +25,11 @@ export class GroupTime {
   /** Checks the stamp of the entry at `index`, which has just been committed. */
   stamped(index: number, stampMs: number): void {
     const previous = this.#stampMs;
-    check(stampMs >= previous, RULE, () => `the stamp at ${index} is ${stampMs}, after ${previous}`);
+    check(
+      stampMs >= previous,
+      RULE,
+      () => `the stamp at ${index} is ${stampMs}, after ${previous}`,
+    );
     this.#stampMs = stampMs;
     const aheadMs = this.#leadOver(this.#real.now()) - this.#leadMaxMs;
     check(

@@ -37,6 +37,10 @@ export class OpenCalls {
   }
 
   checkNoneOpen(): void {
-    check(this.#open === 0, RULE, () => `${this.#name} has shut down with ${this.#open} open calls`);
+    check(
+      this.#open === 0,
+      RULE,
+      () => `${this.#name} has shut down with ${this.#open} open calls`,
+    );
   }
 }

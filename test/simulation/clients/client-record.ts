@@ -33,7 +33,12 @@ export function operationsOf(record: ClientRecord, number: number): HistoryOpera
   return request.operations.flatMap((operation, at) => {
     if (isMarker(operation)) return [];
     const call = callOf(operation);
-    return { ...shared, key: canonicalKey(operation.key), call, result: resultOf(record, call, at) };
+    return {
+      ...shared,
+      key: canonicalKey(operation.key),
+      call,
+      result: resultOf(record, call, at),
+    };
   });
 }
 
@@ -41,7 +46,11 @@ function isTransaction(request: CounterOperation): boolean {
   return request.type === 'write' && request.transaction;
 }
 
-function resultOf({ request, outcome }: ClientRecord, call: HistoryCall, at: number): HistoryResult {
+function resultOf(
+  { request, outcome }: ClientRecord,
+  call: HistoryCall,
+  at: number,
+): HistoryResult {
   if (outcome.type === 'unknown') return { outcome: 'ambiguous' };
   const results = outcome.type === 'rejected' ? [] : outcome.results;
   const result = results[at];

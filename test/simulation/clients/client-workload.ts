@@ -33,7 +33,14 @@ const COUNTERS = [100n, 101n] as const;
 /** Transactions connect these keys. `'101'` is also a counter, with data from format version 1. */
 const STOCK = ['stock/a', 'stock/é', '101'] as const;
 /** Short-lived keys of different sizes, which compete for a small memory budget. */
-const WINDOWS = ['w', 'window/1', 'window/2', '07', '-3', 'window/'.padEnd(NAME_BYTES_MAX, 'x')] as const;
+const WINDOWS = [
+  'w',
+  'window/1',
+  'window/2',
+  '07',
+  '-3',
+  'window/'.padEnd(NAME_BYTES_MAX, 'x'),
+] as const;
 const PREFIXES = ['', '', 'stock/', 'w', '1'] as const;
 const TTLS_MS = [1, 40, 300, 2_000, 15_000] as const;
 
@@ -91,9 +98,13 @@ export class ClientWorkload {
     const choice = this.#random.fraction();
     const count = this.#random.integer(2, 4);
     const anyKey = (): Key => this.#pick(this.#random.chance(0.5) ? STOCK : WINDOWS);
-    if (choice < 0.25) return this.#read(choice < 0.05 ? Array.from({ length: count }, anyKey) : [anyKey()]);
+    if (choice < 0.25)
+      return this.#read(choice < 0.05 ? Array.from({ length: count }, anyKey) : [anyKey()]);
     const transaction = choice >= 0.8;
-    const keys = Array.from({ length: choice < 0.7 ? 1 : count }, transaction ? () => this.#pick(STOCK) : anyKey);
+    const keys = Array.from(
+      { length: choice < 0.7 ? 1 : count },
+      transaction ? () => this.#pick(STOCK) : anyKey,
+    );
     const operations = keys.map((key) => this.#operationOn(key));
     return () => {
       const marker: Operation = { type: 'get', key: this.#unique() };

@@ -20,8 +20,16 @@ export type CounterRequest =
   | { readonly type: 'closeSession'; readonly sessionId: number };
 
 export type CounterOperation =
-  | (Write & { readonly type: 'write'; readonly writeId?: WriteId | undefined; readonly requestId?: string | undefined })
-  | { readonly type: 'read'; readonly operations: readonly Operation[]; readonly consistency: ReadConsistency };
+  | (Write & {
+      readonly type: 'write';
+      readonly writeId?: WriteId | undefined;
+      readonly requestId?: string | undefined;
+    })
+  | {
+      readonly type: 'read';
+      readonly operations: readonly Operation[];
+      readonly consistency: ReadConsistency;
+    };
 
 export type ListRequest = {
   readonly type: 'list';

@@ -14,7 +14,13 @@ import {
   type RecorderDependencies,
 } from './client-recorder.ts';
 import { ClientWorkload, type ClientProfile } from './client-workload.ts';
-import type { Call, CallOutcome, CounterRequest, CounterResponse, ListRequest } from './counter-service.ts';
+import type {
+  Call,
+  CallOutcome,
+  CounterRequest,
+  CounterResponse,
+  ListRequest,
+} from './counter-service.ts';
 import type { GroupObserver } from '../observers/group-observer.ts';
 import type { SimulationRandom } from '../random.ts';
 
@@ -174,7 +180,7 @@ export class SimulatedClient {
     const start = { ...this.#recorder.begin(first), prefix: first.prefix };
     const counters: CounterPage['counters'][number][] = [];
     let source: GroupObserver | undefined;
-    for (let request = first; !this.#stopped; ) {
+    for (let request = first; !this.#stopped;) {
       const page = request;
       const { ended, observer } = await this.#call(() => page);
       source ??= observer;
@@ -229,10 +235,7 @@ export class SimulatedClient {
     }
   }
 
-  async #attempt(
-    request: CounterRequest,
-    attempt: Attempt,
-  ): Promise<Response> {
+  async #attempt(request: CounterRequest, attempt: Attempt): Promise<Response> {
     const { call, lineages } = this.#deps;
     const target = this.#targetOf(request);
     const envelope = { request, caller: callMetadata(GROUP, this.#guard.seen) };

@@ -44,6 +44,8 @@ export function identityOf({ operations, transaction }: Write): string {
 
 /** Formats operations or results for a trace or a violation. */
 export function describe(value: unknown): string {
-  const text = JSON.stringify(value, (_, one: unknown) => (typeof one === 'bigint' ? `${one}` : one));
+  const text = JSON.stringify(value, (_, one: unknown) =>
+    typeof one === 'bigint' ? `${one}` : one,
+  );
   return text.replaceAll('"', '');
 }

@@ -1,7 +1,19 @@
-import { expiresAtOf, transition, valueOf, type KeyState } from '../../../client/testing/counter-model.ts';
+import {
+  expiresAtOf,
+  transition,
+  valueOf,
+  type KeyState,
+} from '../../../client/testing/counter-model.ts';
 import { callOf } from '../../../client/testing/history.ts';
 import type { Key, Operation } from '../../../proto/counters/operation.ts';
-import { CANCELLED, DONE, MEMORY_FULL, NOT_APPLIED, OVERFLOW, type Result } from '../../../proto/counters/results.ts';
+import {
+  CANCELLED,
+  DONE,
+  MEMORY_FULL,
+  NOT_APPLIED,
+  OVERFLOW,
+  type Result,
+} from '../../../proto/counters/results.ts';
 import type { Write } from '../clients/write-identity.ts';
 import { keyBytes } from './logical-size.ts';
 

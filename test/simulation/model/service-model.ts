@@ -87,7 +87,8 @@ export class ServiceModel {
       write,
       timeMs: this.keys.timeMs,
       results: this.isActivated() ? results : results.map((one) => ({ ...one, exists: undefined })),
-      repeatableAtMs: requestId === undefined ? Infinity : this.#record(requestId, results, hasChanged),
+      repeatableAtMs:
+        requestId === undefined ? Infinity : this.#record(requestId, results, hasChanged),
     };
   }
 
@@ -95,7 +96,8 @@ export class ServiceModel {
     if ((this.#requests.get(requestId)?.expiresAt ?? 0) > this.keys.timeMs) return false;
     this.#forget(requestId);
     const fits = (): boolean =>
-      this.#requestBytes + requestBytes(requestId, operations) <= (this.#settings?.requestBytesMax ?? 0);
+      this.#requestBytes + requestBytes(requestId, operations) <=
+      (this.#settings?.requestBytesMax ?? 0);
     if (!fits()) this.#sweepRequests();
     return fits();
   }
@@ -114,7 +116,11 @@ export class ServiceModel {
   /** The model has no key hash. It needs none, because a leader sweeps a small table as a whole. */
   #sweep(positions: number): void {
     if (positions === 0) return;
-    check(positions === POSITIONS, 'reference model', () => 'a tick sweeps a part of a small table');
+    check(
+      positions === POSITIONS,
+      'reference model',
+      () => 'a tick sweeps a part of a small table',
+    );
     this.keys.sweep();
     this.#sweepRequests();
   }

@@ -88,6 +88,7 @@ function withoutRollback(machine: AtomicStateMachine): StateMachine<Proposal> {
     return encodeWrites(command.stampMs, batches);
   };
   return replaced(machine, {
-    onApply: (iterator) => machine.onApply(replaced(iterator, { data: () => rewritten(iterator.data()) })),
+    onApply: (iterator) =>
+      machine.onApply(replaced(iterator, { data: () => rewritten(iterator.data()) })),
   });
 }

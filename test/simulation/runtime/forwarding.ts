@@ -51,7 +51,8 @@ export function simulatedForwarding(sender: Sender): ForwardingTransport {
         read: (call) => send(call, (local, reply) => local.read({ ...call, ...reply })),
         registerSession: (call) => send(call, (local, reply) => local.registerSession(reply)),
         registerForwarder: (call) => send(call, (local, reply) => local.registerForwarder(reply)),
-        closeSession: (call) => send(call, (local, reply) => local.closeSession({ ...call, ...reply })),
+        closeSession: (call) =>
+          send(call, (local, reply) => local.closeSession({ ...call, ...reply })),
         // Calls in flight may still arrive, as bytes in a socket's buffer do.
         close: () => undefined,
       };

@@ -8,7 +8,11 @@ import type { ForwardingTransport } from '../../../server/atomic/forwarding/tran
 import { detailOf, type Failure } from '../../../server/atomic/grpc/failure.ts';
 import { DEFAULT_FORWARDER_LIMITS, DEFAULT_SESSION_LIMITS } from '../../../server/atomic/limits.ts';
 import type { Proposal } from '../../../server/atomic/proposal.ts';
-import type { Call, CounterPage, CounterService } from '../../../server/atomic/service/counter-service.ts';
+import type {
+  Call,
+  CounterPage,
+  CounterService,
+} from '../../../server/atomic/service/counter-service.ts';
 import { AtomicServiceCore } from '../../../server/atomic/service/service-core.ts';
 import type { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
 import { encodeRegisterForwarder } from '../../../server/atomic/state/command.ts';
@@ -16,7 +20,11 @@ import type { Clock } from '../../../server/raft/index.ts';
 import type { Node } from '../../../server/raft/node/node.ts';
 import { OpenCalls } from '../checkers/open-calls.ts';
 import type { Verifier } from '../checkers/verifier.ts';
-import type { CounterRequest, CounterResponse, RequestEnvelope } from '../clients/counter-service.ts';
+import type {
+  CounterRequest,
+  CounterResponse,
+  RequestEnvelope,
+} from '../clients/counter-service.ts';
 import { replaced, type Bug } from '../mutants/bug.ts';
 import type { Settings } from '../settings.ts';
 
@@ -52,7 +60,17 @@ export class CounterFront {
   readonly #calls: OpenCalls;
   #cancelWatch: (() => void) | undefined;
 
-  constructor({ node, machine, clock, forwarding, settings, hashSeed, isOld, verifier, bug }: FrontParts) {
+  constructor({
+    node,
+    machine,
+    clock,
+    forwarding,
+    settings,
+    hashSeed,
+    isOld,
+    verifier,
+    bug,
+  }: FrontParts) {
     const { memoryBudgetBytes, requestWindowMs, requestBytesMax, sessionsMax } = settings;
     this.core = new AtomicServiceCore({
       node: withForwardersMax(node, settings.forwardersMax),
@@ -106,7 +124,8 @@ export class CounterFront {
       respond({ type: 'failed', detail: detailOf(failure) });
     };
     const usesSession =
-      request.type === 'closeSession' || (request.type === 'write' && request.writeId !== undefined);
+      request.type === 'closeSession' ||
+      (request.type === 'write' && request.writeId !== undefined);
     const rejection = this.core.origin.checkCaller(caller, usesSession);
     if (rejection !== undefined) {
       failed(rejection);
@@ -136,7 +155,10 @@ export class CounterFront {
         return;
       }
       case 'list':
-        this.#service.list({ ...request, ...callOf((page: CounterPage) => ({ type: 'page', page })) });
+        this.#service.list({
+          ...request,
+          ...callOf((page: CounterPage) => ({ type: 'page', page })),
+        });
         return;
       case 'registerSession':
         this.#service.registerSession(callOf((sessionId) => ({ type: 'registered', sessionId })));
@@ -147,7 +169,11 @@ export class CounterFront {
   }
 
   async #drain(layer: { readonly operationsInFlight: number }): Promise<void> {
-    for (let waitedMs = 0; waitedMs < DRAIN_MS_MAX && layer.operationsInFlight > 0; waitedMs += DRAIN_POLL_MS) {
+    for (
+      let waitedMs = 0;
+      waitedMs < DRAIN_MS_MAX && layer.operationsInFlight > 0;
+      waitedMs += DRAIN_POLL_MS
+    ) {
       await new Promise<void>((resolve) => {
         this.core.clock.after(DRAIN_POLL_MS, resolve);
       });

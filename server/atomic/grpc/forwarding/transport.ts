@@ -12,11 +12,11 @@ import {
   type ForwardResponse,
   type ForwardedCall,
   type ForwardedResult,
-} from '../../../proto/gen/atomic/v1/forwarding.ts';
-import { peerAddress, type Clock, type Origin, type PeerId } from '../../raft/index.ts';
-import { notProposed, type Failure } from '../grpc/failure.ts';
-import type { Call, ReadCall, WriteCall } from '../service/counter-service.ts';
-import type { ForwardingTransport, LeaderLink } from './transport.ts';
+} from '../../../../proto/gen/atomic/v1/forwarding.ts';
+import { peerAddress, type Clock, type Origin, type PeerId } from '../../../raft/index.ts';
+import { notProposed, type Failure } from '../failure.ts';
+import type { Call, ReadCall, WriteCall } from '../../service/counter-service.ts';
+import type { ForwardingTransport, LeaderLink } from '../../forwarding/transport.ts';
 import { WIRE_CONSISTENCY, failureFromWire, type PeerAccess } from './wire.ts';
 
 /** A message is sent once it has this many bytes of operations or this many calls. */

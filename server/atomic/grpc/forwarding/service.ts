@@ -4,9 +4,9 @@ import { status, Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
 import {
   REQUEST_ID_BYTES_MAX,
   TRANSACTION_OPERATIONS_MAX,
-} from '../../../proto/counters/operation.ts';
-import type { ResultColumns } from '../../../proto/counters/results.ts';
-import { RowError, parseRows } from '../../../proto/counters/row-reader.ts';
+} from '../../../../proto/counters/operation.ts';
+import type { ResultColumns } from '../../../../proto/counters/results.ts';
+import { RowError, parseRows } from '../../../../proto/counters/row-reader.ts';
 import {
   ForwardedCall_Kind,
   type ForwardRequest,
@@ -14,14 +14,14 @@ import {
   type ForwardedCall,
   type ForwardedResult,
   type ForwardingServiceServer,
-} from '../../../proto/gen/atomic/v1/forwarding.ts';
-import type { NodeApi } from '../../raft/index.ts';
-import { consistencyOf } from '../grpc/arguments.ts';
-import { detailOf, invalid, notProposed, type Failure } from '../grpc/failure.ts';
-import type { AtomicServiceCore } from '../service/service-core.ts';
-import type { WriteBatch } from '../state/write-batch.ts';
-import type { WriteId } from '../state/write-id.ts';
-import { checkForwarder, type LeaderService } from './transport.ts';
+} from '../../../../proto/gen/atomic/v1/forwarding.ts';
+import type { NodeApi } from '../../../raft/index.ts';
+import { consistencyOf } from '../arguments.ts';
+import { detailOf, invalid, notProposed, type Failure } from '../failure.ts';
+import type { AtomicServiceCore } from '../../service/service-core.ts';
+import type { WriteBatch } from '../../state/write-batch.ts';
+import type { WriteId } from '../../state/write-id.ts';
+import { checkForwarder, type LeaderService } from '../../forwarding/transport.ts';
 import type { PeerAccess } from './wire.ts';
 
 /** The part of a group that executes forwarded calls. */

@@ -3,10 +3,10 @@ import {
   Consistency,
   OutcomeDetail_Outcome,
   type OutcomeDetail,
-} from '../../../proto/gen/atomic/v1/atomic.ts';
-import { RAFT_ERROR_NUMBERS } from '../../../proto/model/rejection.ts';
-import type { RaftErrorCode, ReadConsistency } from '../../raft/index.ts';
-import type { Failure } from '../grpc/failure.ts';
+} from '../../../../proto/gen/atomic/v1/atomic.ts';
+import { RAFT_ERROR_NUMBERS } from '../../../../proto/model/rejection.ts';
+import type { RaftErrorCode, ReadConsistency } from '../../../raft/index.ts';
+import type { Failure } from '../failure.ts';
 
 /** How members connect to and authenticate each other. The Raft transport uses the same settings. */
 export type PeerAccess = {
