@@ -1,6 +1,5 @@
-import { status as grpcStatus } from '@grpc/grpc-js';
 import type { Clock, NodeApi, NodeStatus, PeerId } from '../../raft/index.ts';
-import { STOPPING, notProposed, type Failure } from '../grpc/failure.ts';
+import { STOPPING, notProposed, status as grpcStatus, type Failure } from '../grpc/failure.ts';
 
 /** A member without a leader is cut off after this many election timeouts, and at least 5 s. */
 const CUT_OFF_ELECTION_TIMEOUTS = 5;
