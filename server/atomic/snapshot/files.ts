@@ -13,7 +13,7 @@ const COUNTERS_FILE = 'counters.bin';
 const BRAFT_FILE = 'data';
 
 const WRITE_BYTES = 1 << 20;
-const READ_BYTES = 1 << 20;
+const READ_BYTES = 1 << 18;
 
 /** A new file that is written sequentially. */
 export type NewFile = {
@@ -70,9 +70,10 @@ export async function readSnapshotFiles(
 }
 
 async function* readChunks(reader: SnapshotReader, name: string): AsyncGenerator<Uint8Array> {
+  const buffer = new Uint8Array(READ_BYTES);
   let offset = 0;
   for (;;) {
-    const chunk = await reader.read(name, offset, READ_BYTES);
+    const chunk = await reader.read(name, offset, READ_BYTES, buffer);
     if (chunk.length === 0) return;
     offset += chunk.length;
     yield chunk;

@@ -29,7 +29,7 @@ import {
 } from './format.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 
-/** The chunks of a file, in order. */
+/** The chunks of a file, in order. A chunk is valid only until the next one is requested. */
 export type FileChunks = AsyncIterable<Uint8Array>;
 
 // These cap the preallocation, so that a corrupt header cannot exhaust memory.

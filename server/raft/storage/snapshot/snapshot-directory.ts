@@ -80,7 +80,8 @@ export class SnapshotDirectory implements SnapshotStorage {
       meta: saved.meta,
       path: saved.path,
       files: saved.files,
-      read: (name, offset, bytesMax) => this.#readFile(saved, name, { offset, bytesMax }),
+      read: (name, offset, bytesMax, buffer) =>
+        this.#readFile(saved, name, { offset, bytesMax }, buffer),
       close: async () => {
         if (open) await this.#release(saved);
         open = false;
@@ -192,6 +193,7 @@ export class SnapshotDirectory implements SnapshotStorage {
     saved: Saved,
     name: string,
     range: { readonly offset: number; readonly bytesMax: number },
+    buffer: Uint8Array | undefined,
   ): Promise<Uint8Array> {
     if (!saved.files.some((file) => file.name === name)) {
       throw new RaftError('EPERM', `${name} is not a file of this snapshot`);
@@ -200,7 +202,8 @@ export class SnapshotDirectory implements SnapshotStorage {
       const file = await this.#fileSystem.open(`${saved.path}/${name}`, 'read');
       try {
         const left = Math.max(0, (await file.size()) - range.offset);
-        const bytes = new Uint8Array(Math.min(left, range.bytesMax));
+        const length = Math.min(left, range.bytesMax);
+        const bytes = buffer?.subarray(0, length) ?? new Uint8Array(length);
         const count = await file.read(bytes, range.offset);
         return bytes.subarray(0, count);
       } finally {

@@ -28,8 +28,13 @@ export type SnapshotReader = {
   readonly meta: SnapshotMeta;
   readonly path: string;
   readonly files: readonly SnapshotFile[];
-  /** Reads up to `bytesMax` bytes of a listed file; empty at its end. @throws RaftError. */
-  read(name: string, offset: number, bytesMax: number): Promise<Uint8Array>;
+  /**
+   * Reads up to `bytesMax` bytes of a listed file; empty at its end. With `buffer`, the result may be
+   * a view of it, which saves an allocation.
+   *
+   * @throws RaftError
+   */
+  read(name: string, offset: number, bytesMax: number, buffer?: Uint8Array): Promise<Uint8Array>;
   close(): Promise<void>;
 };
 
