@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { programFile } from '../support/programs.ts';
+import { requires } from '../support/requires.ts';
 import { runInCluster } from './support/cluster-access.ts';
 import { ClusterUnderTest } from './support/cluster-under-test.ts';
 import { installCrds } from './support/install.ts';
@@ -73,23 +74,28 @@ describe('an AtomicCluster on a real cluster', () => {
 describe('any member serves', () => {
   const follower = async (): Promise<number> => ((await cluster.leader()) === 'counters-0' ? 1 : 0);
 
-  it('accepts every write of a stock gRPC client through the Service', async () => {
+  const onLocalNodes = requires('expendableNodes');
+
+  onLocalNodes('accepts every write of a stock gRPC client through the Service', async () => {
     // With this many connections, it is practically certain that some reach a follower.
     await whileStockClientAdds(cluster, { service: 'counters', connections: 16 });
   });
 
-  it('keeps a channel to the leader Service working after a leadership transfer', async () => {
-    await cluster.eventually('the leader Service selects the leader', async () => {
-      const selector = '--selector=kubernetes.io/service-name=counters-leader';
-      const path = '-o=jsonpath={.items[*].endpoints[*].targetRef.name}';
-      const selected = await cluster.kubectl('get', 'endpointslices', selector, path);
-      return selected === (await cluster.leader());
-    });
-    const next = await follower();
-    await whileStockClientAdds(cluster, { service: 'counters-leader', connections: 1 }, () =>
-      cluster.transferLeadership(next),
-    );
-  });
+  onLocalNodes(
+    'keeps a channel to the leader Service working after a leadership transfer',
+    async () => {
+      await cluster.eventually('the leader Service selects the leader', async () => {
+        const selector = '--selector=kubernetes.io/service-name=counters-leader';
+        const path = '-o=jsonpath={.items[*].endpoints[*].targetRef.name}';
+        const selected = await cluster.kubectl('get', 'endpointslices', selector, path);
+        return selected === (await cluster.leader());
+      });
+      const next = await follower();
+      await whileStockClientAdds(cluster, { service: 'counters-leader', connections: 1 }, () =>
+        cluster.transferLeadership(next),
+      );
+    },
+  );
 
   it('runs get, add, status and admin backup through a port-forward to a follower', async () => {
     await using resources = new AsyncDisposableStack();
@@ -104,10 +110,22 @@ describe('any member serves', () => {
 
     expect(await atomic('get', '7')).toBe('42');
     expect(await atomic('add', 'forwarded')).toBe('1');
-    const status = await atomic('status');
+    const secret = await cluster.kubectl(
+      'get',
+      'secret/counters-auth',
+      '-o=jsonpath={.data.secret}',
+    );
+    writeFileSync(join(folder, 'secret'), Buffer.from(secret, 'base64'), { mode: 0o600 });
+    const asAdministrator = `--auth-secret-file=${join(folder, 'secret')}`;
+    const status = await atomic('status', asAdministrator);
     expect(status.match(/\b(LEADER|FOLLOWER) +\d/g)).toHaveLength(3);
     expect(status).toMatch(new RegExp(`^${await cluster.leader()}\\.\\S+ +LEADER`, 'm'));
-    const backup = await atomic('admin', 'backup', `--to=${join(folder, 'backup')}`);
+    const backup = await atomic(
+      'admin',
+      'backup',
+      asAdministrator,
+      `--to=${join(folder, 'backup')}`,
+    );
     expect(backup).toContain('up to log index');
   });
 });

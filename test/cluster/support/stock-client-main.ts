@@ -1,5 +1,5 @@
 // Adds 1 to a counter with a stock gRPC client, without retries or request ids, until a file exists.
-// It runs in a pod; see stock-client.ts. Arguments: ADDRESS NAME CONNECTIONS STOP_FILE.
+// It runs on a node; see stock-client.ts. Arguments: ADDRESS NAME CONNECTIONS STOP_FILE.
 import { credentials } from '@grpc/grpc-js';
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,18 +1,19 @@
 import { expect } from '@jest/globals';
-import { readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { bundle } from '../../../scripts/bundle-programs.ts';
-import { program, runInCluster } from './cluster-access.ts';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { nodeAddress } from '../../../scripts/local-kubernetes/addresses.ts';
+import { run } from '../../../scripts/local-kubernetes/command.ts';
+import { inNamespace } from '../../../scripts/local-kubernetes/network.ts';
 import type { ClusterUnderTest } from './cluster-under-test.ts';
 import { LOAD_POD } from './load.ts';
 
-const BUNDLE = resolve(import.meta.dirname, '../../../.cache/stock-client.mjs');
-const PROGRAM_IN_POD = '/tmp/stock-client.mjs';
+const PROGRAM = join(import.meta.dirname, 'stock-client-main.ts');
 
 type Report = { readonly calls: number; readonly errors: readonly string[] };
 
 /**
- * Runs `disturb` while a stock gRPC client in the load pod adds to a counter through a Service.
+ * Runs `disturb` while a stock gRPC client on a node adds to a counter through a Service.
  * Fails if a call fails, or if the counter differs from the number of calls.
  */
 export async function whileStockClientAdds(
@@ -22,9 +23,8 @@ export async function whileStockClientAdds(
 ): Promise<void> {
   const { name, namespace } = cluster;
   const counter = `through-${service}`;
-  const stopFile = `/tmp/${counter}.stop`;
-  const exec = (...command: readonly string[]) =>
-    cluster.kubectl('exec', LOAD_POD, '--', ...command);
+  const folder = mkdtempSync(join(tmpdir(), 'atomicraft-'));
+  const stopFile = join(folder, 'stop');
   const value = async (): Promise<number> =>
     Number(
       await cluster.operation(LOAD_POD, 'get', counter, `--conf=${name}.${namespace}.svc:8100`),
@@ -36,9 +36,13 @@ export async function whileStockClientAdds(
     });
   };
 
-  await copyProgram(cluster);
-  const address = `${service}.${namespace}.svc:8100`;
-  const output = exec('node', PROGRAM_IN_POD, address, counter, String(connections), stopFile);
+  const ip = await cluster.kubectl('get', `service/${service}`, '-o=jsonpath={.spec.clusterIP}');
+  const client = [process.execPath, PROGRAM, `${ip}:8100`, counter, String(connections), stopFile];
+  // A Service's address is reachable from the network namespace of a node, through kube-proxy.
+  const [program = '', ...args] = inNamespace(nodeAddress(1).namespace, client);
+  const output = run(program, args).finally(() => {
+    rmSync(folder, { recursive: true });
+  });
   // The failure is reported where `output` is awaited.
   output.catch(() => undefined);
   try {
@@ -46,16 +50,9 @@ export async function whileStockClientAdds(
     await disturb();
     await additionsContinue();
   } finally {
-    await exec('sh', '-c', `: >${stopFile}`);
+    if (existsSync(folder)) writeFileSync(stopFile, '');
     const { errors } = JSON.parse(await output) as Report;
     expect(errors).toEqual([]);
   }
   expect(await value()).toBe((JSON.parse(await output) as Report).calls);
-}
-
-async function copyProgram({ namespace }: ClusterUnderTest): Promise<void> {
-  const entryPoints = [join(import.meta.dirname, 'stock-client-main.ts')];
-  await bundle({ entryPoints, outfile: BUNDLE, format: 'esm' });
-  const exec = [program('kubectl'), '-n', namespace, 'exec', '-i', LOAD_POD, '--'];
-  await runInCluster([...exec, 'sh', '-c', `cat >${PROGRAM_IN_POD}`], readFileSync(BUNDLE, 'utf8'));
 }
