@@ -15,6 +15,8 @@ const SECRET = 'a-secret-of-sufficient-length-for-the-test';
 const cluster = new ClusterProcess({
   size: 3,
   firstPort: FIRST_PORT,
+  // A periodic snapshot would hide which member a backup came from.
+  flags: ['--snapshot_interval=0'],
   flagsOf: () => [`--auth_secret_file=${secretFile}`],
 });
 const secretFile: string = join(cluster.folder, 'secret');
