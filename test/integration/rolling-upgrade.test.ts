@@ -33,6 +33,8 @@ const cluster = new ClusterProcess({
   firstPort: 28_140,
   programOf: (number) =>
     builds[number] === 'old' ? baseline.server : programFile('server/main.ts'),
+  // A periodic snapshot would make a requested one fail as busy.
+  flags: ['--snapshot_interval=0'],
   nodeFlags: ['--import', join(import.meta.dirname, '../support/frequent-self-checks.ts')],
 });
 const admin = resources.use(
