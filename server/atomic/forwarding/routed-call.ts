@@ -1,4 +1,5 @@
 import { notProposed, status, type Failure } from '../grpc/failure.ts';
+import type { ActivationPhase } from '../service/activation.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 import type { WriteId } from '../state/write-id.ts';
 import type { Reservation } from './forwarder-session.ts';
@@ -29,8 +30,7 @@ export type CallRequest = {
 };
 
 /** The service that decides whether the group uses format version 2 and executes calls. */
-export type LocalService = CounterService &
-  LeaderService & { activation(): 'active' | 'imminent' | 'blocked' };
+export type LocalService = CounterService & LeaderService & { activation(): ActivationPhase };
 
 /** A call from its arrival at the router until its caller has a result. */
 export class RoutedCall {

@@ -8,11 +8,11 @@ import { Consistency, type ListRequest } from '../../../proto/gen/atomic/v1/atom
 import type { ReadConsistency } from '../../raft/index.ts';
 import type { ListCall } from '../service/counter-service.ts';
 import type { WriteId } from '../state/write-id.ts';
+import { POSITIONS } from '../state/key-table.ts';
 
 const PAGE_SIZE_DEFAULT = 100;
 const PAGE_SIZE_MAX = 1_000;
 const PAGE_TOKEN = /^(?:0|[1-9]\d{0,9})$/;
-const POSITION_MAX = 2 ** 32 - 1;
 
 /** A request is invalid. The message starts with the path of the field and ends with the remedy. */
 export class ArgumentError extends Error {
@@ -67,7 +67,7 @@ export function listQueryOf(
   const { prefix, pageToken, pageSize } = request;
   checkText('prefix', prefix, NAME_BYTES_MAX);
   const position = Number(pageToken);
-  if (pageToken !== '' && (!PAGE_TOKEN.test(pageToken) || position > POSITION_MAX)) {
+  if (pageToken !== '' && (!PAGE_TOKEN.test(pageToken) || position >= POSITIONS)) {
     throw new ArgumentError(
       'page_token: is not valid; pass the next_page_token of the previous page, or omit it',
     );

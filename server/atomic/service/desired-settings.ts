@@ -2,7 +2,7 @@ import { totalmem } from 'node:os';
 import process from 'node:process';
 import type { Settings } from '../state/settings.ts';
 
-const MIB = 1 << 20;
+export const MIB = 1 << 20;
 const SECOND_MS = 1_000;
 
 /**
@@ -15,7 +15,8 @@ const RESERVE_BYTES = 80 * MIB;
  * the state while it saves or installs a snapshot, and freed memory waits for garbage collection.
  */
 const MEMORY_PER_BUDGET_BYTE = 4;
-const BUDGET_MIB_MIN = 1;
+/** The smallest budget that a server can have. Counters below it fit at every member. */
+export const BUDGET_MIB_MIN = 1;
 const BUDGET_PER_REQUEST_BYTE = 4;
 
 /** The flags that determine the settings. A size of 0 selects the default. */

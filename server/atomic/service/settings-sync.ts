@@ -4,6 +4,7 @@ import type { AtomicStateMachine } from '../state-machine.ts';
 import { encodeConfigure } from '../state/command.ts';
 import type { Settings } from '../state/settings.ts';
 import { FORMAT_VERSION_MAX } from './activation.ts';
+import { BUDGET_MIB_MIN, MIB } from './desired-settings.ts';
 import type { ServiceNode } from './service-node.ts';
 
 export type SettingsSyncDependencies = {
@@ -18,9 +19,6 @@ export type SettingsSyncDependencies = {
 
 const REFRESH_INTERVAL_MS = 5_000;
 const RETRY_MS = 200;
-const MIB = 1 << 20;
-/** The smallest budget that a server can have. Counters below it fit at every member. */
-const BUDGET_BYTES_MIN = MIB;
 
 /**
  * Activates format version 2 and keeps the replicated settings in line with the members' flags and
@@ -80,7 +78,7 @@ export class SettingsSync {
     const { stateMachine, logger, desired } = this.#deps;
     const { keyBytes } = stateMachine.state.usage();
     // Callers of a new group are waiting, so it does not wait for the other members.
-    if (keyBytes <= BUDGET_BYTES_MIN) return this.#configure(term, desired);
+    if (keyBytes <= BUDGET_MIB_MIN * MIB) return this.#configure(term, desired);
     const settings = await this.#agreedSettings(desired);
     const previous = this.#awaitedCondition;
     this.#awaitedCondition = budgetCondition(keyBytes, settings);

@@ -123,7 +123,7 @@ class SnapshotLoader {
     const words = Math.min(counterBytes / WORD_BYTES, WORDS_HINT_MAX);
     const recordWords = capacity === 0 ? 0 : words / capacity;
     state.activate(seed, new KeyTable(new KeyedHashing(seed), capacity, recordWords));
-    state.configureNow(seed, settings);
+    state.settings = settings;
     state.advanceTime(timeMs);
     state.forwarders.restoreLimits(forwarderLimits);
   }
