@@ -18,7 +18,14 @@ import type { ServerGroup, ServerOptions } from './config/server-options.ts';
 import { HashClient } from './atomic/grpc/hash-client.ts';
 import { SelfCheck } from './atomic/self-check.ts';
 import type { Recorder } from './http/recorded-metrics.ts';
-import { Node, systemClock, type Clock, type Logger, type SnapshotReader } from './raft/index.ts';
+import {
+  Node,
+  Problems,
+  systemClock,
+  type Clock,
+  type Logger,
+  type SnapshotReader,
+} from './raft/index.ts';
 import { lockDirectory } from './raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from './raft/storage/fs/node-file-system.ts';
 import { openStorage } from './raft/storage/open-storage.ts';
@@ -43,6 +50,8 @@ export type GroupServer = {
   readonly availability: Availability;
   readonly activity: ActivityLog;
   readonly desiredSettings: Settings;
+  /** Shared with the node, which lists them in its status. */
+  readonly problems: Problems;
   readonly openSnapshot: () => Promise<SnapshotReader | undefined>;
   /** Stops the service and the self-check, but not the node. */
   readonly close: () => void;
@@ -71,6 +80,7 @@ export async function startGroup(
 ): Promise<GroupServer> {
   const { transport, logger } = deps;
   const clock: Clock = systemClock;
+  const problems = new Problems(clock);
   const stateMachine = new AtomicStateMachine({
     mapCapacity: options.mapCapacity,
     logAppliedTask: options.logAppliedTask,
@@ -104,6 +114,7 @@ export async function startGroup(
       transport,
       clock,
       logger,
+      problems,
       seed: Math.floor(Math.random() * 2 ** 32),
       initialVoters: options.conf,
       initialState: options.initialState,
@@ -128,6 +139,7 @@ export async function startGroup(
   }
   return {
     ...serve(node, stateMachine, { options, deps }),
+    problems,
     openSnapshot: () => storage.snapshots.open(),
   };
 }
@@ -137,7 +149,7 @@ function serve(
   node: Node<Proposal>,
   stateMachine: AtomicStateMachine,
   { options, deps }: { readonly options: ServerOptions; readonly deps: GroupDependencies },
-): Omit<GroupServer, 'openSnapshot'> {
+): Omit<GroupServer, 'openSnapshot' | 'problems'> {
   const { group } = node;
   const { logger } = deps;
   const clock = systemClock;

@@ -3,6 +3,7 @@ import type { ServerGroup } from '../config/server-options.ts';
 import { addCounterMetrics, type CounterMeasurements } from './counter-metrics.ts';
 import { addDiskMetrics } from './disk-metrics.ts';
 import { addForwardingMetrics } from './forwarding-metrics.ts';
+import { addProblemMetrics } from './problem-metrics.ts';
 import { addRecordedMetrics, type Recorder } from './recorded-metrics.ts';
 import { addStatusMetrics, type GroupMeasurements } from './status-metrics.ts';
 
@@ -35,6 +36,7 @@ export function createServerMetrics(
   addStatusMetrics(registry, measure);
   addForwardingMetrics(registry, measure);
   addCounterMetrics(registry, measure);
+  addProblemMetrics(registry, measure);
   addDiskMetrics(registry, groups);
   return {
     ...addRecordedMetrics(

@@ -1,7 +1,12 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { RouterStats } from '../atomic/forwarding/router.ts';
-import type { NodeState, NodeStatus, PeerStatus } from '../raft/index.ts';
-import { faultTolerance, isResponsive } from './fault-tolerance.ts';
+import {
+  faultTolerance,
+  isResponsive,
+  type NodeState,
+  type NodeStatus,
+  type PeerStatus,
+} from '../raft/index.ts';
 
 /** The current measurements of one group on this server. */
 export type GroupMeasurements = {

@@ -348,6 +348,8 @@ const STATUS: Omit<
   lastIndex: 12,
   diskIndex: 12,
   diskFull: false,
+  problems: [],
+  unavailableVoters: [],
   snapshotIndex: 0,
   incarnation: 'i-1',
   lineage: 'l-1',

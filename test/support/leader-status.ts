@@ -71,4 +71,5 @@ export const LEADER_STATUS: NodeStatus = {
   electionTimeoutMs: 1_000,
   lastLeaderContactMs: undefined,
   rejectedMessages: {},
+  problems: [],
 };

@@ -35,6 +35,10 @@ const inspectedSchema = z.tuple([
     verified: z.boolean(),
     version: text,
     stateHash: text,
+    // Older images do not report problems.
+    problems: z
+      .array(z.object({ kind: text, peer: text, message: text, active: z.boolean() }))
+      .default([]),
   }),
 ]);
 

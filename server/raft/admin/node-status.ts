@@ -1,5 +1,6 @@
 import type { FollowerStatus, GetStatusResponse } from '../../../proto/gen/raft/v1/cli.ts';
 import type { PeerId } from '../../../proto/model/ids.ts';
+import { unavailableVoters } from '../node/fault-tolerance.ts';
 import type { NodeStatus, PeerStatus } from '../node/node-status.ts';
 
 /** Converts a node's status to a GetStatus response. */
@@ -31,6 +32,8 @@ export function statusToWire(status: NodeStatus, version: string): GetStatusResp
     fence: configuration.fence,
     formatVersion: configuration.formatVersion,
     version,
+    problems: [...status.problems],
+    unavailableVoters: unavailableVoters(status),
     followers: [...status.stableFollowers, ...status.unstableFollowers].map(([peer, follower]) =>
       followerToWire(peer, follower, voters.has(peer)),
     ),

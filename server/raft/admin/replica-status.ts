@@ -37,6 +37,7 @@ export function replicaToWire(
     learners: [...learners],
     configurationIndex: configuration.index,
     fence: configuration.fence,
+    problems: [...status.problems],
     reset: identity.reset && { ...identity.reset, phase: PHASES[identity.reset.phase] },
     stateHash: stateHash === undefined ? '' : stateHash.hash.toString(16),
   };

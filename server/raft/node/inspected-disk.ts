@@ -40,6 +40,7 @@ export async function inspectedDisk(
     pendingIndex: 0,
     pendingTasks: 0,
     rejectedMessages: {},
+    problems: [],
     snapshotActivity: 'idle',
     snapshotTimerMs: undefined,
   });

@@ -23,6 +23,7 @@ import type { NodeOptions } from './node-options.ts';
 import { PeerMessages } from './peer-messages.ts';
 import { PendingRequests, PendingTasks } from './pending.ts';
 import { PersistQueue } from './persist-queue.ts';
+import { Problems } from './problems.ts';
 import { ReadRequests } from './read-requests.ts';
 import { SnapshotExecutor } from './snapshot-executor.ts';
 import { SnapshotSchedule } from './snapshot-schedule.ts';
@@ -50,6 +51,7 @@ export class NodeEngine<Context> {
   readonly #space: DiskSpace;
   readonly messages: PeerMessages;
   readonly limits: Limits;
+  readonly problems: Problems;
   readonly #options: NodeOptions<Context>;
   readonly #group: string;
   #lastRequestId = 0;
@@ -66,6 +68,7 @@ export class NodeEngine<Context> {
     this.#options = options;
     const { storage, clock, stateMachine } = options;
     this.limits = resolveLimits(options);
+    this.problems = options.problems ?? new Problems(clock);
     const { incarnation } = storage.identity.current();
     this.state = createState(coreOptionsOf(options, { peer, incarnation }), recovered);
     this.pending = new PendingTasks({

@@ -7,6 +7,7 @@ import type { SnapshotStorage } from '../storage/snapshot/snapshot-storage.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Clock } from './clock.ts';
 import type { Logger } from './logger.ts';
+import type { Problems } from './problems.ts';
 import type { CopySnapshot } from './snapshot-executor.ts';
 import type { StateMachine } from './state-machine.ts';
 
@@ -32,6 +33,8 @@ export type NodeOptions<Context> = {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Lets the application add its own problems to the node's status. */
+  readonly problems?: Problems;
   /** The seed for the election timer's jitter. */
   readonly seed: number;
   /** The voters of a new group (braft initial_conf). May be empty. */

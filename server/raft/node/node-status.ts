@@ -1,4 +1,5 @@
 import type { Incarnation, Lineage, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
+import type { Problem } from '../../../proto/model/problem.ts';
 import type { IndexedConfiguration } from '../core/membership.ts';
 import type { ResetPhase } from '../storage/meta/identity-storage.ts';
 
@@ -104,4 +105,6 @@ export type NodeStatus = {
   readonly lastLeaderContactMs: number | undefined;
   /** The number of rejected peer messages since startup, by reason. */
   readonly rejectedMessages: Readonly<Record<string, number>>;
+  /** The active and the recently resolved problems of this member. */
+  readonly problems: readonly Problem[];
 };

@@ -22,6 +22,7 @@ export type NodeFacts = Pick<
   | 'diskFull'
   | 'snapshotActivity'
   | 'rejectedMessages'
+  | 'problems'
 > & {
   /** Overrides the role while the node is starting, stopping or failed. */
   readonly lifecycle:

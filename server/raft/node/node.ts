@@ -288,6 +288,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       snapshotActivity: engine.snapshots.activity(),
       snapshotTimerMs: engine.snapshotSchedule.remainingMs(),
       rejectedMessages: engine.messages.rejections,
+      problems: engine.problems.list(),
     });
   }
 

@@ -266,6 +266,26 @@ export interface GetStatusResponse {
   version: string;
   /** The server cannot reserve space for its log. As the leader, it rejects writes with ENOSPC. */
   diskFull: boolean;
+  problems: MemberProblem[];
+  /**
+   * Set only by the leader: the voters that do not count towards the fault tolerance, because they
+   * could not acknowledge a write now. The leader itself may be one of them.
+   */
+  unavailableVoters: string[];
+}
+
+/** A fault that the member has detected. It stays listed for 15 minutes after it is resolved. */
+export interface MemberProblem {
+  /**
+   * StateCorrupt, StorageCorrupt, LogRegressed, HistoryConflict, ClientAhead, SyncStalled, DiskFull,
+   * ConnectionLimit or LogLinesDropped. Later versions may add kinds.
+   */
+  kind: string;
+  /** The affected follower if the leader reports it; empty if the reporting member is affected. */
+  peer: string;
+  /** The cause and the remedy. */
+  message: string;
+  active: boolean;
 }
 
 export interface FollowerStatus {
@@ -329,6 +349,7 @@ export interface GetReplicaResponse {
   version: string;
   /** Hash of the counters at known_applied_index; empty while the disk is only inspected. */
   stateHash: string;
+  problems: MemberProblem[];
 }
 
 export interface ReplicaLogId {
@@ -2781,6 +2802,8 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     followers: [],
     version: "",
     diskFull: false,
+    problems: [],
+    unavailableVoters: [],
   };
 }
 
@@ -2860,6 +2883,12 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.diskFull !== false) {
       writer.uint32(200).bool(message.diskFull);
+    }
+    for (const v of message.problems) {
+      MemberProblem.encode(v!, writer.uint32(210).fork()).join();
+    }
+    for (const v of message.unavailableVoters) {
+      writer.uint32(218).string(v!);
     }
     return writer;
   },
@@ -3077,6 +3106,22 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             message.diskFull = reader.bool();
             continue;
           }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.problems.push(MemberProblem.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 27: {
+            if (tag !== 218) {
+              break;
+            }
+
+            message.unavailableVoters.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3119,6 +3164,99 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     message.followers = object.followers?.map((e) => FollowerStatus.fromPartial(e)) || [];
     message.version = object.version ?? "";
     message.diskFull = object.diskFull ?? false;
+    message.problems = object.problems?.map((e) => MemberProblem.fromPartial(e)) || [];
+    message.unavailableVoters = object.unavailableVoters?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseMemberProblem(): MemberProblem {
+  return { kind: "", peer: "", message: "", active: false };
+}
+
+export const MemberProblem: MessageFns<MemberProblem> = {
+  encode(message: MemberProblem, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.peer !== "") {
+      writer.uint32(18).string(message.peer);
+    }
+    if (message.message !== "") {
+      writer.uint32(26).string(message.message);
+    }
+    if (message.active !== false) {
+      writer.uint32(32).bool(message.active);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MemberProblem {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMemberProblem();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.peer = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.active = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<MemberProblem>, I>>(base?: I): MemberProblem {
+    return MemberProblem.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<MemberProblem>, I>>(object: I): MemberProblem {
+    const message = createBaseMemberProblem();
+    message.kind = object.kind ?? "";
+    message.peer = object.peer ?? "";
+    message.message = object.message ?? "";
+    message.active = object.active ?? false;
     return message;
   },
 };
@@ -3375,6 +3513,7 @@ function createBaseGetReplicaResponse(): GetReplicaResponse {
     verified: false,
     version: "",
     stateHash: "",
+    problems: [],
   };
 }
 
@@ -3448,6 +3587,9 @@ export const GetReplicaResponse: MessageFns<GetReplicaResponse> = {
     }
     if (message.stateHash !== "") {
       writer.uint32(186).string(message.stateHash);
+    }
+    for (const v of message.problems) {
+      MemberProblem.encode(v!, writer.uint32(194).fork()).join();
     }
     return writer;
   },
@@ -3649,6 +3791,14 @@ export const GetReplicaResponse: MessageFns<GetReplicaResponse> = {
             message.stateHash = reader.string();
             continue;
           }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.problems.push(MemberProblem.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3695,6 +3845,7 @@ export const GetReplicaResponse: MessageFns<GetReplicaResponse> = {
     message.verified = object.verified ?? false;
     message.version = object.version ?? "";
     message.stateHash = object.stateHash ?? "";
+    message.problems = object.problems?.map((e) => MemberProblem.fromPartial(e)) || [];
     return message;
   },
 };

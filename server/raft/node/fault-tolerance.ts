@@ -1,4 +1,5 @@
-import type { NodeStatus, PeerId, PeerStatus } from '../raft/index.ts';
+import type { PeerId } from '../../../proto/model/ids.ts';
+import type { NodeStatus, PeerStatus } from './node-status.ts';
 
 /** A peer counts as unavailable after this many election timeouts without a response. */
 const SILENT_TIMEOUTS = 2;
@@ -16,9 +17,20 @@ export function isResponsive(
  * the leader. In joint consensus, returns the lower number of the two configurations.
  */
 export function faultTolerance(status: NodeStatus): number | undefined {
-  if (status.state !== 'leader' && status.state !== 'transferring') return undefined;
+  if (!leads(status)) return undefined;
   const { voters, outgoing = voters } = status.configuration.configuration;
   return Math.min(spareVoters(status, voters), spareVoters(status, outgoing));
+}
+
+/** Returns the voters that do not count towards the fault tolerance. Empty unless this node leads. */
+export function unavailableVoters(status: NodeStatus): PeerId[] {
+  if (!leads(status)) return [];
+  const { voters, outgoing = voters } = status.configuration.configuration;
+  return [...new Set([...voters, ...outgoing])].filter((peer) => !isAvailable(status, peer));
+}
+
+function leads({ state }: NodeStatus): boolean {
+  return state === 'leader' || state === 'transferring';
 }
 
 function spareVoters(status: NodeStatus, voters: ReadonlySet<PeerId>): number {

@@ -1,0 +1,33 @@
+/** The faults that a member detects in itself or, as the leader, in a follower. */
+export const PROBLEM_KINDS = [
+  /** The state in memory does not match its own hash, or the hash of the majority. */
+  'StateCorrupt',
+  /** A snapshot, log or metadata file does not match its checksum or has invalid content. */
+  'StorageCorrupt',
+  /** A log lacks entries that its member had acknowledged, for example an older copy of a disk. */
+  'LogRegressed',
+  /** A leader contradicts entries that this member knows to be committed. Both copies matter. */
+  'HistoryConflict',
+  /** A client has seen a commit that this lineage does not contain. The claim is not verified. */
+  'ClientAhead',
+  /** A disk sync has been in progress for too long. */
+  'SyncStalled',
+  /** The volume has no space for new entries. */
+  'DiskFull',
+  /** Client connections are rejected to keep file descriptors for storage and peers. */
+  'ConnectionLimit',
+  /** Log lines could not be written and were dropped. */
+  'LogLinesDropped',
+] as const;
+
+export type ProblemKind = (typeof PROBLEM_KINDS)[number];
+
+/** A fault that is active, or was resolved recently. */
+export type Problem = {
+  readonly kind: ProblemKind;
+  /** The affected follower if the leader reports it; empty if the reporting member is affected. */
+  readonly peer: string;
+  /** The cause and the remedy. */
+  readonly message: string;
+  readonly active: boolean;
+};
