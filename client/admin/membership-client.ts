@@ -215,6 +215,7 @@ export class MembershipClient implements AsyncDisposable {
   async getStatusAt(address: string): Promise<MemberStatus> {
     const request = { groupId: this.#group, linearizable: false };
     const route = { address: peerAddress(peerOf('address', address)) };
+    this.#pool.dropIfFailed(route.address);
     return this.#send(route, this.#timeoutMs, (cli, ...rest) => cli.getStatus(request, ...rest));
   }
 
@@ -355,6 +356,7 @@ export class MembershipClient implements AsyncDisposable {
   }
 
   #findRelay(address: string): Promise<string | undefined> {
+    this.#pool.dropIfFailed(address);
     return findRelay(this.#pool, address, this.#conf.map(peerAddress));
   }
 

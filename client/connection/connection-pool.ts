@@ -111,6 +111,17 @@ export class ConnectionPool implements Disposable {
     this.#pooled.delete(address);
   }
 
+  /**
+   * Drops a connection whose last attempt failed. Until its next attempt, such a channel fails every
+   * call at once, even if the server has started in the meantime.
+   */
+  dropIfFailed(address: string): void {
+    const channel = this.#pooled.get(address)?.connection.atomic.getChannel();
+    if (channel?.getConnectivityState(false) === connectivityState.TRANSIENT_FAILURE) {
+      this.drop(address);
+    }
+  }
+
   [Symbol.dispose](): void {
     for (const { connection } of this.#pooled.values()) connection.atomic.close();
     this.#pooled.clear();

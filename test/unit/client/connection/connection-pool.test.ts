@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { MembershipClient } from '../../../../client/admin/membership-client.ts';
 import { connect } from '../../../../client/atomic-client.ts';
 import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
 import { TcpProxy } from '../../../support/tcp-proxy.ts';
@@ -19,5 +20,19 @@ describe('a connection attempt that gets no response', () => {
     expect(await client.exchange(7n, 42n)).toBe(0n);
     expect(await client.get(7n)).toBe(42n);
     expect(proxy.connections).toBeGreaterThan(2);
+  });
+});
+
+describe('a server that could not be reached', () => {
+  it('is reached by the first administrative call after it has started', async () => {
+    const address = '127.0.0.1:23382';
+    await using admin = new MembershipClient({
+      group: 'Atomic',
+      conf: address,
+      timeoutMs: HANG_MS,
+    });
+    await expect(admin.getStatusAt(address)).rejects.toMatchObject({ code: 'EHOSTDOWN' });
+    await using server = await FakeAtomicServer.start({ port: 23_382 });
+    expect((await admin.getStatusAt(address)).peerId).toContain(String(server.port));
   });
 });
