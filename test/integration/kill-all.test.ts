@@ -20,6 +20,19 @@ afterAll(async () => {
 const delayMs = (round: number, rangeMs: number): number =>
   (((round * 7) % ROUNDS) / ROUNDS) * rangeMs;
 
+/** Waits until a server has applied more operations than the background load has in flight. */
+async function loadIsServed(): Promise<void> {
+  const applied = async (): Promise<number> => {
+    const metrics = await (await cluster.http(cluster.server(0), '/metrics'))?.text();
+    return Number(/^atomic_applied_operations_total\S* (\d+)$/m.exec(metrics ?? '')?.[1]);
+  };
+  let start = NaN;
+  await cluster.until('the background load is served', async () => {
+    if (Number.isNaN(start)) start = await applied();
+    return (await applied()) > start + 20;
+  });
+}
+
 describe('all servers killed at once, at any moment', () => {
   it('lose no acknowledged write and keep the history linearizable', async () => {
     const load = cluster.inBackground(
@@ -28,6 +41,7 @@ describe('all servers killed at once, at any moment', () => {
       '--json',
       '--verify',
       '--duration=3600',
+      '--warm-up=0',
       '--in_flight=4',
       '--keys=2',
       '--mix=get=1,exchange=1,cas=2',
@@ -35,6 +49,7 @@ describe('all servers killed at once, at any moment', () => {
       // Limit the load, because other tests run concurrently.
       '--pace_ms=5',
     );
+    await loadIsServed();
     await using client = connect({ servers: cluster.conf, timeoutMs: 60_000, exactlyOnce: true });
     for (let round = 1; round <= ROUNDS; round++) {
       // Rounds alternate between a kill during startup or election and a kill under load.
@@ -47,6 +62,7 @@ describe('all servers killed at once, at any moment', () => {
       for (const server of cluster.servers) cluster.restart(server);
     }
     expect(await client.get(1n)).toBe(BigInt(ROUNDS));
+    await loadIsServed();
     load.child.kill('SIGINT');
     const { code, stdout, stderr } = await load.ended;
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
