@@ -2,6 +2,7 @@ import type { Rows } from '../../../proto/counters/rows.ts';
 import type { CounterPage } from '../service/counter-service.ts';
 import { executeBatch } from './batch-executor.ts';
 import { Counters, type ReadResult } from './counters.ts';
+import { combinedHash, type StateDigests, type StateScalars } from './digest.ts';
 import { KeyedHashing, UNKEYED_HASHING, type Seed } from './hashing.ts';
 import { NO_RECORD, type KeyChunk } from './key-chunk.ts';
 import { KeyTable, type PositionRange } from './key-table.ts';
@@ -10,10 +11,8 @@ import { Requests } from './requests.ts';
 import { Results } from './results.ts';
 import { Sessions } from './sessions.ts';
 import type { Settings } from './settings.ts';
-import { StateHash } from './state-hash.ts';
 import type { WriteBatch } from './write-batch.ts';
 
-const COMBINED_HASH_SEED = 4;
 const NO_SEED: Seed = { low: 0, high: 0 };
 
 /** The size of the state. Keys and request IDs include expired ones that have not been swept. */
@@ -76,24 +75,26 @@ export class AtomicState {
     };
   }
 
-  /** Returns a 64-bit hash of the whole state. */
+  /** Returns a 64-bit hash of the whole state, from its running digests. */
   hash(): bigint {
-    const combined = new StateHash(COMBINED_HASH_SEED);
-    // The last word of each item identifies the part of the state.
-    const keys = this.counters.table;
-    combined.add(keys.hash.low, keys.hash.high, keys.size, 0);
-    addSessions(combined, this.sessions, 1);
-    if (this.settings === undefined) return combined.value();
-    const requests = this.requests.table;
-    combined.add(requests.hash.low, requests.hash.high, requests.size, 4);
-    addSessions(combined, this.forwarders, 5);
-    combined.add(this.seed.low, this.seed.high, 0, 8);
-    const { memoryBudgetBytes, requestWindowMs, requestBytesMax } = this.settings;
-    const numbers = [this.timeMs, memoryBudgetBytes, requestWindowMs, requestBytesMax];
-    for (const [at, number] of numbers.entries()) {
-      combined.add(number | 0, Math.floor(number / 2 ** 32), 0, 9 + at);
-    }
-    return combined.value();
+    return combinedHash(this.digests(), this.scalars());
+  }
+
+  digests(): StateDigests {
+    return {
+      counters: this.counters.table.digest,
+      requests: this.requests.table.digest,
+      sessions: this.sessions.digest,
+      forwarders: this.forwarders.digest,
+    };
+  }
+
+  scalars(): StateScalars {
+    const { seed, settings, timeMs, sessions, forwarders } = this;
+    return {
+      limits: sessions.limits,
+      version2: settings && { seed, settings, timeMs, forwarderLimits: forwarders.limits },
+    };
   }
 
   /** Reads the keys of `rows`, as of the applied time. Remaining TTLs count from `nowMs`. */
@@ -173,12 +174,4 @@ function copyRecords(chunk: KeyChunk, table: KeyTable): void {
     const at = chunk.recordAt(slot);
     if (at !== NO_RECORD) table.set(chunk.words, at);
   }
-}
-
-/** Adds three items, with the tags from `firstTag` up. */
-function addSessions(combined: StateHash, table: Sessions, firstTag: number): void {
-  const [sessions, results] = table.hashes();
-  combined.add(sessions.low, sessions.high, table.size, firstTag);
-  combined.add(results.low, results.high, table.results, firstTag + 1);
-  combined.add(table.limits.sessionsMax, table.limits.resultsMax, 0, firstTag + 2);
 }

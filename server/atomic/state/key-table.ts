@@ -1,7 +1,7 @@
+import { TableDigest } from './digest.ts';
 import type { Hashing } from './hashing.ts';
 import { KeyChunk, NO_RECORD, logicalBytes } from './key-chunk.ts';
 import { ID_RECORD_WORDS, NEVER, WORD_BYTES, expiryOf, isExpired, recordEnd } from './record.ts';
-import { StateHash } from './state-hash.ts';
 
 /** The number of hash positions. */
 export const POSITIONS = 2 ** 32;
@@ -16,7 +16,6 @@ const SPLIT_WORDS = 65_536;
 const SPLIT_RECORDS_MIN = 16;
 /** Prefix length at which chunks only grow. Only colliding IDs of format version 1 reach it. */
 const DEPTH_MAX = 20;
-const TABLE_HASH_SEED = 1;
 
 /** The hash positions from `from` up to but excluding `to`, both from 0 to 2^32. */
 export type PositionRange = { readonly from: number; readonly to: number };
@@ -37,14 +36,10 @@ export type FrozenTable = {
  * on write. The table does not know the time: an expired record stays until `sweep` removes it.
  */
 export class KeyTable {
-  /** Hash of all records. */
-  readonly hash = new StateHash(TABLE_HASH_SEED);
+  readonly digest: TableDigest;
   readonly #hashing: Hashing;
   #directory: KeyChunk[];
   #depth: number;
-  #size = 0;
-  #expiring = 0;
-  #words = 0;
   #allocatedBytes = 0;
   #version = 1;
   readonly #frozen = new Set<number>();
@@ -58,6 +53,7 @@ export class KeyTable {
   /** Preallocates memory for `capacity` records of `recordWords` words each. This is not a limit. */
   constructor(hashing: Hashing, capacity = 0, recordWords = ID_RECORD_WORDS) {
     this.#hashing = hashing;
+    this.digest = new TableDigest(hashing);
     const chunks = Math.max(1, capacity / SPLIT_RECORDS);
     this.#depth = Math.min(DEPTH_MAX, Math.ceil(Math.log2(chunks)));
     const records = Math.ceil(capacity / 2 ** this.#depth);
@@ -69,22 +65,22 @@ export class KeyTable {
   }
 
   get size(): number {
-    return this.#size;
+    return this.digest.size;
   }
 
   /** Number of records that have an expiry time. */
   get expiring(): number {
-    return this.#expiring;
+    return this.digest.expiring;
   }
 
   /** Size of the records themselves, as in a snapshot. */
   get recordBytes(): number {
-    return this.#words * WORD_BYTES;
+    return this.digest.words * WORD_BYTES;
   }
 
   /** An upper estimate of `allocatedBytes` that is equal on all members. */
   get logicalBytes(): number {
-    return logicalBytes(this.#size, this.#words);
+    return logicalBytes(this.digest.size, this.digest.words);
   }
 
   /** Memory of the current chunks on this member. */
@@ -118,14 +114,14 @@ export class KeyTable {
     const length = recordEnd(words, at) - at;
     const old = this.#chunk.recordAt(this.#slot);
     if (old !== NO_RECORD && recordEnd(this.found, old) - old === length) {
-      this.#count(this.found, old, -1);
+      this.digest.count(this.found, old, -1);
       this.#writableChunk().write(old, words, at);
     } else {
       this.remove();
       while (!this.#chunk.fits(length)) this.#grow(length);
       this.#writableChunk().insert(this.#hash, words, at);
     }
-    this.#count(words, at, 1);
+    this.digest.count(words, at, 1);
   }
 
   /** Stores a record, replacing any record with the same key. */
@@ -143,14 +139,14 @@ export class KeyTable {
 
   /** Removes the records in `range` that are expired at `timeMs`, and returns their number. */
   sweep(range: PositionRange, timeMs: number): number {
-    const before = this.#size;
-    for (let position = range.from; position < range.to && this.#expiring > 0;) {
+    const before = this.digest.size;
+    for (let position = range.from; position < range.to && this.digest.expiring > 0;) {
       this.#hash = position | 0;
       this.#chunk = this.#chunkOf(this.#hash);
       if (this.#chunk.earliestExpiry <= timeMs) this.#sweepChunk(range, timeMs);
       position = endOf(this.#chunk, position);
     }
-    return before - this.#size;
+    return before - this.digest.size;
   }
 
   /** Generates the chunks in order, starting with the one that holds the position `from`. */
@@ -176,15 +172,8 @@ export class KeyTable {
     };
   }
 
-  #count(words: Int32Array, at: number, sign: 1 | -1): void {
-    this.#hashing.count(this.hash, words, at, sign);
-    this.#size += sign;
-    this.#words += sign * (recordEnd(words, at) - at);
-    if (expiryOf(words, at) !== NEVER) this.#expiring += sign;
-  }
-
   #removeSlot(slot: number): void {
-    this.#count(this.found, this.#chunk.recordAt(slot), -1);
+    this.digest.count(this.found, this.#chunk.recordAt(slot), -1);
     this.#writableChunk().remove(slot);
   }
 

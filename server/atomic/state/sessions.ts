@@ -1,13 +1,7 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
-import { FIELD_BYTES } from '../../../proto/counters/rows.ts';
-import { readWord } from '../../../proto/counters/words.ts';
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from '../limits.ts';
-import { StateHash } from './state-hash.ts';
+import { SessionDigest } from './digest.ts';
 import type { WriteId } from './write-id.ts';
-
-const SESSION_HASH_SEED = 2;
-const RESULT_HASH_SEED = 3;
-const ODD_MULTIPLIER = 0x2545f491;
 
 /** The results of consecutive sequence numbers that were executed together. */
 export type ResultBlock = ResultColumns & { readonly firstSequence: number };
@@ -28,12 +22,10 @@ export type Session = {
  * limits come from the log. Eviction is least recently used first and never depends on a clock.
  */
 export class Sessions {
+  readonly digest = new SessionDigest();
   /** Least recently used first. */
   readonly #sessions = new Map<number, Session>();
-  readonly #sessionHash = new StateHash(SESSION_HASH_SEED);
-  readonly #resultHash = new StateHash(RESULT_HASH_SEED);
   #limits: SessionLimits = DEFAULT_SESSION_LIMITS;
-  #results = 0;
 
   get limits(): SessionLimits {
     return this.#limits;
@@ -45,12 +37,7 @@ export class Sessions {
 
   /** Number of stored results. */
   get results(): number {
-    return this.#results;
-  }
-
-  /** Returns the hash of the sessions and the hash of their results. */
-  hashes(): readonly [StateHash, StateHash] {
-    return [this.#sessionHash, this.#resultHash];
+    return this.digest.results;
   }
 
   /**
@@ -79,8 +66,8 @@ export class Sessions {
   /** Adds a session as the most recently used one. */
   restore(session: Session): void {
     this.#sessions.set(session.id, session);
-    hashSession(this.#sessionHash, session, 'add');
-    for (const block of session.blocks) this.#count(session, block, 'add');
+    this.digest.countSession(session, 'add');
+    for (const block of session.blocks) this.digest.countResults(session.id, block, 'add');
   }
 
   /** Sets the limits from a loaded snapshot. */
@@ -98,10 +85,10 @@ export class Sessions {
     if (session === undefined) return undefined;
     this.#sessions.delete(session.id);
     this.#sessions.set(session.id, session);
-    hashSession(this.#sessionHash, session, 'subtract');
+    this.digest.countSession(session, 'subtract');
     session.lastIndex = index;
     session.lowestPending = Math.max(session.lowestPending, id.lowestPending);
-    hashSession(this.#sessionHash, session, 'add');
+    this.digest.countSession(session, 'add');
     this.#discardAcknowledged(session);
     return id.sequence < session.lowestPending ? undefined : session;
   }
@@ -117,7 +104,7 @@ export class Sessions {
     const last = blocks.at(-1);
     if (last === undefined || last.firstSequence < block.firstSequence) blocks.push(block);
     else blocks.splice(firstAfter(blocks, block.firstSequence), 0, block);
-    this.#count(session, block, 'add');
+    this.digest.countResults(session.id, block, 'add');
     this.#evict();
   }
 
@@ -126,7 +113,7 @@ export class Sessions {
     let gone = 0;
     for (const block of blocks) {
       if (block.firstSequence + block.statuses.length > lowestPending) break;
-      this.#count(session, block, 'subtract');
+      this.digest.countResults(session.id, block, 'subtract');
       gone++;
     }
     if (gone > 0) blocks.splice(0, gone);
@@ -135,33 +122,15 @@ export class Sessions {
   #evict(): void {
     for (const session of this.#sessions.values()) {
       const { sessionsMax, resultsMax } = this.#limits;
-      if (this.#sessions.size <= sessionsMax && this.#results <= resultsMax) return;
+      if (this.#sessions.size <= sessionsMax && this.digest.results <= resultsMax) return;
       this.#remove(session);
     }
   }
 
   #remove(session: Session): void {
     this.#sessions.delete(session.id);
-    hashSession(this.#sessionHash, session, 'subtract');
-    for (const block of session.blocks) this.#count(session, block, 'subtract');
-  }
-
-  #count(session: Session, block: ResultBlock, change: 'add' | 'subtract'): void {
-    const { firstSequence, statuses, values, ttls } = block;
-    for (let index = 0; index < statuses.length; index++) {
-      const at = index * FIELD_BYTES;
-      const status = statuses[index] ?? 0;
-      // Both are 0 for a result of format version 1, whose hash must not change.
-      const statusBits = Math.imul(status >>> 2, ODD_MULTIPLIER);
-      const ttlBits = ttls.length === 0 ? 0 : foldInt64(ttls, at);
-      this.#resultHash[change](
-        session.id | 0,
-        (firstSequence + index) | 0,
-        readWord(values, at) ^ (status << 30) ^ statusBits,
-        readWord(values, at + 4) ^ ttlBits,
-      );
-    }
-    this.#results += change === 'add' ? statuses.length : -statuses.length;
+    this.digest.countSession(session, 'subtract');
+    for (const block of session.blocks) this.digest.countResults(session.id, block, 'subtract');
   }
 }
 
@@ -190,13 +159,4 @@ function firstAfter(blocks: readonly ResultBlock[], sequence: number): number {
     else low = middle + 1;
   }
   return low;
-}
-
-function hashSession(hash: StateHash, session: Session, change: 'add' | 'subtract'): void {
-  const { id, lowestPending, lastIndex } = session;
-  hash[change](id | 0, Math.floor(id / 2 ** 32), lowestPending | 0, lastIndex | 0);
-}
-
-function foldInt64(bytes: Uint8Array, at: number): number {
-  return Math.imul(readWord(bytes, at), ODD_MULTIPLIER) ^ readWord(bytes, at + 4);
 }

@@ -178,8 +178,8 @@ describe("braft's text snapshot format", () => {
     await writeFile(join(folder.path, 'data'), text);
     const loaded = new AtomicStateMachine();
     await loaded.onSnapshotLoad(await folder.reader());
-    expect(loaded.state.counters.table.hash.value()).toBe(
-      machine.state.counters.table.hash.value(),
+    expect(loaded.state.counters.table.digest.hash.value()).toBe(
+      machine.state.counters.table.digest.hash.value(),
     );
   });
 

@@ -113,10 +113,10 @@ describe('KeyTable', () => {
       const other = new KeyTable(hashing, 20_000);
       for (const record of [...model.values()].reverse()) other.set(record);
       expect(textOf(contents(table.freeze())) === textOf(contents(other.freeze()))).toBe(true);
-      expect([table.size, table.expiring, table.hash.value()]).toEqual([
+      expect([table.size, table.expiring, table.digest.hash.value()]).toEqual([
         model.size,
         [...model.values()].filter((record) => expiryOf(record, 0) !== NEVER).length,
-        other.hash.value(),
+        other.digest.hash.value(),
       ]);
     });
     fc.assert(property, { numRuns: 8 });
@@ -150,17 +150,17 @@ describe('KeyTable', () => {
 
   it('has a hash that changes with every word of a record, and returns when it is restored', () => {
     const table = new KeyTable(KEYED);
-    const empty = table.hash.value();
+    const empty = table.digest.hash.value();
     const hashes = [recordOf('a'), recordOf('b'), recordOf('a', 1), recordOf('a', 0, 1)].map(
       (record) => {
         table.set(record);
-        const hash = table.hash.value();
+        const hash = table.digest.hash.value();
         table.find(record);
         table.remove();
         return hash;
       },
     );
     expect(new Set([empty, ...hashes]).size).toBe(5);
-    expect(table.hash.value()).toBe(empty);
+    expect(table.digest.hash.value()).toBe(empty);
   });
 });
