@@ -6,6 +6,7 @@ import {
   type Clock,
   type Logger,
   type NodeError,
+  type SnapshotFiles,
   type SnapshotReader,
   type SnapshotWriter,
   type StateMachine,
@@ -20,6 +21,7 @@ import type { Proposal } from './proposal.ts';
 import {
   createOnDisk,
   readSnapshotFiles,
+  validateSnapshotFiles,
   writeSnapshotFile,
   type CreateFile,
 } from './snapshot/files.ts';
@@ -137,6 +139,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   snapshotBytes(): number {
     return snapshotBytes(this.#state);
+  }
+
+  validateSnapshot(snapshot: SnapshotFiles): Promise<void> {
+    const budget = new TurnBudget(this.#clock, () => this.#appliedOperations);
+    return validateSnapshotFiles(snapshot, budget);
   }
 
   async onSnapshotLoad(reader: SnapshotReader): Promise<void> {

@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import type { GetReplicaResponse } from '../../proto/gen/raft/v1/cli.ts';
 import { RaftError, type NodeStatus } from '../raft/index.ts';
 import { FORMAT_VERSION_MAX } from '../atomic/service/activation.ts';
+import { validateSnapshotFiles } from '../atomic/snapshot/files.ts';
 import { inspectedDisk } from '../raft/node/inspected-disk.ts';
 import { lockHolder } from '../raft/storage/fs/directory-lock.ts';
 import { readIdentity } from '../raft/storage/meta/identity-file.ts';
@@ -51,7 +52,7 @@ export async function inspectDataPath(
  * @throws RaftError EINVAL.
  */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
-  const content = await readDisk(nodeFileSystem, directory);
+  const content = await readDisk(nodeFileSystem, directory, validateSnapshotFiles);
   const { status, corruption } = await inspectedDisk(content, FORMAT_VERSION_MAX);
   const facts = { version: packageVersion(), corruption, verified: true, stateHash: undefined };
   const { group, peer } = content.identity;

@@ -45,4 +45,8 @@ export type {
   NodeError,
   StateMachine,
 } from './node/state-machine.ts';
-export type { SnapshotReader, SnapshotWriter } from './storage/snapshot/snapshot-storage.ts';
+export type {
+  SnapshotFiles,
+  SnapshotReader,
+  SnapshotWriter,
+} from './storage/snapshot/snapshot-storage.ts';

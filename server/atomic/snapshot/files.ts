@@ -1,11 +1,14 @@
-import { open } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { SnapshotReader, SnapshotWriter } from '../../raft/index.ts';
+import { systemClock, type SnapshotFiles, type SnapshotWriter } from '../../raft/index.ts';
 import type { AtomicState } from '../state/atomic-state.ts';
 import { loadBraftText, loadSnapshot } from './load.ts';
 import { SnapshotFormatError } from './format.ts';
 import { snapshotBlocks, type FrozenState } from './save.ts';
-import type { TurnBudget } from '../turn-budget.ts';
+import { parseBraftText, type FileChunks } from './parse.ts';
+import { validateSnapshot } from './validate.ts';
+import { TurnBudget } from '../turn-budget.ts';
 
 /** Name of the state file in a snapshot. */
 const COUNTERS_FILE = 'counters.bin';
@@ -57,19 +60,52 @@ export async function writeSnapshotFile(
  * @throws SnapshotFormatError if the state file is missing or corrupt.
  */
 export async function readSnapshotFiles(
-  reader: SnapshotReader,
+  snapshot: SnapshotFiles,
   budget: TurnBudget,
 ): Promise<AtomicState> {
-  const names = new Set(reader.files.map(({ name }) => name));
-  if (names.has(COUNTERS_FILE)) return loadSnapshot(readChunks(reader, COUNTERS_FILE), budget);
-  if (names.has(BRAFT_FILE)) return loadBraftText(readChunks(reader, BRAFT_FILE), budget);
+  const name = stateFileAmong(snapshot.files.map((file) => file.name));
+  const load = name === COUNTERS_FILE ? loadSnapshot : loadBraftText;
+  return load(readChunks(snapshot, name), budget);
+}
+
+/**
+ * Checks that `readSnapshotFiles` would succeed, in memory that does not grow with the keys.
+ *
+ * @throws SnapshotFormatError if the content is invalid, or the error of a failed read.
+ */
+export async function validateSnapshotFiles(
+  snapshot: SnapshotFiles,
+  budget = new TurnBudget(systemClock),
+): Promise<void> {
+  const name = stateFileAmong(snapshot.files.map((file) => file.name));
+  await validateStateFile(name, readChunks(snapshot, name), budget);
+}
+
+/**
+ * As `validateSnapshotFiles`, for a folder on the real file system, such as a backup. Other files
+ * in the folder are ignored.
+ */
+export async function validateSnapshotFolder(path: string): Promise<void> {
+  const name = stateFileAmong(await readdir(path));
+  const chunks = createReadStream(join(path, name), { highWaterMark: READ_BYTES });
+  await validateStateFile(name, chunks, new TurnBudget(systemClock));
+}
+
+function validateStateFile(name: string, chunks: FileChunks, budget: TurnBudget): Promise<void> {
+  if (name === COUNTERS_FILE) return validateSnapshot(chunks, budget);
+  return parseBraftText(chunks, budget, () => undefined);
+}
+
+function stateFileAmong(names: readonly string[]): string {
+  const found = [COUNTERS_FILE, BRAFT_FILE].find((name) => names.includes(name));
+  if (found !== undefined) return found;
   throw new SnapshotFormatError(
     `the snapshot holds neither ${COUNTERS_FILE} nor ${BRAFT_FILE}: it is not a snapshot of ` +
-      `counters (files: ${[...names].join(', ')})`,
+      `counters (files: ${names.join(', ')})`,
   );
 }
 
-async function* readChunks(reader: SnapshotReader, name: string): AsyncGenerator<Uint8Array> {
+async function* readChunks(reader: SnapshotFiles, name: string): AsyncGenerator<Uint8Array> {
   const buffer = new Uint8Array(READ_BYTES);
   let offset = 0;
   for (;;) {

@@ -191,8 +191,8 @@ export class Node<Context = unknown> implements NodeApi<Context> {
 
   async prepareReset(plan: ResetPlan): Promise<void> {
     const engine = this.#healthyEngine();
-    const { storage } = this.#optionsOf();
-    await this.#preparation.run(plan.planHash, () => prepareReset(engine, storage, plan));
+    const options = this.#optionsOf();
+    await this.#preparation.run(plan.planHash, () => prepareReset(engine, options, plan));
   }
 
   async commitReset(planHash: string): Promise<void> {
@@ -215,8 +215,9 @@ export class Node<Context = unknown> implements NodeApi<Context> {
 
   async verifyDisk(): Promise<string> {
     const { state } = this.#runningEngine();
-    const { storage } = this.#optionsOf();
-    return verifyDisk(storage, { first: state.log.firstIndex(), last: state.durableIndex });
+    const { storage, stateMachine } = this.#optionsOf();
+    const entries = { first: state.log.firstIndex(), last: state.durableIndex };
+    return verifyDisk(storage, entries, stateMachine);
   }
 
   async bootstrap(clusterId: string): Promise<void> {

@@ -11,10 +11,12 @@ import type { Identity, IdentityStorage } from '../storage/meta/identity-storage
 import { closedError, closedReasonOf } from './closed-disk.ts';
 import type { ResetPlan } from './node-api.ts';
 import type { NodeEngine } from './node-engine.ts';
-import type { NodeStorage } from './node-options.ts';
+import type { NodeOptions, NodeStorage } from './node-options.ts';
 import { setPhase } from './planned-reset-end.ts';
 import { switchLineage } from './switch-lineage.ts';
 import { verifyDisk } from './verify-disk.ts';
+
+type DiskOwner<Context> = Pick<NodeOptions<Context>, 'storage' | 'stateMachine'>;
 
 /**
  * Phase one of a planned reset, run on each survivor. Checks that the disk is still as the plan
@@ -28,16 +30,16 @@ import { verifyDisk } from './verify-disk.ts';
  */
 export async function prepareReset<Context>(
   engine: NodeEngine<Context>,
-  storage: NodeStorage,
+  options: DiskOwner<Context>,
   plan: ResetPlan,
 ): Promise<void> {
-  const { identity, safetyCopy, dropSafetyCopy } = storage;
+  const { identity, safetyCopy, dropSafetyCopy } = options.storage;
   const disk = identity.current();
   const { planHash, lineage, voters, term, lastLog } = plan;
   if (isCommitted(disk, planHash)) return;
   if (disk.prepared?.planHash !== planHash) {
     checkPreconditions(plan, disk, engine.state);
-    await checkDiskIntact(storage, engine.state);
+    await checkDiskIntact(options, engine.state);
     // A snapshot from a leader of the old lineage would replace the log.
     engine.snapshots.abandonDownload();
     await dropSafetyCopy?.(planHash);
@@ -153,11 +155,12 @@ function checkPreconditions(plan: ResetPlan, disk: Identity, state: RaftState): 
 }
 
 /** Verifies the disk again, because it may have become corrupt since the plan was created. */
-async function checkDiskIntact(
-  storage: NodeStorage,
+async function checkDiskIntact<Context>(
+  { storage, stateMachine }: DiskOwner<Context>,
   { log, durableIndex }: RaftState,
 ): Promise<void> {
-  const corruption = await verifyDisk(storage, { first: log.firstIndex(), last: durableIndex });
+  const entries = { first: log.firstIndex(), last: durableIndex };
+  const corruption = await verifyDisk(storage, entries, stateMachine);
   if (corruption === '') return;
   throw new RaftError('EIO', `this disk is corrupt: ${corruption}; nothing was changed`);
 }

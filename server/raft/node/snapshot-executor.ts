@@ -237,6 +237,7 @@ export class SnapshotExecutor<Context> {
     const client = openCopy({ peer, copyId });
     try {
       await copySnapshot({ client, meta, snapshots, clock, signal });
+      await this.#validateReceived(snapshots, meta, signal);
       if (!aborted()) submit({ type: 'snapshotDownloaded', meta, copyId });
     } catch (error) {
       const broken = snapshots.receivingFailure();
@@ -248,6 +249,25 @@ export class SnapshotExecutor<Context> {
       client.close();
       this.#endActivity('downloading');
     }
+  }
+
+  /** A snapshot that cannot be loaded must not replace this node's snapshot and log. */
+  async #validateReceived(
+    snapshots: SnapshotStorage,
+    meta: SnapshotMeta,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { stateMachine } = this.#deps;
+    if (stateMachine.validateSnapshot === undefined) return;
+    const received = snapshots.received(meta);
+    const read: typeof received.read = async (...range) => {
+      signal.throwIfAborted();
+      return received.read(...range);
+    };
+    await stateMachine.validateSnapshot({ ...received, read }).catch((error: unknown) => {
+      const text = `the content of the downloaded snapshot is invalid: ${messageOf(error)}`;
+      throw new RaftError('EIO', text, { cause: error });
+    });
   }
 
   #endActivity(activity: SnapshotActivity): void {

@@ -1,7 +1,11 @@
 import type { RaftError } from '../../../proto/model/error.ts';
 import type { LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 import type { Configuration } from '../core/membership.ts';
-import type { SnapshotReader, SnapshotWriter } from '../storage/snapshot/snapshot-storage.ts';
+import type {
+  SnapshotFiles,
+  SnapshotReader,
+  SnapshotWriter,
+} from '../storage/snapshot/snapshot-storage.ts';
 
 /** The return value of a callback. The node awaits a promise and ignores any other value. */
 export type CallbackResult = unknown;
@@ -34,6 +38,12 @@ export type StateMachine<Context = unknown> = {
    * throw. Not in braft.
    */
   snapshotBytes?(): number;
+  /**
+   * Rejects if `onSnapshotLoad` could not load these files. The node calls it before a downloaded
+   * snapshot replaces its own, and when it verifies its disk. It runs concurrently with other
+   * callbacks and must not change the state. An error does not fail the node. Not in braft.
+   */
+  validateSnapshot?(snapshot: SnapshotFiles): Promise<void>;
   /** Replaces the state with a snapshot (braft on_snapshot_load). Never called on a leader. */
   onSnapshotLoad?(reader: SnapshotReader): Promise<void>;
   /** This node leads `term` and has applied all entries of older terms (braft on_leader_start). */

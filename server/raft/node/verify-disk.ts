@@ -1,11 +1,14 @@
 import { LogIndex } from '../../../proto/model/ids.ts';
 import { checksumText, crc32c } from '../../../proto/model/crc32c.ts';
-import { asRaftError } from '../../../proto/model/error.ts';
+import { asRaftError, messageOf } from '../../../proto/model/error.ts';
 import type { SnapshotFile, SnapshotReader } from '../storage/snapshot/snapshot-storage.ts';
 import type { NodeStorage } from './node-options.ts';
+import type { StateMachine } from './state-machine.ts';
 
 /** The amount verified between two yields to the event loop. */
 const CHUNK_BYTES = 1_048_576;
+
+type Validator = Pick<StateMachine, 'validateSnapshot'>;
 
 /**
  * Verifies the log entries `first`..`last` and the newest snapshot of a running node, without
@@ -14,11 +17,12 @@ const CHUNK_BYTES = 1_048_576;
 export async function verifyDisk(
   { log, snapshots }: NodeStorage,
   { first, last }: { readonly first: LogIndex; readonly last: LogIndex },
+  stateMachine: Validator,
 ): Promise<string> {
   try {
     await verifyLog(log, first, last);
     const reader = await snapshots?.open();
-    return reader === undefined ? '' : await verifySnapshot(reader);
+    return reader === undefined ? '' : await verifySnapshot(reader, stateMachine);
   } catch (error) {
     return asRaftError(error).message;
   }
@@ -35,13 +39,16 @@ async function verifyLog(log: NodeStorage['log'], first: LogIndex, last: LogInde
   }
 }
 
-async function verifySnapshot(reader: SnapshotReader): Promise<string> {
+async function verifySnapshot(reader: SnapshotReader, stateMachine: Validator): Promise<string> {
   try {
     for (const file of reader.files) {
       const corruption = await verifyFile(reader, file);
       if (corruption !== '') return corruption;
     }
+    await stateMachine.validateSnapshot?.(reader);
     return '';
+  } catch (error) {
+    return `${reader.path}: ${messageOf(error)}`;
   } finally {
     await reader.close();
   }

@@ -6,7 +6,7 @@ import { firstIdentity, readIdentity } from './meta/identity-file.ts';
 import { readLog } from './log/log-recovery.ts';
 import { readRaftMeta } from './meta/raft-meta-file.ts';
 import { rejectJournaledLog } from './legacy-journal.ts';
-import { readSnapshot } from './snapshot/content.ts';
+import { readSnapshot, type ValidateSnapshot } from './snapshot/content.ts';
 
 const UNKNOWN_MEMBER = { group: '', peer: '', clusterId: '', generateIncarnation: () => '' };
 
@@ -16,7 +16,11 @@ const UNKNOWN_MEMBER = { group: '', peer: '', clusterId: '', generateIncarnation
  *
  * @throws RaftError EINVAL if a newer version wrote the directory.
  */
-export async function readDisk(fileSystem: FileSystem, dataPath: string): Promise<DiskContent> {
+export async function readDisk(
+  fileSystem: FileSystem,
+  dataPath: string,
+  validateSnapshot?: ValidateSnapshot,
+): Promise<DiskContent> {
   const problems: string[] = [];
   const unlessCorrupt = async <T>(read: Promise<T>): Promise<T | undefined> => {
     try {
@@ -36,6 +40,7 @@ export async function readDisk(fileSystem: FileSystem, dataPath: string): Promis
   const { meta, corruption: snapshotProblem } = await readSnapshot(
     fileSystem,
     `${dataPath}/snapshot`,
+    validateSnapshot,
   );
   problems.push(logProblem, snapshotProblem);
   const lastTerm = log.termRuns.at(-1)?.term ?? meta?.lastIncluded.term ?? Term(0);

@@ -107,6 +107,7 @@ function auditedSnapshots(snapshots: SnapshotStorage, { tracker }: Owner): Snaps
       tracker.durable.snapshotDurable(meta.lastIncluded);
     },
     receive: (meta, files) => snapshots.receive(meta, files),
+    received: (meta) => snapshots.received(meta),
     receivingFailure: () => snapshots.receivingFailure(),
     commitReceived: async (meta) => {
       await snapshots.commitReceived(meta);

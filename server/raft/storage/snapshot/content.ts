@@ -4,12 +4,12 @@ import {
   snapshotMetaFromMessage,
   snapshotMetaToMessage,
 } from '../../encoding/configuration-payload.ts';
-import { RaftError } from '../../../../proto/model/error.ts';
+import { RaftError, messageOf } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { loadMetaFile, saveMetaFile } from '../meta/meta-file.ts';
 import { snapshotChecksum } from './checksum.ts';
 import { checkFileName } from './file-name.ts';
-import type { SnapshotFile } from './snapshot-storage.ts';
+import type { SnapshotFile, SnapshotFiles } from './snapshot-storage.ts';
 import { corruptFile, storageError } from '../storage-error.ts';
 
 const META_NAME = '__raft_snapshot_meta';
@@ -19,6 +19,9 @@ export function snapshotsAmong(names: readonly string[]): string[] {
   return names.filter((name) => /^snapshot_\d{20}$/.test(name)).sort();
 }
 
+/** Rejects if the content of a snapshot is invalid. See `StateMachine.validateSnapshot`. */
+export type ValidateSnapshot = (snapshot: SnapshotFiles) => Promise<void>;
+
 /**
  * Validates the newest snapshot without modifying it. If a server could not start from it,
  * `corruption` says why. `meta` is undefined if there is no snapshot or its metadata is unreadable.
@@ -26,6 +29,7 @@ export function snapshotsAmong(names: readonly string[]): string[] {
 export async function readSnapshot(
   fileSystem: FileSystem,
   directory: string,
+  validate?: ValidateSnapshot,
 ): Promise<{ readonly meta: SnapshotMeta | undefined; readonly corruption: string }> {
   let meta: SnapshotMeta | undefined;
   try {
@@ -35,12 +39,41 @@ export async function readSnapshot(
     const path = `${directory}/${name}`;
     const content = await loadMeta(fileSystem, path);
     ({ meta } = content);
-    await checkFiles(fileSystem, path, content.files);
+    const files = await checkFiles(fileSystem, path, content.files);
+    await validate?.(snapshotFiles(fileSystem, path, files)).catch((error: unknown) => {
+      throw error instanceof RaftError ? error : corruptFile(path, messageOf(error), error);
+    });
     return { meta, corruption: '' };
   } catch (error) {
     const { message } = storageError(`cannot read the snapshots in ${directory}`, error);
     return { meta, corruption: message };
   }
+}
+
+/** Returns read access to the listed files in the directory `path`. */
+export function snapshotFiles(
+  fileSystem: FileSystem,
+  path: string,
+  files: readonly SnapshotFile[],
+): SnapshotFiles {
+  const read: SnapshotFiles['read'] = async (name, offset, bytesMax, buffer) => {
+    if (!files.some((file) => file.name === name)) {
+      throw new RaftError('EPERM', `${name} is not a file of this snapshot`);
+    }
+    try {
+      const file = await fileSystem.open(`${path}/${name}`, 'read');
+      try {
+        const length = Math.min(Math.max(0, (await file.size()) - offset), bytesMax);
+        const bytes = buffer?.subarray(0, length) ?? new Uint8Array(length);
+        return bytes.subarray(0, await file.read(bytes, offset));
+      } finally {
+        await file.close();
+      }
+    } catch (error) {
+      throw storageError(`cannot read ${path}/${name}`, error);
+    }
+  };
+  return { path, files, read };
 }
 
 /** The contents of a snapshot's metadata file. */

@@ -4,11 +4,12 @@ import type { SnapshotMeta } from '../../core/message.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { snapshotChecksum } from './checksum.ts';
-import { checkFiles, loadMeta, saveMeta, snapshotsAmong } from './content.ts';
+import { checkFiles, loadMeta, saveMeta, snapshotFiles, snapshotsAmong } from './content.ts';
 import { checkFileName } from './file-name.ts';
 import { SnapshotIntake } from './intake.ts';
 import type {
   SnapshotFile,
+  SnapshotFiles,
   SnapshotReader,
   SnapshotReceiver,
   SnapshotStorage,
@@ -78,10 +79,7 @@ export class SnapshotDirectory implements SnapshotStorage {
     let open = true;
     return Promise.resolve({
       meta: saved.meta,
-      path: saved.path,
-      files: saved.files,
-      read: (name, offset, bytesMax, buffer) =>
-        this.#readFile(saved, name, { offset, bytesMax }, buffer),
+      ...snapshotFiles(this.#fileSystem, saved.path, saved.files),
       close: async () => {
         if (open) await this.#release(saved);
         open = false;
@@ -131,11 +129,16 @@ export class SnapshotDirectory implements SnapshotStorage {
     return this.#intake?.failure();
   }
 
-  async commitReceived(meta: SnapshotMeta): Promise<void> {
+  received(meta: SnapshotMeta): SnapshotFiles {
     const path = this.#intakePath(meta);
     const files = this.#intake?.path === path ? this.#intake.sealed() : undefined;
+    if (files === undefined) throw new RaftError('EIO', `${path} was not received completely`);
+    return snapshotFiles(this.#fileSystem, path, files);
+  }
+
+  async commitReceived(meta: SnapshotMeta): Promise<void> {
+    const { path, files } = this.received(meta);
     try {
-      if (files === undefined) throw new RaftError('EIO', `${path} was not received completely`);
       await this.#publish(path, meta, files);
     } catch (error) {
       throw storageError('cannot install a snapshot', error);
@@ -187,31 +190,6 @@ export class SnapshotDirectory implements SnapshotStorage {
   async #release(saved: Saved): Promise<void> {
     saved.references--;
     if (saved.references === 0) await this.#fileSystem.remove(saved.path);
-  }
-
-  async #readFile(
-    saved: Saved,
-    name: string,
-    range: { readonly offset: number; readonly bytesMax: number },
-    buffer: Uint8Array | undefined,
-  ): Promise<Uint8Array> {
-    if (!saved.files.some((file) => file.name === name)) {
-      throw new RaftError('EPERM', `${name} is not a file of this snapshot`);
-    }
-    try {
-      const file = await this.#fileSystem.open(`${saved.path}/${name}`, 'read');
-      try {
-        const left = Math.max(0, (await file.size()) - range.offset);
-        const length = Math.min(left, range.bytesMax);
-        const bytes = buffer?.subarray(0, length) ?? new Uint8Array(length);
-        const count = await file.read(bytes, range.offset);
-        return bytes.subarray(0, count);
-      } finally {
-        await file.close();
-      }
-    } catch (error) {
-      throw storageError(`cannot read ${saved.path}/${name}`, error);
-    }
   }
 }
 

@@ -38,6 +38,9 @@ export type SnapshotReader = {
   close(): Promise<void>;
 };
 
+/** The readable files of a snapshot, which may not be installed yet. */
+export type SnapshotFiles = Pick<SnapshotReader, 'path' | 'files' | 'read'>;
+
 /** Receives a snapshot download. Files from an interrupted download are kept and resumed. */
 export type SnapshotReceiver = {
   /** Returns the bytes received in earlier attempts; the download resumes at this offset. */
@@ -68,6 +71,12 @@ export type SnapshotStorage = {
    * removed.
    */
   receive(meta: SnapshotMeta, files: readonly SnapshotFile[]): Promise<SnapshotReceiver>;
+  /**
+   * Returns the files of the finished download.
+   *
+   * @throws RaftError EIO if `finish` has not succeeded.
+   */
+  received(meta: SnapshotMeta): SnapshotFiles;
   /** The disk error that made the last download fail, if any. */
   receivingFailure(): RaftError | undefined;
   /**

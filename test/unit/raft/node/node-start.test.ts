@@ -131,6 +131,7 @@ function snapshotsOf(snapshot: Disk['snapshot']): SnapshotStorage {
     open: never,
     save: never,
     receive: never,
+    received: never,
     receivingFailure: never,
     commitReceived: never,
     lastIndex: () => LogIndex(0),

@@ -68,6 +68,7 @@ class Disk {
         open: never,
         save: never,
         receive: never,
+        received: never,
         receivingFailure: never,
         commitReceived: () => begin('commitReceived'),
         lastIndex: () => LogIndex(0),

@@ -1,0 +1,74 @@
+import { SessionDigest, TableDigest, combinedHash } from '../state/digest.ts';
+import { KeyedHashing, UNKEYED_HASHING, type Hashing } from '../state/hashing.ts';
+import { KEY_AT, compareKeys, valueAt } from '../state/record.ts';
+import type { Session } from '../state/sessions.ts';
+import type { TurnBudget } from '../turn-budget.ts';
+import { SnapshotFormatError } from './format.ts';
+import { parseSnapshot, type FileChunks, type RecordSink, type SessionSink } from './parse.ts';
+
+/** Words of a record's header and the longest key that the header can describe. */
+const KEY_WORDS_MAX = KEY_AT + 256;
+
+/**
+ * Checks that a file in this server's format can be loaded and matches its state hash. It holds
+ * one block and the session IDs in memory, and builds no state.
+ *
+ * @throws SnapshotFormatError if the file is corrupt or incomplete.
+ */
+export async function validateSnapshot(chunks: FileChunks, budget: TurnBudget): Promise<void> {
+  await parseSnapshot(chunks, budget, (header) => {
+    const { version2 } = header;
+    const hashing = version2 === undefined ? UNKEYED_HASHING : new KeyedHashing(version2.seed);
+    const counters = new RecordValidator(hashing);
+    const requests = new RecordValidator(hashing);
+    const sessions = new SessionValidator();
+    const forwarders = new SessionValidator();
+    const digests = {
+      counters: counters.digest,
+      requests: requests.digest,
+      sessions: sessions.digest,
+      forwarders: forwarders.digest,
+    };
+    return { counters, requests, sessions, forwarders, hash: () => combinedHash(digests, header) };
+  });
+}
+
+/** Requires strictly ascending keys, which rules out duplicates without remembering the keys. */
+class RecordValidator implements RecordSink {
+  readonly digest: TableDigest;
+  readonly #previous = new Int32Array(KEY_WORDS_MAX);
+  #previousPosition = -1;
+
+  constructor(hashing: Hashing) {
+    this.digest = new TableDigest(hashing);
+  }
+
+  get size(): number {
+    return this.digest.size;
+  }
+
+  set(words: Int32Array, at: number): void {
+    const previous = this.#previous;
+    const position = this.digest.hashing.ofKey(words, at) >>> 0;
+    const distance = position - this.#previousPosition;
+    if (distance < 0 || (distance === 0 && compareKeys(previous, 0, words, at) >= 0)) {
+      throw new SnapshotFormatError('a key is duplicated or out of order');
+    }
+    this.#previousPosition = position;
+    const length = valueAt(words, at) - at;
+    for (let offset = 0; offset < length; offset++) previous[offset] = words[at + offset] ?? 0;
+    this.digest.count(words, at, 1);
+  }
+}
+
+class SessionValidator implements SessionSink {
+  readonly digest = new SessionDigest();
+  readonly #ids = new Set<number>();
+
+  restore(session: Session): void {
+    if (this.#ids.has(session.id)) throw new SnapshotFormatError('a session is duplicated');
+    this.#ids.add(session.id);
+    this.digest.countSession(session, 'add');
+    for (const block of session.blocks) this.digest.countResults(session.id, block, 'add');
+  }
+}
