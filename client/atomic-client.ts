@@ -60,6 +60,7 @@ import { Call, type Request } from './pipeline/call.ts';
 import { Dispatcher } from './pipeline/dispatcher.ts';
 import { AddressBook } from './routing/address-book.ts';
 import { LineageGuard } from './routing/lineage-guard.ts';
+import { SeenPositions } from './routing/seen-positions.ts';
 import { ServerFinder } from './routing/server-finder.ts';
 import { UnaryReader } from './routing/unary-reader.ts';
 import { Sequence, type SequenceOptions } from './sequence.ts';
@@ -77,6 +78,8 @@ export type ConnectOptions = {
    * lineage. Default: the lineage of the first server that responds.
    */
   readonly lineage?: string;
+  /** The `position` of another client, as for `advancePosition`. Default: none. */
+  readonly position?: string | undefined;
   /** ID of the cluster that the servers must belong to. Default: that of the first response. */
   readonly clusterId?: string;
   /** TLS settings. Default: plaintext. */
@@ -126,7 +129,7 @@ const DEFAULTS = {
   stallMs: 300,
 };
 
-const CONNECT_OPTIONS = new Set(['servers', 'tls', ...Object.keys(DEFAULTS)]);
+const CONNECT_OPTIONS = new Set(['servers', 'tls', 'position', ...Object.keys(DEFAULTS)]);
 
 const LIMITS = [
   'timeoutMs',
@@ -161,18 +164,20 @@ export class AtomicClient implements AsyncDisposable {
   readonly #members: Dispatcher;
   readonly #pages: UnaryReader;
   readonly #guard: LineageGuard;
+  readonly #positions = new SeenPositions();
   readonly #timeoutMs: number;
   #closing: Promise<void> | undefined;
 
   constructor(options: ConnectOptions) {
-    const { servers, group, lineage, clusterId, tls, ...rest } = settingsOf(options);
+    const { servers, group, lineage, clusterId, position, tls, ...rest } = settingsOf(options);
+    this.advancePosition(position);
     const addresses = addressBookOf(servers, rest.direct);
     const guard = new LineageGuard({
       lineage: percentEncoded(lineage),
       clusterId: percentEncoded(clusterId),
     });
     const pool = poolWith(tls);
-    const shared = { group, guard, pool };
+    const shared = { group, guard, pool, positions: this.#positions };
     const finder = new ServerFinder({
       ...shared,
       addresses,
@@ -207,6 +212,28 @@ export class AtomicClient implements AsyncDisposable {
    */
   get lineage(): string | undefined {
     return this.#guard.seen.lineage || undefined;
+  }
+
+  /**
+   * Highest commit position that this client has seen in its lineage, as text that begins with
+   * `LINEAGE:TERM:INDEX`, or undefined before the first result. Every call carries it, and rejects
+   * with `historyLost` if the group has lost that commit.
+   */
+  get position(): string | undefined {
+    return this.#positions.textFor(this.#guard.seen.lineage);
+  }
+
+  /**
+   * Treats the `position` of another client or process as seen. It has no effect if it is
+   * undefined, empty or lower than this client's, or while the group is in another lineage.
+   *
+   * @throws AtomicError `invalidArgument` if the text is not a position.
+   */
+  advancePosition(position: string | undefined): void {
+    if (position === undefined || position === '') return;
+    checkType('position', position, 'string');
+    if (this.#positions.record(position)) return;
+    throw invalidArgument('position', 'is not valid; pass the position of a client, unchanged');
   }
 
   /**

@@ -138,7 +138,7 @@ export async function startGroup(
     throw error;
   }
   return {
-    ...serve(node, stateMachine, { options, deps }),
+    ...serve(node, stateMachine, { options, deps, problems }),
     problems,
     openSnapshot: () => storage.snapshots.open(),
   };
@@ -148,7 +148,15 @@ export async function startGroup(
 function serve(
   node: Node<Proposal>,
   stateMachine: AtomicStateMachine,
-  { options, deps }: { readonly options: ServerOptions; readonly deps: GroupDependencies },
+  {
+    options,
+    deps,
+    problems,
+  }: {
+    readonly options: ServerOptions;
+    readonly deps: GroupDependencies;
+    readonly problems: Problems;
+  },
 ): Omit<GroupServer, 'openSnapshot' | 'problems'> {
   const { group } = node;
   const { logger } = deps;
@@ -166,6 +174,7 @@ function serve(
     stateMachine,
     clock,
     logger,
+    problems,
     settings,
     fetchSettings: (peer) => hashes.fetchSettings(peer),
     checkTerm: options.checkTerm,

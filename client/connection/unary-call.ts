@@ -1,8 +1,10 @@
 import type { CallOptions, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { AtomicServiceClient } from '../../proto/gen/atomic/v1/atomic.ts';
+import { POSITION_METADATA } from '../../proto/model/commit-position.ts';
 import { failureOfCall, failureOfMismatch } from '../errors/failure.ts';
 import type { LineageGuard } from '../routing/lineage-guard.ts';
 import type { Failure } from '../routing/retry.ts';
+import type { SeenPositions } from '../routing/seen-positions.ts';
 import { callMetadata } from './call-metadata.ts';
 import type { ConnectionPool } from './connection-pool.ts';
 
@@ -20,17 +22,20 @@ export type GroupAccess = {
   readonly group: string;
   readonly pool: ConnectionPool;
   readonly guard: LineageGuard;
+  readonly positions: SeenPositions;
 };
 
 /** Makes one attempt of a call that changes no counter, and checks the server's lineage. */
 export function callOnce<Response>(
-  { group, pool, guard }: GroupAccess,
+  { group, pool, guard, positions }: GroupAccess,
   method: UnaryMethod<Response>,
   options: { readonly address: string; readonly timeoutMs: number; readonly signal?: AbortSignal },
 ): Promise<UnaryResult<Response>> {
   const { address, timeoutMs, signal } = options;
   return new Promise((resolve) => {
     const metadata = callMetadata(group, guard.seen);
+    const seen = positions.textFor(guard.seen.lineage);
+    if (seen !== undefined) metadata.set(POSITION_METADATA, seen);
     const deadline = Date.now() + timeoutMs;
     const call = method(pool.to(address).atomic, metadata, { deadline }, (error, response) => {
       signal?.removeEventListener('abort', cancel);
@@ -41,6 +46,9 @@ export function callOnce<Response>(
       else resolve({ ok: false, failure: failureOfCall(error) });
     });
     const checkOrigin = guard.listen(call, address);
+    call.on('metadata', (headers: Metadata) => {
+      positions.record(headers.get(POSITION_METADATA)[0]?.toString());
+    });
     const cancel = (): void => {
       call.cancel();
     };

@@ -12,6 +12,7 @@ export type AtomicErrorCode =
   | 'busy' // The client's queue, or the group's storage for request IDs, is full.
   | 'sessionExpired' // The exactly-once session of this write no longer exists.
   | 'lineageMismatch' // All servers belong to an unexpected cluster or lineage.
+  | 'historyLost' // The group lacks a commit that this client has seen.
   | 'rejected' // The server rejected the call permanently; a retry will not help.
   | 'closed'; // The client was closed.
 

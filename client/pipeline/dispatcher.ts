@@ -163,7 +163,10 @@ export class Dispatcher {
       if (session === undefined) return;
       const batches = this.#takeBatches(session);
       if (batches.length === 0) return;
-      session.send(batches, now, this.#writeSession.numbering?.lowestPending ?? 0);
+      const { guard, positions } = this.#options;
+      const lowestPending = this.#writeSession.numbering?.lowestPending ?? 0;
+      const position = positions.textFor(guard.seen.lineage);
+      session.send(batches, { now, lowestPending, position });
     }
   };
 

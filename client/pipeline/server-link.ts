@@ -151,6 +151,9 @@ export class ServerLink implements Disposable {
       operationsMax: operationsInFlightMax,
       listener: {
         writable: listener.writable,
+        reached: (position) => {
+          this.#options.positions.record(position);
+        },
         completed: (batch) => {
           this.#silenceMs = SILENCE_MS.first;
           listener.completed(batch);

@@ -26,6 +26,8 @@ export type SessionStream = {
 
 /** Events of a session. Each sent batch is reported once: as completed, failed or ended. */
 export type SessionListener = {
+  /** A response has arrived with this commit position. Its batches are reported next. */
+  reached: (position: string) => void;
   /** All calls of the batch were settled. */
   completed: (batch: Batch) => void;
   /** The server rejected the batch or does not know its outcome. The stream stays open. */
@@ -166,8 +168,15 @@ export class Session {
     return this.#inFlight.values();
   }
 
-  /** Sends the batches in one message. */
-  send(batches: readonly Batch[], now: number, lowestPending: number): void {
+  /** Sends the batches in one message, with the highest commit position that the client has seen. */
+  send(
+    batches: readonly Batch[],
+    {
+      now,
+      lowestPending,
+      position,
+    }: { now: number; lowestPending: number; position: string | undefined },
+  ): void {
     const encoded: OperationBatch[] = [];
     for (const batch of batches) {
       const number = this.#nextNumber;
@@ -178,7 +187,8 @@ export class Session {
       this.#operationsInFlight += batch.operations.length;
       encoded.push(batch.encode({ number, lowestPending, now, acceptsRows: this.#acceptsRows }));
     }
-    if (!this.#stream.write({ batches: encoded })) this.#blocked = true;
+    if (!this.#stream.write({ batches: encoded, position })) this.#blocked = true;
+    this.#sentBytes += position?.length ?? 0;
     for (const batch of encoded) this.#sentBytes += bytesOf(batch);
     if (this.#sentBytes >= STREAM_BYTES) this.retire();
   }
@@ -220,6 +230,7 @@ export class Session {
       return;
     }
     this.#receivedAt = performance.now();
+    if (response.position !== undefined) this.#listener.reached(response.position);
     const wasFull = this.capacity() <= 0;
     for (const result of response.results) this.#settle(result);
     if (this.#state === 'retired' && this.#inFlight.size === 0) this.#stream.end();

@@ -1,4 +1,5 @@
 import { status } from '@grpc/grpc-js';
+import { HISTORY_LOST } from '../../proto/model/commit-position.ts';
 import type { AtomicErrorCode, Outcome } from '../errors/atomic-error.ts';
 
 /** Properties of a failed attempt that determine whether to retry. */
@@ -91,6 +92,7 @@ export function backoffMs(failures: number, random: number): number {
 /** Returns the error code if a retry is unlikely to succeed before the deadline. */
 function rejectionOf(attempt: Attempt, failure: Failure): AtomicErrorCode | undefined {
   if (failure.reason === UPGRADE_PENDING) return 'upgradePending';
+  if (failure.reason === HISTORY_LOST) return 'historyLost';
   if (failure.reason === 'REQUEST_ID_REUSED') return 'requestIdReused';
   // The request table frees space only as IDs expire, and a backoff would delay all other calls.
   if (failure.reason === 'ENOSPC' && attempt.hasRequestId === true) return 'busy';

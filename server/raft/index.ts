@@ -12,6 +12,7 @@ export {
   type MonotonicMs,
   type PeerId,
 } from '../../proto/model/ids.ts';
+export type { CommitPosition } from '../../proto/model/commit-position.ts';
 export { continues, type Origin } from '../../proto/model/lineage-path.ts';
 export type {
   Configuration,

@@ -5,6 +5,7 @@ import {
   parsePeerId,
   systemClock,
   type ApplyIterator,
+  type CommitPosition,
   type FormatStatus,
   type NodeApi,
   type PeerId,
@@ -78,7 +79,16 @@ export function applyData(
 /** An in-memory node that commits tasks at once and also applies them to `followers`. */
 export class FakeAtomicNode implements Pick<
   NodeApi<Proposal>,
-  'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'listPeers' | 'origin' | 'formatStatus'
+  | 'apply'
+  | 'readIndex'
+  | 'leaderId'
+  | 'isLeader'
+  | 'peer'
+  | 'listPeers'
+  | 'origin'
+  | 'formatStatus'
+  | 'commitPosition'
+  | 'lacksPosition'
 > {
   readonly peer = SELF;
   readonly machine: AtomicStateMachine;
@@ -122,6 +132,14 @@ export class FakeAtomicNode implements Pick<
 
   origin(): ReturnType<NodeApi<Proposal>['origin']> {
     return this.currentOrigin;
+  }
+
+  commitPosition(): CommitPosition {
+    return { lineage: this.currentOrigin.lineage, term: 1, index: this.#index };
+  }
+
+  lacksPosition({ lineage, term, index }: CommitPosition): boolean {
+    return lineage === this.currentOrigin.lineage && (term !== 1 || index > this.#index);
   }
 
   formatStatus(): FormatStatus {

@@ -14,7 +14,11 @@ type TestFlags = CounterFlags & {
 };
 
 /** Errors that a retry cannot fix. */
-const PERMANENT: ReadonlySet<AtomicErrorCode> = new Set(['rejected', 'lineageMismatch']);
+const PERMANENT: ReadonlySet<AtomicErrorCode> = new Set([
+  'rejected',
+  'lineageMismatch',
+  'historyLost',
+]);
 /** Pause before retrying a failure that had no effect. */
 const RETRY_PAUSE_MS = 200;
 

@@ -89,8 +89,9 @@ export class RoutedCall {
 export function replyTo<Value>(caller: Call<Value>, attempt: Attempt): Call<Value> {
   return {
     deadline: caller.deadline,
-    succeeded: (value) => {
-      if (attempt.succeeded()) caller.succeeded(value);
+    seen: caller.seen,
+    succeeded: (value, position) => {
+      if (attempt.succeeded()) caller.succeeded(value, position);
     },
     failed: attempt.failed,
   };

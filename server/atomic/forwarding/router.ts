@@ -142,9 +142,9 @@ export class ForwardingRouter implements CounterService {
       bytes: rows.bytes.length,
       caller,
       send: (attempt) => {
-        const { deadline, succeeded, failed } = replyTo(caller, attempt);
+        const { deadline, seen, succeeded, failed } = replyTo(caller, attempt);
         const batch = { rows, transaction, writeId, requestId, forwarderId: attempt.forwarderId };
-        attempt.service.write({ deadline, succeeded, failed, batch });
+        attempt.service.write({ deadline, seen, succeeded, failed, batch });
       },
     });
   }
@@ -157,8 +157,8 @@ export class ForwardingRouter implements CounterService {
       bytes: rows.bytes.length,
       caller,
       send: (attempt) => {
-        const { deadline, succeeded, failed } = replyTo(caller, attempt);
-        attempt.service.read({ deadline, succeeded, failed, rows, consistency });
+        const { deadline, seen, succeeded, failed } = replyTo(caller, attempt);
+        attempt.service.read({ deadline, seen, succeeded, failed, rows, consistency });
       },
     });
   }

@@ -9,6 +9,7 @@ import type {
   ExchangeRequest,
   GetRequest,
 } from '../../../proto/gen/example/atomic.ts';
+import type { CommitPosition } from '../../raft/index.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
 import { invalid, type Failure } from './failure.ts';
 import type { ServedGroups } from './groups.ts';
@@ -60,17 +61,18 @@ function handlerOf<Request extends object>(
         reply.failed(invalid(`${requiredFields}: required`));
         return;
       }
-      const succeeded = (columns: ResultColumns): void => {
+      const succeeded = (columns: ResultColumns, position?: CommitPosition): void => {
         const result = resultAt(columns, 0);
         const failure = failureOfResult(result);
         if (failure !== undefined) reply.failed(failure);
-        else reply.succeeded(responseOf(operation, result.status === DONE, result.value));
+        else reply.succeeded(responseOf(operation, result.status === DONE, result.value), position);
       };
       const failed = (failure: Failure): void => {
         if (isRedirect(failure)) reply.succeeded(redirectTo(failure.leader));
         else reply.failed(failure);
       };
       const rows = encodeRows([operation]);
+      const { seen } = reply;
       const deadline = deadlineOf(call, core);
       if (operation.type === 'get') {
         core.read({
@@ -78,11 +80,12 @@ function handlerOf<Request extends object>(
           consistency: 'linearizable',
           leaderOnly: true,
           deadline,
+          seen,
           succeeded,
           failed,
         });
       } else {
-        core.write({ batch: { rows }, deadline, succeeded, failed });
+        core.write({ batch: { rows }, deadline, seen, succeeded, failed });
       }
     });
   };

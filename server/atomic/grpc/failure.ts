@@ -19,6 +19,7 @@ export type Failure = {
     | 'FORWARDER_EXPIRED'
     | 'REQUEST_ID_REUSED'
     | 'UPGRADE_PENDING'
+    | 'HISTORY_LOST'
     | 'INTERNAL';
   readonly message: string;
   /** Peer ID of the leader, if it is known and is not this node. */
@@ -34,6 +35,10 @@ export function notProposed(failure: Omit<Failure, 'outcome'>): Failure {
 export function invalid(message: string): Failure {
   return notProposed({ status: status.INVALID_ARGUMENT, reason: 'EINVAL', message });
 }
+
+export const INVALID_POSITION: Failure = invalid(
+  'position: the text is not a commit position; send one from a response, unchanged',
+);
 
 /** Returns the failure of a request that exceeded a server limit; a later retry may succeed. */
 export function exhausted(reason: 'EBUSY' | 'ENOSPC', message: string): Failure {

@@ -1,8 +1,14 @@
 import { status, type Metadata, type StatusObject } from '@grpc/grpc-js';
+import {
+  POSITION_METADATA,
+  parsePosition,
+  positionText,
+  type CommitPosition,
+} from '../../../proto/model/commit-position.ts';
 import type { Respond, UnaryCall } from './call.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
-import { grpcErrorOf, notProposed, type Failure } from './failure.ts';
+import { INVALID_POSITION, grpcErrorOf, notProposed, type Failure } from './failure.ts';
 import type { CallMetadata } from './origin.ts';
 
 /** Metadata key that selects the group of a call. */
@@ -47,9 +53,9 @@ export class ServedGroups {
       return;
     }
     const { origin } = group.core;
-    const succeeded = (response: Response): void => {
+    const succeeded = (response: Response, position?: CommitPosition): void => {
       // Headers that are sent earlier would cost a packet and prevent gRPC clients from retrying.
-      call.sendMetadata(origin.current());
+      call.sendMetadata(withPosition(origin.current(), position));
       done(null, response);
     };
     const failed = (failure: Failure): void => {
@@ -57,8 +63,12 @@ export class ServedGroups {
     };
     const isNumbered = 'writeId' in call.request && call.request.writeId !== undefined;
     const closesSession = 'sessionId' in call.request;
-    const rejection = origin.checkCaller(call.metadata, isNumbered || closesSession);
-    if (rejection === undefined) handler(group, { succeeded, failed });
+    const [sent = ''] = call.metadata.get(POSITION_METADATA);
+    const seen = parsePosition(String(sent));
+    const rejection =
+      origin.checkCaller(call.metadata, isNumbered || closesSession) ??
+      (sent !== '' && seen === undefined ? INVALID_POSITION : undefined);
+    if (rejection === undefined) handler(group, { seen, succeeded, failed });
     else failed(rejection);
   }
 
@@ -92,6 +102,13 @@ export class ServedGroups {
     const message = `there is no group ${String(named)} on this server; it has ${known}`;
     return grpcErrorOf(notProposed({ status: status.NOT_FOUND, reason: 'ENOENT', message }));
   }
+}
+
+function withPosition(origin: Metadata, position: CommitPosition | undefined): Metadata {
+  if (position === undefined) return origin;
+  const metadata = origin.clone();
+  metadata.set(POSITION_METADATA, positionText(position));
+  return metadata;
 }
 
 /** An error has no response headers, so its trailers carry the origin. */

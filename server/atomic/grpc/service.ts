@@ -2,6 +2,7 @@ import type { Operation } from '../../../proto/counters/operation.ts';
 import { resultAt, type ResultColumns } from '../../../proto/counters/results.ts';
 import { encodeRows } from '../../../proto/counters/row-writer.ts';
 import type * as api from '../../../proto/gen/atomic/v1/atomic.ts';
+import type { CommitPosition } from '../../raft/index.ts';
 import type { Call, CounterService } from '../service/counter-service.ts';
 import { ArgumentError, consistencyOf, listQueryOf, requestIdOf, writeIdOf } from './arguments.ts';
 import { deadlineOf, type Respond, type UnaryCall } from './call.ts';
@@ -60,9 +61,14 @@ function handlerOf<Request extends object, Response>(
   method: Method<Request, Response>,
 ) {
   return (call: UnaryCall<Request>, done: Respond<Response>): void => {
-    groups.serve(call, done, ({ core, service }, { succeeded, failed }) => {
+    groups.serve(call, done, ({ core, service }, { seen, succeeded, failed }) => {
       try {
-        method(call.request, service, { deadline: deadlineOf(call, core), succeeded, failed });
+        method(call.request, service, {
+          deadline: deadlineOf(call, core),
+          seen,
+          succeeded,
+          failed,
+        });
       } catch (error) {
         if (!(error instanceof ArgumentError)) throw error;
         failed(invalid(error.message));
@@ -76,23 +82,23 @@ function single<Request extends OperationRequest, Response>(
   mapping: Mapping<Request, Response>,
 ): Method<Request, Response> {
   return (request, service, call) => {
-    const { deadline, failed } = call;
+    const { deadline, seen, failed } = call;
     const operation = operationOf(mapping, request);
     const rows = encodeRows([operation]);
-    const succeeded = (columns: ResultColumns): void => {
+    const succeeded = (columns: ResultColumns, position?: CommitPosition): void => {
       const result = resultAt(columns, 0);
       const failure = failureOfResult(result);
-      if (failure === undefined) call.succeeded(mapping.responseOf(result));
+      if (failure === undefined) call.succeeded(mapping.responseOf(result), position);
       else failed(failure);
     };
     if (operation.type === 'get') {
       const consistency = consistencyOf(request.consistency);
-      service.read({ rows, consistency, deadline, succeeded, failed });
+      service.read({ rows, consistency, deadline, seen, succeeded, failed });
       return;
     }
     const requestId = requestIdOf(request.requestId);
     const writeId = writeIdOf(request.writeId, rows.count);
-    service.write({ batch: { rows, requestId, writeId }, deadline, succeeded, failed });
+    service.write({ batch: { rows, requestId, writeId }, deadline, seen, succeeded, failed });
   };
 }
 
@@ -101,19 +107,25 @@ function transaction(
   service: CounterService,
   call: Call<api.TransactionResponse>,
 ): void {
-  const { deadline, failed } = call;
+  const { deadline, seen, failed } = call;
   const operations = operationsOf(request);
   const requestId = requestIdOf(request.requestId);
   const rows = encodeRows(operations);
-  const succeeded = (columns: ResultColumns): void => {
+  const succeeded = (columns: ResultColumns, position?: CommitPosition): void => {
     const failure = firstFailureOf(operations, columns);
-    if (failure === undefined) call.succeeded(transactionResponseOf(operations, columns));
+    if (failure === undefined) call.succeeded(transactionResponseOf(operations, columns), position);
     else failed(failure);
   };
   if (requestId === undefined && operations.every(({ type }) => type === 'get')) {
-    service.read({ rows, consistency: 'linearizable', deadline, succeeded, failed });
+    service.read({ rows, consistency: 'linearizable', deadline, seen, succeeded, failed });
   } else {
-    service.write({ batch: { rows, transaction: true, requestId }, deadline, succeeded, failed });
+    service.write({
+      batch: { rows, transaction: true, requestId },
+      deadline,
+      seen,
+      succeeded,
+      failed,
+    });
   }
 }
 
@@ -136,13 +148,14 @@ function list(
   service.list({
     ...call,
     ...listQueryOf(request),
-    succeeded: ({ counters, nextPosition }) => {
-      call.succeeded({
+    succeeded: ({ counters, nextPosition }, position) => {
+      const response = {
         counters: counters.map(({ name, value, ttlMs }) => {
           return { name, value, ttl: durationOf(ttlMs) };
         }),
         nextPageToken: nextPosition?.toString() ?? '',
-      });
+      };
+      call.succeeded(response, position);
     },
   });
 }
@@ -154,8 +167,8 @@ function registerSession(
 ): void {
   service.registerSession({
     ...call,
-    succeeded: (sessionId) => {
-      call.succeeded({ sessionId });
+    succeeded: (sessionId, position) => {
+      call.succeeded({ sessionId }, position);
     },
   });
 }
@@ -168,8 +181,8 @@ function closeSession(
   service.closeSession({
     ...call,
     sessionId,
-    succeeded: () => {
-      call.succeeded({});
+    succeeded: (_nothing, position) => {
+      call.succeeded({}, position);
     },
   });
 }

@@ -7,12 +7,25 @@ import type {
   SessionResponse,
 } from '../../../proto/gen/atomic/v1/atomic.ts';
 import type { ResultColumns } from '../../../proto/counters/results.ts';
+import {
+  laterPosition,
+  parsePosition,
+  positionText,
+  type CommitPosition,
+} from '../../../proto/model/commit-position.ts';
 import type { CounterService } from '../service/counter-service.ts';
 import type { AtomicServiceCore } from '../service/service-core.ts';
 import { consistencyOf } from './arguments.ts';
 import { bytesOf, failureOfColumnResults, parseBatch, usesColumns } from './batch.ts';
 import type { ServedGroup } from './groups.ts';
-import { STOPPING, detailOf, grpcErrorOf, invalid, type Failure } from './failure.ts';
+import {
+  INVALID_POSITION,
+  STOPPING,
+  detailOf,
+  grpcErrorOf,
+  invalid,
+  type Failure,
+} from './failure.ts';
 import { LINEAGE_CHANGED } from './origin.ts';
 import { MESSAGE_BATCHES_MAX } from './definition.ts';
 
@@ -47,6 +60,8 @@ export class SessionStream {
   readonly #core: AtomicServiceCore;
   readonly #service: CounterService;
   #results: BatchResult[] = [];
+  /** The highest position of `#results`. */
+  #position: CommitPosition | undefined;
   #waiting = 0;
   /** Operations rejected as busy since the stream last waited for capacity. */
   #rejected = 0;
@@ -63,7 +78,7 @@ export class SessionStream {
     this.#core = core;
     this.#service = service;
     const origin = core.origin.current();
-    call.on('data', ({ batches }: SessionRequest) => {
+    call.on('data', ({ batches, position = '' }: SessionRequest) => {
       if (this.#closed) return;
       if (batches.length > MESSAGE_BATCHES_MAX) {
         this.#rejectOversized();
@@ -73,8 +88,10 @@ export class SessionStream {
       // entries.
       if (core.origin.current() !== origin) this.#closeReason ??= LINEAGE_CHANGED;
       const bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
-      const rejection = this.#closeReason ?? core.checkMessage(bytes);
-      for (const batch of batches) this.#handleBatch(batch, rejection);
+      const seen = parsePosition(position);
+      const malformed = position !== '' && seen === undefined ? INVALID_POSITION : undefined;
+      const rejection = this.#closeReason ?? core.checkMessage(bytes) ?? malformed;
+      for (const batch of batches) this.#handleBatch(batch, seen, rejection);
     });
     call.on('end', () => {
       this.#ended = true;
@@ -106,7 +123,11 @@ export class SessionStream {
     this.#call.emit('error', grpcErrorOf({ ...invalid(text), outcome }));
   }
 
-  #handleBatch(batch: OperationBatch, rejection: Failure | undefined): void {
+  #handleBatch(
+    batch: OperationBatch,
+    seen: CommitPosition | undefined,
+    rejection: Failure | undefined,
+  ): void {
     this.#waiting++;
     const { number } = batch;
     const parsed = rejection ?? parseBatch(batch);
@@ -116,7 +137,8 @@ export class SessionStream {
     }
     const { rows } = parsed;
     const deadline = this.#core.deadlineAfter(batch.timeoutMs);
-    const succeeded = (results: ResultColumns): void => {
+    const succeeded = (results: ResultColumns, position?: CommitPosition): void => {
+      this.#position = laterPosition(this.#position, position);
       this.#succeed(batch, results);
     };
     const failed = (failure: Failure): void => {
@@ -125,9 +147,9 @@ export class SessionStream {
     };
     if (parsed.isRead) {
       const consistency = consistencyOf(batch.consistency);
-      this.#service.read({ rows, consistency, deadline, succeeded, failed });
+      this.#service.read({ rows, consistency, deadline, seen, succeeded, failed });
     } else {
-      this.#service.write({ batch: parsed, deadline, succeeded, failed });
+      this.#service.write({ batch: parsed, deadline, seen, succeeded, failed });
     }
   }
 
@@ -182,9 +204,11 @@ export class SessionStream {
 
   #send(): void {
     const results = this.#results;
+    const position = this.#position && positionText(this.#position);
     this.#results = [];
+    this.#position = undefined;
     if (this.#closed) return;
-    if (!this.#call.write({ results })) this.#pause('drain');
+    if (!this.#call.write({ results, position })) this.#pause('drain');
     this.#endWhenDone();
   }
 

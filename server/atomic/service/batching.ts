@@ -4,6 +4,7 @@ import type { DeadlineSweep } from './deadlines.ts';
 import type { Expiry } from './expiry.ts';
 import type { GroupClock } from './group-clock.ts';
 import type { OperationCounts } from './operation-counts.ts';
+import type { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
 import type { AtomicStateMachine } from '../state-machine.ts';
 
@@ -17,6 +18,7 @@ export type BatcherDependencies = {
   readonly groupClock: GroupClock;
   readonly expiry: Expiry;
   readonly counts: OperationCounts;
+  readonly positions: PositionCheck;
   readonly leader: () => string | undefined;
   readonly onLatency?: (durationMs: number, operations: number) => void;
 };

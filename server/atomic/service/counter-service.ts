@@ -1,6 +1,6 @@
 import type { ResultColumns } from '../../../proto/counters/results.ts';
 import type { Rows } from '../../../proto/counters/rows.ts';
-import type { ReadConsistency } from '../../raft/index.ts';
+import type { CommitPosition, ReadConsistency } from '../../raft/index.ts';
 import type { Failure } from '../grpc/failure.ts';
 import type { WriteBatch } from '../state/write-batch.ts';
 
@@ -8,7 +8,10 @@ import type { WriteBatch } from '../state/write-batch.ts';
 export type Call<Value> = {
   /** Milliseconds on the service's clock. */
   readonly deadline: number;
-  readonly succeeded: (value: Value) => void;
+  /** The highest position that the caller has seen. The call fails if the group lacks it. */
+  readonly seen?: CommitPosition | undefined;
+  /** `position` is at or after every entry that `value` reflects. */
+  readonly succeeded: (value: Value, position?: CommitPosition) => void;
   readonly failed: (failure: Failure) => void;
 };
 

@@ -1,14 +1,19 @@
 import type { ReadConsistency, Term } from '../../raft/index.ts';
 import type { BatcherDependencies } from './batching.ts';
-import type { ListCall, ReadCall } from './counter-service.ts';
+import type { Call, ListCall, ReadCall } from './counter-service.ts';
 import type { Waiting } from './deadlines.ts';
 import { DEADLINE_PASSED, failureOfRead, notLeader, type Failure } from '../grpc/failure.ts';
 
 /** The group cannot write, so its time stands still and no key expires. */
 const CANNOT_STAMP: ReadonlySet<Failure['reason']> = new Set(['EREADONLY', 'ENOSPC']);
 
+/** A call that reads nothing. It succeeds if the confirmed state contains `seen`. */
+type PositionQuery = Call<void>;
+
+type ReadRequest = ReadCall | ListCall | PositionQuery;
+
 /** Returns the number of operations that a request counts as. */
-export function operationsOf(request: ReadCall | ListCall): number {
+function operationsOf(request: ReadRequest): number {
   return 'rows' in request ? request.rows.count : 1;
 }
 
@@ -28,7 +33,7 @@ export class ReadBatcher {
   }
 
   /** Queues an admitted request. */
-  add(request: ReadCall | ListCall, consistency: ReadConsistency): void {
+  add(request: ReadRequest, consistency: ReadConsistency): void {
     if (this.#turn[consistency].length === 0) {
       this.#deps.clock.afterPendingInput(() => {
         void this.#confirm(consistency);
@@ -65,14 +70,26 @@ export class ReadBatcher {
 
   /** Responds to a confirmed read, unless one of its keys should have expired by `nowMs`. */
   #serve(read: PendingRead, nowMs: number): 'served' | 'due' {
-    const { stateMachine, counts, leader } = this.#deps;
-    const { state, leaderTerm } = stateMachine;
     const { request } = read;
-    if (!('rows' in request)) {
+    const lost = this.#deps.positions.checkConfirmed(request.seen);
+    if (lost !== undefined) {
+      this.#deps.counts.recordRejection(lost);
+      read.fail(lost);
+    } else if ('rows' in request) {
+      return this.#serveRows(read, request, nowMs);
+    } else if ('prefix' in request) {
       if (this.#lists.size === 0) this.#deps.clock.afterPendingInput(this.#serveList);
       this.#lists.set(read, request);
-      return 'served';
+    } else {
+      read.finish();
+      request.succeeded();
     }
+    return 'served';
+  }
+
+  #serveRows(read: PendingRead, request: ReadCall, nowMs: number): 'served' | 'due' {
+    const { node, stateMachine, counts, leader } = this.#deps;
+    const { state, leaderTerm } = stateMachine;
     const { results, hasTtl, isDue } = state.read(request.rows, nowMs);
     if (hasTtl && leaderTerm === undefined) {
       // Only the leader knows the current group time.
@@ -82,7 +99,7 @@ export class ReadBatcher {
     if (isDue) return 'due';
     read.finish();
     counts.recordReads(request.rows.count);
-    request.succeeded(results);
+    request.succeeded(results, node.commitPosition());
     return 'served';
   }
 
@@ -95,7 +112,8 @@ export class ReadBatcher {
       this.#lists.delete(read);
       if (read.isFinished) continue;
       read.finish();
-      request.succeeded(this.#deps.stateMachine.state.list(request));
+      const { node, stateMachine } = this.#deps;
+      request.succeeded(stateMachine.state.list(request), node.commitPosition());
       break;
     }
     if (this.#lists.size > 0) this.#deps.clock.afterPendingInput(this.#serveList);
@@ -117,14 +135,11 @@ export class ReadBatcher {
 
 /** An in-flight read request. */
 class PendingRead implements Waiting {
-  readonly request: ReadCall | ListCall;
+  readonly request: ReadRequest;
   readonly #deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>;
   #isFinished = false;
 
-  constructor(
-    request: ReadCall | ListCall,
-    deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>,
-  ) {
+  constructor(request: ReadRequest, deps: Pick<BatcherDependencies, 'admission' | 'deadlines'>) {
     this.request = request;
     this.#deps = deps;
     deps.deadlines.add(this);

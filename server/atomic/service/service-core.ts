@@ -1,5 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { silentLogger, type Clock, type Logger, type PeerId } from '../../raft/index.ts';
+import {
+  silentLogger,
+  type Clock,
+  type CommitPosition,
+  type Logger,
+  type PeerId,
+  type Problems,
+} from '../../raft/index.ts';
 import {
   encodeCloseSession,
   encodeRegisterForwarder,
@@ -26,6 +33,7 @@ import {
 } from '../grpc/failure.ts';
 import { GroupClock } from './group-clock.ts';
 import { OperationCounts } from './operation-counts.ts';
+import { PositionCheck } from './position-check.ts';
 import type { ServiceNode } from './service-node.ts';
 import { OriginMetadata } from '../grpc/origin.ts';
 import { ReadBatcher } from './reads.ts';
@@ -50,6 +58,8 @@ export type AtomicServiceOptions = {
   /** 8 bytes that seed the group's key hash if this member activates it. Default: random. */
   readonly hashSeed?: Uint8Array;
   readonly logger?: Logger;
+  /** Receives ClientAhead. */
+  readonly problems?: Problems;
   /** Called with the time from proposing an entry of writes to applying it. */
   readonly onWriteLatency?: (durationMs: number, operations: number) => void;
   /** Called with the time that confirming a batch of reads took. */
@@ -91,7 +101,7 @@ export class AtomicServiceCore implements CounterService {
   #stopped = false;
 
   constructor(options: AtomicServiceOptions) {
-    const { node, stateMachine, clock } = options;
+    const { node, stateMachine, clock, problems, logger = silentLogger } = options;
     this.#options = options;
     this.origin = new OriginMetadata(() => node.origin());
     const limits = { ...DEFAULT_SERVICE_LIMITS, ...options.limits };
@@ -115,6 +125,7 @@ export class AtomicServiceCore implements CounterService {
       clock,
       admission: this.#admission,
       deadlines: this.#deadlines,
+      positions: new PositionCheck({ node, clock, logger, problems }),
       leader: () => this.leader(),
     };
     this.#writes = new WriteBatcher({
@@ -163,6 +174,14 @@ export class AtomicServiceCore implements CounterService {
    * synchronously.
    */
   write(call: WriteCall): void {
+    if (this.#lacksSeen(call))
+      this.#confirmSeen(call, () => {
+        this.#write(call);
+      });
+    else this.#write(call);
+  }
+
+  #write(call: WriteCall): void {
     const { batch } = call;
     const columns = this.#isActive() ? undefined : columnsOf(batch);
     const rejection =
@@ -208,13 +227,13 @@ export class AtomicServiceCore implements CounterService {
 
   /** Format version 1 cannot close a session: the call succeeds, and the table evicts it later. */
   closeSession(call: Call<void> & { readonly sessionId: number }): void {
-    const { sessionId, deadline, failed } = call;
-    const succeeded = (): void => {
-      call.succeeded();
+    const { sessionId, deadline, seen, failed } = call;
+    const succeeded = (_index?: number, position?: CommitPosition): void => {
+      call.succeeded(undefined, position);
     };
     if (!isUnsigned(sessionId)) failed(invalid('session_id: use the ID from RegisterSession'));
     else if (!this.#isActive()) succeeded();
-    else this.#propose({ deadline, succeeded, failed }, encodeCloseSession(sessionId));
+    else this.#propose({ deadline, seen, succeeded, failed }, encodeCloseSession(sessionId));
   }
 
   /** Opens a session for the writes that a member forwards, and returns its ID. */
@@ -255,8 +274,31 @@ export class AtomicServiceCore implements CounterService {
     this.#cancelPoll = this.clock.after(Math.min(delayMs, this.#expiry.poll()), this.#poll);
   };
 
+  #lacksSeen({ seen }: Call<never>): boolean {
+    return seen !== undefined && this.#options.node.lacksPosition(seen);
+  }
+
+  /**
+   * Runs `proceed` if the group has the caller's position, and otherwise fails the call. A deposed
+   * leader also lacks positions, so a quorum must first confirm this one.
+   */
+  #confirmSeen(call: Call<never>, proceed: () => void): void {
+    const { deadline, seen, failed } = call;
+    const rejection = this.#checkLeader(deadline) ?? this.#admission.admit(1);
+    if (rejection !== undefined) this.#reject(call, rejection);
+    else this.#reads.add({ deadline, seen, succeeded: proceed, failed }, 'linearizable');
+  }
+
   /** Proposes an entry of its own for a call, whose result is the entry's index. */
   #propose(call: Call<number>, data: Uint8Array): void {
+    if (this.#lacksSeen(call))
+      this.#confirmSeen(call, () => {
+        this.#proposeNow(call, data);
+      });
+    else this.#proposeNow(call, data);
+  }
+
+  #proposeNow(call: Call<number>, data: Uint8Array): void {
     const { node, stateMachine, checkTerm = true } = this.#options;
     const rejection = this.#checkLeader(call.deadline) ?? this.#admission.admit(1);
     if (rejection !== undefined) {
@@ -273,7 +315,7 @@ export class AtomicServiceCore implements CounterService {
       this.#deadlines.remove(waiting);
       this.#admission.release(1);
       if (hasExpired) return;
-      if (typeof result === 'number') call.succeeded(result);
+      if (typeof result === 'number') call.succeeded(result, node.commitPosition());
       else call.failed(result);
     };
     this.#deadlines.add(waiting);

@@ -4,5 +4,13 @@ import type { Proposal } from '../proposal.ts';
 /** The part of a Raft node that the service uses. */
 export type ServiceNode = Pick<
   NodeApi<Proposal>,
-  'apply' | 'readIndex' | 'leaderId' | 'isLeader' | 'peer' | 'origin' | 'formatStatus'
+  | 'apply'
+  | 'readIndex'
+  | 'leaderId'
+  | 'isLeader'
+  | 'peer'
+  | 'origin'
+  | 'formatStatus'
+  | 'commitPosition'
+  | 'lacksPosition'
 >;

@@ -8,6 +8,7 @@ import {
   type ResultColumns,
 } from '../../../proto/counters/results.ts';
 import { GET } from '../../../proto/counters/rows.ts';
+import type { CommitPosition } from '../../raft/index.ts';
 import { Results } from '../state/results.ts';
 import { encodeBatch, encodeWrites, type WriteColumns } from '../state/command.ts';
 import type { WriteBatch } from '../state/write-batch.ts';
@@ -142,7 +143,8 @@ export class WriteBatcher {
   }
 
   #distribute(writes: readonly PendingWrite[], results: Results): void {
-    const { counts, expiry } = this.#deps;
+    const { counts, expiry, node } = this.#deps;
+    const position = node.commitPosition();
     let at = 0;
     for (const write of writes) {
       const columns = results.columns(at, write.operations);
@@ -150,7 +152,7 @@ export class WriteBatcher {
       counts.recordWrites(write.batch.rows, statuses);
       if (statuses[0] === TABLE_FULL || statuses.includes(MEMORY_FULL)) expiry.hurry();
       const failure = BATCH_FAILURES.get(statuses[0]);
-      if (failure === undefined) write.succeed(columns);
+      if (failure === undefined) write.succeed(columns, position);
       else write.fail(failure);
       at += write.operations;
     }
@@ -196,9 +198,9 @@ class PendingWrite implements Waiting {
     this.#request.failed(WRITE_TIMED_OUT);
   };
 
-  succeed(results: ResultColumns): void {
+  succeed(results: ResultColumns, position: CommitPosition | undefined): void {
     this.#finish();
-    if (!this.#notified) this.#request.succeeded(results);
+    if (!this.#notified) this.#request.succeeded(results, position);
   }
 
   fail(failure: Failure): void {

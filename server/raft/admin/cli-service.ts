@@ -48,7 +48,10 @@ export type CliServiceOptions = {
  * A node without `apply`. The admin service proposes no commands, so the context type is
  * irrelevant.
  */
-export type AdministeredNode = Omit<NodeApi<unknown>, 'apply' | 'formatStatus'>;
+export type AdministeredNode = Omit<
+  NodeApi<unknown>,
+  'apply' | 'formatStatus' | 'commitPosition' | 'lacksPosition'
+>;
 
 /** Creates the handlers of raft.v1.CliService, modelled on braft's cli_service.cpp. */
 export function cliService(options: CliServiceOptions) {

@@ -1,3 +1,4 @@
+import type { CommitPosition } from '../../../proto/model/commit-position.ts';
 import type { ReadConsistency } from '../core/event.ts';
 import type {
   Incarnation,
@@ -136,6 +137,17 @@ export type NodeApi<Context> = {
    * lineage that replaced it, and its incarnation in `superseded`.
    */
   origin(): Origin & { readonly incarnation: string; readonly superseded?: string };
+  /**
+   * Returns the last entry that this node knows to be committed. Undefined without a lineage, and
+   * while a planned reset can still be rolled back.
+   */
+  commitPosition(): CommitPosition | undefined;
+  /**
+   * Whether `position` belongs to this node's lineage but is not among the entries that it knows to
+   * be committed. After `readIndex`, that means that the group has lost the entry. False if the
+   * entry is too old to tell.
+   */
+  lacksPosition(position: CommitPosition): boolean;
   enterReadonlyMode(): Promise<void>;
   leaveReadonlyMode(): Promise<void>;
   readonly(): boolean;

@@ -1,4 +1,5 @@
 import { isUint8Array } from 'node:util/types';
+import type { CommitPosition } from '../../../proto/model/commit-position.ts';
 import { formatStatus, type FormatStatus } from '../core/format-version.ts';
 import { isLeaseValid, isReadonly } from '../core/observe.ts';
 import { LogIndex, Term, type LogId, type PeerId } from '../../../proto/model/ids.ts';
@@ -9,6 +10,7 @@ import { toPeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
 import type { Receiver } from '../transport/transport.ts';
 import { bootstrap } from './bootstrap.ts';
+import { commitPositionOf, lacksPosition } from './commit-position.ts';
 import type { ChangeGuard, MembershipResult, NodeApi, ResetPlan } from './node-api.ts';
 import { NodeEngine } from './node-engine.ts';
 import type { NodeOptions, Task } from './node-options.ts';
@@ -304,6 +306,17 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const { clusterId, lineage = '', supersededBy, incarnation } = identity;
     if (supersededBy === undefined) return { clusterId, lineage, incarnation };
     return { clusterId, lineage: supersededBy, incarnation: '', superseded: incarnation };
+  }
+
+  commitPosition(): CommitPosition | undefined {
+    const state = this.#engine?.state;
+    return state && commitPositionOf(state, this.#optionsOf().storage.identity.current());
+  }
+
+  lacksPosition(position: CommitPosition): boolean {
+    const state = this.#engine?.state;
+    if (state === undefined) return true;
+    return lacksPosition(state, this.#optionsOf().storage.identity.current(), position);
   }
 
   enterReadonlyMode(): Promise<void> {

@@ -91,7 +91,8 @@ function forward<Value>(
     }
     invoke(target.local, {
       deadline: target.clock.now() + timeoutMs,
-      succeeded: (value) => respond(() => call.succeeded(value)),
+      seen: call.seen,
+      succeeded: (value, position) => respond(() => call.succeeded(value, position)),
       failed,
     });
   };

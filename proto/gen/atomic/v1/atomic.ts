@@ -58,6 +58,13 @@ export const protobufFileName = "atomic/v1/atomic.proto";
  * `atomic-superseded` in place of `atomic-incarnation`. If a client sends the lineage and cluster id
  * that it last saw, a server of an older lineage rejects the call without executing it. The same
  * metadata holds `atomic-api-version: 2`; servers without it support only the columns of a batch.
+ *
+ * Commit positions. The headers of a successful unary call hold `atomic-position`: a committed log
+ * entry, at or after all that the response reflects, as text that begins with LINEAGE:TERM:INDEX. A
+ * client may send the one with the highest index that it has seen in the lineage, unchanged and
+ * under the same key. If the group lacks that entry, it has lost acknowledged writes, and the call
+ * fails with DATA_LOSS without being executed. A position of another lineage is ignored. On a
+ * Session stream, the messages carry the positions.
  */
 
 /** How fresh a read must be. */
@@ -328,6 +335,8 @@ export interface CloseSessionResponse {
 
 export interface SessionRequest {
   batches: OperationBatch[];
+  /** The highest commit position that the client has seen. It applies to these batches. */
+  position?: string | undefined;
 }
 
 /**
@@ -370,6 +379,8 @@ export interface OperationBatch {
 
 export interface SessionResponse {
   results: BatchResult[];
+  /** A commit position at or after all successful results. */
+  position?: string | undefined;
 }
 
 export interface BatchResult {
@@ -402,7 +413,10 @@ export interface OutcomeDetail {
   /** The gRPC status code that a unary call would have returned. */
   status: number;
   message: string;
-  /** The name of the Raft error, as in braft (EPERM, EBUSY, ...), or SESSION_EXPIRED. */
+  /**
+   * The name of the Raft error, as in braft (EPERM, EBUSY, ...), or a reason of the service,
+   * such as SESSION_EXPIRED or HISTORY_LOST.
+   */
   reason: string;
   /**
    * The peer ID of the leader, if it is known and is not the responding server. Its form is
@@ -2643,13 +2657,16 @@ export const CloseSessionResponse: MessageFns<CloseSessionResponse> = {
 };
 
 function createBaseSessionRequest(): SessionRequest {
-  return { batches: [] };
+  return { batches: [], position: undefined };
 }
 
 export const SessionRequest: MessageFns<SessionRequest> = {
   encode(message: SessionRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.batches) {
       OperationBatch.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.position !== undefined) {
+      writer.uint32(18).string(message.position);
     }
     return writer;
   },
@@ -2675,6 +2692,14 @@ export const SessionRequest: MessageFns<SessionRequest> = {
             message.batches.push(OperationBatch.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.position = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2693,6 +2718,7 @@ export const SessionRequest: MessageFns<SessionRequest> = {
   fromPartial<I extends Exact<DeepPartial<SessionRequest>, I>>(object: I): SessionRequest {
     const message = createBaseSessionRequest();
     message.batches = object.batches?.map((e) => OperationBatch.fromPartial(e)) || [];
+    message.position = object.position ?? undefined;
     return message;
   },
 };
@@ -2887,13 +2913,16 @@ export const OperationBatch: MessageFns<OperationBatch> = {
 };
 
 function createBaseSessionResponse(): SessionResponse {
-  return { results: [] };
+  return { results: [], position: undefined };
 }
 
 export const SessionResponse: MessageFns<SessionResponse> = {
   encode(message: SessionResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.results) {
       BatchResult.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.position !== undefined) {
+      writer.uint32(18).string(message.position);
     }
     return writer;
   },
@@ -2919,6 +2948,14 @@ export const SessionResponse: MessageFns<SessionResponse> = {
             message.results.push(BatchResult.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.position = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2937,6 +2974,7 @@ export const SessionResponse: MessageFns<SessionResponse> = {
   fromPartial<I extends Exact<DeepPartial<SessionResponse>, I>>(object: I): SessionResponse {
     const message = createBaseSessionResponse();
     message.results = object.results?.map((e) => BatchResult.fromPartial(e)) || [];
+    message.position = object.position ?? undefined;
     return message;
   },
 };

@@ -53,6 +53,8 @@ export interface ForwardedCall {
   consistency: Consistency;
   /** The session to close. */
   sessionId: number;
+  /** The highest commit position that the caller has seen; see atomic.proto. */
+  position?: string | undefined;
 }
 
 export const ForwardedCall_Kind = {
@@ -90,7 +92,11 @@ export interface ForwardedResult {
   /** The session that was registered. */
   sessionId: number;
   /** Set if the call failed. */
-  failure?: OutcomeDetail | undefined;
+  failure?:
+    | OutcomeDetail
+    | undefined;
+  /** A commit position at or after the result. */
+  position?: string | undefined;
 }
 
 function createBaseForwardRequest(): ForwardRequest {
@@ -196,6 +202,7 @@ function createBaseForwardedCall(): ForwardedCall {
     forwarderId: undefined,
     consistency: 0,
     sessionId: 0,
+    position: undefined,
   };
 }
 
@@ -233,6 +240,9 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
         throw new globalThis.Error("value provided for field BigInt(message.sessionId) of type uint64 too large");
       }
       writer.uint32(80).uint64(BigInt(message.sessionId));
+    }
+    if (message.position !== undefined) {
+      writer.uint32(90).string(message.position);
     }
     return writer;
   },
@@ -330,6 +340,14 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
             message.sessionId = longToNumber(reader.uint64());
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.position = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -361,6 +379,7 @@ export const ForwardedCall: MessageFns<ForwardedCall> = {
       : undefined;
     message.consistency = object.consistency ?? 0;
     message.sessionId = object.sessionId ?? 0;
+    message.position = object.position ?? undefined;
     return message;
   },
 };
@@ -428,6 +447,7 @@ function createBaseForwardedResult(): ForwardedResult {
     ttls: new Uint8Array(0),
     sessionId: 0,
     failure: undefined,
+    position: undefined,
   };
 }
 
@@ -453,6 +473,9 @@ export const ForwardedResult: MessageFns<ForwardedResult> = {
     }
     if (message.failure !== undefined) {
       OutcomeDetail.encode(message.failure, writer.uint32(50).fork()).join();
+    }
+    if (message.position !== undefined) {
+      writer.uint32(58).string(message.position);
     }
     return writer;
   },
@@ -518,6 +541,14 @@ export const ForwardedResult: MessageFns<ForwardedResult> = {
             message.failure = OutcomeDetail.decode(reader, reader.uint32());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.position = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -543,6 +574,7 @@ export const ForwardedResult: MessageFns<ForwardedResult> = {
     message.failure = (object.failure !== undefined && object.failure !== null)
       ? OutcomeDetail.fromPartial(object.failure)
       : undefined;
+    message.position = object.position ?? undefined;
     return message;
   },
 };

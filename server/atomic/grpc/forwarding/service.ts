@@ -15,7 +15,8 @@ import {
   type ForwardedResult,
   type ForwardingServiceServer,
 } from '../../../../proto/gen/atomic/v1/forwarding.ts';
-import type { NodeApi } from '../../../raft/index.ts';
+import { parsePosition, positionText } from '../../../../proto/model/commit-position.ts';
+import type { CommitPosition, NodeApi } from '../../../raft/index.ts';
 import { consistencyOf } from '../arguments.ts';
 import { detailOf, invalid, notProposed, type Failure } from '../failure.ts';
 import type { AtomicServiceCore } from '../../service/service-core.ts';
@@ -105,11 +106,22 @@ class ForwardStream {
     const failed = (failure: Failure): void => {
       this.#fail(number, failure);
     };
-    const succeeded = ({ statuses, values, ttls }: ResultColumns, registered = 0): void => {
-      this.#respond({ number, statuses, values, ttls, sessionId: registered, failure: undefined });
+    const seen = parsePosition(forwarded.position);
+    const succeeded = (columns: ResultColumns, at?: CommitPosition, registered = 0): void => {
+      const { statuses, values, ttls } = columns;
+      const position = at && positionText(at);
+      this.#respond({
+        number,
+        statuses,
+        values,
+        ttls,
+        sessionId: registered,
+        failure: undefined,
+        position,
+      });
     };
-    const succeededWithSession = (id: number): void => {
-      succeeded(NO_COLUMNS, id);
+    const succeededWithSession = (id: number, position?: CommitPosition): void => {
+      succeeded(NO_COLUMNS, position, id);
     };
     switch (kind) {
       case ForwardedCall_Kind.KIND_WRITE:
@@ -117,15 +129,15 @@ class ForwardStream {
         const batch = parseBatch(forwarded);
         if (typeof batch === 'string') failed(invalid(batch));
         else if (kind === ForwardedCall_Kind.KIND_WRITE) {
-          service.write({ batch, deadline, succeeded, failed });
+          service.write({ batch, deadline, seen, succeeded, failed });
         } else {
           const consistency = consistencyOf(forwarded.consistency);
-          service.read({ rows: batch.rows, consistency, deadline, succeeded, failed });
+          service.read({ rows: batch.rows, consistency, deadline, seen, succeeded, failed });
         }
         return;
       }
       case ForwardedCall_Kind.KIND_REGISTER_SESSION:
-        service.registerSession({ deadline, succeeded: succeededWithSession, failed });
+        service.registerSession({ deadline, seen, succeeded: succeededWithSession, failed });
         return;
       case ForwardedCall_Kind.KIND_REGISTER_FORWARDER:
         service.registerForwarder({ deadline, succeeded: succeededWithSession, failed });
@@ -134,8 +146,9 @@ class ForwardStream {
         service.closeSession({
           sessionId,
           deadline,
-          succeeded: () => {
-            succeeded(NO_COLUMNS);
+          seen,
+          succeeded: (_nothing, position) => {
+            succeeded(NO_COLUMNS, position);
           },
           failed,
         });

@@ -5,6 +5,7 @@ import {
   type ClientDuplexStream,
   type StatusObject,
 } from '@grpc/grpc-js';
+import { parsePosition, positionText } from '../../../../proto/model/commit-position.ts';
 import {
   ForwardedCall_Kind,
   ForwardingServiceClient,
@@ -13,7 +14,13 @@ import {
   type ForwardedCall,
   type ForwardedResult,
 } from '../../../../proto/gen/atomic/v1/forwarding.ts';
-import { peerAddress, type Clock, type Origin, type PeerId } from '../../../raft/index.ts';
+import {
+  peerAddress,
+  type Clock,
+  type CommitPosition,
+  type Origin,
+  type PeerId,
+} from '../../../raft/index.ts';
 import { notProposed, type Failure } from '../failure.ts';
 import type { Call, ReadCall, WriteCall } from '../../service/counter-service.ts';
 import type { ForwardingTransport, LeaderLink } from '../../forwarding/transport.ts';
@@ -31,7 +38,7 @@ type Stream = ClientDuplexStream<ForwardRequest, ForwardResponse>;
 type OpenCall = {
   readonly message: ForwardedCall;
   readonly deadline: number;
-  readonly succeeded: (result: ForwardedResult) => void;
+  readonly succeeded: (result: ForwardedResult, position: CommitPosition | undefined) => void;
   readonly failed: (failure: Failure) => void;
 };
 
@@ -86,21 +93,25 @@ class GrpcLeaderLink implements LeaderLink {
   }
 
   registerSession(call: Call<number>): void {
-    this.#enqueue(ForwardedCall_Kind.KIND_REGISTER_SESSION, call, ({ sessionId }) => {
-      call.succeeded(sessionId);
+    this.#enqueue(ForwardedCall_Kind.KIND_REGISTER_SESSION, call, ({ sessionId }, position) => {
+      call.succeeded(sessionId, position);
     });
   }
 
   registerForwarder(call: Call<number>): void {
-    this.#enqueue(ForwardedCall_Kind.KIND_REGISTER_FORWARDER, call, ({ sessionId }) => {
-      call.succeeded(sessionId);
+    this.#enqueue(ForwardedCall_Kind.KIND_REGISTER_FORWARDER, call, ({ sessionId }, position) => {
+      call.succeeded(sessionId, position);
     });
   }
 
   closeSession(call: Call<void> & { readonly sessionId: number }): void {
-    const message = this.#enqueue(ForwardedCall_Kind.KIND_CLOSE_SESSION, call, () => {
-      call.succeeded();
-    });
+    const message = this.#enqueue(
+      ForwardedCall_Kind.KIND_CLOSE_SESSION,
+      call,
+      (_result, position) => {
+        call.succeeded(undefined, position);
+      },
+    );
     message.sessionId = call.sessionId;
   }
 
@@ -115,7 +126,7 @@ class GrpcLeaderLink implements LeaderLink {
   /** Returns the call's message, which the caller completes before the turn ends. */
   #enqueue(
     kind: ForwardedCall_Kind,
-    { deadline, failed }: Pick<Call<never>, 'deadline' | 'failed'>,
+    { deadline, seen, failed }: Call<never>,
     succeeded: OpenCall['succeeded'],
   ): ForwardedCall {
     this.#nextNumber = (this.#nextNumber + 1) >>> 0;
@@ -130,6 +141,7 @@ class GrpcLeaderLink implements LeaderLink {
       forwarderId: undefined,
       consistency: 0,
       sessionId: 0,
+      position: seen && positionText(seen),
     };
     if (this.#queued.push({ message, deadline, succeeded, failed }) === 1) {
       this.#options.clock.afterPendingInput(() => {
@@ -154,7 +166,7 @@ class GrpcLeaderLink implements LeaderLink {
       message.timeoutMs = Math.min(Math.max(Math.ceil(deadline - now), 0), TIMEOUT_MS_MAX);
       this.#sent.set(message.number, call);
       calls.push(message);
-      bytes += message.operations.length;
+      bytes += message.operations.length + (message.position?.length ?? 0);
       if (bytes < MESSAGE_BYTES && calls.length < MESSAGE_CALLS_MAX) continue;
       this.#send(stream, calls);
       calls = [];
@@ -192,7 +204,7 @@ class GrpcLeaderLink implements LeaderLink {
     const call = this.#sent.get(result.number);
     if (call === undefined) return;
     this.#sent.delete(result.number);
-    if (result.failure === undefined) call.succeeded(result);
+    if (result.failure === undefined) call.succeeded(result, parsePosition(result.position));
     else call.failed(failureFromWire(result.failure));
   }
 

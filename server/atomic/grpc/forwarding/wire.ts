@@ -34,6 +34,7 @@ const SERVICE_REASONS: Readonly<Record<Exclude<Failure['reason'], RaftErrorCode>
   FORWARDER_EXPIRED: true,
   REQUEST_ID_REUSED: true,
   UPGRADE_PENDING: true,
+  HISTORY_LOST: true,
   INTERNAL: true,
 };
 

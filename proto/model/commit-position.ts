@@ -1,0 +1,45 @@
+import { percentEncoded } from './lineage-path.ts';
+
+/**
+ * A committed log entry. Every later state of the same lineage contains it, unless a majority of
+ * the disks has lost entries. Positions of different lineages are not comparable.
+ */
+export type CommitPosition = {
+  readonly lineage: string;
+  readonly term: number;
+  readonly index: number;
+};
+
+/** The metadata key of a position in unary calls and their responses. */
+export const POSITION_METADATA = 'atomic-position';
+
+/** The reason of a call that failed because the group lacks the caller's position. */
+export const HISTORY_LOST = 'HISTORY_LOST';
+
+/** Fifteen digits always give a safe integer. */
+const POSITION_PATTERN = /^([!-9;-~]{1,4096}):(\d{1,15}):(\d{1,15})$/;
+
+/** Returns `LINEAGE:TERM:INDEX`, the form in messages and metadata. */
+export function positionText({ lineage, term, index }: CommitPosition): string {
+  return `${percentEncoded(lineage)}:${term}:${index}`;
+}
+
+/** The inverse of `positionText`. Returns undefined if the text is absent or invalid. */
+export function parsePosition(text: string | undefined): CommitPosition | undefined {
+  const [, lineage, term, index] = POSITION_PATTERN.exec(text ?? '') ?? [];
+  if (lineage === undefined) return undefined;
+  try {
+    return { lineage: decodeURIComponent(lineage), term: Number(term), index: Number(index) };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the position with the higher index, or `next` if the lineages differ. */
+export function laterPosition(
+  known: CommitPosition | undefined,
+  next: CommitPosition | undefined,
+): CommitPosition | undefined {
+  if (known === undefined || next === undefined) return known ?? next;
+  return known.lineage === next.lineage && known.index >= next.index ? known : next;
+}

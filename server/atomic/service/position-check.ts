@@ -1,0 +1,57 @@
+import { positionText, type CommitPosition } from '../../../proto/model/commit-position.ts';
+import type { Clock, Logger, Problems } from '../../raft/index.ts';
+import { notProposed, status, type Failure } from '../grpc/failure.ts';
+import type { ServiceNode } from './service-node.ts';
+
+/** Any client can claim any position, so the log gets at most one line in this time. */
+const LOG_INTERVAL_MS = 60_000;
+
+const CAUSE_AND_REMEDY =
+  'Unless the position is wrong, acknowledged writes are missing, for example because an older ' +
+  'copy of a disk was put back. Keep the disks of all members, including stopped ones, and see ' +
+  'ClientAhead in docs/operations.md';
+
+type Dependencies = {
+  readonly node: Pick<ServiceNode, 'commitPosition' | 'lacksPosition'>;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly logger: Logger;
+  readonly problems: Problems | undefined;
+};
+
+/**
+ * Rejects callers that have seen a commit that the group lacks. The claim cannot be verified, so
+ * it is reported but has no effect on the member or on other callers.
+ */
+export class PositionCheck {
+  readonly #deps: Dependencies;
+  #loggedAt = -Infinity;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Returns a failure if this member lacks `seen`. Call it only after a read index that was
+   * requested after the call arrived; before that, the member may merely be behind.
+   */
+  checkConfirmed(seen: CommitPosition | undefined): Failure | undefined {
+    const { node } = this.#deps;
+    if (seen === undefined || !node.lacksPosition(seen)) return undefined;
+    const own = node.commitPosition();
+    const message =
+      `a client has seen the commit position ${positionText(seen)}, which is not in the history ` +
+      `of the group${own === undefined ? '' : ` (now at ${positionText(own)})`}. ${CAUSE_AND_REMEDY}`;
+    this.#report(message);
+    return notProposed({ status: status.DATA_LOSS, reason: 'HISTORY_LOST', message });
+  }
+
+  #report(message: string): void {
+    const { clock, logger, problems } = this.#deps;
+    // No event ends this problem. A resolved one expires when clients stop making the claim.
+    problems?.raise('ClientAhead', message);
+    problems?.resolve('ClientAhead');
+    if (clock.now() - this.#loggedAt < LOG_INTERVAL_MS) return;
+    this.#loggedAt = clock.now();
+    logger.error(message);
+  }
+}
