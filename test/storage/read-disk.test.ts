@@ -94,6 +94,7 @@ describe('readDisk', () => {
       hardState: storage.meta.recovered,
       log: storage.log.recovered,
       snapshot: storage.snapshots.recovered,
+      committedIndex: SNAPSHOT,
       corruption: '',
     });
     expect(intact.log.lastIndex).toBe(LAST);

@@ -16,6 +16,8 @@ export type RecoveredLog = {
   readonly termRuns: readonly TermRun[];
   /** Every configuration entry in the log, in order. */
   readonly configurations: readonly IndexedConfiguration[];
+  /** An entry of this log that was known to be committed before the node stopped, if recorded. */
+  readonly committedIndex?: LogIndex;
 };
 
 /** The state from which a core starts, mostly recovered from disk (figure 2, persistent state). */

@@ -140,6 +140,11 @@ export type RaftState = {
   readonly configurations: ConfigurationManager;
   /** The highest index known to be committed. Never decreases and never exceeds the last index. */
   commitIndex: LogIndex;
+  /**
+   * The commit index before the last restart. It only protects entries against a conflicting
+   * leader; nothing is applied until a leader confirms it. Never exceeds the last index.
+   */
+  recoveredCommitIndex: LogIndex;
   /** The highest index that the state machine has applied. Never above `commitIndex`. */
   appliedIndex: LogIndex;
   snapshot: SnapshotMeta | undefined;
@@ -208,6 +213,7 @@ export function createState(options: CoreOptions, recovered: Recovered): RaftSta
     log: new RaftLog(log, snapshot?.lastIncluded),
     configurations: configurationsOf(options, recovered, base),
     commitIndex: applied,
+    recoveredCommitIndex: log.committedIndex ?? LogIndex(0),
     appliedIndex: applied,
     snapshot,
     joined: recovered.joined,

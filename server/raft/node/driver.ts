@@ -18,6 +18,8 @@ export type DriverDependencies = {
   readonly execute: (effect: Exclude<Effect, { type: 'send' }>) => void;
   /** Sends the messages of one turn in order. If `immediately` is set, flushes before returning. */
   readonly send: (messages: readonly Message[], immediately: boolean) => void;
+  /** Called after each tick, with the time for which the process was paused before it. */
+  readonly onTick?: (lateByMs: number) => void;
   /** Called if the core throws, which indicates a bug. The node must stop. */
   readonly onFault: (error: unknown) => void;
 };
@@ -130,6 +132,7 @@ export class Driver {
   #tick(now: MonotonicMs, lateByMs: number): void {
     if (this.#stopped) return;
     this.submit({ type: 'tick', now, lateByMs });
+    this.#deps.onTick?.(lateByMs);
     this.#scheduleTick();
   }
 }

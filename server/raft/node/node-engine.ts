@@ -14,6 +14,7 @@ import { asRaftError, RaftError, type RaftErrorCode } from '../../../proto/model
 import type { LogRange } from '../storage/log/log-storage.ts';
 import type { PeerAnnouncement } from '../transport/transport.ts';
 import { closedError, closedReasonOf } from './closed-disk.ts';
+import { CommitRecorder } from './commit-recorder.ts';
 import { coreOptionsOf, resolveLimits, type Limits } from './defaults.ts';
 import { DiskSpace } from './disk-space.ts';
 import { Driver } from './driver.ts';
@@ -54,6 +55,7 @@ export class NodeEngine<Context> {
   readonly problems: Problems;
   readonly #options: NodeOptions<Context>;
   readonly #group: string;
+  readonly #commits: CommitRecorder;
   #lastRequestId = 0;
   #becomingVoter: { readonly requestId: RequestId; readonly promise: Promise<unknown> } | undefined;
   #failure: NodeError | undefined;
@@ -75,6 +77,7 @@ export class NodeEngine<Context> {
       tasksMax: this.limits.pendingTasksMax,
       bytesMax: this.limits.pendingBytesMax,
     });
+    this.#commits = new CommitRecorder(this.state, storage.log);
     this.messages = this.#createMessages();
     this.driver = new Driver({
       state: this.state,
@@ -85,6 +88,9 @@ export class NodeEngine<Context> {
       },
       send: (messages, immediately) => {
         this.messages.send(messages, immediately);
+      },
+      onTick: () => {
+        this.#commits.tick();
       },
       onFault: (error) => {
         this.fail({ type: 'log', error: asRaftError(error) });
@@ -206,6 +212,7 @@ export class NodeEngine<Context> {
   }
 
   #committed(index: LogIndex): void {
+    this.#commits.committed();
     this.fsm.commit(index);
     if (this.#becomingVoter === undefined || !this.#isCommittedVoter()) return;
     this.requests.resolve(this.#becomingVoter.requestId, undefined);
@@ -243,6 +250,7 @@ export class NodeEngine<Context> {
     this.#space.stop();
     this.#failPending('Node is down', 'EPERM');
     await this.persist.drain();
+    if (this.#failure === undefined) this.#commits.finish();
     await this.snapshots.stop();
     const last = this.fsm.shutdown();
     await this.snapshots.settled();

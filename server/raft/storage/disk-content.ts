@@ -1,3 +1,4 @@
+import type { LogIndex } from '../../../proto/model/ids.ts';
 import type { HardState } from '../core/event.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import type { RecoveredLog } from '../core/recovered.ts';
@@ -12,6 +13,12 @@ export type DiskContent = {
   /** If the log is corrupt, the entries before the corruption. */
   readonly log: RecoveredLog;
   readonly snapshot: SnapshotMeta | undefined;
+  /**
+   * The last entry of the log or the snapshot that is known to be committed. It is exact after a
+   * clean stop and a lower bound otherwise. Directories of braft and of older versions record only
+   * the snapshot's index.
+   */
+  readonly committedIndex: LogIndex;
   /** Describes the first problem that prevents a server from starting. Empty if there is none. */
   readonly corruption: string;
 };

@@ -1,4 +1,4 @@
-import { Term } from '../../../proto/model/ids.ts';
+import { LogIndex, Term } from '../../../proto/model/ids.ts';
 import { asRaftError } from '../../../proto/model/error.ts';
 import type { DiskContent } from './disk-content.ts';
 import type { FileSystem } from './fs/file-system.ts';
@@ -53,7 +53,12 @@ export async function readDisk(
     identity: identity ?? firstIdentity({ ...UNKNOWN_MEMBER, hasData: lastTerm > 0 }),
     log,
     snapshot: meta,
+    committedIndex: committedIndexOf(log, meta),
     hardState: hardState ?? { term: lastTerm, votedFor: undefined, votedIncarnation: undefined },
     corruption: problems.find((one) => one !== '') ?? '',
   };
+}
+
+function committedIndexOf(log: DiskContent['log'], snapshot: DiskContent['snapshot']): LogIndex {
+  return LogIndex(Math.max(log.committedIndex ?? 0, snapshot?.lastIncluded.index ?? 0));
 }

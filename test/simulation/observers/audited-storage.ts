@@ -80,6 +80,7 @@ function auditedLog(log: LogStorage, owner: Owner): LogStorage {
     updateDurableMark: () => {
       log.updateDurableMark();
     },
+    recordCommitted: (committed) => log.recordCommitted?.(committed),
     durableIndex: () => log.durableIndex(),
     close: () => log.close(),
     [Symbol.asyncDispose]: () => log[Symbol.asyncDispose](),

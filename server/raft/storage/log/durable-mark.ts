@@ -1,18 +1,22 @@
 import { assert } from '../../core/assert.ts';
-import { LogIndex } from '../../../../proto/model/ids.ts';
+import { LogIndex, type LogId } from '../../../../proto/model/ids.ts';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { replaceFile } from '../meta/meta-file.ts';
+import { decodeCommitRecord, encodeCommitRecord } from './commit-record.ts';
 
 /** A slot holds a 64-bit index and its CRC32C, both big-endian. */
 const SLOT_BYTES = 12;
 const CHECKSUM_AT = 8;
 const SLOTS = 2;
+/** The commit record follows the slots. Older versions skip it as an invalid slot. */
+const COMMIT_RECORD_AT = SLOTS * SLOT_BYTES;
 const HIGH_WORD = 0x1_0000_0000;
 
 /**
  * The file DIR/durable, which records an index up to which the log is known to be synced. A missing
- * or invalid entry at or below this index is corruption, not a torn write.
+ * or invalid entry at or below this index is corruption, not a torn write. The file also
+ * records the last entry that is known to be committed.
  *
  * `update` overwrites one of two slots alternately, so a torn write leaves the previous mark
  * intact. `save` replaces the whole file. That fails on a full disk, which stops the server before
@@ -26,6 +30,7 @@ export class DurableMark {
   #index: LogIndex;
   #savedIndex: LogIndex | undefined;
   #nextSlot = 0;
+  #committed: LogId | undefined;
 
   private constructor(fileSystem: FileSystem, path: string, index: LogIndex) {
     this.#fileSystem = fileSystem;
@@ -34,8 +39,25 @@ export class DurableMark {
   }
 
   static async open(fileSystem: FileSystem, directory: string): Promise<DurableMark> {
-    const index = await readDurableMark(fileSystem, directory);
-    return new DurableMark(fileSystem, pathIn(directory), index);
+    const { index, committed } = await readDurableMark(fileSystem, directory);
+    const mark = new DurableMark(fileSystem, pathIn(directory), index);
+    mark.#committed = committed;
+    return mark;
+  }
+
+  committed(): LogId | undefined {
+    return this.#committed;
+  }
+
+  /** Writes the commit record without a sync, like `update`. Never throws. */
+  recordCommitted(committed: LogId): void {
+    this.#committed = committed;
+    this.#savedIndex = undefined;
+    try {
+      this.#file?.writeNow(encodeCommitRecord(committed), COMMIT_RECORD_AT);
+    } catch {
+      // Raft is safe without the record, and the next log write reports a broken disk.
+    }
   }
 
   index(): LogIndex {
@@ -59,11 +81,16 @@ export class DurableMark {
   async save(index: LogIndex): Promise<void> {
     if (index === this.#savedIndex) return;
     const slot = slotOf(index);
-    await replaceFile(this.#fileSystem, this.#path, Buffer.concat([slot, slot]));
+    const committed = this.#committed;
+    const record = committed === undefined ? [] : [encodeCommitRecord(committed)];
+    await replaceFile(this.#fileSystem, this.#path, Buffer.concat([slot, slot, ...record]));
     await this.close();
     this.#file = await this.#fileSystem.open(this.#path, 'write');
     this.#index = index;
     this.#savedIndex = index;
+    // A commit that was recorded during the save went to the replaced file.
+    const latest = this.#committed;
+    if (latest !== undefined && latest !== committed) this.recordCommitted(latest);
   }
 
   async close(): Promise<void> {
@@ -82,21 +109,23 @@ function slotOf(index: LogIndex): Uint8Array {
   return slot;
 }
 
-/** Reads the mark from disk. Returns 0 if it is missing or corrupt. */
+/** Reads the file. A missing or corrupt mark is 0, and such a commit record is undefined. */
 export async function readDurableMark(
   fileSystem: FileSystem,
   directory: string,
-): Promise<LogIndex> {
+): Promise<{ readonly index: LogIndex; readonly committed: LogId | undefined }> {
   const path = pathIn(directory);
-  if ((await fileSystem.stat(path)) === undefined) return LogIndex(0);
-  return decodeDurableMark(await fileSystem.readFile(path));
+  const exists = (await fileSystem.stat(path)) !== undefined;
+  const bytes = exists ? await fileSystem.readFile(path) : new Uint8Array(0);
+  const committed = decodeCommitRecord(bytes.subarray(COMMIT_RECORD_AT));
+  return { index: decodeDurableMark(bytes), committed };
 }
 
 /** Returns the highest index in a slot with a valid checksum, or 0 if there is none. */
 export function decodeDurableMark(bytes: Uint8Array): LogIndex {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   let index = 0;
-  for (let at = 0; at + SLOT_BYTES <= bytes.length; at += SLOT_BYTES) {
+  for (let at = 0; at + SLOT_BYTES <= Math.min(bytes.length, COMMIT_RECORD_AT); at += SLOT_BYTES) {
     const checksum = crc32c(bytes.subarray(at, at + CHECKSUM_AT));
     if (view.getUint32(at + CHECKSUM_AT) !== checksum) continue;
     index = Math.max(index, view.getUint32(at) * HIGH_WORD + view.getUint32(at + 4));

@@ -1,6 +1,7 @@
 import { LogIndex } from '../../../../proto/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
+import { withCommitted } from './commit-record.ts';
 import { readDurableMark, type DurableMark } from './durable-mark.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import {
@@ -90,7 +91,7 @@ async function recoverFiles(
   checkDurable(directory, lastIndex, mark.index());
   // All recovered entries are now synced, so a later recovery must not treat them as a torn tail.
   await mark.save(LogIndex(Math.max(lastIndex, mark.index())));
-  return { segments, open, recovered };
+  return { segments, open, recovered: withCommitted(recovered, mark.committed()) };
 }
 
 /**
@@ -114,14 +115,14 @@ export async function readLog(
     const known = savedFirstIndex.status === 'fulfilled' ? savedFirstIndex.value : undefined;
     firstIndex = known ?? found[0]?.first ?? firstIndex;
     const used = found.filter((segment) => !isCompacted(segment, firstIndex));
-    const durableIndex = await readDurableMark(fileSystem, directory);
+    const { index: durableIndex, committed } = await readDurableMark(fileSystem, directory);
     for (const segment of used) await scanFile(fileSystem, segment, { durableIndex, scan });
     // Thrown only after the scan, so that the result still reports the log's last index.
     if (savedFirstIndex.status === 'rejected') throw savedFirstIndex.reason;
     checkSequence(used, firstIndex);
     const log = recoveredLog(scan, firstIndex);
     checkDurable(directory, log.lastIndex, durableIndex);
-    return { log, corruption: '' };
+    return { log: withCommitted(log, committed), corruption: '' };
   } catch (error) {
     const { message } = storageError(`cannot read the log in ${directory}`, error);
     return { log: recoveredLog(scan, firstIndex), corruption: message };

@@ -1,5 +1,5 @@
 import type { LogEntry, LogWrite } from '../../core/entry.ts';
-import type { LogIndex } from '../../../../proto/model/ids.ts';
+import type { LogId, LogIndex } from '../../../../proto/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
 
 /** An inclusive range of entries to read, limited to about `bytesMax` bytes. */
@@ -49,6 +49,12 @@ export type LogStorage = AsyncDisposable & {
    * torn write. Call it periodically; after large writes it costs a sync.
    */
   readonly updateDurableMark: () => void;
+  /**
+   * Records that a durable entry is committed, for `recovered.committedIndex`. The record survives
+   * a process crash at once, and a power failure after `close`. Costs one write without a sync.
+   * Without it, a restarted node protects only its snapshot against a conflicting leader.
+   */
+  readonly recordCommitted?: (committed: LogId) => void;
   /** Last index known durable (braft disk_index). */
   readonly durableIndex: () => LogIndex;
   /** Waits for writes in progress, syncs and closes the files. */

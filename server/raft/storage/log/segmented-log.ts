@@ -1,7 +1,7 @@
 import { makeDurableDirectory } from '../fs/durable-directory.ts';
 import { assert } from '../../core/assert.ts';
 import type { LogEntry, LogWrite } from '../../core/entry.ts';
-import { LogIndex } from '../../../../proto/model/ids.ts';
+import { LogIndex, type LogId } from '../../../../proto/model/ids.ts';
 import type { RecoveredLog } from '../../core/recovered.ts';
 import { RaftError } from '../../../../proto/model/error.ts';
 import { recordBytes } from '../../encoding/record.ts';
@@ -147,6 +147,10 @@ export class SegmentedLog implements LogStorage {
     if (this.#mark.index() === this.#durableIndex) return;
     this.#isMarkDue = true;
     this.#running ??= this.#run();
+  }
+
+  recordCommitted(committed: LogId): void {
+    if (this.#failure === undefined) this.#mark.recordCommitted(committed);
   }
 
   async close(): Promise<void> {

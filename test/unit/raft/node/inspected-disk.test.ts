@@ -45,6 +45,7 @@ function content(more: Partial<DiskContent> = {}): DiskContent {
     },
     snapshot: SNAPSHOT,
     corruption: '',
+    committedIndex: LogIndex(50),
     ...more,
   };
 }
