@@ -201,7 +201,7 @@ module.exports = {
       name: 'operator',
       comment: 'The operator is a client of the servers.',
       from: '^operator/',
-      allowed: [GENERATED, '^server/version\\.ts$', CLIENT, 'node_modules/'],
+      allowed: [GENERATED, '^server/(version|log-output)\\.ts$', CLIENT, 'node_modules/'],
     }),
     forbid(
       'cluster-and-recovery-are-independent',

@@ -1,5 +1,6 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import { randomUUID } from 'node:crypto';
+import { Counter } from 'prom-client';
 import { ATOMIC_CLUSTER } from './api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from './api/atomic-cluster-recovery.ts';
 import { ClusterMetrics } from './reconciler/cluster-metrics.ts';
@@ -36,9 +37,26 @@ const MANAGED = `${LABELS.managedBy}=${OPERATOR}`;
  */
 export async function runOperator(
   options: OperatorOptions,
-  { logger, signal }: { readonly logger: Logger; readonly signal: AbortSignal },
+  {
+    logger,
+    signal,
+    droppedLogLines,
+  }: {
+    readonly logger: Logger;
+    readonly signal: AbortSignal;
+    readonly droppedLogLines: () => number;
+  },
 ): Promise<void> {
   const metrics = createControllerMetrics();
+  const dropped: Counter = new Counter({
+    name: 'atomic_operator_log_lines_dropped_total',
+    help: 'Log lines that standard output did not accept.',
+    registers: [metrics.registry],
+    collect: () => {
+      dropped.reset();
+      dropped.inc(droppedLogLines());
+    },
+  });
   const api = connect(metrics);
   const deps = { api, clock: systemClock, connect: connectReplica, metrics, logger };
   const { manager, reflectors, recorder } = assembleOperator(options, deps);

@@ -1,10 +1,13 @@
+import { Writable } from 'node:stream';
 import { createLogger, format, transports, type LoggerOptions } from 'winston';
+import type { LogOutput } from '../server/log-output.ts';
 import type { LogFields, Logger } from './controller/logger.ts';
 
-/** Creates the operator's logger, which writes JSON or human-readable lines to standard output. */
+/** Creates the operator's logger, which writes JSON or human-readable lines to `output`. */
 export function createOperatorLogger(options: {
   readonly level: string;
   readonly format: 'human' | 'json';
+  readonly output: Pick<LogOutput, 'write'>;
 }): Logger {
   const line =
     options.format === 'json'
@@ -13,7 +16,7 @@ export function createOperatorLogger(options: {
   const winston = createLogger({
     level: options.level,
     format: line,
-    transports: consoleTransport(),
+    transports: transportTo(options.output),
   });
   const at =
     (level: string) =>
@@ -23,10 +26,17 @@ export function createOperatorLogger(options: {
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
 
-function consoleTransport(): NonNullable<LoggerOptions['transports']> {
+function transportTo(output: Pick<LogOutput, 'write'>): NonNullable<LoggerOptions['transports']> {
+  const stream = new Writable({
+    decodeStrings: false,
+    write(line: string, _encoding, done) {
+      output.write(line.trimEnd());
+      done();
+    },
+  });
   // winston's types give instances of transports a constructor, which confuses this rule.
   // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment
-  return new transports.Console();
+  return new transports.Stream({ stream });
 }
 
 function humanLine(info: Readonly<Record<string, unknown>>): string {

@@ -2,10 +2,12 @@
 import { runOperator } from './atomic-operator.ts';
 import { parseOperatorFlags } from './flags.ts';
 import { createOperatorLogger } from './logging.ts';
+import { openStandardOutput } from '../server/log-output.ts';
 import { packageVersion } from '../server/version.ts';
 
 const options = parseOperatorFlags(process.argv.slice(2), packageVersion());
-const logger = createOperatorLogger({ level: options.logLevel, format: options.logFormat });
+const output = openStandardOutput();
+const logger = createOperatorLogger({ level: options.logLevel, format: options.logFormat, output });
 const stopping = new AbortController();
 
 for (const name of ['SIGTERM', 'SIGINT'] as const) {
@@ -24,7 +26,11 @@ process.on('uncaughtException', (error) => {
 });
 
 try {
-  await runOperator(options, { logger, signal: stopping.signal });
+  await runOperator(options, {
+    logger,
+    signal: stopping.signal,
+    droppedLogLines: () => output.droppedLines,
+  });
   process.exit(0);
 } catch (error) {
   logger.error('the operator failed, exiting', {
