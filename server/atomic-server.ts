@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
@@ -5,6 +6,7 @@ import { ForwardingServiceService } from '../proto/gen/atomic/v1/forwarding.ts';
 import { MonitoringServiceService } from '../proto/gen/atomic/v1/monitoring.ts';
 import { CliServiceService } from '../proto/gen/raft/v1/cli.ts';
 import { AdminRelay } from './admin-relay.ts';
+import { grpcErrorOf, notProposed } from './atomic/grpc/failure.ts';
 import { ForwardingService } from './atomic/grpc/forwarding/service.ts';
 import type { ServerOptions } from './config/server-options.ts';
 import { requestFreshStart, quarantineIfRequested } from './data-dir/fresh-start.ts';
@@ -24,6 +26,8 @@ import {
   failureOf,
 } from './observability/monitoring.ts';
 import { PeerObserver } from './observability/peer-observer.ts';
+import { ResourceProblems } from './observability/resource-problems.ts';
+import type { LogOutput } from './log-output.ts';
 import { peerAccess } from './peer-access.ts';
 import { RaftError, systemClock, type Incarnation, type Logger } from './raft/index.ts';
 import { cliService } from './raft/admin/cli-service.ts';
@@ -55,7 +59,11 @@ const ROUTER_DRAIN_MAX_MS = 4_000;
 const DRAIN_POLL_MS = 2;
 const NANOSECONDS_PER_MILLISECOND = 1_000_000;
 
-type ServerDependencies = { readonly logger: Logger; readonly version: string };
+type ServerDependencies = {
+  readonly logger: Logger;
+  readonly logOutput: LogOutput;
+  readonly version: string;
+};
 
 /** The server process. Owns and closes its groups, its gRPC port and its HTTP port. */
 export class AtomicServer {
@@ -76,6 +84,7 @@ export class AtomicServer {
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #groups: GroupServer[] = [];
   readonly #metrics: ServerMetrics;
+  readonly #resources: ResourceProblems;
   readonly #reportFailure: (reason: string) => void;
   readonly #requestStop: (reason: string) => void;
   #http: MonitoringHttpServer | undefined;
@@ -83,11 +92,22 @@ export class AtomicServer {
   #forwarding: ForwardingService | undefined;
   #stopping = false;
 
-  private constructor(options: ServerOptions, { logger, version }: ServerDependencies) {
+  private constructor(options: ServerOptions, { logger, logOutput, version }: ServerDependencies) {
     this.#options = options;
     this.#logger = logger;
     this.#version = version;
-    this.#metrics = createServerMetrics(version, options.groups, () => measurements(this.#groups));
+    this.#metrics = createServerMetrics(
+      version,
+      options.groups,
+      () => measurements(this.#groups),
+      () => logOutput.droppedLines,
+    );
+    this.#resources = new ResourceProblems({
+      clock: systemClock,
+      logger,
+      output: logOutput,
+      problems: () => this.#groups.map(({ problems }) => problems),
+    });
     const secret = openSecret(options, logger);
     this.#secret = secret;
     const tls = serverTls(options.tls, logger);
@@ -106,7 +126,17 @@ export class AtomicServer {
       concurrentStreamsMax: options.streamsMax,
       connectionsMax: options.connectionsMax,
     };
-    this.#port = new GrpcPort({ clock: systemClock, logger, limits, tls });
+    this.#port = new GrpcPort({
+      clock: systemClock,
+      logger,
+      limits,
+      tls,
+      onConnectionLimit: (reason) => {
+        this.#resources.connectionLimited(reason);
+      },
+      limitStatus: (message) =>
+        grpcErrorOf(notProposed({ status: status.UNAVAILABLE, reason: 'EAGAIN', message })),
+    });
     const failure = Promise.withResolvers<string>();
     this.failed = failure.promise;
     this.#reportFailure = failure.resolve;
@@ -202,6 +232,7 @@ export class AtomicServer {
     this.#healthPort?.started();
     this.#every(ACTIVITY_INTERVAL_MS, () => {
       for (const { activity } of this.#groups) activity.endInterval();
+      this.#resources.update();
     });
     this.#every(HEALTH_INTERVAL_MS, () => {
       this.#watch();

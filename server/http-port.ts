@@ -1,4 +1,5 @@
 import type { ServerOptions } from './config/server-options.ts';
+import { monitoringConnectionsMax } from './grpc/descriptors.ts';
 import { MonitoringHttpServer, type HttpRoutes } from './http/http-server.ts';
 import { RaftError, type Logger } from './raft/index.ts';
 import { messageOf } from '../proto/model/error.ts';
@@ -14,7 +15,7 @@ export async function openHttpPort(
   logger: Logger,
 ): Promise<MonitoringHttpServer | undefined> {
   if (httpPort === 0) return undefined;
-  const http = new MonitoringHttpServer(routes, logger);
+  const http = new MonitoringHttpServer(routes, logger, monitoringConnectionsMax());
   try {
     await http.listen(httpPort, httpAddress);
   } catch (cause) {

@@ -5,6 +5,7 @@ import { tuneEngine } from './tune-engine.ts';
 import { UsageError } from './config/command-line.ts';
 import { parseServerFlags, type ServerOptions } from './config/server-options.ts';
 import { InspectServer } from './inspect-server.ts';
+import { openStandardOutput, type LogOutput } from './log-output.ts';
 import { chosenFormat, createServerLogger } from './observability/logging.ts';
 import { RaftError, type Logger, type RaftErrorCode } from './raft/index.ts';
 import { checkNodeVersion } from './node-version.ts';
@@ -33,12 +34,16 @@ function exitCodeOf(error: unknown): number {
 }
 
 async function run(options: ServerOptions): Promise<void> {
+  const logOutput = openStandardOutput();
   const logger = createServerLogger({
     level: options.logLevel,
     format: chosenFormat(options.logFormat, process.stdout.isTTY),
     now: () => Date.now(),
+    sink: (line) => {
+      logOutput.write(line);
+    },
   });
-  const server = await start(options, logger);
+  const server = await start(options, logger, logOutput);
   if (options.pidFile !== '') writeFileSync(options.pidFile, `${process.pid}\n`);
   const stop = stopper(server, options, logger);
   process.once('SIGTERM', () => {
@@ -68,9 +73,13 @@ async function run(options: ServerOptions): Promise<void> {
 /** The interface shared by `AtomicServer` and `InspectServer`. */
 type RunningServer = Pick<AtomicServer, 'failed' | 'stopRequested' | 'stop'>;
 
-async function start(options: ServerOptions, logger: Logger): Promise<RunningServer> {
+async function start(
+  options: ServerOptions,
+  logger: Logger,
+  logOutput: LogOutput,
+): Promise<RunningServer> {
   try {
-    return await AtomicServer.start(options, { logger, version: packageVersion() });
+    return await AtomicServer.start(options, { logger, logOutput, version: packageVersion() });
   } catch (error) {
     if (!options.inspectOnCorruption || !isDiskFailure(error)) throw error;
     return InspectServer.start(options, { logger, cause: error });

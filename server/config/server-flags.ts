@@ -305,7 +305,9 @@ const LIMIT_FLAGS = {
     { min: 16, max: 1_000_000, fallback: 10_000 },
     {
       section: limits,
-      help: 'Maximum concurrent connections to --port. Further connections are closed immediately.',
+      help:
+        'Maximum concurrent connections to --port. A tenth is reserved for peers and ' +
+        'administrators. The limit on open files may lower it.',
     },
   ),
   streamsMax: integer(

@@ -1,10 +1,13 @@
 import { once } from 'node:events';
 import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer, type Server as Listener, type Socket } from 'node:net';
-import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { RaftError, systemErrorCode, messageOf } from '../../proto/model/error.ts';
 import type { Clock } from '../raft/node/clock.ts';
 import { silentLogger, type Logger } from '../raft/node/logger.ts';
+import { grpcErrorOf } from '../raft/transport/grpc-status.ts';
+import { Connections, kindOfCall } from './connections.ts';
+import { DescriptorBudget } from './descriptors.ts';
 import { peekFirstByte } from './first-byte.ts';
 import { HeldBytes } from './held-bytes.ts';
 import { CALLER_ROLES, type RequiredRole, type CallerRole } from './caller-role.ts';
@@ -15,8 +18,8 @@ import { TrafficLog } from '../raft/transport/peer/traffic-log.ts';
 import type { UnaryHandlers } from './unary-calls.ts';
 import { UnfinishedMessages } from './unfinished-messages.ts';
 
-/** The share of connections that clients may use. The rest is reserved for peers. */
-const CLIENTS_SHARE = 0.9;
+/** How often the port checks whether it holds descriptors that the process needs elsewhere. */
+const TRIM_INTERVAL_MS = 1_000;
 
 export type GrpcPortOptions = {
   readonly clock: Clock;
@@ -24,6 +27,10 @@ export type GrpcPortOptions = {
   readonly limits?: Partial<GrpcPortLimits>;
   /** If absent, connections are plaintext and every caller may use every service. */
   readonly tls?: ServerTls | undefined;
+  /** Called for each connection that a connection limit closes or rejects. */
+  readonly onConnectionLimit?: (reason: string) => void;
+  /** Returns the status for the calls of a client above the limit. Default: EAGAIN. */
+  readonly limitStatus?: (reason: string) => StatusObject;
 };
 
 /** The first byte of a TLS handshake. Plaintext HTTP/2 starts with a letter. */
@@ -37,13 +44,14 @@ export class GrpcPort {
   readonly #clock: Clock;
   readonly #traffic: TrafficLog;
   readonly #servers: ReadonlyMap<CallerRole, RoleServer>;
-  /** Above this many connections, only peers are admitted. */
-  readonly #clientsMax: number;
+  readonly #limitStatus: (reason: string) => StatusObject;
   readonly #listener: Listener;
-  readonly #sockets = new Set<Socket>();
+  readonly #connections: Connections;
+  #cancelTrim: () => void = () => undefined;
   #connectionsClosed: Promise<unknown> | undefined;
 
-  constructor({ clock, logger = silentLogger, limits, tls }: GrpcPortOptions) {
+  constructor(options: GrpcPortOptions) {
+    const { clock, logger = silentLogger, limits, tls } = options;
     const all = { ...DEFAULT_GRPC_PORT_LIMITS, ...limits };
     this.#clock = clock;
     this.#traffic = new TrafficLog(clock, logger);
@@ -74,19 +82,20 @@ export class GrpcPort {
       return new RoleServer(role, { clock, limits: all, unfinished, onPeerStream });
     };
     this.#servers = new Map(roles.map((role) => [role, serverOf(role)]));
-    this.#clientsMax = Math.floor(all.connectionsMax * CLIENTS_SHARE);
+    this.#limitStatus =
+      options.limitStatus ?? ((text) => grpcErrorOf(new RaftError('EAGAIN', text)));
+    const descriptors = new DescriptorBudget(clock);
+    this.#connections = new Connections({
+      connectionsMax: all.connectionsMax,
+      affordable: (open) => descriptors.connectionsMax(open),
+      onLimit: (socket, reason) => {
+        this.#warn(socket.remoteAddress, reason);
+        options.onConnectionLimit?.(reason);
+      },
+    });
     const handleConnection = this.#connectionHandler(tls, all.handshakeTimeoutMs);
     this.#listener = createServer((socket) => {
-      this.#sockets.add(socket);
-      socket.once('close', () => this.#sockets.delete(socket));
-      handleConnection(socket);
-    });
-    this.#listener.maxConnections = all.connectionsMax;
-    this.#listener.on('drop', (caller) => {
-      this.#warn(
-        caller?.remoteAddress,
-        `the limit of ${all.connectionsMax} connections is reached`,
-      );
+      if (this.#connections.add(socket)) handleConnection(socket);
     });
   }
 
@@ -123,6 +132,10 @@ export class GrpcPort {
     } catch (error) {
       throw listenError(error, host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
     }
+    this.#listener.on('error', (error) => {
+      this.#warn(undefined, error.message);
+    });
+    this.#trimPeriodically();
     const address = this.#listener.address();
     return typeof address === 'object' ? (address?.port ?? port) : port;
   }
@@ -135,6 +148,7 @@ export class GrpcPort {
   /** Stops accepting connections. Existing ones continue. Idempotent. */
   stopListening(): void {
     if (!this.#listener.listening) return;
+    this.#cancelTrim();
     this.#connectionsClosed = once(this.#listener, 'close');
     this.#listener.close();
   }
@@ -157,8 +171,15 @@ export class GrpcPort {
     ]);
     await Promise.race([ended, late.promise]);
     cancel();
-    for (const socket of this.#sockets) socket.destroy();
+    this.#connections.closeAll();
     await closed;
+  }
+
+  #trimPeriodically(): void {
+    this.#cancelTrim = this.#clock.after(TRIM_INTERVAL_MS, () => {
+      this.#connections.trim();
+      this.#trimPeriodically();
+    });
   }
 
   /** Returns the connection handler, which detects TLS or plaintext as the mode requires. */
@@ -166,8 +187,9 @@ export class GrpcPort {
     const acceptor =
       tls &&
       new TlsAcceptor(tls, timeoutMs, {
-        admitted: (socket, role) => {
-          this.#admit(socket, role);
+        admitted: (socket, role, connection) => {
+          if (role === 'peer') this.#connections.identify(connection, 'peer');
+          this.#admit(socket, role, connection);
         },
         rejected: (socket, reason) => {
           this.#warn(socket.remoteAddress, reason);
@@ -193,21 +215,20 @@ export class GrpcPort {
       const why = 'it would be rejected with --tls_mode=require';
       this.#traffic.warn('unencrypted', 'accepted a connection without TLS', caller, why);
     }
-    this.#admit(socket, 'peer');
+    this.#admit(socket, 'peer', socket);
   }
 
-  /** Passes a connection to the server for its role, unless the connection limit is reached. */
-  #admit(socket: Socket, role: CallerRole): void {
-    if (role === 'peer' || this.#sockets.size <= this.#clientsMax) {
-      this.#servers.get(role)?.accept(socket);
-      return;
-    }
-    const max = this.#clientsMax;
-    this.#warn(
-      socket.remoteAddress,
-      `the limit of ${max} client connections is reached; the rest is reserved for servers`,
-    );
-    socket.destroy();
+  /** Passes `socket` to the server for its role. With TLS, it is a layer above `connection`. */
+  #admit(socket: Socket, role: CallerRole, connection: Socket): void {
+    let isClient = false;
+    this.#servers.get(role)?.accept(socket, (path) => {
+      if (isClient) return undefined;
+      const kind = kindOfCall(role, path);
+      const rejection = this.#connections.identify(connection, kind);
+      if (rejection !== undefined) return this.#limitStatus(rejection);
+      isClient = kind === 'client';
+      return undefined;
+    });
   }
 
   #warn(address: string | undefined, reason: string): void {

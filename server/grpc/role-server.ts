@@ -7,6 +7,7 @@ import {
   setLogVerbosity,
   type ConnectionInjector,
   type ServiceDefinition,
+  type StatusObject,
 } from '@grpc/grpc-js';
 import { ForwardingServiceService } from '../../proto/gen/atomic/v1/forwarding.ts';
 import type { Clock } from '../raft/node/clock.ts';
@@ -16,6 +17,7 @@ import { addHttp2Options, detachHttp2Server } from './grpc-internals.ts';
 import { IdleSessions } from './idle-sessions.ts';
 import { handlersFor, type CallerRole, type RestrictedService } from './caller-role.ts';
 import { withLimitedTimeout } from './timeout-header.ts';
+import { trailersOf } from './unary-call.ts';
 import { UnaryCalls, type UnaryHandlers } from './unary-calls.ts';
 import type { UnfinishedMessages } from './unfinished-messages.ts';
 
@@ -33,7 +35,7 @@ export type GrpcPortLimits = {
   readonly sendBytesMax: number;
   /** The maximum HTTP/2 header list size of one call. */
   readonly headerBytesMax: number;
-  /** The maximum number of connections. The last tenth is reserved for peers. */
+  /** The maximum number of connections. The last tenth is reserved for peers and administrators. */
   readonly connectionsMax: number;
   /** The maximum number of concurrent calls per connection. */
   readonly concurrentStreamsMax: number;
@@ -69,6 +71,9 @@ const PEER_STREAM_PATHS: ReadonlySet<string | undefined> = new Set([
   ForwardingServiceService.forward.path,
 ]);
 
+/** Called for each call on a connection. Returns a status to reject it and close the connection. */
+export type CallGate = (path: string) => StatusObject | undefined;
+
 type RoleServerDependencies = {
   readonly clock: Clock;
   readonly limits: GrpcPortLimits;
@@ -84,6 +89,9 @@ export class RoleServer {
   readonly #injector: ConnectionInjector;
   readonly #clients = new ClientSessions();
   readonly #unaryCalls = new UnaryCalls();
+  readonly #gates = new WeakMap<Http2Session, CallGate>();
+  /** The gate of the connection that `accept` is passing to the HTTP/2 server. */
+  #accepting: CallGate | undefined;
 
   constructor(
     role: CallerRole,
@@ -96,11 +104,13 @@ export class RoleServer {
     const { http2, serve } = detachHttp2Server(this.#server);
     http2.on('session', (session: Http2Session) => {
       idle.watch(session);
+      if (this.#accepting !== undefined) this.#gates.set(session, this.#accepting);
     });
     http2.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       // An unhandled error event would crash the process.
       stream.on('error', () => undefined);
       if (stream.destroyed || stream.closed) return;
+      if (!this.#passesGate(stream, headers[':path'] ?? '')) return;
       idle.called(stream);
       this.#clients.called(stream, headers[':path']);
       this.#unaryCalls.handle(stream, headers, () => {
@@ -122,8 +132,11 @@ export class RoleServer {
   }
 
   /** Serves a new connection. */
-  accept(socket: Socket): void {
+  accept(socket: Socket, gate: CallGate): void {
+    // The HTTP/2 server emits the session synchronously.
+    this.#accepting = gate;
     this.#injector.injectConnection(socket);
+    this.#accepting = undefined;
   }
 
   /** Sends GOAWAY on the connections that have carried counter calls. */
@@ -138,6 +151,15 @@ export class RoleServer {
         resolve();
       });
     });
+  }
+
+  #passesGate(stream: ServerHttp2Stream, path: string): boolean {
+    const { session } = stream;
+    const rejection = session && this.#gates.get(session)?.(path);
+    if (rejection === undefined) return true;
+    stream.respond(trailersOf(rejection), { endStream: true });
+    session?.close();
+    return false;
   }
 }
 

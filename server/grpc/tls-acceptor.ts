@@ -14,7 +14,8 @@ export type ServerTls = {
 };
 
 export type AcceptorEvents = {
-  readonly admitted: (socket: TLSSocket, role: CallerRole) => void;
+  /** `connection` is the socket that was passed to `accept`. */
+  readonly admitted: (socket: TLSSocket, role: CallerRole, connection: Socket) => void;
   readonly rejected: (socket: Socket, reason: string) => void;
 };
 
@@ -26,6 +27,8 @@ export class TlsAcceptor {
   readonly #tls: ServerTls;
   readonly #events: AcceptorEvents;
   readonly #server: Server;
+  /** The connections by their endpoints, because a TLS socket does not expose the one below it. */
+  readonly #connections = new Map<string, Socket>();
   #identity: TlsIdentity;
 
   constructor(tls: ServerTls, timeoutMs: number, events: AcceptorEvents) {
@@ -59,6 +62,11 @@ export class TlsAcceptor {
       this.#server.setSecureContext(identity.serving);
       this.#identity = identity;
     }
+    const key = endpointsOf(socket);
+    this.#connections.set(key, socket);
+    socket.once('close', () => {
+      if (this.#connections.get(key) === socket) this.#connections.delete(key);
+    });
     this.#server.emit('connection', socket);
   }
 
@@ -70,8 +78,14 @@ export class TlsAcceptor {
       return;
     }
     const names = namesIn(socket.getPeerCertificate().subjectaltname);
-    this.#events.admitted(socket, roleOf(names, this.#tls.rules));
+    const connection = this.#connections.get(endpointsOf(socket));
+    if (connection === undefined) socket.destroy();
+    else this.#events.admitted(socket, roleOf(names, this.#tls.rules), connection);
   }
+}
+
+function endpointsOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return [localAddress, remoteAddress, remotePort].join(' ');
 }
 
 /** Returns why a handshake failed, or undefined if the caller just disconnected, as probes do. */

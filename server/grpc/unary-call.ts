@@ -143,7 +143,8 @@ function framed(message: Uint8Array): Buffer {
   return frame;
 }
 
-function trailersOf(error: CallError): OutgoingHttpHeaders {
+/** Returns the headers of a response that has only a status. */
+export function trailersOf(error: CallError): OutgoingHttpHeaders {
   return {
     ...RESPONSE_HEADERS,
     ...error.metadata?.toHttp2Headers(),

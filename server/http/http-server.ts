@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Logger } from '../raft/index.ts';
 
 export type HttpResponse = {
@@ -39,15 +40,26 @@ export class MonitoringHttpServer {
   readonly #server: Server;
   readonly #logger: Logger;
 
-  constructor(routes: HttpRoutes, logger: Logger) {
+  /** Above `connectionsMax`, a new connection replaces the one that was used least recently. */
+  constructor(routes: HttpRoutes, logger: Logger, connectionsMax = CONNECTIONS_MAX) {
     this.#logger = logger;
+    const sockets = new Set<Socket>();
     this.#server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
+      if (sockets.delete(request.socket)) sockets.add(request.socket);
       void this.#handle(routes, request, response);
     });
     this.#server.headersTimeout = HEADERS_TIMEOUT_MS;
     this.#server.requestTimeout = HEADERS_TIMEOUT_MS;
     this.#server.keepAliveTimeout = KEEP_ALIVE_MS;
-    this.#server.maxConnections = CONNECTIONS_MAX;
+    this.#server.on('connection', (socket: Socket) => {
+      const [oldest] = sockets;
+      if (oldest !== undefined && sockets.size >= connectionsMax) {
+        sockets.delete(oldest);
+        oldest.destroy();
+      }
+      sockets.add(socket);
+      socket.once('close', () => sockets.delete(socket));
+    });
   }
 
   /**

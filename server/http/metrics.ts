@@ -1,4 +1,4 @@
-import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
 import type { ServerGroup } from '../config/server-options.ts';
 import { addCounterMetrics, type CounterMeasurements } from './counter-metrics.ts';
 import { addDiskMetrics } from './disk-metrics.ts';
@@ -19,6 +19,7 @@ export function createServerMetrics(
   version: string,
   groups: readonly ServerGroup[],
   measure: () => readonly (GroupMeasurements & CounterMeasurements)[],
+  droppedLogLines: () => number = () => 0,
 ): ServerMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
@@ -33,6 +34,15 @@ export function createServerMetrics(
     labelNames: ['version'],
     registers: [registry],
   }).set({ version }, 1);
+  const dropped: Counter = new Counter({
+    name: 'atomic_log_lines_dropped_total',
+    help: 'Log lines that standard output did not accept.',
+    registers: [registry],
+    collect: () => {
+      dropped.reset();
+      dropped.inc(droppedLogLines());
+    },
+  });
   addStatusMetrics(registry, measure);
   addForwardingMetrics(registry, measure);
   addCounterMetrics(registry, measure);

@@ -1,5 +1,6 @@
 import { HealthImplementation } from 'grpc-health-check';
 import { RaftError, systemClock } from '../raft/index.ts';
+import { monitoringConnectionsMax } from '../grpc/descriptors.ts';
 import { GrpcPort } from '../grpc/grpc-port.ts';
 import { messageOf } from '../../proto/model/error.ts';
 
@@ -11,7 +12,10 @@ import { messageOf } from '../../proto/model/error.ts';
  * - `readiness` and the empty name: this server should receive traffic.
  */
 export class HealthPort {
-  readonly #port = new GrpcPort({ clock: systemClock });
+  readonly #port = new GrpcPort({
+    clock: systemClock,
+    limits: { connectionsMax: monitoringConnectionsMax() },
+  });
   readonly #health = new HealthImplementation({
     '': 'NOT_SERVING',
     startup: 'NOT_SERVING',

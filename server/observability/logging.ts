@@ -19,8 +19,7 @@ export type LoggingOptions = {
   readonly format: 'human' | 'json';
   /** Returns Unix time in milliseconds, for timestamps and rate limiting. */
   readonly now: () => number;
-  /** Defaults to standard output. */
-  readonly sink?: LogSink;
+  readonly sink: LogSink;
 };
 
 /** Maximum lines with the same level and message per window. Further lines are only counted. */
@@ -48,12 +47,10 @@ export function chosenFormat(
   return isTerminal ? 'human' : 'json';
 }
 
-function transportTo(sink: LogSink | undefined): NonNullable<LoggerOptions['transports']> {
+function transportTo(sink: LogSink): NonNullable<LoggerOptions['transports']> {
   // winston's types give instances of transports a constructor, which confuses this rule.
-  /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment */
-  if (sink === undefined) return new transports.Console();
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment
   return new transports.Stream({ stream: streamTo(sink) });
-  /* eslint-enable @typescript-eslint/no-unsafe-class-instance-assignment */
 }
 
 function streamTo(sink: LogSink): Writable {

@@ -1,8 +1,20 @@
 import { RaftError, systemErrorCode, messageOf } from '../../../proto/model/error.ts';
 
-/** Converts a file system error to a RaftError. ENOSPC is preserved; other errors become EIO. */
+/** Whether a call failed because the process or the system has no free file descriptor. */
+export function lacksDescriptors(error: unknown): boolean {
+  return ['EMFILE', 'ENFILE'].includes(systemErrorCode(error));
+}
+
+/**
+ * Converts a file system error to a RaftError. ENOSPC is preserved, a lack of file descriptors
+ * becomes EAGAIN, and other errors become EIO.
+ */
 export function storageError(what: string, cause: unknown): RaftError {
   if (cause instanceof RaftError) return cause;
+  if (lacksDescriptors(cause)) {
+    const text = `${what}: ${messageOf(cause)}; raise the limit on open files`;
+    return new RaftError('EAGAIN', text, { cause });
+  }
   const code = systemErrorCode(cause) === 'ENOSPC' ? 'ENOSPC' : 'EIO';
   return new RaftError(code, `${what}: ${messageOf(cause)}`, { cause });
 }

@@ -1,9 +1,11 @@
 import { constants, fdatasync, fstat, ftruncate, readSync, writeSync } from 'node:fs';
 import { read as readCallback } from 'node:fs';
 import * as fs from 'node:fs/promises';
+import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { FileHandle, FileSystem } from './file-system.ts';
 import { systemErrorCode } from '../../../../proto/model/error.ts';
+import { lacksDescriptors } from '../storage-error.ts';
 
 const readAt = promisify(readCallback);
 const syncData = promisify(fdatasync);
@@ -19,10 +21,28 @@ const FLAGS = {
   create: O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW,
 } as const;
 
+const DESCRIPTOR_RETRY_MS = 50;
+const DESCRIPTOR_RETRIES_MAX = 600;
+
+/**
+ * Retries `call` for 30 seconds while no file descriptor is free. The gRPC port closes connections
+ * meanwhile, so the shortage need not fail a write and stop the node.
+ */
+async function withDescriptor<Result>(call: () => Promise<Result>): Promise<Result> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!lacksDescriptors(error) || retries === DESCRIPTOR_RETRIES_MAX) throw error;
+    }
+    await setTimeout(DESCRIPTOR_RETRY_MS);
+  }
+}
+
 /** The local file system. */
 export const nodeFileSystem: FileSystem = {
   async open(path, mode) {
-    return new NodeFile(await fs.open(path, FLAGS[mode], 0o644));
+    return new NodeFile(await withDescriptor(() => fs.open(path, FLAGS[mode], 0o644)));
   },
   async makeDirectory(path) {
     // Not `recursive`: that mode can loop forever where directories cannot be created.
@@ -31,7 +51,7 @@ export const nodeFileSystem: FileSystem = {
     });
   },
   async list(path) {
-    return (await fs.readdir(path)).sort();
+    return (await withDescriptor(() => fs.readdir(path))).sort();
   },
   async stat(path) {
     try {
@@ -42,11 +62,11 @@ export const nodeFileSystem: FileSystem = {
       throw error;
     }
   },
-  readFile: (path) => fs.readFile(path),
+  readFile: (path) => withDescriptor(() => fs.readFile(path)),
   rename: (from, to) => fs.rename(from, to),
-  remove: (path) => fs.rm(path, { recursive: true, force: true }),
+  remove: (path) => withDescriptor(() => fs.rm(path, { recursive: true, force: true })),
   async syncDirectory(path) {
-    const handle = await fs.open(path, 'r');
+    const handle = await withDescriptor(() => fs.open(path, 'r'));
     try {
       await handle.sync();
     } finally {
