@@ -12,6 +12,7 @@ import { FORMAT_VERSION_MAX } from './atomic/service/activation.ts';
 import { desiredSettings, memoryLimitBytes } from './atomic/service/desired-settings.ts';
 import type { Settings } from './atomic/state/settings.ts';
 import { AtomicServiceCore } from './atomic/service/service-core.ts';
+import { SnapshotFormatError } from './atomic/snapshot/format.ts';
 import { AtomicStateMachine } from './atomic/state-machine.ts';
 import { timedFileSystem } from './observability/disk-timing.ts';
 import type { ServerGroup, ServerOptions } from './config/server-options.ts';
@@ -30,6 +31,8 @@ import { lockDirectory } from './raft/storage/fs/directory-lock.ts';
 import { nodeFileSystem } from './raft/storage/fs/node-file-system.ts';
 import { openStorage } from './raft/storage/open-storage.ts';
 import { newCopyId } from './raft/transport/snapshot/copy-id.ts';
+import { corruptFile } from './raft/storage/storage-error.ts';
+import { CorruptionMarker } from './data-dir/corruption-marker.ts';
 import { restoreIfRequested } from './data-dir/restore.ts';
 import { fetchSnapshot } from './raft/transport/snapshot/copier.ts';
 import { throttled } from './raft/transport/snapshot/throttle.ts';
@@ -81,14 +84,20 @@ export async function startGroup(
   const { transport, logger } = deps;
   const clock: Clock = systemClock;
   const problems = new Problems(clock);
+  const dataPath = resolve(group.dataPath);
+  const marker = new CorruptionMarker(dataPath, { problems, logger });
+  const node = new Node<Proposal>(group.name, options.peer);
   const stateMachine = new AtomicStateMachine({
     mapCapacity: options.mapCapacity,
     logAppliedTask: options.logAppliedTask,
     logger,
     clock,
+    onCorruption: (corruption) => {
+      node.fail(corruption.message);
+      marker.record(corruption);
+    },
   });
   await restoreIfRequested(group, options, logger);
-  const dataPath = resolve(group.dataPath);
   const fileSystem = timedFileSystem(nodeFileSystem, {
     directory: `${dataPath}/log`,
     onSync: (durationMs) => {
@@ -106,7 +115,12 @@ export async function startGroup(
     acceptLostVote: options.acceptLostVote,
     lock: lockDirectory,
   });
-  const node = new Node<Proposal>(group.name, options.peer);
+  const { incarnation } = storage.identity.current();
+  const snapshotIndex = storage.snapshots.lastIndex();
+  await marker.recover({ incarnation, snapshotIndex }).catch(async (error: unknown) => {
+    await storage.close();
+    throw error;
+  });
   try {
     await node.init({
       stateMachine,
@@ -135,7 +149,8 @@ export async function startGroup(
     });
   } catch (error) {
     await node.shutdown();
-    throw error;
+    if (!(error instanceof SnapshotFormatError)) throw error;
+    throw corruptFile(`the snapshot in ${dataPath}`, error.message, error);
   }
   return {
     ...serve(node, stateMachine, { options, deps, problems }),
@@ -202,6 +217,7 @@ function serve(
     stateMachine,
     clock,
     logger,
+    problems,
     fetchHash: (peer, index) => hashes.fetchHash(peer, index),
     onResult: (result) => {
       deps.recorder.recordStateCheck(group, result);

@@ -28,7 +28,7 @@ export class CheckpointLog {
   }
 
   /**
-   * Returns an error message if this member's hash differs from the majority's; the member must
+   * Describes the difference if this member's hash differs from the majority's; the member must
    * then stop.
    */
   checkVerdict(verdict: {
@@ -41,8 +41,7 @@ export class CheckpointLog {
     if (own !== undefined && own !== hash) {
       return (
         `the state at index ${index} differs from that of the majority (hash ` +
-        `${own.toString(16)} instead of ${hash.toString(16)}): this member's data is ` +
-        'corrupt; remove it from the group, empty its data directory and add it again'
+        `${own.toString(16)} instead of ${hash.toString(16)})`
       );
     }
     this.#lastVerdictIndex = verdictIndex;

@@ -1,4 +1,4 @@
-import type { Clock, Logger, NodeApi, PeerId } from '../raft/index.ts';
+import type { Clock, Logger, NodeApi, PeerId, Problems, Term } from '../raft/index.ts';
 import { encodeCheckpoint, encodeVerdict } from './state/command.ts';
 import type { Proposal } from './proposal.ts';
 import type { AtomicStateMachine } from './state-machine.ts';
@@ -14,6 +14,8 @@ export type SelfCheckOptions = {
   readonly fetchHash: (peer: PeerId, index: number) => Promise<bigint | undefined>;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Receives StateCorrupt for the members whose hash differs. */
+  readonly problems?: Problems;
   readonly onResult?: (result: StateCheckResult) => void;
   readonly intervalMs?: number; // 60_000
   /** Delay between requests to a member that has not applied the checkpoint yet. */
@@ -30,6 +32,7 @@ export type StateCheckResult = 'agrees' | 'differs' | 'undecided';
 
 export type SelfCheckOutcome =
   | { readonly type: 'skipped'; readonly reason: 'notLeader' | 'unchanged' | 'closed' }
+  | { readonly type: 'corrupt' }
   | { readonly type: 'noMajority'; readonly index: number }
   | {
       readonly type: 'checked';
@@ -39,15 +42,17 @@ export type SelfCheckOutcome =
     };
 
 /**
- * Detects members whose state has silently diverged. The leader appends a checkpoint entry, at
- * which each member records its state hash. The leader then collects the voters' hashes and appends
- * the majority's hash as a verdict entry. A member that recorded a different hash stops when it
- * applies the verdict, even if the leader could not reach it.
+ * Detects members whose state has silently changed. Every member first recomputes its state hash
+ * from its data. The leader then appends a checkpoint entry, at which each member records its hash,
+ * collects the voters' hashes and appends the majority's hash as a verdict entry. A member that
+ * recorded a different hash stops when it applies the verdict, even if the leader could not reach it.
  */
 export class SelfCheck {
   readonly #options: SelfCheckOptions;
   #cancel: (() => void) | undefined;
-  #closed = false;
+  readonly #closing = new AbortController();
+  /** The members that differ from this leader while no hash has a majority. */
+  #disputed: readonly PeerId[] = [];
 
   constructor(options: SelfCheckOptions) {
     this.#options = options;
@@ -71,20 +76,38 @@ export class SelfCheck {
   }
 
   close(): void {
-    this.#closed = true;
+    this.#closing.abort();
     this.#cancel?.();
   }
 
   /**
-   * Runs one check, if this node is the leader and there has been a write since the last check.
+   * Verifies this member's data. Then compares the members, if this node is the leader and there
+   * has been a write since the last comparison.
    *
    * @throws RaftError if the node loses leadership during the check.
    */
   async run(): Promise<SelfCheckOutcome> {
-    const { node, stateMachine, logger, onResult } = this.#options;
+    const { node, stateMachine, onResult } = this.#options;
+    if (!(await stateMachine.verify(this.#closing.signal))) {
+      onResult?.('differs');
+      return { type: 'corrupt' };
+    }
+    if (this.#closed) return { type: 'skipped', reason: 'closed' };
     const term = stateMachine.leaderTerm;
-    if (term === undefined || !node.isLeader()) return { type: 'skipped', reason: 'notLeader' };
+    if (term === undefined || !node.isLeader()) {
+      this.#setDisputed([]);
+      return { type: 'skipped', reason: 'notLeader' };
+    }
     if (!stateMachine.changedSinceVerdict) return { type: 'skipped', reason: 'unchanged' };
+    return this.#compareMembers(term);
+  }
+
+  get #closed(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
+  async #compareMembers(term: Term): Promise<SelfCheckOutcome> {
+    const { node, logger, onResult } = this.#options;
     const { index } = await node.apply({ data: encodeCheckpoint(), expectedTerm: term });
     const voters = node.listPeers();
     const hashes = await this.#collect(voters, index);
@@ -94,6 +117,7 @@ export class SelfCheck {
     // Report first: applying the verdict stops this member if its own hash differs.
     onResult?.(resultOf(hashes, hash));
     if (hash === undefined) {
+      this.#setDisputed(differingFrom(hashes.get(node.peer), hashes));
       const responses = hashes.size;
       logger.error('no majority agrees on the state', {
         index,
@@ -102,13 +126,36 @@ export class SelfCheck {
       });
       return { type: 'noMajority', index };
     }
-    const differing = voters.filter((peer) => (hashes.get(peer) ?? hash) !== hash);
+    this.#setDisputed([]);
+    const differing = differingFrom(hash, hashes);
+    this.#reportOutvoted(differing, index);
     if (differing.length > 0) {
       const peers = differing.join(',');
       logger.error('the state of members differs from the majority', { index, peers });
     }
     await node.apply({ data: encodeVerdict(index, hash), expectedTerm: term });
     return { type: 'checked', index, differing };
+  }
+
+  #setDisputed(peers: readonly PeerId[]): void {
+    const { problems } = this.#options;
+    for (const peer of this.#disputed) problems?.resolve('StateCorrupt', peer);
+    this.#disputed = peers;
+    for (const peer of peers) {
+      const cause = `the states of ${peer} and the leader differ, and neither has a majority`;
+      const remedy = 'keep both disks, and start the voters that are down';
+      problems?.raise('StateCorrupt', `${cause}; ${remedy}`, peer);
+    }
+  }
+
+  /** The problem is resolved at once, because the verdict stops these members. */
+  #reportOutvoted(peers: readonly PeerId[], index: number): void {
+    const { node, problems } = this.#options;
+    for (const peer of peers.filter((one) => one !== node.peer)) {
+      const cause = `the state of ${peer} differed from the majority's at index ${index}`;
+      problems?.raise('StateCorrupt', `${cause}; it stops, and a restart rebuilds it`, peer);
+      problems?.resolve('StateCorrupt', peer);
+    }
   }
 
   async #collect(voters: readonly PeerId[], index: number): Promise<ReadonlyMap<PeerId, bigint>> {
@@ -138,6 +185,11 @@ export class SelfCheck {
     }
     return undefined;
   }
+}
+
+function differingFrom(hash: bigint | undefined, hashes: ReadonlyMap<PeerId, bigint>): PeerId[] {
+  if (hash === undefined) return [];
+  return [...hashes.keys()].filter((peer) => hashes.get(peer) !== hash).sort();
 }
 
 function resultOf(

@@ -25,13 +25,29 @@ import {
   writeSnapshotFile,
   type CreateFile,
 } from './snapshot/files.ts';
-import { freezeState, snapshotBytes } from './snapshot/save.ts';
+import { freezeState, snapshotBytes, verifyState, type FrozenState } from './snapshot/save.ts';
+import { CorruptStateError } from './state/verifier.ts';
 import { TurnBudget } from './turn-budget.ts';
 
 /** Activation moves a table of up to this many counters without yielding to the event loop. */
 const ACTIVATION_AT_ONCE_MAX = 20_000;
 
 type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
+
+const CORRUPTION_REMEDY =
+  'the server stops, and a restart rebuilds the state from its snapshot and log; if this ' +
+  "recurs, test the machine's memory";
+
+/** The reason why a member's state must no longer be served. */
+export type StateCorruption = {
+  /** The cause and the remedy. */
+  readonly message: string;
+  /**
+   * Index of the checkpoint at which the state differed from the majority's. Undefined if the data
+   * does not match its own hash; no snapshot contains such data.
+   */
+  readonly checkpoint?: number | undefined;
+};
 
 export type AtomicStateMachineOptions = {
   /** Number of counters to preallocate memory for. This is not a limit. */
@@ -42,6 +58,8 @@ export type AtomicStateMachineOptions = {
   readonly clock?: Clock;
   /** Creates snapshot files. Defaults to the real file system. */
   readonly createFile?: CreateFile;
+  /** Called at most once. It must stop the node, with `Node.fail`. */
+  readonly onCorruption?: (corruption: StateCorruption) => void;
 };
 
 /** The replicated counters of one group on one member. */
@@ -51,7 +69,10 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
   readonly #logAppliedTask: boolean;
   readonly #createFile: CreateFile;
   readonly #checkpoints = new CheckpointLog();
+  readonly #onCorruption: AtomicStateMachineOptions['onCorruption'];
   #state: AtomicState;
+  #isCorrupt = false;
+  #isSaving = false;
   #leaderTerm: Term | undefined;
   #failure: RaftError | undefined;
   #appliedOperations = 0;
@@ -65,6 +86,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     this.#clock = options.clock ?? systemClock;
     this.#logAppliedTask = options.logAppliedTask ?? false;
     this.#createFile = options.createFile ?? createOnDisk;
+    this.#onCorruption = options.onCorruption;
   }
 
   /** The replicated state. Loading a snapshot replaces this object. */
@@ -126,15 +148,32 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   /**
    * Freezes the state before the first await, so entries can be applied while the file is written.
+   * Fails, and reports the corruption, if the data does not match the state hash.
    */
   async onSnapshotSave(writer: SnapshotWriter): Promise<void> {
-    const frozen = freezeState(this.#state);
+    this.#isSaving = true;
     try {
-      const budget = new TurnBudget(this.#clock, () => this.#appliedOperations);
-      await writeSnapshotFile(writer, frozen, { budget, createFile: this.#createFile });
+      await this.#readFrozen((frozen, budget) =>
+        writeSnapshotFile(writer, frozen, { budget, createFile: this.#createFile }),
+      );
     } finally {
-      frozen.release();
+      this.#isSaving = false;
     }
+  }
+
+  /**
+   * Recomputes the state hash from the data while entries are applied. Resolves to false, after
+   * reporting the corruption, if the state is corrupt. It ends early if a snapshot is being saved:
+   * the save does the same check, and each frozen view can double the memory.
+   */
+  async verify(signal?: AbortSignal): Promise<boolean> {
+    const isCancelled = (): boolean => this.#isSaving || signal?.aborted === true;
+    try {
+      await this.#readFrozen((frozen, budget) => verifyState(frozen, budget, isCancelled));
+    } catch (error) {
+      if (!(error instanceof CorruptStateError)) throw error;
+    }
+    return !this.#isCorrupt;
   }
 
   snapshotBytes(): number {
@@ -171,6 +210,30 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
 
   onShutdown(): void {
     this.#leaderTerm = undefined;
+  }
+
+  async #readFrozen(
+    read: (frozen: FrozenState, budget: TurnBudget) => Promise<void>,
+  ): Promise<void> {
+    const frozen = freezeState(this.#state);
+    try {
+      await read(frozen, new TurnBudget(this.#clock, () => this.#appliedOperations));
+    } catch (error) {
+      if (error instanceof CorruptStateError) {
+        this.#reportCorruption(`the state in memory is corrupt: ${error.message}`);
+      }
+      throw error;
+    } finally {
+      frozen.release();
+    }
+  }
+
+  /** Returns the message with its remedy. */
+  #reportCorruption(cause: string, checkpoint?: number): string {
+    const message = `${cause}; ${CORRUPTION_REMEDY}`;
+    if (!this.#isCorrupt) this.#onCorruption?.({ message, checkpoint });
+    this.#isCorrupt = true;
+    return message;
   }
 
   get #isSlowToConfigure(): boolean {
@@ -220,7 +283,7 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
         this.#checkpoints.record(index, state.hash());
         return undefined;
       case 'verdict':
-        return this.#checkpoints.checkVerdict({ ...command, verdictIndex: index });
+        return this.#applyVerdict(command, index);
       case 'writes':
         this.#applyWrites(command, index, proposal?.results);
         break;
@@ -242,6 +305,11 @@ export class AtomicStateMachine implements StateMachine<Proposal> {
     }
     this.#lastWriteIndex = index;
     return undefined;
+  }
+
+  #applyVerdict(verdict: CommandOf<'verdict'>, verdictIndex: number): string | undefined {
+    const difference = this.#checkpoints.checkVerdict({ ...verdict, verdictIndex });
+    return difference === undefined ? undefined : this.#reportCorruption(difference, verdict.index);
   }
 
   #applyTick({ stampMs, sweep }: CommandOf<'tick'>, proposal: Proposal | undefined): void {

@@ -11,6 +11,7 @@ import { readIdentity } from '../raft/storage/meta/identity-file.ts';
 import { nodeFileSystem } from '../raft/storage/fs/node-file-system.ts';
 import { readDisk } from '../raft/storage/read-disk.ts';
 import { replicaToWire } from '../raft/admin/replica-status.ts';
+import { divergenceOnDisk } from './corruption-marker.ts';
 import { packageVersion } from '../version.ts';
 
 /** The contents of a data directory, both as a node status and as a GetReplica response. */
@@ -53,7 +54,10 @@ export async function inspectDataPath(
  */
 export async function inspectDirectory(directory: string): Promise<InspectedDirectory> {
   const content = await readDisk(nodeFileSystem, directory, validateSnapshotFiles);
-  const { status, corruption } = await inspectedDisk(content, FORMAT_VERSION_MAX);
+  const { status, corruption: damage } = await inspectedDisk(content, FORMAT_VERSION_MAX);
+  const { incarnation } = content.identity;
+  const disk = { incarnation, snapshotIndex: content.snapshot?.lastIncluded.index ?? 0 };
+  const corruption = damage === '' ? await divergenceOnDisk(directory, disk) : damage;
   const facts = { version: packageVersion(), corruption, verified: true, stateHash: undefined };
   const { group, peer } = content.identity;
   const replica = { ...replicaToWire(status, facts), peerId: peer, state: 'INSPECT' };

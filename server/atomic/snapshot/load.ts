@@ -53,7 +53,7 @@ function emptyState(header: SnapshotHeader): AtomicState {
   const words = Math.min(counterBytes / WORD_BYTES, WORDS_HINT_MAX);
   const recordWords = capacity === 0 ? 0 : words / capacity;
   state.activate(seed, new KeyTable(new KeyedHashing(seed), capacity, recordWords));
-  state.settings = settings;
+  state.setSettings(settings);
   state.advanceTime(timeMs);
   state.forwarders.restoreLimits(forwarderLimits);
   return state;

@@ -3,6 +3,12 @@ import type { AtomicState } from '../state/atomic-state.ts';
 import type { FrozenTable } from '../state/key-table.ts';
 import { KEY_AT, WORD_BYTES, recordEnd } from '../state/record.ts';
 import type { Session } from '../state/sessions.ts';
+import {
+  StateVerifier,
+  expectedState,
+  type ExpectedState,
+  type TableVerifier,
+} from '../state/verifier.ts';
 import type { TurnBudget } from '../turn-budget.ts';
 import {
   COUNTERS_BLOCK,
@@ -23,6 +29,7 @@ export type FrozenState = {
   readonly formatVersion: 1 | 2;
   /** The encoded header block. */
   readonly header: Uint8Array;
+  readonly expected: ExpectedState;
   readonly sessions: readonly Session[];
   readonly forwarders: readonly Session[];
   readonly counters: FrozenTable;
@@ -51,6 +58,7 @@ export function freezeState(state: AtomicState): FrozenState {
   return {
     formatVersion,
     header,
+    expected: expectedState(state),
     sessions: sessions.freeze(),
     forwarders: forwarders.freeze(),
     counters,
@@ -69,35 +77,76 @@ export function snapshotBytes({ formatVersion, counters, requests }: AtomicState
 }
 
 /**
+ * Recomputes the hash of a frozen state from its data, without writing a snapshot. Returns early
+ * once `isCancelled` returns true.
+ *
+ * @throws CorruptStateError
+ */
+export async function verifyState(
+  frozen: FrozenState,
+  budget: TurnBudget,
+  isCancelled: () => boolean,
+): Promise<void> {
+  const steps = verificationSteps(frozen);
+  while (!isCancelled() && steps.next().done !== true) if (budget.spent) await budget.pause();
+}
+
+function* verificationSteps(frozen: FrozenState): Generator<void, void> {
+  const verifier = new StateVerifier(frozen.expected);
+  for (const table of ['sessions', 'forwarders'] as const) {
+    for (const session of frozen[table]) {
+      verifier[table].addWithResults(session);
+      yield;
+    }
+  }
+  for (const table of ['counters', 'requests'] as const) {
+    for (const chunk of frozen[table].chunks) {
+      verifier[table].addChunk(chunk);
+      yield;
+    }
+  }
+  verifier.finish();
+}
+
+/**
  * Generates the blocks of a snapshot file, yielding to the event loop whenever the budget is spent.
+ * Each part is verified in the turn in which it is encoded, so it cannot change in between.
+ *
+ * @throws CorruptStateError before the end block.
  */
 export async function* snapshotBlocks(
   frozen: FrozenState,
   budget: TurnBudget,
 ): AsyncGenerator<Uint8Array> {
   const { formatVersion } = frozen;
+  const verifier = new StateVerifier(frozen.expected);
   yield frozen.header;
-  for (const [type, sessions] of [
-    [SESSION_BLOCK, frozen.sessions],
-    [FORWARDER_BLOCK, frozen.forwarders],
+  for (const [type, table] of [
+    [SESSION_BLOCK, 'sessions'],
+    [FORWARDER_BLOCK, 'forwarders'],
   ] as const) {
-    for (const session of sessions) {
+    for (const session of frozen[table]) {
+      verifier[table].addWithResults(session);
       yield encodeBlock(type, encodeSession(session, formatVersion));
       if (budget.spent) await budget.pause();
     }
   }
-  yield* recordBlocks(frozen.counters, formatVersion === 1 ? COUNTERS_BLOCK : KEYS_BLOCK, budget);
-  yield* recordBlocks(frozen.requests, REQUESTS_BLOCK, budget);
+  const countersType = formatVersion === 1 ? COUNTERS_BLOCK : KEYS_BLOCK;
+  yield* recordBlocks(frozen.counters, verifier.counters, countersType, budget);
+  yield* recordBlocks(frozen.requests, verifier.requests, REQUESTS_BLOCK, budget);
+  verifier.finish();
   yield encodeBlock(END_BLOCK, new Uint8Array(0));
 }
 
 async function* recordBlocks(
   table: FrozenTable,
+  verifier: TableVerifier,
   type: number,
   budget: TurnBudget,
 ): AsyncGenerator<Uint8Array> {
   const blocks = new RecordBlocks(type);
   for (const chunk of table.chunks) {
+    verifier.addChunk(chunk);
     for (const slot of chunk.sortedSlots()) blocks.add(chunk.words, chunk.recordAt(slot));
     yield* blocks.complete.splice(0);
     if (budget.spent) await budget.pause();

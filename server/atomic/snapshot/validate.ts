@@ -68,7 +68,6 @@ class SessionValidator implements SessionSink {
   restore(session: Session): void {
     if (this.#ids.has(session.id)) throw new SnapshotFormatError('a session is duplicated');
     this.#ids.add(session.id);
-    this.digest.countSession(session, 'add');
-    for (const block of session.blocks) this.digest.countResults(session.id, block, 'add');
+    this.digest.addWithResults(session);
   }
 }

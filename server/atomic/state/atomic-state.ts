@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Rows } from '../../../proto/counters/rows.ts';
 import type { CounterPage } from '../service/counter-service.ts';
 import { executeBatch } from './batch-executor.ts';
@@ -51,6 +52,10 @@ export class AtomicState {
   /** The sessions of members that forward writes, kept apart so that clients cannot evict them. */
   readonly forwarders = new Sessions();
   readonly #capacity: number;
+  // The digests do not cover these fields, so a second copy reveals their corruption.
+  #timeCopyMs = 0;
+  #seedCopy = { ...NO_SEED };
+  #settingsCopy: Settings | undefined;
   /** Receives the results that no caller waits for on this member. */
   #unusedResults = new Results(0);
 
@@ -97,6 +102,17 @@ export class AtomicState {
     };
   }
 
+  /** Returns false if one of the scalars has changed without a log entry. */
+  hasIntactScalars(): boolean {
+    return (
+      this.timeMs === this.#timeCopyMs &&
+      isDeepStrictEqual(this.seed, this.#seedCopy) &&
+      isDeepStrictEqual(this.settings, this.#settingsCopy) &&
+      this.sessions.hasIntactLimits &&
+      this.forwarders.hasIntactLimits
+    );
+  }
+
   /** Reads the keys of `rows`, as of the applied time. Remaining TTLs count from `nowMs`. */
   read(rows: Rows, nowMs: number): ReadResult {
     return this.counters.read(rows, nowMs);
@@ -109,7 +125,15 @@ export class AtomicState {
 
   /** Applies a stamp. Group time never decreases. */
   advanceTime(stampMs: number): void {
-    if (stampMs > this.timeMs) this.timeMs = stampMs;
+    if (stampMs <= this.timeMs) return;
+    // Adding the step preserves a difference between the two, which assigning would erase.
+    this.#timeCopyMs += stampMs - this.timeMs;
+    this.timeMs = stampMs;
+  }
+
+  setSettings(settings: Settings): void {
+    this.settings = settings;
+    this.#settingsCopy = { ...settings };
   }
 
   /**
@@ -146,7 +170,7 @@ export class AtomicState {
       }
       this.activate(seed, table);
     }
-    this.settings = settings;
+    this.setSettings(settings);
   }
 
   /** Runs all steps of `configure` at once. */
@@ -160,6 +184,7 @@ export class AtomicState {
     this.counters = new Counters(table, this);
     this.requests = new Requests(seed, this);
     this.seed = seed;
+    this.#seedCopy = { ...seed };
     this.formatVersion = 2;
   }
 

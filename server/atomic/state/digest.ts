@@ -38,6 +38,13 @@ export class TableDigest {
 }
 
 type Change = 'add' | 'subtract';
+type HashedResults = ResultColumns & { readonly firstSequence: number };
+type HashedSession = {
+  readonly id: number;
+  readonly lowestPending: number;
+  readonly lastIndex: number;
+  readonly blocks: readonly HashedResults[];
+};
 
 /** The hashes and the totals of a set of sessions and their stored results. */
 export class SessionDigest {
@@ -46,21 +53,19 @@ export class SessionDigest {
   size = 0;
   results = 0;
 
+  addWithResults(session: HashedSession): void {
+    this.countSession(session, 'add');
+    for (const block of session.blocks) this.countResults(session.id, block, 'add');
+  }
+
   /** Adds or removes a session without its results. */
-  countSession(
-    session: { readonly id: number; readonly lowestPending: number; readonly lastIndex: number },
-    change: Change,
-  ): void {
+  countSession(session: HashedSession, change: Change): void {
     const { id, lowestPending, lastIndex } = session;
     this.sessionHash[change](id | 0, Math.floor(id / 2 ** 32), lowestPending | 0, lastIndex | 0);
     this.size += change === 'add' ? 1 : -1;
   }
 
-  countResults(
-    sessionId: number,
-    block: ResultColumns & { readonly firstSequence: number },
-    change: Change,
-  ): void {
+  countResults(sessionId: number, block: HashedResults, change: Change): void {
     const { firstSequence, statuses, values, ttls } = block;
     for (let index = 0; index < statuses.length; index++) {
       const at = index * FIELD_BYTES;

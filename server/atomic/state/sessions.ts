@@ -26,9 +26,16 @@ export class Sessions {
   /** Least recently used first. */
   readonly #sessions = new Map<number, Session>();
   #limits: SessionLimits = DEFAULT_SESSION_LIMITS;
+  #limitsCopy: SessionLimits = { ...DEFAULT_SESSION_LIMITS };
 
   get limits(): SessionLimits {
     return this.#limits;
+  }
+
+  /** False if the limits have changed without a log entry. */
+  get hasIntactLimits(): boolean {
+    const { sessionsMax, resultsMax } = this.#limitsCopy;
+    return this.#limits.sessionsMax === sessionsMax && this.#limits.resultsMax === resultsMax;
   }
 
   get size(): number {
@@ -52,7 +59,7 @@ export class Sessions {
   }
 
   register(index: number, limits: SessionLimits): void {
-    this.#limits = limits;
+    this.restoreLimits(limits);
     this.restore({ id: index, lowestPending: 1, lastIndex: index, blocks: [] });
     this.#evict();
   }
@@ -66,13 +73,13 @@ export class Sessions {
   /** Adds a session as the most recently used one. */
   restore(session: Session): void {
     this.#sessions.set(session.id, session);
-    this.digest.countSession(session, 'add');
-    for (const block of session.blocks) this.digest.countResults(session.id, block, 'add');
+    this.digest.addWithResults(session);
   }
 
   /** Sets the limits from a loaded snapshot. */
   restoreLimits(limits: SessionLimits): void {
     this.#limits = limits;
+    this.#limitsCopy = { ...limits };
   }
 
   /**

@@ -107,6 +107,15 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     return this.#engine?.failure();
   }
 
+  /**
+   * Fails the node because its state machine found a fault outside `onApply`. The node gives up its
+   * leadership and rejects all further reads, writes and snapshots. Not in braft.
+   */
+  fail(reason: string): void {
+    const error = new RaftError('ESTATEMACHINE', reason, { outcome: 'unknown' });
+    this.#engine?.fail({ type: 'stateMachine', error });
+  }
+
   isLeaderLeaseValid(): boolean {
     const engine = this.#engine;
     return engine !== undefined && isLeaseValid(engine.state, engine.now());

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { encodeBatch } from '../../../server/atomic/state/command.ts';
 import { SelfCheck, type StateCheckResult } from '../../../server/atomic/self-check.ts';
 import { AtomicStateMachine } from '../../../server/atomic/state-machine.ts';
-import { silentLogger, systemClock, type PeerId } from '../../../server/raft/index.ts';
+import { Problems, silentLogger, systemClock, type PeerId } from '../../../server/raft/index.ts';
 import { FakeAtomicNode, OTHER, applyData, peer } from '../../support/atomic-node.ts';
 import { writes } from '../../support/atomic-writes.ts';
 
@@ -15,6 +15,7 @@ class Group {
   /** Members that do not respond. */
   readonly silent = new Set<PeerId>();
   readonly results: StateCheckResult[] = [];
+  readonly problems = new Problems(systemClock);
   readonly check: SelfCheck;
 
   constructor() {
@@ -25,6 +26,7 @@ class Group {
       stateMachine: this.leader.machine,
       clock: systemClock,
       logger: silentLogger,
+      problems: this.problems,
       retryMs: 0,
       attemptsMax: 2,
       onResult: (result) => this.results.push(result),
@@ -61,6 +63,31 @@ describe('SelfCheck', () => {
     await group.write(5n);
     corrupt(group.third);
     expect(await group.check.run()).toMatchObject({ type: 'checked', differing: [THIRD] });
+    expect(group.problems.list()).toMatchObject([{ kind: 'StateCorrupt', peer: THIRD }]);
+  });
+
+  it('reports members that differ without a majority until a check decides', async () => {
+    const group = new Group();
+    await group.write(5n);
+    corrupt(group.second);
+    group.silent.add(THIRD);
+    await group.check.run();
+    expect(group.problems.list()).toMatchObject([{ peer: OTHER, active: true }]);
+    group.silent.clear();
+    await group.check.run();
+    expect(group.problems.list()).toMatchObject([{ peer: OTHER, active: false }]);
+  });
+
+  it.each(['leader', 'follower'])('finds a flipped bit on an idle %s', async (role) => {
+    const group = new Group();
+    await group.write(5n);
+    await group.check.run();
+    if (role === 'follower') group.leader.stepDown(OTHER);
+    for (const { words } of group.leader.machine.state.counters.table.chunks()) {
+      words[words.indexOf(5)] = 4;
+    }
+    expect(await group.check.run()).toEqual({ type: 'corrupt' });
+    expect(group.results).toEqual(['agrees', 'differs']);
   });
 
   it('stops a leader that differs', async () => {
@@ -121,7 +148,7 @@ describe('SelfCheck', () => {
     expect(group.results).toEqual(['agrees', 'undecided', 'differs', 'differs']);
   });
 
-  it('does nothing on a follower', async () => {
+  it('compares nothing on a follower', async () => {
     const group = new Group();
     await group.write(5n);
     group.leader.stepDown(OTHER);

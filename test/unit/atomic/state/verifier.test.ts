@@ -1,0 +1,160 @@
+import { describe, expect, it, jest } from '@jest/globals';
+import {
+  AtomicStateMachine,
+  type StateCorruption,
+} from '../../../../server/atomic/state-machine.ts';
+import type { AtomicState } from '../../../../server/atomic/state/atomic-state.ts';
+import {
+  encodeBatch,
+  encodeRegisterForwarder,
+  encodeRegisterSession,
+} from '../../../../server/atomic/state/command.ts';
+import { NO_RECORD, type KeyChunk } from '../../../../server/atomic/state/key-chunk.ts';
+import type { KeyTable } from '../../../../server/atomic/state/key-table.ts';
+import { recordEnd } from '../../../../server/atomic/state/record.ts';
+import type { Sessions } from '../../../../server/atomic/state/sessions.ts';
+import { MonotonicMs } from '../../../../proto/model/ids.ts';
+import { systemClock } from '../../../../server/raft/index.ts';
+import { writes } from '../../../support/atomic-writes.ts';
+import { SnapshotFolder } from '../../../support/snapshot-folder.ts';
+import { StateLog, increment } from '../../../support/state-log.ts';
+
+const LIMITS = { sessionsMax: 4, resultsMax: 50 };
+
+/** A state with every kind of content. */
+class Member {
+  readonly reported: StateCorruption[] = [];
+  readonly log = new StateLog(
+    new AtomicStateMachine({ onCorruption: (corruption) => this.reported.push(corruption) }),
+  );
+
+  constructor() {
+    const { log } = this;
+    log.configure().nowMs = 100;
+    const first = { sequence: 1, lowestPending: 1 };
+    const writeId = { ...first, sessionId: log.apply(encodeRegisterSession(LIMITS)) };
+    const forwarderId = { ...first, sessionId: log.apply(encodeRegisterForwarder(LIMITS)) };
+    log.write([increment('a name', 500), increment(7n)], { writeId, forwarderId, requestId: 'r' });
+  }
+}
+
+function chunkOf(table: KeyTable): KeyChunk {
+  const [chunk] = table.chunks();
+  if (chunk === undefined) throw new Error('the table has no chunk');
+  return chunk;
+}
+
+function usedSlots(chunk: KeyChunk): number[] {
+  const slots = Array.from({ length: chunk.slotCount }, (_, slot) => slot);
+  return slots.filter((slot) => chunk.recordAt(slot) !== NO_RECORD);
+}
+
+/** The slots are private, so this changes what one accessor returns for a used slot. */
+function corruptSlot(
+  table: KeyTable,
+  field: 'hashAt' | 'recordAt',
+  change: (old: number) => number,
+) {
+  const chunk = chunkOf(table);
+  const [target] = usedSlots(chunk);
+  const read = chunk[field].bind(chunk);
+  jest
+    .spyOn(chunk, field)
+    .mockImplementation((slot) => (slot === target ? change(read(slot)) : read(slot)));
+}
+
+function corruptResult(sessions: Sessions, column: 'statuses' | 'values' | 'ttls'): void {
+  const bytes = sessions.freeze()[0]?.blocks[0]?.[column] ?? new Uint8Array(0);
+  bytes[0] = (bytes[0] ?? 0) ^ 1;
+}
+
+const CORRUPTIONS: Readonly<Record<string, (state: AtomicState) => unknown>> = {
+  'the hash in a slot': ({ counters }) => corruptSlot(counters.table, 'hashAt', (old) => old ^ 256),
+  'the offset in a slot': ({ counters }) =>
+    corruptSlot(counters.table, 'recordAt', (old) => old ^ (1 << 20)),
+  'a slot that appears free': ({ counters }) =>
+    corruptSlot(counters.table, 'recordAt', () => NO_RECORD),
+  'the earliest expiry of a chunk': ({ counters }) => (chunkOf(counters.table).earliestExpiry *= 2),
+  'the number of keys in a chunk': ({ counters }) => chunkOf(counters.table).count++,
+  'the number of expiring keys': ({ counters }) => counters.table.digest.expiring--,
+  'the size of the keys': ({ counters }) => counters.table.digest.words++,
+  'the running hash': ({ counters }) => (counters.table.digest.hash.low ^= 1),
+  "a session's stored value": ({ sessions }) => corruptResult(sessions, 'values'),
+  "a session's stored status": ({ sessions }) => corruptResult(sessions, 'statuses'),
+  "a forwarder's stored TTL": ({ forwarders }) => corruptResult(forwarders, 'ttls'),
+  'the session limits': ({ sessions }) => Object.assign(sessions.limits, { resultsMax: 51 }),
+  'a setting': ({ settings }) => Object.assign(settings ?? {}, { requestWindowMs: 1 }),
+  'the group time': (state) => (state.timeMs ^= 1),
+};
+
+describe('verification of the state in memory', () => {
+  it.each(Object.entries(CORRUPTIONS))('finds a change of %s', async (_, corrupt) => {
+    const { log, reported } = new Member();
+    expect(await log.machine.verify()).toBe(true);
+    corrupt(log.state);
+    await using folder = await SnapshotFolder.create();
+    await expect(log.machine.onSnapshotSave(folder)).rejects.toThrow();
+    expect(folder.added).toEqual([]);
+    expect(reported).toEqual([{ message: expect.stringContaining('memory is corrupt') }]);
+
+    const idle = new Member();
+    corrupt(idle.log.state);
+    expect(await idle.log.machine.verify()).toBe(false);
+    expect(idle.reported).toHaveLength(1);
+  });
+
+  it.each(['counters', 'requests'] as const)('finds every flipped bit of %s', async (table) => {
+    const chunk = chunkOf(new Member().log.state[table].table);
+    const end = Math.max(
+      ...usedSlots(chunk).map((slot) => recordEnd(chunk.words, chunk.recordAt(slot))),
+    );
+    const missed: number[] = [];
+    for (let bit = 32 * (NO_RECORD + 1); bit < 32 * end; bit++) {
+      const { log } = new Member();
+      const { words } = chunkOf(log.state[table].table);
+      words[bit >> 5] = (words[bit >> 5] ?? 0) ^ (1 << (bit & 31));
+      if (await log.machine.verify()) missed.push(bit);
+    }
+    expect(end).toBeGreaterThan(10);
+    expect(missed).toEqual([]);
+  });
+
+  it('finds a flipped bit of format version 1 after the counter was overwritten', async () => {
+    const log = new StateLog();
+    log.apply(encodeBatch([writes([['exchange', 1n, 20n]])]));
+    const { words } = chunkOf(log.state.counters.table);
+    words[words.indexOf(20)] = 21;
+    log.apply(encodeBatch([writes([['exchange', 1n, 30n]])]));
+    expect(await log.machine.verify()).toBe(false);
+  });
+
+  it('accepts a state that changes between its steps', async () => {
+    let nowMs = 0;
+    let pauses = 0;
+    const afterPendingInput = (resume: () => void): void => {
+      log.nowMs += 10;
+      log.write(keys(500, pauses++));
+      log.tick();
+      setImmediate(resume);
+    };
+    const log: StateLog = new StateLog(
+      new AtomicStateMachine({
+        clock: {
+          ...systemClock,
+          now: () => MonotonicMs((nowMs += 5)),
+          afterPendingInput,
+          after: (_, resume) => {
+            afterPendingInput(resume);
+            return () => undefined;
+          },
+        },
+      }),
+    ).configure();
+    const keys = (count: number, round: number) =>
+      Array.from({ length: count }, (_, at) => increment(`${round * 300 + at}`, 1 + (at % 90)));
+    log.write(keys(10_000, 0));
+    expect(await log.machine.verify()).toBe(true);
+    expect(await log.machine.verify()).toBe(true);
+    expect(pauses).toBeGreaterThan(8);
+  });
+});
