@@ -8,6 +8,8 @@ export type CommitPosition = {
   readonly lineage: string;
   readonly term: number;
   readonly index: number;
+  /** The random ID of the term's election. Undefined if a leader of an older version won it. */
+  readonly electionId?: number | undefined;
 };
 
 /** The metadata key of a position in unary calls and their responses. */
@@ -17,19 +19,26 @@ export const POSITION_METADATA = 'atomic-position';
 export const HISTORY_LOST = 'HISTORY_LOST';
 
 /** Fifteen digits always give a safe integer. */
-const POSITION_PATTERN = /^([!-9;-~]{1,4096}):(\d{1,15}):(\d{1,15})$/;
+const POSITION_PATTERN = /^([!-9;-~]{1,4096}):(\d{1,15}):(\d{1,15})(?::(\d{1,10}))?$/;
 
-/** Returns `LINEAGE:TERM:INDEX`, the form in messages and metadata. */
-export function positionText({ lineage, term, index }: CommitPosition): string {
-  return `${percentEncoded(lineage)}:${term}:${index}`;
+/** Returns `LINEAGE:TERM:INDEX[:ELECTION_ID]`, the form in messages and metadata. */
+export function positionText({ lineage, term, index, electionId }: CommitPosition): string {
+  const text = `${percentEncoded(lineage)}:${term}:${index}`;
+  return electionId === undefined ? text : `${text}:${electionId}`;
 }
 
 /** The inverse of `positionText`. Returns undefined if the text is absent or invalid. */
 export function parsePosition(text: string | undefined): CommitPosition | undefined {
-  const [, lineage, term, index] = POSITION_PATTERN.exec(text ?? '') ?? [];
+  const [, lineage, term, index, id] = POSITION_PATTERN.exec(text ?? '') ?? [];
   if (lineage === undefined) return undefined;
+  const electionId = id === undefined ? undefined : Number(id);
   try {
-    return { lineage: decodeURIComponent(lineage), term: Number(term), index: Number(index) };
+    return {
+      lineage: decodeURIComponent(lineage),
+      term: Number(term),
+      index: Number(index),
+      electionId,
+    };
   } catch {
     return undefined;
   }

@@ -1,7 +1,7 @@
 import { Metadata, credentials, status, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cpSync, rmSync } from 'node:fs';
-import { connect, type AtomicClient } from '../../client/index.ts';
+import { connect, MembershipClient, type AtomicClient } from '../../client/index.ts';
 import { AtomicServiceClient, GetRequest } from '../../proto/gen/atomic/v1/atomic.ts';
 import { ClusterProcess, type ServerProcess } from '../support/cluster-process.ts';
 
@@ -14,6 +14,7 @@ const cluster = new ClusterProcess({
   electionTimeoutMs: 500,
   flags: ['--snapshot_interval=0'],
 });
+const admin = new MembershipClient({ group: 'Atomic', conf: cluster.conf, maxRetry: 20 });
 const clients: AtomicClient[] = [];
 
 function clientOf(position?: string): AtomicClient {
@@ -52,6 +53,7 @@ function stockGet({ port }: ServerProcess, position: string): Promise<[status, s
 
 afterAll(async () => {
   for (const client of clients) await client.close();
+  await admin.close();
   await cluster.stop();
 });
 
@@ -111,5 +113,14 @@ describe('an older copy of a disk that forms a majority with a lagging member', 
       const metrics = await (await cluster.http(server, '/metrics'))?.text();
       expect(metrics).toMatch(/atomic_problems\{.*kind="ClientAhead",state="resolved".*\} 1/);
     }
+  });
+
+  it('keeps the error after the group has grown past the position and restarted', async () => {
+    await count(clientOf(), 'other', 150);
+    await expect(live.get('n')).rejects.toMatchObject(LOST);
+    for (const { peer } of regressed()) await admin.snapshot(peer);
+    for (const server of regressed()) await cluster.kill(server);
+    await restart(regressed());
+    await expect(live.get('n')).rejects.toMatchObject(LOST);
   });
 });

@@ -40,6 +40,17 @@ export interface ConfigurationExtension {
   fence: number;
   operations: MembershipOperation[];
   formatVersion: number;
+  /** Oldest first. A server of an older version drops them. */
+  elections: Election[];
+}
+
+/** The start of a term that had a leader. */
+export interface Election {
+  term: number;
+  /** The index of the leader's first entry. */
+  index: number;
+  /** A random number that the leader chose. */
+  id: number;
 }
 
 export interface BoundMember {
@@ -174,7 +185,7 @@ export const ConfigurationPBMeta: MessageFns<ConfigurationPBMeta> = {
 };
 
 function createBaseConfigurationExtension(): ConfigurationExtension {
-  return { learners: [], incarnations: [], fence: 0, operations: [], formatVersion: 0 };
+  return { learners: [], incarnations: [], fence: 0, operations: [], formatVersion: 0, elections: [] };
 }
 
 export const ConfigurationExtension: MessageFns<ConfigurationExtension> = {
@@ -193,6 +204,9 @@ export const ConfigurationExtension: MessageFns<ConfigurationExtension> = {
     }
     if (message.formatVersion !== 0) {
       writer.uint32(40).uint32(message.formatVersion);
+    }
+    for (const v of message.elections) {
+      Election.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -250,6 +264,14 @@ export const ConfigurationExtension: MessageFns<ConfigurationExtension> = {
             message.formatVersion = reader.uint32();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.elections.push(Election.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -272,6 +294,86 @@ export const ConfigurationExtension: MessageFns<ConfigurationExtension> = {
     message.fence = object.fence ?? 0;
     message.operations = object.operations?.map((e) => MembershipOperation.fromPartial(e)) || [];
     message.formatVersion = object.formatVersion ?? 0;
+    message.elections = object.elections?.map((e) => Election.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseElection(): Election {
+  return { term: 0, index: 0, id: 0 };
+}
+
+export const Election: MessageFns<Election> = {
+  encode(message: Election, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.term !== 0) {
+      writer.uint32(8).int64(message.term);
+    }
+    if (message.index !== 0) {
+      writer.uint32(16).int64(message.index);
+    }
+    if (message.id !== 0) {
+      writer.uint32(29).fixed32(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Election {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseElection();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.term = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 29) {
+              break;
+            }
+
+            message.id = reader.fixed32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<Election>, I>>(base?: I): Election {
+    return Election.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<Election>, I>>(object: I): Election {
+    const message = createBaseElection();
+    message.term = object.term ?? 0;
+    message.index = object.index ?? 0;
+    message.id = object.id ?? 0;
     return message;
   },
 };

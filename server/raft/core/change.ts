@@ -1,4 +1,5 @@
 import { bindMembers, votersChanged } from './configuration.ts';
+import { electionsWithOwn } from './elections.ts';
 import type { RequestId } from './event.ts';
 import { next, type Incarnation, type PeerId } from '../../../proto/model/ids.ts';
 import { CONFIGURATION_OPERATIONS_MAX } from './membership.ts';
@@ -122,7 +123,7 @@ export function firstConfiguration(
   );
   const common = commonFormat(state, configuration, { skipsAbsent: false });
   const formatVersion = Math.max(latest.formatVersion, common);
-  return recordOf({ ...latest, configuration, formatVersion });
+  return recordOf({ ...latest, configuration, formatVersion, elections: electionsWithOwn(state) });
 }
 
 function beginChange(
@@ -174,10 +175,10 @@ function writeFirstEntry(state: RaftState, out: Outbox, leader: Leader, change: 
       ? latest.operations
       : [...latest.operations, change.operation].slice(-CONFIGURATION_OPERATIONS_MAX);
   appendConfiguration(state, out, leader, {
+    ...latest,
     configuration,
     operations,
     fence: change.fence,
-    formatVersion: latest.formatVersion,
   });
 }
 
@@ -260,6 +261,6 @@ function incarnationLookup(leader: Leader): (peer: PeerId) => Incarnation | unde
 }
 
 function recordOf(record: ConfigurationRecord): ConfigurationRecord {
-  const { configuration, fence, operations, formatVersion } = record;
-  return { configuration, fence, operations, formatVersion };
+  const { configuration, fence, operations, formatVersion, elections } = record;
+  return { configuration, fence, operations, formatVersion, ...(elections && { elections }) };
 }

@@ -1,4 +1,4 @@
-import type { Incarnation, LogIndex, PeerId } from '../../../proto/model/ids.ts';
+import type { Incarnation, LogIndex, PeerId, Term } from '../../../proto/model/ids.ts';
 
 /**
  * The members of a group, as stored in one CONFIGURATION entry (§6; dissertation §4). A node uses a
@@ -26,6 +26,20 @@ export type ConfigurationRecord = {
   readonly operations: readonly ConfigurationOperation[];
   /** The active format version: the newest data format that may be written. Never decreases. */
   readonly formatVersion: number;
+  /**
+   * The latest terms of the log, oldest first and without gaps. They identify compacted entries. A
+   * reset or a leader of an older version drops the list.
+   */
+  readonly elections?: readonly Election[];
+};
+
+/** The start of a term in the log. */
+export type Election = {
+  readonly term: Term;
+  /** The index of the leader's first entry. */
+  readonly index: LogIndex;
+  /** A random 32-bit number, which distinguishes two histories that have used the same term. */
+  readonly id: number;
 };
 
 /** A completed or running membership operation, recorded under its id. */

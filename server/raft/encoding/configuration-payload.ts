@@ -1,6 +1,6 @@
 import * as braft from '../../../proto/gen/braft/storage.ts';
 import { Incarnation, LogIndex, Term, type PeerId } from '../../../proto/model/ids.ts';
-import type { ConfigurationOperation, ConfigurationRecord } from '../core/membership.ts';
+import type { ConfigurationOperation, ConfigurationRecord, Election } from '../core/membership.ts';
 import type { SnapshotMeta } from '../core/message.ts';
 import { parsePeerId } from '../../../proto/model/peer-id.ts';
 import { RaftError } from '../../../proto/model/error.ts';
@@ -62,10 +62,10 @@ function fieldsOf(record: ConfigurationRecord): ConfigurationFields {
 }
 
 function extensionOf(record: ConfigurationRecord): braft.ConfigurationExtension | undefined {
-  const { configuration, fence, operations, formatVersion } = record;
+  const { configuration, fence, operations, formatVersion, elections = [] } = record;
   const { learners, incarnations } = configuration;
   const plain = learners.size === 0 && incarnations.size === 0 && operations.length === 0;
-  if (plain && fence === 0 && formatVersion === 0) return undefined;
+  if (plain && fence === 0 && formatVersion === 0 && elections.length === 0) return undefined;
   return {
     learners: [...learners].sort(),
     incarnations: [...incarnations]
@@ -78,6 +78,7 @@ function extensionOf(record: ConfigurationRecord): braft.ConfigurationExtension 
       newPeers: [...newVoters],
     })),
     formatVersion,
+    elections: [...elections],
   };
 }
 
@@ -95,7 +96,17 @@ function recordFrom({ peers, oldPeers, extension }: ConfigurationFields): Config
     fence: extension?.fence ?? 0,
     operations: (extension?.operations ?? []).map(operationFrom),
     formatVersion: extension?.formatVersion ?? 0,
+    ...electionsFrom(extension),
   };
+}
+
+function electionsFrom(
+  extension: braft.ConfigurationExtension | undefined,
+): Pick<ConfigurationRecord, 'elections'> {
+  const elections = (extension?.elections ?? []).map(({ term, index, id }): Election =>
+    decoded(() => ({ term: Term(term), index: LogIndex(index), id }), 'a configuration'),
+  );
+  return elections.length === 0 ? {} : { elections };
 }
 
 function operationFrom(operation: braft.MembershipOperation): ConfigurationOperation {

@@ -1,33 +1,37 @@
 import type { CommitPosition } from '../../../proto/model/commit-position.ts';
 import { LogIndex } from '../../../proto/model/ids.ts';
+import { committedElectionAt } from '../core/elections.ts';
 import type { RaftState } from '../core/state.ts';
 import type { Identity } from '../storage/meta/identity-storage.ts';
 
 /** Implements `NodeApi.commitPosition`. */
 export function commitPositionOf(
-  { log, commitIndex: index }: RaftState,
+  state: RaftState,
   { lineage, reset }: Identity,
 ): CommitPosition | undefined {
   // A rollback discards the entries of a planned reset, and the same plan may be applied again.
   const isFinal = reset?.planned === undefined || reset.planned.phase === 'reopened';
-  const term = log.termAt(index);
+  const index = state.commitIndex;
+  const term = state.log.termAt(index);
   if (lineage === undefined || term === undefined || !isFinal) return undefined;
-  return { lineage, term, index };
+  const election = committedElectionAt(state, index);
+  return { lineage, term, index, electionId: election?.term === term ? election.id : undefined };
 }
 
 /** Implements `NodeApi.lacksPosition`. */
 export function lacksPosition(
-  { log, commitIndex, snapshot }: RaftState,
-  { lineage }: Identity,
-  position: CommitPosition,
+  state: RaftState,
+  identity: Identity,
+  { lineage, term, index, electionId }: CommitPosition,
 ): boolean {
-  if (position.lineage !== lineage) return false;
-  if (position.index > commitIndex) return true;
-  const term = log.termAt(LogIndex(position.index));
-  if (term !== undefined) return term !== position.term;
-  if (snapshot === undefined) return false;
-  // Every term begins with a configuration, so the entries from the last one on share a term.
-  const { lastIncluded, configurationIndex } = snapshot;
-  if (position.index >= configurationIndex) return position.term !== lastIncluded.term;
-  return position.term > lastIncluded.term;
+  if (lineage !== identity.lineage) return false;
+  if (index > state.commitIndex) return true;
+  const election = committedElectionAt(state, index);
+  if (election !== undefined) {
+    return election.term !== term || (electionId !== undefined && electionId !== election.id);
+  }
+  const ownTerm = state.log.termAt(LogIndex(index));
+  if (ownTerm !== undefined) return ownTerm !== term;
+  // The entry is compacted, and only an upper bound of its term is known.
+  return term > (state.snapshot?.lastIncluded.term ?? Infinity);
 }
