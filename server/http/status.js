@@ -47,7 +47,28 @@ function series() {
   };
 }
 
+// Lists the problems that the members report, each with the member that it affects.
+function problemsOf(view) {
+  return view.members.flatMap((member) =>
+    (member.status?.problems ?? []).map((problem) => ({
+      ...problem,
+      peer: problem.peer || member.peer,
+    })),
+  );
+}
+
+function unavailableVoters(view) {
+  const leader = view.members.find((member) => member.peer === view.leader);
+  return leader?.status?.unavailableVoters ?? [];
+}
+
 function healthOf(view) {
+  const active = problemsOf(view).filter((problem) => problem.active);
+  if (active.some((problem) => problem.kind === 'HistoryConflict')) {
+    const text =
+      'Acknowledged writes may be lost. Keep every disk until you have chosen a history.';
+    return { level: 'bad', title: 'History conflict', text };
+  }
   const voters = view.members.filter((member) => member.role === 'voter');
   const up = voters.filter((member) => member.reachable).length;
   const { leader } = view;
@@ -58,8 +79,12 @@ function healthOf(view) {
   }
   const name = `${shortName(leader)} leads term ${view.term}`;
   const missing = view.members.filter((member) => !member.reachable).length;
-  if (missing > 0 || up < voters.length) {
-    return { level: 'warn', title: 'Degraded', text: `${name}; ${count}.` };
+  const notes = [
+    ...unavailableVoters(view).map((peer) => `${shortName(peer)} cannot acknowledge writes`),
+    ...new Set(active.map(({ peer, kind }) => `${kind} on ${shortName(peer)}`)),
+  ];
+  if (missing > 0 || notes.length > 0) {
+    return { level: 'warn', title: 'Degraded', text: `${[name, count, ...notes].join('; ')}.` };
   }
   return { level: 'good', title: 'Healthy', text: `${name}; ${count}.` };
 }
@@ -223,6 +248,20 @@ function drawMembers(view) {
   for (const row of rows.values()) row.remove();
 }
 
+function drawProblems(view) {
+  const lines = problemsOf(view).map(
+    ({ peer, kind, active, message }) =>
+      `${shortName(peer)}: ${kind}${active ? '' : ' (resolved)'}: ${message}`,
+  );
+  const list = element('problems');
+  list.parentElement.hidden = lines.length === 0;
+  // Redrawing unchanged text would clear the selection of a user who is copying a command.
+  if (list.textContent === lines.join('')) return;
+  list.replaceChildren(
+    ...lines.map((textContent) => Object.assign(document.createElement('li'), { textContent })),
+  );
+}
+
 function noteEvents(view) {
   const roles = Object.fromEntries(view.members.map((member) => [member.peer, badgeOf(member)[1]]));
   const now = { leader: view.leader, term: view.term, roles };
@@ -359,6 +398,7 @@ function draw(view) {
     `Atomicraft ${view.server.version} · process ${view.server.pid} · ${view.server.ready ? 'ready' : `not ready: ${view.server.reason}`}`,
   );
   drawGroups(view);
+  drawProblems(view);
   drawFigures(view);
   drawMembers(view);
   noteEvents(view);

@@ -1,3 +1,4 @@
+import type { MemberProblem } from '../../proto/gen/raft/v1/cli.ts';
 import type { ActivitySample } from '../observability/activity-log.ts';
 
 /** One server's view of a group: the response of /status.json, which the status page renders. */
@@ -49,6 +50,10 @@ export type MemberStatusView = {
   readonly lastIndex: number;
   readonly diskIndex: number;
   readonly snapshotIndex: number;
+  /** Problems that are active or were resolved in the last 15 minutes. */
+  readonly problems: readonly MemberProblem[];
+  /** Set only by the leader: the voters that do not count towards the fault tolerance. */
+  readonly unavailableVoters: readonly string[];
 };
 
 export type MemberActivityView = {

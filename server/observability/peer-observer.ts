@@ -111,6 +111,8 @@ export function statusFrom(status: GetStatusResponse): MemberStatusView {
     lastIndex: status.lastIndex,
     diskIndex: status.diskIndex,
     snapshotIndex: status.snapshotIndex,
+    problems: status.problems,
+    unavailableVoters: status.unavailableVoters,
   };
 }
 

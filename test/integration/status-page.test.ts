@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { chromium } from 'playwright-core';
 import { connect } from '../../client/index.ts';
+import type { ClusterView } from '../../server/http/view.ts';
 import { ClusterProcess } from '../support/cluster-process.ts';
 import { chromiumPath, requires } from '../support/requires.ts';
 
@@ -24,6 +25,14 @@ beforeAll(async () => {
 afterAll(async () => {
   await cluster.stop();
 });
+
+function withConflict(view: ClusterView): ClusterView {
+  const problems = [{ kind: 'HistoryConflict', peer: '', message: 'keep <this> disk', active: true }];
+  const members = view.members.map((member) =>
+    member.self && member.status ? { ...member, status: { ...member.status, problems } } : member,
+  );
+  return { ...view, members };
+}
 
 describe('the status page in a real browser', () => {
   requires('chromium')('shows live members without errors or requests to other hosts', async () => {
@@ -60,6 +69,13 @@ describe('the status page in a real browser', () => {
         .getByText(/unreachable|not reachable|down/i)
         .first()
         .waitFor();
+      await page.route('**/status.json*', async (route) => {
+        const view = (await (await route.fetch()).json()) as ClusterView;
+        await route.fulfill({ json: withConflict(view) });
+      });
+      await page.getByText('History conflict', { exact: true }).waitFor();
+      await page.getByText(/HistoryConflict: keep <this> disk/).waitFor();
+      await page.unrouteAll({ behavior: 'wait' });
       expect(foreign).toEqual([]);
       expect(problems).toEqual([]);
     } finally {

@@ -13,8 +13,8 @@ type Row = { readonly peer: string; readonly status?: MemberStatus; readonly err
 /** Creates `atomic status`, which prints the status of every member as a table. */
 export function statusCommand(terminal: Terminal): Command {
   const command = withSecretFlag(withGroupFlags(new Command('status'), 3_000)).description(
-    'Print the state of every member, including members that are not in --conf. Exit code 3 ' +
-      'if there is no leader.',
+    'Print the state and the problems of every member, including members that are not in ' +
+      '--conf. Exit code 3 if there is no leader.',
   );
   return command.action(async () => {
     const flags = command.opts<StatusFlags>();
@@ -24,7 +24,7 @@ export function statusCommand(terminal: Terminal): Command {
     const rows = await rowsOf(client, conf);
     const leader = rows.find(({ status }) => status?.state === 'LEADER')?.peer;
     if (json === true) terminal.print(jsonOf({ group, leader: leader ?? null, members: rows }));
-    else terminal.print(tableOf(rows));
+    else terminal.print([tableOf(rows), ...problemLines(rows)].join('\n'));
     if (leader !== undefined) return;
     terminal.warn(`atomic: no member of group ${group} reports that it is the leader`);
     terminal.setExitCode(EXIT.failed);
@@ -106,6 +106,24 @@ function tableOf(rows: readonly Row[]): string {
     .map((line) => line.map((cell, column) => cell.padEnd(widths?.[column] ?? 0)).join('  '))
     .map((line) => line.trimEnd())
     .join('\n');
+}
+
+/** Lists the voters that do not count towards the fault tolerance, and the members' problems. */
+function problemLines(rows: readonly Row[]): readonly string[] {
+  const statuses = rows.flatMap(({ status }) => status ?? []);
+  const unavailable = statuses
+    .flatMap(({ unavailableVoters }) => unavailableVoters)
+    // An unreachable member's row already says so.
+    .filter((peer) => statuses.some(({ peerId }) => peerId === peer))
+    .map((peer) => `${peer}: cannot acknowledge writes and does not count in the fault tolerance`);
+  const problems = statuses.flatMap(({ peerId, problems: reported }) =>
+    reported.map(
+      ({ peer, kind, active, message }) =>
+        `${peer || peerId}: ${kind}${active ? '' : ' (resolved)'}: ${message}`,
+    ),
+  );
+  const lines = [...unavailable, ...problems];
+  return lines.length === 0 ? [] : ['', ...lines];
 }
 
 function voters(now: number, outgoing: number): string {

@@ -3,6 +3,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { GetStatusResponse } from '../../../../proto/gen/raft/v1/cli.ts';
 import type { BackupResponse } from '../../../../proto/gen/atomic/v1/atomic.ts';
 import { checksumText, crc32c } from '../../../../proto/model/crc32c.ts';
 import { FakeAtomicServer } from '../../../support/fake-atomic-server.ts';
@@ -284,6 +285,25 @@ describe('status', () => {
     expect(head).toMatch(/^PEER +STATE +TERM +LEADER/);
     expect(first).toMatch(/^127\.0\.0\.1:23500:0:0 +LEADER +3 /);
     expect(second).toMatch(/^127\.0\.0\.1:23990:0:0 +UNREACHABLE/);
+  });
+
+  it('lists problems and the voters that cannot acknowledge writes', async () => {
+    const { peerId } = server;
+    const problems = [
+      { kind: 'SyncStalled', message: 'check the disk', active: true },
+      { kind: 'LogRegressed', peer: 'b:1:0:0', message: 'an older copy', active: false },
+    ];
+    const status = { peerId, state: 'LEADER', unavailableVoters: [peerId], problems };
+    server.adminReplies.set('getStatus', () => ({
+      response: GetStatusResponse.fromPartial(status),
+    }));
+    const exit = await atomic('status', CONF);
+    server.adminReplies.delete('getStatus');
+    expect(exit.stdout.split('\n').slice(3)).toEqual([
+      `${peerId}: cannot acknowledge writes and does not count in the fault tolerance`,
+      `${peerId}: SyncStalled: check the disk`,
+      'b:1:0:0: LogRegressed (resolved): an older copy',
+    ]);
   });
 
   it('exits with 3 when there is no leader', async () => {
