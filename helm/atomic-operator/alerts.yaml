@@ -54,6 +54,115 @@ groups:
         annotations:
           summary: Members of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had different counter values at the same log index.
           runbook_url: docs/operations.md#atomicstatediffers
+      # The alerts on detected problems use the members' metrics and the operator's conditions.
+      - alert: AtomicHistoryConflict
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="HistoryConflict", state="active"}
+            or atomic_cluster_condition{type="DataIntact", reason="HistoryConflict"}
+          ) > 0
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} may have lost acknowledged writes. Do not delete any of its volumes.
+          runbook_url: docs/operations.md#atomichistoryconflict
+      - alert: AtomicDataCorrupt
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind=~"StateCorrupt|StorageCorrupt", state="active"}
+            or atomic_cluster_condition{type="DataIntact", reason=~"StateCorrupt|StorageCorrupt"}
+          ) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has corrupt data that has not been repaired.
+          runbook_url: docs/operations.md#atomicdatacorrupt
+      - alert: AtomicLogRegressed
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="LogRegressed", state="active"}
+            or atomic_cluster_condition{type="DataIntact", reason="LogRegressed"}
+          ) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} lacks entries that it had acknowledged and has not been repaired.
+          runbook_url: docs/operations.md#atomiclogregressed
+      - alert: AtomicMemberRepaired
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind=~"StateCorrupt|StorageCorrupt|LogRegressed", state="resolved"}
+            or atomic_cluster_condition{type="DataIntact", reason="Repaired"}
+          ) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} had corrupt or outdated data and was repaired.
+          runbook_url: docs/operations.md#atomicmemberrepaired
+      - alert: AtomicClientAhead
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="ClientAhead"}
+            or atomic_cluster_condition{type="DataIntact", reason="ClientAhead"}
+          ) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: A client of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} claims to have seen a commit that the group lacks.
+          runbook_url: docs/operations.md#atomicclientahead
+      - alert: AtomicSyncStalled
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="SyncStalled", state="active"}
+            or atomic_cluster_condition{type="StorageReady", reason="SyncStalled"}
+          ) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A disk sync of a member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} is not completing.
+          runbook_url: docs/operations.md#atomicsyncstalled
+      - alert: AtomicDiskFull
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="DiskFull", state="active"}
+            or atomic_cluster_condition{type="StorageReady", reason="DiskFull"}
+          ) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has no disk space for new entries.
+          runbook_url: docs/operations.md#atomicdiskfull
+      - alert: AtomicConnectionLimit
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="ConnectionLimit"}
+            or atomic_cluster_condition{type="LimitReached", reason="ConnectionLimit"}
+          ) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has rejected client connections to keep file descriptors in reserve.
+          runbook_url: docs/operations.md#atomicconnectionlimit
+      - alert: AtomicLogLinesDropped
+        expr: |
+          max by (namespace, atomicraft_dev_cluster) (
+            atomic_problems{kind="LogLinesDropped"}
+            or atomic_cluster_condition{type="LimitReached", reason="LogLinesDropped"}
+          ) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.atomicraft_dev_cluster }} has dropped log lines.
+          runbook_url: docs/operations.md#atomicloglinesdropped
       - alert: AtomicDiskFillingUp
         expr: min by (namespace, atomicraft_dev_cluster, pod) (atomic_disk_free_bytes / atomic_disk_size_bytes) < 0.05
         for: 1m

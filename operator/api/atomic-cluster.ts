@@ -135,7 +135,7 @@ const storageSchema = z
         description:
           'Replace: while a quorum exists, a member that lost its disk is removed and added as ' +
           'a new member. Manual: the loss is only reported, and updates and scaling wait until ' +
-          'you restore the disk or set Replace.',
+          'you reattach the original disk or set Replace.',
       }),
   })
   .meta({
@@ -482,6 +482,7 @@ const memberSchema = z.object({
       'Removed',
       'DiskLost',
       'DiskCorrupt',
+      'HistoryConflict',
       'Unreachable',
     ])
     .meta({ description: 'Observed state of the member.' }),
@@ -493,6 +494,24 @@ const memberSchema = z.object({
     .max(1024)
     .optional()
     .meta({ description: 'What is wrong with the member, if the cause is known.' }),
+  problems: z
+    .array(
+      z.object({
+        kind: z
+          .string()
+          .max(64)
+          .meta({ description: 'Kind of the problem, such as StateCorrupt.' }),
+        active: z.boolean().meta({ description: 'False once the problem is resolved.' }),
+        message: z.string().max(1024).meta({ description: 'Cause and remedy.' }),
+      }),
+    )
+    .max(16)
+    .optional()
+    .meta({
+      description:
+        'Problems that the servers detected: active, or resolved in the last 15 minutes.',
+      'x-kubernetes-list-type': 'atomic',
+    }),
   lastTermination: z
     .object({
       reason: z
@@ -504,6 +523,38 @@ const memberSchema = z.object({
     })
     .optional()
     .meta({ description: 'The last time that the server was terminated for lack of resources.' }),
+});
+
+const historyConflictSchema = z.object({
+  id: z
+    .string()
+    .max(64)
+    .meta({
+      description:
+        "To continue with the leader's history, set the annotation atomicraft.dev/accept-history " +
+        'to this ID. New evidence changes it.',
+    }),
+  lineage: z.string().max(1024).meta({ description: 'Lineage in which the histories differ.' }),
+  detectedAt: z.string().meta({ description: 'Time of the first evidence.', format: 'date-time' }),
+  regression: z.string().max(1024).optional().meta({
+    description: "How the group's commit position fell below the watermark, if it did.",
+  }),
+  disks: z
+    .array(
+      z.object({
+        member: z.string().max(63).meta({ description: "Name of the member's pod." }),
+        incarnation: z.string().max(64).meta({ description: 'Unique ID of the disk.' }),
+      }),
+    )
+    .max(32)
+    .meta({
+      description: "Disks with committed entries that are missing from the group's log.",
+      'x-kubernetes-list-type': 'atomic',
+    }),
+  acceptedAt: z.string().optional().meta({
+    description: "Time at which an administrator chose the leader's history.",
+    format: 'date-time',
+  }),
 });
 
 /** Schema of `status`. The status is only a cache; the members' disks are the source of truth. */
@@ -572,6 +623,11 @@ export const atomicClusterStatusSchema = z
       .meta({
         description: 'Last recorded commit position; bounds the data loss of a disaster recovery.',
       }),
+    historyConflict: historyConflictSchema.optional().meta({
+      description:
+        'The last evidence that the group lost committed entries. Until it is accepted or a ' +
+        'recovery starts a new lineage, the operator keeps all disks and the watermark.',
+    }),
     lastGoodRevision: z
       .string()
       .max(253)
@@ -623,5 +679,6 @@ export const atomicClusterStatusSchema = z
 
 export type AtomicClusterSpec = z.output<typeof atomicClusterSpecSchema>;
 export type AtomicClusterStatus = z.output<typeof atomicClusterStatusSchema>;
+export type HistoryConflict = z.output<typeof historyConflictSchema>;
 export type MemberState = z.output<typeof memberSchema>;
 export type Termination = NonNullable<MemberState['lastTermination']>;

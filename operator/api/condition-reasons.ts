@@ -15,6 +15,7 @@ export const CONDITIONS = {
       Replacing: 'A member that lost its disk is being replaced.',
       Growing: 'Volumes are being expanded.',
       MembersMissing: 'Some members are not ready or not participating; the message says why.',
+      HistoryConflict: 'The group may have lost acknowledged writes; see the DataIntact condition.',
       DiskFull: 'The disk of a member is full: increase spec.storage.size.',
       ReadOnly: 'The leader is in read-only mode.',
       TLSNotReady: 'The certificate cannot be used; see the TLSReady condition.',
@@ -76,6 +77,9 @@ export const CONDITIONS = {
       SpreadUnsatisfied: 'spread.hosts is Required, but voters share a node and cannot be moved.',
       ForeignDisks: "Volumes with this cluster's names hold data of another cluster.",
       LineageInconsistent: 'Members belong to different clusters or lineages.',
+      HistoryConflict:
+        'The group lacks entries that were committed; the operator keeps all disks until an ' +
+        'administrator chooses a history.',
       RolloutFailed: 'The new template failed and was rolled back; the message gives the cause.',
       PodFailing:
         'A pod has failed to start or to become ready for longer than the canary deadline; the ' +
@@ -125,6 +129,23 @@ export const CONDITIONS = {
       Unknown: 'No disk could be observed.',
     },
   },
+  DataIntact: {
+    meaning: 'No corruption and no loss of committed entries is known.',
+    reasons: {
+      NoProblem: 'No responding member reports a problem with its data.',
+      Repaired: 'A member was repaired in the last 15 minutes; the status is True.',
+      HistoryConflict:
+        "A member holds committed entries that the leader lacks, or the group's commit position " +
+        'fell below the watermark. Any disk may be the only intact one.',
+      StateCorrupt: "The counters in a member's memory do not match their hash.",
+      StorageCorrupt: 'A snapshot, log or metadata file of a member is corrupt.',
+      LogRegressed: "A member's log lacks entries that it had acknowledged.",
+      ClientAhead:
+        'In the last 15 minutes, a client claimed to have seen a commit that the group lacks. ' +
+        'The claim is not verified, so the status is Unknown.',
+      Unknown: 'No member could be observed.',
+    },
+  },
   MembersUpToDate: {
     meaning: 'All pods run the template that the spec defines.',
     reasons: {
@@ -148,6 +169,7 @@ export const CONDITIONS = {
       DiskFull: 'The disk of a member is full: increase spec.storage.size.',
       Lost: 'A volume, or the node that it is bound to, is gone.',
       Corrupt: 'A server cannot start from its disk.',
+      SyncStalled: 'A disk sync of a member has been in progress for too long.',
       Unknown: 'No volume could be observed.',
     },
   },
@@ -160,6 +182,16 @@ export const CONDITIONS = {
       OOMKilled: 'A container ran out of memory.',
       Evicted: 'The kubelet evicted a pod.',
       Preempted: 'A pod with a higher priority displaced a pod.',
+      Unknown: 'The operator could not observe the cluster.',
+    },
+  },
+  LimitReached: {
+    meaning: 'A member rejected connections or dropped log lines within the last 15 minutes.',
+    reasons: {
+      WithinLimits: 'No responding member reports a limit.',
+      ConnectionLimit:
+        'Client connections were rejected to keep file descriptors for storage and peers.',
+      LogLinesDropped: 'Log lines could not be written.',
       Unknown: 'The operator could not observe the cluster.',
     },
   },

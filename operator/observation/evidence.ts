@@ -9,6 +9,7 @@ import {
   voterOf,
   votersNeededFirst,
 } from './membership.ts';
+import { isInConflict } from './problems.ts';
 import { isTemplatePending, missingPods } from './template-state.ts';
 
 /** After a longer gap between observations, no fact is assumed to have held during the gap. */
@@ -180,6 +181,7 @@ function rollFacts(observed: Observed): readonly string[] {
     (pod) =>
       pod.revision === revision &&
       !hasFailedDisk(observed, pod) &&
+      !isInConflict(pod) &&
       !(pod.lacksRoom === true && isGrowingFromOne(observed)) &&
       (countsNonVoters || voterOf(observed, pod.ordinal) !== undefined),
   );

@@ -54,15 +54,17 @@ function voterView(cluster: ClusterName, status: ReplicaStatus, peer: string): V
   if (ordinal === undefined) {
     throw new RangeError(`voter ${peer} of the group is not a pod of this cluster`);
   }
+  // Older servers list no unavailable voters, so the follower's progress is checked as well.
+  const isAvailable = !status.unavailableVoters.includes(peer);
   if (peer === status.peerId) {
     const { incarnation, lastIndex } = status;
-    return { ordinal, incarnation, matchIndex: lastIndex, participating: true };
+    return { ordinal, incarnation, matchIndex: lastIndex, participating: isAvailable };
   }
   const follower = status.followers.find(({ peerId }) => peerId === peer);
   if (follower === undefined)
     return { ordinal, incarnation: '', matchIndex: 0, participating: false };
   const { incarnation, matchIndex } = follower;
-  const participating = participates(follower, status.committedIndex);
+  const participating = isAvailable && participates(follower, status.committedIndex);
   return { ordinal, incarnation, matchIndex, participating };
 }
 

@@ -7,10 +7,11 @@ import { groupView, memberReport } from './group-view.ts';
 import { claimView, podView, statefulSetView } from './kubernetes-view.ts';
 import { mayRespond, type ClusterObjects } from './kubernetes-objects.ts';
 import { withoutSupersededGroup } from './lineage.ts';
-import type { DiskCorruption, Observed, PodView } from './observed.ts';
+import type { DiskCorruption, Observed, PodView, ProblemView } from './observed.ts';
 import { terminationsOf, withCauses } from './pod-causes.ts';
 import { desiredTls, transportOf } from './pod-tls.ts';
-import type { Replicas } from './replicas.ts';
+import { problemViews, type ProblemReport } from './problems.ts';
+import type { InspectedReplica, Replicas } from './replicas.ts';
 
 /** The planner's input, without facts and recovery, plus the data needed to execute an action. */
 export type Observation = Omit<Observed, 'facts' | 'recovery'> & {
@@ -66,6 +67,7 @@ export async function observe(
     generation: generation ?? 0,
     deleting: deletionTimestamp !== undefined,
     adoptClusterId: annotations?.[ANNOTATIONS.adoptClusterId],
+    acceptHistory: annotations?.[ANNOTATIONS.acceptHistory],
     statefulSet: statefulSetView(objects.statefulSet),
     pods: podViews(objects, servers, spec, now),
     terminations: terminationsOf(objects),
@@ -84,7 +86,7 @@ type Servers = {
   readonly addresses: ReadonlyMap<number, string>;
   readonly statuses: ReadonlyMap<number, ReplicaStatus>;
   /** Reports of servers that are running but cannot start from their disks. */
-  readonly corruptions: ReadonlyMap<number, DiskCorruption>;
+  readonly inspected: ReadonlyMap<number, InspectedReplica>;
   readonly leader: ReplicaStatus | undefined;
 };
 
@@ -102,18 +104,18 @@ async function queryServers(
   }
   replicas.keepOnly(new Set(addresses.values()));
   const statuses = new Map<number, ReplicaStatus>();
-  const corruptions = new Map<number, DiskCorruption>();
+  const inspected = new Map<number, InspectedReplica>();
   await Promise.all(
     [...addresses].map(async ([ordinal, ip]) => {
       const status = await replicas.status(ip);
       // The IP address may have been reassigned to another pod.
       if (status === undefined || ordinalOfPeer(name, status.peerId) !== ordinal) return;
-      if (!('corruption' in status)) statuses.set(ordinal, status);
-      else corruptions.set(ordinal, { incarnation: status.incarnation, reason: status.corruption });
+      if ('corruption' in status) inspected.set(ordinal, status);
+      else statuses.set(ordinal, status);
     }),
   );
   const leader = await confirmedLeader(statuses, addresses, replicas);
-  return { addresses, statuses, corruptions, leader };
+  return { addresses, statuses, inspected, leader };
 }
 
 /**
@@ -141,27 +143,46 @@ function byLineage(a: string, b: string): number {
 
 function podViews(
   { cluster, pods }: ClusterObjects,
-  { statuses, corruptions }: Servers,
+  { statuses, inspected }: Servers,
   spec: Observed['spec'],
   now: Date,
 ): readonly PodView[] {
   const { name, namespace = '' } = cluster.metadata;
   const clusterName: ClusterName = { namespace, name };
+  const reports = [...statuses.values(), ...[...inspected.values()].map(corruptDiskReport)];
   return pods
     .flatMap((pod) => {
       const view = podView(name, pod, now);
       if (view === undefined) return [];
       const status = statuses.get(view.ordinal);
-      const corruption = corruptions.get(view.ordinal);
+      const corruption = corruptionOf(inspected.get(view.ordinal));
+      const detected = problemViews(clusterName, view.ordinal, reports);
       const problem = corruption && `its disk cannot be used: ${corruption.reason}`;
       const reported = {
         ...view,
         corruption,
         problem: view.problem ?? problem,
         report: status && memberReport(clusterName, status),
-        diskFull: status?.diskFull,
+        detected,
+        diskFull: status && (status.diskFull || detected.some(isDiskFull)),
       };
       return [withCauses(reported, pod, spec)];
     })
     .sort((a, b) => a.ordinal - b.ordinal);
+}
+
+function isDiskFull({ kind, active }: ProblemView): boolean {
+  return kind === 'DiskFull' && active;
+}
+
+function corruptionOf(replica: InspectedReplica | undefined): DiskCorruption | undefined {
+  if (replica === undefined) return undefined;
+  const { incarnation, corruption: reason, lineage, committedIndex } = replica;
+  return { incarnation, reason, lineage, committedIndex };
+}
+
+/** Lists the corruption that keeps a server from starting among its problems. */
+function corruptDiskReport({ peerId, problems, corruption }: InspectedReplica): ProblemReport {
+  const corrupt = { kind: 'StorageCorrupt', peer: '', message: corruption, active: true };
+  return { peerId, problems: [...problems, corrupt] };
 }

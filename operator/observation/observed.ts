@@ -1,3 +1,4 @@
+import type { Problem } from '../../proto/model/problem.ts';
 import type { RecoveryState } from '../api/atomic-cluster-recovery.ts';
 import type { AtomicClusterSpec, AtomicClusterStatus, Termination } from '../api/atomic-cluster.ts';
 import type { Transport } from '../resources/tls.ts';
@@ -13,6 +14,8 @@ export type Observed = {
   readonly status: AtomicClusterStatus;
   /** ID of the cluster whose volumes an administrator chose to adopt after ForeignDisks. */
   readonly adoptClusterId: string | undefined;
+  /** ID of the history conflict in which an administrator chose the leader's history. */
+  readonly acceptHistory?: string | undefined;
   /** Hash of the desired pod template. */
   readonly templateHash: string;
   /** True if that template omits `spread.hosts: Required` for now (see host-spread.ts). */
@@ -109,6 +112,8 @@ export type PodView = {
   readonly report: MemberReport | undefined;
   /** Set if the server responds but cannot start from its disk. */
   readonly corruption: DiskCorruption | undefined;
+  /** The active and recently resolved problems that the servers have detected in this member. */
+  readonly detected?: readonly ProblemView[];
   /** True if the server reports a full disk, or is down after it exited because of one. */
   readonly diskFull?: boolean | undefined;
   /** True if the scheduler cannot place the pod because of `spec.disruption.spread`. */
@@ -117,12 +122,17 @@ export type PodView = {
   readonly disruption?: string | undefined;
 };
 
+export type ProblemView = Omit<Problem, 'peer'>;
+
 /** Describes a disk from which a server cannot start. */
 export type DiskCorruption = {
   /** Empty if the incarnation is unreadable too. */
   readonly incarnation: string;
   /** The server's error message. */
   readonly reason: string;
+  /** The lineage and the commit index, as far as the disk is readable. */
+  readonly lineage?: string;
+  readonly committedIndex?: number;
 };
 
 /** A server's report about its own disk. It is available without a leader. */
@@ -170,6 +180,8 @@ export type GroupView = {
   readonly configurationIndex: number;
   /** True if the configuration is committed and not joint. */
   readonly stable: boolean;
+  /** True if no quorum has confirmed the leader, whose term and commit index may be outdated. */
+  readonly unconfirmed?: boolean;
   /** True if the leader is in read-only mode. */
   readonly readOnly?: boolean;
   readonly fence: number;
@@ -189,6 +201,6 @@ export type VoterView = {
   /** The incarnation that the configuration binds to this voter; empty if none is bound yet. */
   readonly incarnation: string;
   readonly matchIndex: number;
-  /** True if the voter responds to the leader and is close to the end of the log. */
+  /** True if the voter can acknowledge writes and is close to the end of the log. */
   readonly participating: boolean;
 };

@@ -2,7 +2,6 @@ import {
   ATOMIC_CLUSTER,
   atomicClusterSpecSchema,
   atomicClusterStatusSchema,
-  type AtomicClusterStatus,
 } from '../api/atomic-cluster.ts';
 import { ATOMIC_CLUSTER_RECOVERY } from '../api/atomic-cluster-recovery.ts';
 import { invalidSpecText } from '../api/invalid-spec.ts';
@@ -57,6 +56,7 @@ import { currentOf, ownerOf, viewOf, type RecoveryObject } from '../recovery/rec
 import { Replicas, type ConnectReplica } from '../observation/replicas.ts';
 import { PodDiagnosis } from './pod-diagnosis.ts';
 import { RollSlots } from './roll-slots.ts';
+import { statusEvents } from './status-events.ts';
 import { statusOf, versionOf, type ComputedStatus } from '../cluster/status/status.ts';
 
 const STALE_REQUEUE_MS = 200;
@@ -412,16 +412,6 @@ export class ClusterReconciler {
     return true;
   }
 
-  /** Records an event for each termination that the previous status did not have. */
-  #reportTerminations(cluster: AtomicClusterObject, members: AtomicClusterStatus['members']): void {
-    for (const { name, lastTermination: last } of members ?? []) {
-      const before = cluster.status?.members?.find((member) => member.name === name);
-      if (last === undefined || last.time === before?.lastTermination?.time) continue;
-      const note = `${name}: ${last.message}`;
-      this.#record(cluster, { type: 'Warning', reason: last.reason, action: 'Observe', note });
-    }
-  }
-
   /** Sets the conditions to Unknown when reconciliation fails. */
   async #reportUnknown(cluster: AtomicClusterObject, error: unknown): Promise<void> {
     const message = error instanceof Error ? error.message : String(error);
@@ -447,7 +437,7 @@ export class ClusterReconciler {
       status: withinLimits({ ...status, conditions: [...conditions] }),
       fieldManager: `${OPERATOR}-status`,
     });
-    this.#reportTerminations(cluster, status.members);
+    for (const event of statusEvents(cluster.status ?? {}, status)) this.#record(cluster, event);
   }
 
   #memoryOf(key: string, cluster: AtomicClusterObject): Memory {

@@ -54,6 +54,8 @@ export const ANNOTATIONS = {
    * Set by an administrator on an AtomicCluster to adopt the retained volumes of this cluster ID.
    */
   adoptClusterId: 'atomicraft.dev/adopt-cluster-id',
+  /** Set by an administrator to the ID of a history conflict, to keep the leader's history. */
+  acceptHistory: 'atomicraft.dev/accept-history',
 } as const;
 
 /** Namespace and name of a cluster, from which the names of its objects are derived. */

@@ -15,6 +15,7 @@ export type ClusterObject = {
   readonly spec: Observed['spec'];
   readonly status: AtomicClusterStatus;
   readonly adoptClusterId: string | undefined;
+  readonly acceptHistory?: string;
 };
 
 export type SetObject = {
@@ -224,7 +225,9 @@ export class World {
     const lame = new Set(
       this.objects.pods.filter(({ image }) => image === 'lame').map(({ uid }) => uid),
     );
-    return this.reachable().filter(({ podUid }) => !lame.has(podUid));
+    return this.reachable().filter(
+      ({ podUid, disk }) => !lame.has(podUid) && disk.conflict !== true,
+    );
   }
 
   diskOf(incarnation: string): Disk | undefined {

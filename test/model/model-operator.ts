@@ -7,6 +7,7 @@ import type {
   MemberReport,
   Observed,
   PodView,
+  ProblemView,
 } from '../../operator/observation/observed.ts';
 import { podView } from '../../operator/observation/kubernetes-view.ts';
 import {
@@ -175,6 +176,7 @@ export class ModelOperator {
       spec: cluster.spec,
       status: cluster.status,
       adoptClusterId: cluster.adoptClusterId,
+      acceptHistory: cluster.acceptHistory,
       templateHash: hashOf(cluster.spec.version ?? ''),
       statefulSet: set && {
         uid: set.uid,
@@ -190,7 +192,8 @@ export class ModelOperator {
         if (view === undefined) return [];
         const report = server && reportOf(server);
         const corruption = this.#corruptionOf(pod);
-        return { ...view, report, corruption, problem: view.problem ?? corruption?.reason };
+        const problem = view.problem ?? corruption?.reason;
+        return { ...view, report, corruption, problem, detected: problemsOf(server) };
       }),
       claims: claims.map((claim) => this.#claimView(claim)),
       group: confirmed ? groupOf(leader, world.nowMs) : undefined,
@@ -205,7 +208,9 @@ export class ModelOperator {
     const disk = this.unreachablePods.has(pod.uid)
       ? undefined
       : this.#options.world.inspectedBy(pod);
-    return disk && { incarnation: disk.incarnation, reason: 'a bit flipped' };
+    if (disk === undefined) return undefined;
+    const { incarnation, lineage, knownCommit: committedIndex } = disk;
+    return { incarnation, lineage, committedIndex, reason: 'a bit flipped' };
   }
 
   #claimView({ disk, ...claim }: Objects['claims'][number]): ClaimView {
@@ -431,6 +436,11 @@ type Versioned = { readonly uid: string; readonly resourceVersion: number };
 
 function isSame(live: Versioned | undefined, cached: Versioned | undefined): boolean {
   return live?.uid === cached?.uid && live?.resourceVersion === cached?.resourceVersion;
+}
+
+function problemsOf(server: Server | undefined): readonly ProblemView[] {
+  if (server?.disk.conflict !== true) return [];
+  return [{ kind: 'HistoryConflict', message: 'the leader lacks committed entries', active: true }];
 }
 
 function reportOf({ disk }: Server): MemberReport {

@@ -33,6 +33,8 @@ export type Disk = {
   lost: boolean;
   /** Whether the disk is corrupt, so that no server can start from it. */
   corrupt: boolean;
+  /** Whether a leader contradicted its committed entries, after which its server takes no part. */
+  conflict?: boolean;
 };
 
 type Contact = {
@@ -256,6 +258,10 @@ export class RaftGroup {
     if (other.disk.term > disk.term) return stepDown(leader);
     if (other.leads) stepDown(other);
     const common = commonOf(tail, other.disk.tail);
+    if ((common?.index ?? 0) < other.disk.knownCommit) {
+      other.disk.conflict = true;
+      return;
+    }
     const reached = Math.min(tail.index, (common?.index ?? 0) + ENTRIES_PER_STEP);
     Object.assign(other.disk, {
       joined: true,
@@ -423,6 +429,7 @@ export function wipe(disk: Disk): void {
     lineage: '',
     joined: false,
     corrupt: false,
+    conflict: false,
     tail: undefined,
     knownCommit: 0,
     term: 0,

@@ -8,6 +8,15 @@ import type { ClaimObject, ClusterObject, PodObject, SetObject, World } from './
 /** Time that an operator may need to notice that a member is unresponsive. */
 const SILENCE_SEEN_MS = 6_000;
 
+/** Actions that discard a disk, or lead to that. */
+const NEED_ONE_HISTORY: readonly Action['type'][] = [
+  'removePeer',
+  'changePeers',
+  'joinFresh',
+  'quarantineClaim',
+  'deleteClaim',
+];
+
 /** The state that is checked: either the model's world or a fake one on a real API server. */
 export type CheckedWorld = Pick<
   World,
@@ -37,6 +46,8 @@ export class SafetyChecker {
   readonly violations: string[] = [];
   /** Whether faults alone have destroyed a majority of the disks. */
   disaster = false;
+  /** Whether the group has lost committed entries, and no administrator has accepted that yet. */
+  awaitsDecision = false;
 
   constructor(world: CheckedWorld) {
     this.#world = world;
@@ -44,7 +55,13 @@ export class SafetyChecker {
 
   /** Checks an action after its preconditions pass and before it takes effect. */
   checkAction(action: Action): void {
-    if ('voters' in action) return this.#checkChange(action.voters);
+    if (this.awaitsDecision && NEED_ONE_HISTORY.includes(action.type))
+      this.#report(`${action.type} before an administrator has chosen a history`);
+    if ('voters' in action) this.#checkChange(action.voters);
+    else this.#checkOther(action);
+  }
+
+  #checkOther(action: Action): void {
     switch (action.type) {
       case 'deletePod':
       case 'evictPod':
@@ -175,7 +192,8 @@ export class SafetyChecker {
     if (voters.size > replicas) return;
     for (const [ordinal, bound] of removed) {
       const gone = added.length > 0 && ordinal >= replicas;
-      if (!gone && this.#world.isIntact(bound))
+      const isGivenUp = this.#world.diskOf(bound)?.conflict === true;
+      if (!gone && !isGivenUp && this.#world.isIntact(bound))
         this.#report(`${String(ordinal)} is removed with its disk intact`);
     }
   }

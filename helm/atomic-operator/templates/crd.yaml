@@ -226,7 +226,7 @@ spec:
                           pattern: ^(0|[1-9][0-9]{0,8})(ms|s|m|h)$
                     onMemberDiskLoss:
                       default: Replace
-                      description: "Replace: while a quorum exists, a member that lost its disk is removed and added as a new member. Manual: the loss is only reported, and updates and scaling wait until you restore the disk or set Replace."
+                      description: "Replace: while a quorum exists, a member that lost its disk is removed and added as a new member. Manual: the loss is only reported, and updates and scaling wait until you reattach the original disk or set Replace."
                       type: string
                       enum:
                         - Replace
@@ -1527,6 +1527,54 @@ spec:
                     - term
                     - commitIndex
                     - observedAt
+                historyConflict:
+                  description: The last evidence that the group lost committed entries. Until it is accepted or a recovery starts a new lineage, the operator keeps all disks and the watermark.
+                  type: object
+                  properties:
+                    id:
+                      type: string
+                      maxLength: 64
+                      description: To continue with the leader's history, set the annotation atomicraft.dev/accept-history to this ID. New evidence changes it.
+                    lineage:
+                      type: string
+                      maxLength: 1024
+                      description: Lineage in which the histories differ.
+                    detectedAt:
+                      type: string
+                      description: Time of the first evidence.
+                      format: date-time
+                    regression:
+                      description: How the group's commit position fell below the watermark, if it did.
+                      type: string
+                      maxLength: 1024
+                    disks:
+                      maxItems: 32
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          member:
+                            type: string
+                            maxLength: 63
+                            description: Name of the member's pod.
+                          incarnation:
+                            type: string
+                            maxLength: 64
+                            description: Unique ID of the disk.
+                        required:
+                          - member
+                          - incarnation
+                      description: Disks with committed entries that are missing from the group's log.
+                      x-kubernetes-list-type: atomic
+                    acceptedAt:
+                      description: Time at which an administrator chose the leader's history.
+                      format: date-time
+                      type: string
+                  required:
+                    - id
+                    - lineage
+                    - detectedAt
+                    - disks
                 lastGoodRevision:
                   description: Last revision at which all members were healthy.
                   type: string
@@ -1575,6 +1623,7 @@ spec:
                           - Removed
                           - DiskLost
                           - DiskCorrupt
+                          - HistoryConflict
                           - Unreachable
                         description: Observed state of the member.
                       votes:
@@ -1592,6 +1641,29 @@ spec:
                         description: What is wrong with the member, if the cause is known.
                         type: string
                         maxLength: 1024
+                      problems:
+                        description: "Problems that the servers detected: active, or resolved in the last 15 minutes."
+                        x-kubernetes-list-type: atomic
+                        maxItems: 16
+                        type: array
+                        items:
+                          type: object
+                          properties:
+                            kind:
+                              type: string
+                              maxLength: 64
+                              description: Kind of the problem, such as StateCorrupt.
+                            active:
+                              type: boolean
+                              description: False once the problem is resolved.
+                            message:
+                              type: string
+                              maxLength: 1024
+                              description: Cause and remedy.
+                          required:
+                            - kind
+                            - active
+                            - message
                       lastTermination:
                         description: The last time that the server was terminated for lack of resources.
                         type: object

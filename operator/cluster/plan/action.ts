@@ -68,6 +68,7 @@ export type Plan = {
       | 'SpecInvalid'
       | 'ForeignDisks'
       | 'LineageInconsistent'
+      | 'HistoryConflict'
       | 'RolloutFailed'
       | 'PodFailing'
       | 'QuorumLost'

@@ -82,6 +82,6 @@ function foreignDisks({ claims, name, status }: Observed, reported = ''): Plan {
     first === undefined
       ? ''
       : `to adopt them, run kubectl annotate ac/${name} atomicraft.dev/adopt-cluster-id=${first}; `;
-  const message = `volumes data-${name}-* ${found} exist: ${adopt}to start empty, delete them`;
+  const message = `volumes data-${name}-* ${found} exist: ${adopt}to start empty and keep their data, give the AtomicCluster another name`;
   return { stalled: { reason: 'ForeignDisks', message }, requeueAfterMs: 10_000 };
 }

@@ -2,6 +2,7 @@ import { durationMs } from '../../api/duration.ts';
 import type { Plan } from './action.ts';
 import type { ClaimView, Observed } from '../../observation/observed.ts';
 import { isForeignClaim, podOf, voterOf } from '../../observation/membership.ts';
+import { hasIntactQuorum } from '../../observation/problems.ts';
 import { REQUEUE_SOON_MS } from './waiting.ts';
 
 /**
@@ -14,6 +15,7 @@ export function planClaims(observed: Observed): Plan | undefined {
   const ours = claims.filter((claim) => !isForeignClaim(claim, group.clusterId));
   for (const claim of ours) {
     const action = actionFor(observed, claim, statefulSet.replicas);
+    if (action?.type === 'deleteClaim' && !hasIntactQuorum(observed, group)) continue;
     if (action !== undefined) return { action, requeueAfterMs: REQUEUE_SOON_MS };
   }
   return undefined;

@@ -3,6 +3,7 @@ import type { Observed } from '../../observation/observed.ts';
 import { planBootstrap } from './bootstrap.ts';
 import { planClaims } from './claims.ts';
 import { planChangeInFlight, planFence } from './fence.ts';
+import { planHistoryConflict } from './history-conflict.ts';
 import { withObstacles } from './obstacles.ts';
 import { planPodRepair } from './pod-repair.ts';
 import { planHibernation, planLineage, planPods, planWithoutLeader } from './presence.ts';
@@ -23,6 +24,7 @@ const STEPS: readonly ((observed: Observed) => Plan | undefined)[] = [
   planLineage,
   planPods,
   planRecovering,
+  planHistoryConflict,
   planRollBack,
   planRoomForVoter,
   planWithoutLeader,

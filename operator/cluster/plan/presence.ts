@@ -91,7 +91,7 @@ export function planWithoutLeader(observed: Observed): Plan | undefined {
   }
   const message =
     'a majority of the members has not participated for longer than the grace period: ' +
-    'restore their nodes and volumes; the operator takes no destructive action';
+    'restore their nodes and original volumes, never older copies; the operator takes no destructive action';
   return {
     stalled: { reason: 'QuorumLost', message },
     operation: NO_LEADER,

@@ -3,6 +3,7 @@ import type { Plan } from './action.ts';
 import { absentFact, diskCorruptFact, diskLostFact } from '../../observation/evidence.ts';
 import type { GroupView, Observed, VoterView } from '../../observation/observed.ts';
 import { hasQuorumWithout, hasLostDisk, podOf } from '../../observation/membership.ts';
+import { hasIntactQuorum, isInConflict } from '../../observation/problems.ts';
 import { membershipAction } from './membership-action.ts';
 import { gate, REQUEUE_SOON_MS } from './waiting.ts';
 
@@ -12,23 +13,38 @@ import { gate, REQUEUE_SOON_MS } from './waiting.ts';
 export const CONFIRMATION_MS = 30_000;
 const CONFIRMATION_OBSERVATIONS = 2;
 
+const MANUAL =
+  'onMemberDiskLoss is Manual: reattach the original disk, never an older copy, or set it to Replace';
+
 /**
  * Plans the removal of a voter whose disk is lost or corrupt, because its votes and
  * acknowledgements can no longer be trusted. A quorum of healthy voters removes it, and it later
  * rejoins as a new member (scale.ts).
  */
 export function planReplacement(observed: Observed): Plan | undefined {
-  const { group, spec, fence, facts } = observed;
+  const { group, spec, fence } = observed;
   if (group === undefined || fence === undefined) return undefined;
   for (const voter of group.voters) {
-    const why = lossOf(observed, voter);
-    if (why === undefined) continue;
-    const held = facts.get(why.fact);
-    const confirmed =
-      (held?.heldMs ?? 0) >= why.afterMs && (held?.observations ?? 0) >= CONFIRMATION_OBSERVATIONS;
-    return planRemoval(observed, group, { voter, why: why.text, confirmed, fence, policy: spec });
+    if (isInConflict(podOf(observed, voter.ordinal))) {
+      // This step is reached only after an administrator's decision (history-conflict.ts).
+      const why = `the history of ${observed.name}-${voter.ordinal} was given up`;
+      return planRemoval(observed, group, { voter, why, fence });
+    }
+    const loss = lossOf(observed, voter);
+    if (loss === undefined) continue;
+    const why = loss.text;
+    if (spec.storage.onMemberDiskLoss === 'Manual') return gate('Replace', `${why}; ${MANUAL}`);
+    if (!isConfirmed(observed, loss)) {
+      return gate('Replace', `${why}: waiting to confirm that this persists`);
+    }
+    return planRemoval(observed, group, { voter, why, fence });
   }
   return undefined;
+}
+
+function isConfirmed({ facts }: Observed, { fact, afterMs }: Loss): boolean {
+  const { heldMs = 0, observations = 0 } = facts.get(fact) ?? {};
+  return heldMs >= afterMs && observations >= CONFIRMATION_OBSERVATIONS;
 }
 
 type Loss = { readonly fact: string; readonly afterMs: number; readonly text: string };
@@ -52,24 +68,17 @@ function lossOf(observed: Observed, voter: VoterView): Loss | undefined {
 }
 
 function planRemoval(
-  { name }: Observed,
+  observed: Observed,
   group: GroupView,
-  loss: {
-    readonly voter: VoterView;
-    readonly why: string;
-    readonly confirmed: boolean;
-    readonly fence: number;
-    readonly policy: Observed['spec'];
-  },
+  loss: { readonly voter: VoterView; readonly why: string; readonly fence: number },
 ): Plan {
-  const { voter, why, confirmed, fence, policy } = loss;
-  if (policy.storage.onMemberDiskLoss === 'Manual') {
-    const advice = 'onMemberDiskLoss is Manual: restore the disk, or set it to Replace';
-    return gate('Replace', `${why}; ${advice}`);
-  }
-  if (!confirmed) return gate('Replace', `${why}: waiting to confirm that this persists`);
+  const { name } = observed;
+  const { voter, why, fence } = loss;
   if (!hasQuorumWithout(group, [voter.ordinal], group.voters.length)) {
     return gate('Replace', `${why}, and the other members have no quorum to remove it`);
+  }
+  if (!hasIntactQuorum(observed, group)) {
+    return gate('Replace', `${why}: waiting until a quorum of the others has intact data`);
   }
   const voters = group.voters.map(({ ordinal }) => ordinal).filter((o) => o !== voter.ordinal);
   return {

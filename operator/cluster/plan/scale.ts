@@ -12,6 +12,7 @@ import {
   quorumOf,
   SPARE_VOTERS_MIN,
 } from '../../observation/membership.ts';
+import { hasIntactQuorum } from '../../observation/problems.ts';
 import { membershipAction } from './membership-action.ts';
 import { isOverdue } from './pod-repair.ts';
 import { podLimit } from './room.ts';
@@ -91,10 +92,9 @@ function planGrowth(observed: Observed, group: GroupView, fence: number): Plan {
  */
 function planNewMember(observed: Observed, ordinal: number): Plan | undefined {
   const pod = podOf(observed, ordinal);
-  const name = `${observed.name}-${ordinal}`;
   const report = pod?.report;
   if (pod?.corruption !== undefined && !pod.deleting)
-    return planCorruptNewMember(name, ordinal, pod.corruption);
+    return planCorruptNewMember(observed, ordinal, pod.corruption);
   if (report === undefined || pod === undefined || pod.deleting) {
     return planMissingNewMember(observed, ordinal, pod);
   }
@@ -102,14 +102,24 @@ function planNewMember(observed: Observed, ordinal: number): Plan | undefined {
   if (!report.joined || learnerOf(observed, pod) !== undefined) {
     return planClaimRelease(observed, ordinal);
   }
-  return planFreshStart(name, ordinal, report);
+  return planFreshStart(observed, ordinal, report);
+}
+
+/** Keeps a former member's data for as long as it may be needed to repair the voters. */
+function planKeepingData(observed: Observed, name: string): Plan | undefined {
+  const { group } = observed;
+  if (group !== undefined && hasIntactQuorum(observed, group)) return undefined;
+  return gate('ScaleUp', `keeping the data of ${name} until a quorum of voters has intact data`);
 }
 
 function planFreshStart(
-  name: string,
+  observed: Observed,
   ordinal: number,
   { incarnation }: { readonly incarnation: string },
 ): Plan {
+  const name = `${observed.name}-${ordinal}`;
+  const keeping = planKeepingData(observed, name);
+  if (keeping !== undefined) return keeping;
   return {
     action: { type: 'joinFresh', ordinal, incarnation },
     operation: { type: 'ScaleUp', message: `${name} is quarantining its old data` },
@@ -118,10 +128,17 @@ function planFreshStart(
 }
 
 /** Plans a fresh start for a corrupt disk. The unreadable data is kept for later inspection. */
-function planCorruptNewMember(name: string, ordinal: number, corruption: DiskCorruption): Plan {
-  if (corruption.incarnation !== '') return planFreshStart(name, ordinal, corruption);
+function planCorruptNewMember(
+  observed: Observed,
+  ordinal: number,
+  corruption: DiskCorruption,
+): Plan {
+  if (corruption.incarnation !== '') return planFreshStart(observed, ordinal, corruption);
+  const name = `${observed.name}-${ordinal}`;
   const text = `the disk of ${name} cannot be used or quarantined: ${corruption.reason}`;
-  return gate('ScaleUp', `${text}; delete its volume claim and its pod to give it a new one`);
+  const remedy =
+    'the voters have intact data, so take a backup, then delete its volume claim and its pod';
+  return planKeepingData(observed, name) ?? gate('ScaleUp', `${text}; ${remedy}`);
 }
 
 /**
@@ -172,6 +189,10 @@ function planShrink(observed: Observed, group: GroupView, fence: number): Plan {
   if (!hasQuorumWithout(group, leaving, staying.length)) {
     const text = `${names(name, staying)} would have no quorum without ${names(name, leaving)}`;
     return gate('ScaleDown', `${text}: waiting for them to participate`);
+  }
+  const remaining = group.voters.filter(({ ordinal }) => staying.includes(ordinal));
+  if (!hasIntactQuorum(observed, { ...group, voters: remaining })) {
+    return gate('ScaleDown', `waiting until a quorum of ${names(name, staying)} has intact data`);
   }
   const operation = { type: 'ScaleDown', message: `removing ${names(name, leaving)}` } as const;
   if (group.leader !== undefined && leaving.includes(group.leader)) {

@@ -36,8 +36,8 @@ export function planVolumes(observed: Observed): Plan | undefined {
 }
 
 /**
- * Returns the next volume expansion, if any. Servers exit when their disks are full and can elect a
- * leader only once they have free space.
+ * Returns the next volume expansion, if any. It needs no leader, because full disks may be
+ * the reason that there is none.
  */
 export function planExpansion(observed: Observed): Plan | undefined {
   const next = planVolumes(observed);

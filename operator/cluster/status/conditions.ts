@@ -4,12 +4,14 @@ import { conditionOf } from '../../api/condition.ts';
 import { durationMs } from '../../api/duration.ts';
 import { claimName, ordinalOf, podName } from '../../resources/names.ts';
 import type { OperationType, Plan } from '../plan/action.ts';
+import { conflictText, openConflict } from '../../observation/history-conflict.ts';
 import type { Observed } from '../../observation/observed.ts';
 import { faultTolerance, participating, podOf, quorumOf } from '../../observation/membership.ts';
 import { planLineage } from '../plan/presence.ts';
 import { undersizedClaims } from '../plan/volumes.ts';
 import { falseCondition, type ConditionState } from './condition-state.ts';
 import { fullDisks, problemsOf, recentTermination } from './member-problems.ts';
+import { dataIntact, limitReached, stalledSyncs } from './problem-conditions.ts';
 import { readOnlyText, shortfallOf } from './shortfall.ts';
 import { spreadDegraded } from './spread-condition.ts';
 
@@ -24,9 +26,11 @@ export function conditionsOf(observed: Observed, plan: Plan): readonly Condition
     quorumLost(observed, plan),
     recoveryRequired(observed, plan),
     lineageConsistent(observed),
+    dataIntact(observed),
     membersUpToDate(observed),
     storageReady(observed, plan),
     outOfResources(observed),
+    limitReached(observed),
     spreadDegraded(observed),
     tlsReady(observed),
     monitored(observed),
@@ -89,6 +93,11 @@ function ready(observed: Observed, plan: Plan): ConditionState {
 /** Returns Ready=False if the cluster needs an administrator. */
 function blockedReadiness(observed: Observed, plan: Plan): ConditionState | undefined {
   const no = falseCondition('Ready');
+  // Checked here too, because a paused operator plans nothing.
+  const conflict = openConflict(observed);
+  if (conflict !== undefined && plan.operation?.type !== 'Recover') {
+    return no('HistoryConflict', conflictText(observed, conflict));
+  }
   const full = fullDisks(observed);
   if (full !== undefined) {
     const next = plan.stalled ?? plan.operation;
@@ -293,6 +302,8 @@ function storageReady(observed: Observed, plan: Plan): ConditionState {
   if (sizes.reason === 'ExpansionRejected') return sizes;
   const full = fullDisks(observed);
   if (full !== undefined) return no('DiskFull', full);
+  const stalledSync = stalledSyncs(observed);
+  if (stalledSync !== undefined) return no('SyncStalled', stalledSync);
   const { claims, pods, name } = observed;
   const lost = claims.find(({ lost, quarantinedAt }) => lost && quarantinedAt === undefined);
   if (lost !== undefined) {

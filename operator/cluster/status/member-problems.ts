@@ -2,6 +2,7 @@ import type { Termination } from '../../api/atomic-cluster.ts';
 import { podOf, voterOf } from '../../observation/membership.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import { DISK_FULL } from '../../observation/pod-causes.ts';
+import { activeProblem, DATA_PROBLEMS } from '../../observation/problems.ts';
 import { podName } from '../../resources/names.ts';
 
 /** How long a termination is reported after the member has recovered. */
@@ -13,6 +14,13 @@ export function memberProblem(observed: Observed, ordinal: number): string | und
   if (pod === undefined) return observed.spec.hibernate ? undefined : 'it has no pod';
   if (pod.problem !== undefined) return pod.problem;
   if (pod.deleting) return `it is terminating${pod.disruption ? ` (${pod.disruption})` : ''}`;
+  return runningProblem(observed, pod);
+}
+
+function runningProblem(observed: Observed, pod: PodView): string | undefined {
+  const { ordinal } = pod;
+  const detected = activeProblem(pod, [...DATA_PROBLEMS, 'SyncStalled']);
+  if (detected !== undefined) return detected.message;
   if (pod.diskFull === true) return DISK_FULL;
   return pod.ready ? participationProblem(observed, ordinal) : unreadyProblem(observed, pod);
 }

@@ -7,6 +7,8 @@ import type { ConditionState } from './condition-state.ts';
 import { conditionsOf } from './conditions.ts';
 import { lastTermination, memberProblem } from './member-problems.ts';
 import { reportedPlan } from './shortfall.ts';
+import { historyConflictOf, openConflict } from '../../observation/history-conflict.ts';
+import { isInConflict } from '../../observation/problems.ts';
 import { clusterIdOf, lineageOf } from '../../observation/lineage.ts';
 import type { Observed, PodView } from '../../observation/observed.ts';
 import {
@@ -48,7 +50,7 @@ export function statusOf(raw: Observed, next: Plan): ComputedStatus {
       .map(([label, value]) => `${label}=${value}`)
       .join(','),
     endpoint: `${name}.${namespace}.svc:${PORTS.grpc}`,
-    ...watermarkOf(observed),
+    ...historyOf(observed),
     ...revisionsOf(observed),
     members: membersOf(observed),
     ...operationOf(observed, plan),
@@ -132,12 +134,29 @@ function isActiveLineage(observed: Observed): boolean {
   return group !== undefined && group.lineage === lineageOf(observed);
 }
 
+/** An open conflict freezes the watermark, and accepting the leader's history starts a new one. */
+function historyOf(observed: Observed): Pick<AtomicClusterStatus, 'watermark' | 'historyConflict'> {
+  const { status } = observed;
+  const historyConflict = historyConflictOf(observed);
+  if (historyConflict === undefined) return watermarkOf(observed, status.watermark);
+  if (historyConflict.acceptedAt === undefined) {
+    return { historyConflict, ...(status.watermark && { watermark: status.watermark }) };
+  }
+  const isJustAccepted = openConflict(observed) !== undefined;
+  return {
+    historyConflict,
+    ...watermarkOf(observed, isJustAccepted ? undefined : status.watermark),
+  };
+}
+
 /**
  * Returns the last known commit position, which bounds the loss in a disaster recovery. Each
  * lineage has its own indexes; a lineage that may still be rolled back is not recorded.
  */
-function watermarkOf({ group, status, now }: Observed): Pick<AtomicClusterStatus, 'watermark'> {
-  const { watermark } = status;
+function watermarkOf(
+  { group, status, now }: Observed,
+  watermark: AtomicClusterStatus['watermark'],
+): Pick<AtomicClusterStatus, 'watermark'> {
   const kept = watermark === undefined ? {} : { watermark };
   if (group === undefined || group.lineage !== (status.lineage?.id ?? group.lineage)) return kept;
   const { term, commitIndex, lineage } = group;
@@ -206,11 +225,13 @@ function memberOf(observed: Observed, ordinal: number): MemberState {
 function diagnosisOf(
   observed: Observed,
   ordinal: number,
-): Pick<MemberState, 'message' | 'lastTermination'> {
+): Pick<MemberState, 'message' | 'problems' | 'lastTermination'> {
+  const { detected = [] } = podOf(observed, ordinal) ?? {};
   const message = memberProblem(observed, ordinal);
   const termination = lastTermination(observed, ordinal);
   return {
     ...(message !== undefined && { message }),
+    ...(detected.length > 0 && { problems: [...detected] }),
     ...(termination !== undefined && { lastTermination: termination }),
   };
 }
@@ -236,9 +257,9 @@ function stateOf(
   ordinal: number,
   pod: PodView | undefined,
 ): MemberState['state'] {
+  if (isInConflict(pod)) return 'HistoryConflict';
   const voter = voterOf(observed, ordinal);
   if (voter?.participating === true) return 'Participating';
-  if (pod?.corruption !== undefined) return 'DiskCorrupt';
   if (pod?.report === undefined) return stateWithoutReport(pod);
   if (voter === undefined) {
     if (!pod.report.joined || learnerOf(observed, pod) !== undefined) return 'Joining';
@@ -249,6 +270,7 @@ function stateOf(
 }
 
 function stateWithoutReport(pod: PodView | undefined): MemberState['state'] {
+  if (pod?.corruption !== undefined) return 'DiskCorrupt';
   return pod !== undefined && pod.node === undefined ? 'Pending' : 'Unreachable';
 }
 

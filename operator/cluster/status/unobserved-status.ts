@@ -9,8 +9,12 @@ export type UnobservedStatus = Omit<AtomicClusterStatus, 'conditions'> & {
   readonly conditions: readonly NewCondition[];
 };
 
-/** These conditions stay True until a leader is observed, so that their alerts keep firing. */
-const KEPT_WHILE_TRUE: readonly string[] = ['QuorumLost', 'RecoveryRequired'];
+/** These conditions keep this status until they are observed again, so that their alerts keep firing. */
+const KEPT_STATUS: Readonly<Record<string, NewCondition['status']>> = {
+  QuorumLost: 'True',
+  RecoveryRequired: 'True',
+  DataIntact: 'False',
+};
 
 /**
  * Returns the status of a cluster that could not be observed. It withdraws the claims about the
@@ -19,7 +23,7 @@ const KEPT_WHILE_TRUE: readonly string[] = ['QuorumLost', 'RecoveryRequired'];
 export function unobservedStatus(before: AtomicClusterStatus, message: string): UnobservedStatus {
   const conditions = Object.keys(CONDITIONS).map((type): NewCondition => {
     const old = before.conditions?.find((one) => one.type === type);
-    const isKept = old?.status === 'True' && KEPT_WHILE_TRUE.includes(type);
+    const isKept = old !== undefined && old.status === KEPT_STATUS[type];
     return isKept ? old : { type, status: 'Unknown', reason: 'Unknown', message };
   });
   return {

@@ -11,6 +11,13 @@ const statusSchema = z.object({
   committedIndex: z.number(),
   appliedIndex: z.number(),
   lastIndex: z.number(),
+  // Older servers report neither of these.
+  problems: z
+    .array(
+      z.object({ kind: z.string(), peer: z.string(), message: z.string(), active: z.boolean() }),
+    )
+    .optional(),
+  unavailableVoters: z.array(z.string()).optional(),
 });
 
 const memberSchema = z.object({

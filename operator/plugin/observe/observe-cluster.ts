@@ -73,7 +73,9 @@ export async function observeCluster(
     image: (spec, status) => serverImage(spec, status, liveImage(objects.statefulSet)),
   });
   const template = desiredTemplate(observation, cluster, objects);
-  const seen = { ...observation, templateHash: template, recovery };
+  // The pages are read at different times, so their indexes cannot prove a loss of entries.
+  const group = observation.group && { ...observation.group, unconfirmed: true };
+  const seen = { ...observation, group, templateHash: template, recovery };
   const observed = { ...seen, facts: newlyObservedFacts(seen) };
   const next = plan(observed);
   const status = isComplete ? statusOf(observed, next) : (cluster.status ?? {});

@@ -123,6 +123,7 @@ class ObservedGroup {
       term: this.#best?.term ?? this.#cluster.status?.term ?? 0,
       state: isLeader ? 'LEADER' : 'FOLLOWER',
       followers: isLeader ? this.#followers() : [],
+      ...this.#healthOf(ordinal),
     };
   }
 
@@ -131,6 +132,19 @@ class ObservedGroup {
     if (this.#recorded(ordinal)?.state !== 'DiskCorrupt') return undefined;
     const own = { peerId: peerId(this.#name, ordinal), incarnation: this.#incarnationOf(ordinal) };
     return { ...EMPTY_REPORT, ...own, corruption: 'the operator reports this disk as corrupt' };
+  }
+
+  #healthOf(ordinal: number): Pick<ReplicaStatus, 'problems' | 'unavailableVoters'> {
+    const live = this.#live(ordinal)?.status;
+    if (live !== undefined) {
+      const { problems = [], unavailableVoters = [] } = live;
+      return { problems, unavailableVoters };
+    }
+    const { problems = [], state } = this.#recorded(ordinal) ?? {};
+    return {
+      problems: problems.map((problem) => ({ ...problem, peer: '' })),
+      unavailableVoters: state === 'Participating' ? [] : [peerId(this.#name, ordinal)],
+    };
   }
 
   #versionOf(ordinal: number): string {

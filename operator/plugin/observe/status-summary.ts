@@ -24,6 +24,8 @@ export type MemberSummary = {
   readonly lastContactMs?: number;
   /** Why the member is not running or not responding. */
   readonly error?: string;
+  /** Problems that are active or were resolved in the last 15 minutes. */
+  readonly problems?: NonNullable<MemberState['problems']>;
 };
 
 /** The state of one cluster. This is the output of `status -o json`. */
@@ -79,7 +81,7 @@ function memberSummary(
   const { observed } = observation;
   const ordinal = ordinalOf(observed.name, member.name);
   const pod = observed.pods.find((one) => one.ordinal === ordinal);
-  const { name, role, state, votes, node, version } = member;
+  const { name, role, state, votes, node, version, problems } = member;
   const live = ordinal === undefined ? undefined : liveMember(observation, ordinal);
   const appliedIndex = live?.status?.appliedIndex;
   const lag =
@@ -92,7 +94,7 @@ function memberSummary(
     role,
     state,
     votes,
-    ...omitUndefined({ version, appliedIndex, lag }),
+    ...omitUndefined({ version, appliedIndex, lag, problems }),
     ...omitUndefined({
       lastContactMs: live?.lastContactMs,
       error: memberError(observation, ordinal, pod),

@@ -12,18 +12,27 @@ const UNHEALTHY_STATUS: Readonly<Partial<Record<ConditionType, string>>> = {
   RecoveryRequired: 'True',
   Degraded: 'True',
   LineageConsistent: 'False',
+  DataIntact: 'False',
   StorageReady: 'False',
+  LimitReached: 'True',
   OutOfResources: 'True',
   SpreadDegraded: 'True',
   MembersUpToDate: 'False',
   TLSReady: 'False',
 };
 
+/** Reasons that need attention although the status of their condition does not say so. */
+const NOTABLE_REASONS: readonly string[] = [
+  'ClientAhead',
+  'Repaired',
+] satisfies ReasonOf<'DataIntact'>[];
+
 /** Returns the unhealthy conditions, leaving out those that repeat an earlier message. */
 export function unhealthyConditions({ status }: AtomicClusterObject): readonly Condition[] {
   const unhealthy = (status?.conditions ?? []).filter(
     ({ type, status: is, reason }) =>
-      UNHEALTHY_STATUS[type as ConditionType] === is && reason !== 'Disabled',
+      (UNHEALTHY_STATUS[type as ConditionType] === is && reason !== 'Disabled') ||
+      NOTABLE_REASONS.includes(reason),
   );
   return unhealthy
     .filter(({ message }, at) => unhealthy.findIndex((one) => one.message === message) === at)

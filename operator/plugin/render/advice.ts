@@ -12,15 +12,20 @@ const FOR_STALLED: Readonly<Record<StalledReason, (observed: Observed) => string
   SpecInvalid: ({ namespace, name }) =>
     `correct the fields shown above: kubectl edit ac/${name} -n ${namespace}`,
   ForeignDisks: () =>
-    'adopt the volumes with the annotation, or delete them to start a new cluster',
-  LineageInconsistent: ({ name }) =>
-    `find the disk with the different lineage (kubectl atomic status ${name}) and remove it`,
+    'adopt the volumes with the annotation, or give the AtomicCluster another name to start empty',
+  LineageInconsistent: () =>
+    'compare the lineages with atomic admin get_replica, and back up each of them before you ' +
+    'remove a disk: the one that differs may hold the only copy of its data',
+  HistoryConflict: () =>
+    'stop the writers and delete no volume; back up both histories, then choose one as ' +
+    'docs/operations.md#atomichistoryconflict describes',
   RolloutFailed: ({ namespace, name }) =>
     `correct spec.version or the other changed fields: kubectl edit ac/${name} -n ${namespace}`,
   PodFailing: ({ namespace, name }) =>
     `fix the cause shown above, or correct the spec: kubectl edit ac/${name} -n ${namespace}`,
   QuorumLost: () =>
-    'restore the nodes and volumes of a majority; delete nothing while a member may still come back',
+    'restore the nodes and original volumes of a majority, never older copies; delete nothing ' +
+    'while a member may still come back',
   SpreadUnsatisfied: () =>
     'reduce spec.replicas, move a member to a free node, or set spread.hosts to Preferred',
   OperatorConflict: () =>
@@ -48,8 +53,8 @@ export function adviceFor(observed: Observed, stalled: string | undefined): read
       const claim = claimName(name, ordinal);
       if (lost)
         return (
-          `${claim} has lost its volume or the volume's node: restore it, or wait until the ` +
-          'member is replaced'
+          `${claim} has lost its volume or the volume's node: bring the original back, never an ` +
+          'older copy, or wait until the member is replaced'
         );
       return bound
         ? []

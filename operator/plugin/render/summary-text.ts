@@ -32,7 +32,17 @@ function section(lines: readonly string[]): readonly string[] {
 }
 
 function errorLines({ members }: StatusSummary): readonly string[] {
-  return members.flatMap(({ pod, error }) => (error === undefined ? [] : `${pod}: ${error}`));
+  return members.flatMap((member) => {
+    const { pod, error } = member;
+    return [error, problemsText(member)].flatMap((text) =>
+      text === undefined ? [] : `${pod}: ${text}`,
+    );
+  });
+}
+
+/** Lists only the kinds, because the conditions quote the messages. */
+function problemsText({ problems }: MemberSummary): string | undefined {
+  return problems?.map(({ kind, active }) => (active ? kind : `${kind} (resolved)`)).join(', ');
 }
 
 /** Returns `*` for the leader and `!` for a member that is not participating. */
@@ -72,11 +82,20 @@ export function eventLines(summary: StatusSummary): readonly string[] {
     operation === undefined ? '' : `; ${operation.type}: ${operation.message}`;
   return [
     `${group}: ${summary.status}, ${groupText(summary, { withCommitIndex: false })}${operationSuffix}`,
-    ...members.map(({ pod, node, role, state, version, error }) =>
-      [`${group}: ${pod}`, role, state, `on ${node ?? '-'}`, version, error]
+    ...members.map((member) => {
+      const { pod, node, role, state, version, error } = member;
+      return [
+        `${group}: ${pod}`,
+        role,
+        state,
+        `on ${node ?? '-'}`,
+        version,
+        error,
+        problemsText(member),
+      ]
         .filter((part) => part !== undefined)
-        .join(', '),
-    ),
+        .join(', ');
+    }),
     ...[...summary.unhealthy, ...summary.missingPermissions].map((line) => `${group}: ${line}`),
   ];
 }

@@ -59,8 +59,16 @@ export function collectInventory(
     replicas: observed.spec.replicas,
     // Ignore a watermark of an older lineage: this lineage may lack entries committed there.
     watermark: status.watermark?.lineage === lineage ? status.watermark : undefined,
+    conflictingDisks: conflictingDisks(observed),
     members: [...ordinals].sort((a, b) => a - b).map(member),
   };
+}
+
+function conflictingDisks({ status }: RawObservation): Inventory['conflictingDisks'] {
+  const { historyConflict: conflict, lineage } = status;
+  if (conflict === undefined || conflict.lineage !== lineage?.id) return undefined;
+  if (conflict.acceptedAt !== undefined) return undefined;
+  return conflict.disks.map(({ incarnation }) => incarnation);
 }
 
 /** Returns the ordinals of the voters recorded when the cluster was last healthy. */

@@ -13,6 +13,11 @@ export type Inventory = {
   readonly replicas: number;
   /** The last commit index that the operator observed, and when it did. */
   readonly watermark: AtomicClusterStatus['watermark'];
+  /**
+   * Set while a history conflict awaits a decision: the incarnations of the disks whose committed
+   * entries the others lack.
+   */
+  readonly conflictingDisks?: readonly string[] | undefined;
   /** All members of the last known configuration, plus any other ordinal with a pod or volume. */
   readonly members: readonly ObservedMember[];
   /** Wall clock, ISO 8601. */

@@ -40,18 +40,20 @@ function outcomeOf(
     replicas,
     new Set(voters.map(({ name }) => name)),
   );
-  if (canDecide(configuration, ordinalsOf(readable))) {
+  const electorate = readable.filter((member) => !isConflicting(inventory, member));
+  if (canDecide(configuration, ordinalsOf(electorate))) {
     return {
       type: 'notNeeded',
       message: 'a majority of the members is available and can elect a leader',
     };
   }
-  const rejection = invalidSurvivors(spec, { voters, readable, replicas });
-  if (rejection !== undefined) return { type: 'rejected', message: rejection };
   const survivors =
     spec.survivors.length === 0
       ? readable
       : readable.filter(({ name }) => spec.survivors.includes(name));
+  const rejection =
+    invalidSurvivors(spec, { voters, readable, replicas }) ?? mixedHistories(inventory, survivors);
+  if (rejection !== undefined) return { type: 'rejected', message: rejection };
   const leader = mostUpToDate(survivors);
   if (leader === undefined) {
     const names = voters.map(({ name }) => name);
@@ -84,10 +86,31 @@ function outcomeOf(
   };
   const bound = lossOf(leader.report.lastLog, {
     watermark: inventory.watermark,
+    conflictingDisks: inventory.conflictingDisks,
     holdsAll: holdsAll(configuration, known.filter(isVoter), leader),
     excess,
   });
   return { type: 'planned', plan: planOf(facts, bound, { losslessAlternatives, read }) };
+}
+
+/** A member in a history conflict does not vote, and its log is not comparable with the others. */
+function isConflicting({ conflictingDisks = [] }: Inventory, { report }: Readable): boolean {
+  return conflictingDisks.includes(report.incarnation);
+}
+
+/** Returns an error if the survivors hold two histories, one of which the reset would overwrite. */
+function mixedHistories(inventory: Inventory, survivors: readonly Readable[]): string | undefined {
+  const namesOf = (conflicting: boolean): string =>
+    survivors
+      .filter((member) => isConflicting(inventory, member) === conflicting)
+      .map(({ name }) => name)
+      .join(', ');
+  const [ahead, others] = [namesOf(true), namesOf(false)];
+  if (ahead === '' || others === '') return undefined;
+  return (
+    `committed entries on ${ahead} are missing on ${others}: back up both histories, then list ` +
+    'the members of one of them as survivors'
+  );
 }
 
 /** Returns the member with its offline volume reading as its report, or nothing. */

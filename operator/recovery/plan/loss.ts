@@ -7,6 +7,14 @@ export type LossBound = { readonly kept: RecoveryPlan['kept']; readonly sentence
 /** Maximum length of the loss description in a recovery's status. */
 const SENTENCE_LENGTH_MAX = 1_024;
 
+/** Positions in different histories are not comparable, so they give no bound. */
+const AFTER_CONFLICT: LossBound = {
+  kept: { what: 'Unknown' },
+  sentence:
+    'the group had a history conflict; writes that only the other history holds are lost, and ' +
+    'their amount is unknown',
+};
+
 /**
  * Bounds the data loss if the group continues with a log that ends at `last`. A minority of an
  * odd-sized group cannot prove by itself that nothing is lost. The watermark, which the operator
@@ -17,8 +25,9 @@ export function lossOf(
   {
     holdsAll,
     watermark,
+    conflictingDisks,
     excess,
-  }: Pick<Inventory, 'watermark'> & {
+  }: Pick<Inventory, 'watermark' | 'conflictingDisks'> & {
     /**
      * Every committed entry is on a disk that was read, and the kept log is at least as up to date.
      */
@@ -27,7 +36,8 @@ export function lossOf(
     readonly excess: readonly string[];
   },
 ): LossBound {
-  const { kept, sentence } = boundOf(last, { holdsAll, watermark });
+  const { kept, sentence } =
+    conflictingDisks === undefined ? boundOf(last, { holdsAll, watermark }) : AFTER_CONFLICT;
   const whole = [sentence, ...excess].join('; ');
   return { kept, sentence: whole.slice(0, SENTENCE_LENGTH_MAX) };
 }

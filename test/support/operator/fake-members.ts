@@ -22,6 +22,8 @@ export class FakeMembers {
   readonly #resets = new FakeResets((peer) => this.#disks.get(peer));
   /** Pods whose servers are unreachable, both for the operator and for their peers. */
   readonly silent = new Set<string>();
+  /** The problems that each server reports, by pod name. */
+  readonly problems = new Map<string, ReplicaStatus['problems']>();
   calls = 0;
 
   /** Starts a server at `ip`, with an empty disk if the member has none yet. */
@@ -170,6 +172,7 @@ export class FakeMembers {
       committedConfigurationIndex: configurationIndex,
       state: leads ? 'LEADER' : 'FOLLOWER',
       followers: leads ? followers : [],
+      problems: this.problems.get(disk.pod) ?? [],
     };
   }
 

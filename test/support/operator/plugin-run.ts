@@ -254,5 +254,5 @@ function hostOf(peer: string): string {
 function shown(status: ReplicaStatus): object {
   const { state, leaderId, term, joined, committedIndex, knownAppliedIndex, lastIndex } = status;
   const indexes = { committedIndex, appliedIndex: knownAppliedIndex, lastIndex };
-  return { state, leader: leaderId || null, term, joined, ...indexes };
+  return { state, leader: leaderId || null, term, joined, problems: status.problems, ...indexes };
 }

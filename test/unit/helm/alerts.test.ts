@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { CONDITIONS } from '../../../operator/api/condition-reasons.ts';
+import { PROBLEM_KINDS } from '../../../proto/model/problem.ts';
 import { requires } from '../../support/requires.ts';
 
 const PROJECT = resolve(import.meta.dirname, '../../..');
@@ -32,6 +33,11 @@ it('has an alert for each condition that can need attention', () => {
   const implied = ['Degraded', 'Reconciling', 'LineageConsistent', 'MembersUpToDate'];
   const without = Object.keys(CONDITIONS).filter((type) => !read(RULES).includes(`type="${type}"`));
   expect(without.sort()).toEqual([...intended, ...implied].sort());
+});
+
+it.each(PROBLEM_KINDS)('has an alert and a condition for the problem %s', (kind) => {
+  expect(read(RULES)).toMatch(new RegExp(`atomic_problems{kind=~?"[\\w|]*${kind}`));
+  expect(Object.values(CONDITIONS).flatMap(({ reasons }) => Object.keys(reasons))).toContain(kind);
 });
 
 describe('each alert', () => {

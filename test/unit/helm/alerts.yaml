@@ -575,3 +575,115 @@ tests:
             exp_annotations:
               summary: The ServiceMonitor of demo/counters could not be created (Rejected).
               runbook_url: docs/operations.md#atomicclusternotmonitored
+
+  - name: detected problems, reported by a member or only by the operator
+    interval: 1m
+    input_series:
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="HistoryConflict",state="active"}'
+        values: 0x9 1x9 0x20
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="StateCorrupt",state="active"}'
+        values: 0x9 1x9 0x20
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="LogRegressed",state="active"}'
+        values: 0x9 1x9 0x20
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="SyncStalled",state="active"}'
+        values: 0x9 1x9 0x20
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="DiskFull",state="active"}'
+        values: 0x9 1x9 0x20
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="StateCorrupt",state="resolved"}'
+        values: 0x19 1x14 0x5
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="ClientAhead",state="resolved"}'
+        values: 0x19 1x14 0x5
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="ConnectionLimit",state="resolved"}'
+        values: 0x19 1x14 0x5
+      - series: 'atomic_problems{namespace="demo",atomicraft_dev_cluster="counters",pod="counters-0",kind="LogLinesDropped",state="resolved"}'
+        values: 0x19 1x14 0x5
+      - series: 'atomic_cluster_condition{namespace="demo",atomicraft_dev_cluster="regressed",type="DataIntact",status="False",reason="HistoryConflict"}'
+        values: _x20 1x20
+    alert_rule_test:
+      - { alertname: AtomicHistoryConflict, eval_time: 9m, exp_alerts: [] }
+      - alertname: AtomicHistoryConflict
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: Cluster demo/counters may have lost acknowledged writes. Do not delete any of its volumes.
+              runbook_url: docs/operations.md#atomichistoryconflict
+      - alertname: AtomicHistoryConflict
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: regressed }
+            exp_annotations:
+              summary: Cluster demo/regressed may have lost acknowledged writes. Do not delete any of its volumes.
+              runbook_url: docs/operations.md#atomichistoryconflict
+      - { alertname: AtomicDataCorrupt, eval_time: 13m, exp_alerts: [] }
+      - alertname: AtomicDataCorrupt
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A member of demo/counters has corrupt data that has not been repaired.
+              runbook_url: docs/operations.md#atomicdatacorrupt
+      - { alertname: AtomicDataCorrupt, eval_time: 21m, exp_alerts: [] }
+      - { alertname: AtomicLogRegressed, eval_time: 13m, exp_alerts: [] }
+      - alertname: AtomicLogRegressed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A member of demo/counters lacks entries that it had acknowledged and has not been repaired.
+              runbook_url: docs/operations.md#atomiclogregressed
+      - { alertname: AtomicLogRegressed, eval_time: 21m, exp_alerts: [] }
+      - { alertname: AtomicMemberRepaired, eval_time: 19m, exp_alerts: [] }
+      - alertname: AtomicMemberRepaired
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A member of demo/counters had corrupt or outdated data and was repaired.
+              runbook_url: docs/operations.md#atomicmemberrepaired
+      - { alertname: AtomicMemberRepaired, eval_time: 36m, exp_alerts: [] }
+      - { alertname: AtomicClientAhead, eval_time: 19m, exp_alerts: [] }
+      - alertname: AtomicClientAhead
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A client of demo/counters claims to have seen a commit that the group lacks.
+              runbook_url: docs/operations.md#atomicclientahead
+      - { alertname: AtomicClientAhead, eval_time: 36m, exp_alerts: [] }
+      - { alertname: AtomicSyncStalled, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicSyncStalled
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A disk sync of a member of demo/counters is not completing.
+              runbook_url: docs/operations.md#atomicsyncstalled
+      - { alertname: AtomicSyncStalled, eval_time: 21m, exp_alerts: [] }
+      - { alertname: AtomicDiskFull, eval_time: 10m, exp_alerts: [] }
+      - alertname: AtomicDiskFull
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A member of demo/counters has no disk space for new entries.
+              runbook_url: docs/operations.md#atomicdiskfull
+      - { alertname: AtomicDiskFull, eval_time: 21m, exp_alerts: [] }
+      - { alertname: AtomicConnectionLimit, eval_time: 19m, exp_alerts: [] }
+      - alertname: AtomicConnectionLimit
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A member of demo/counters has rejected client connections to keep file descriptors in reserve.
+              runbook_url: docs/operations.md#atomicconnectionlimit
+      - { alertname: AtomicConnectionLimit, eval_time: 36m, exp_alerts: [] }
+      - { alertname: AtomicLogLinesDropped, eval_time: 19m, exp_alerts: [] }
+      - alertname: AtomicLogLinesDropped
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: demo, atomicraft_dev_cluster: counters }
+            exp_annotations:
+              summary: A member of demo/counters has dropped log lines.
+              runbook_url: docs/operations.md#atomicloglinesdropped
+      - { alertname: AtomicLogLinesDropped, eval_time: 36m, exp_alerts: [] }

@@ -46,6 +46,14 @@ describe('a follower', () => {
 });
 
 describe('a voter', () => {
+  it.each([
+    ['a follower', second, [true, false]],
+    ['the leader', first, [false, true]],
+  ])('is not participating if it is %s that cannot acknowledge writes', (_, peer, expected) => {
+    const { voters } = seen({}, { unavailableVoters: [peer] });
+    expect(voters.map(({ participating }) => participating)).toEqual(expected);
+  });
+
   it('that the leader does not report on is not participating', () => {
     const voter = seen({ peerId: third }).voters.find(({ ordinal }) => ordinal === 1);
     expect(voter).toEqual({ ordinal: 1, incarnation: '', matchIndex: 0, participating: false });

@@ -158,3 +158,32 @@ describe('the update revision', () => {
     expect(statefulSetView(set)?.updateRevision).toBeUndefined();
   });
 });
+
+describe('the problems of a member', () => {
+  it('include those that the leader reports about it, and omit unknown kinds', async () => {
+    const problem = { peer: '', message: 'why', active: true };
+    const reported = [
+      [{ ...problem, kind: 'LogRegressed', peer: peerId(CLUSTER, 1) }],
+      [
+        { ...problem, kind: 'LogRegressed', active: false },
+        { ...problem, kind: 'DiskFull' },
+        { ...problem, kind: 'OfALaterVersion' },
+      ],
+    ];
+    const connect = (address: string): Replica => {
+      const at = Number(address.split(':')[0]);
+      const own = { peerId: peerId(CLUSTER, at), problems: reported[at] ?? [] };
+      const status: Replica['status'] = () => Promise.resolve(GetStatusResponse.fromPartial(own));
+      return { status, [Symbol.dispose]: () => undefined } as Replica;
+    };
+    const [first, second] = (await observeWith(connect, 2)).pods;
+    expect(first).toMatchObject({ detected: [], diskFull: false });
+    expect(second).toMatchObject({
+      diskFull: true,
+      detected: [
+        { kind: 'LogRegressed', active: true },
+        { kind: 'DiskFull', active: true },
+      ],
+    });
+  });
+});

@@ -70,7 +70,7 @@ describe('explain', () => {
     const lines = await explained();
     expect(lines.join('\n')).toContain('Stalled (QuorumLost)');
     expect(section('Suggested actions:', lines)).toEqual([
-      '  restore the nodes and volumes of a majority; delete nothing while a member may still come back',
+      '  restore the nodes and original volumes of a majority, never older copies; delete nothing while a member may still come back',
       "  check the server's log: kubectl logs c0-0 -n demo",
     ]);
   });

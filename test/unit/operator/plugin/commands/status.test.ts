@@ -54,6 +54,29 @@ describe('status of one cluster', () => {
     ]);
   });
 
+  it('shows a detected problem at once, and its condition when the operator has seen it', async () => {
+    const problem = { kind: 'StorageCorrupt', peer: '', message: 'bad checksum', active: false };
+    run.kubernetes.members.problems.set('c0-1', [problem]);
+    expect(await linesOf('status', 'c0')).toContain('c0-1: StorageCorrupt (resolved)');
+    await run.clock.advance(20 * SECOND_MS);
+    expect(await linesOf('status', 'c0')).toContain(
+      'DataIntact (Repaired): c0-1 (in the last 15 minutes): bad checksum',
+    );
+  });
+
+  it('shows a history conflict with the command that decides it', async () => {
+    const problem = { kind: 'HistoryConflict', peer: '', message: 'kept', active: true };
+    run.kubernetes.members.problems.set('c0-2', [problem]);
+    await run.clock.advance(20 * SECOND_MS);
+    const id = run.kubernetes.cluster(0)?.status?.historyConflict?.id ?? 'missing';
+    const status = await linesOf('status', 'c0');
+    expect(status[0]).toMatch(new RegExp(`^demo/c0: HistoryConflict, .*accept-history=${id}$`));
+    expect(status).toContainEqual(expect.stringMatching(/^! c0-2 .* HistoryConflict /));
+    expect(await linesOf('explain', 'c0')).toContainEqual(
+      expect.stringMatching(/^ {2}stop the writers and delete no volume/),
+    );
+  });
+
   it('shows a new leader before the operator has recorded it', async () => {
     run.kubernetes.members.lead(C0, 2);
     const [, group, , , , , last] = await linesOf('status', 'c0');

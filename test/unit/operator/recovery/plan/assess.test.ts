@@ -380,3 +380,27 @@ describe('an approval', () => {
     expect(approvalRejection({ spec, plan, now: at, unguarded })).toMatchObject({ reason });
   });
 });
+
+describe('a recovery during a history conflict', () => {
+  // Member 1 continued in a later term without entries that member 0 had committed.
+  const later = diskReport(1, { term: 9, lastLog: { term: 9, index: 900 } });
+  const inventory = {
+    ...withOthers({ report: later }, EMPTY),
+    conflictingDisks: [diskReport(0).incarnation],
+  };
+
+  it('is needed although a majority is readable, and does not choose a history by itself', () => {
+    expect(assess(inventory, specOf()).outcome).toEqual({
+      type: 'rejected',
+      message: expect.stringContaining('committed entries on c-0 are missing on c-1'),
+    });
+  });
+
+  it.each([
+    ['c-0', 'c-1'],
+    ['c-1', 'c-0'],
+  ])('keeps the history of %s on request, and promises no bound on the loss', (kept, other) => {
+    const { outcome } = assess(inventory, specOf({ survivors: [kept], acceptMissing: [other] }));
+    expect(outcome).toMatchObject({ plan: { survivors: [kept], kept: { what: 'Unknown' } } });
+  });
+});

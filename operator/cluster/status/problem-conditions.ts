@@ -1,0 +1,66 @@
+import type { ProblemKind } from '../../../proto/model/problem.ts';
+import { conflictText, openConflict } from '../../observation/history-conflict.ts';
+import type { Observed, ProblemView } from '../../observation/observed.ts';
+import { DATA_PROBLEMS } from '../../observation/problems.ts';
+import { podName } from '../../resources/names.ts';
+import { falseCondition, type ConditionState } from './condition-state.ts';
+
+type Summary<Kind> = { readonly reason: Kind; readonly message: string };
+
+/** Computes the DataIntact condition from the recorded conflict and the members' problems. */
+export function dataIntact(observed: Observed): ConditionState {
+  const type = 'DataIntact';
+  const no = falseCondition(type);
+  const conflict = openConflict(observed);
+  if (conflict !== undefined) return no('HistoryConflict', conflictText(observed, conflict));
+  const active = summarize(observed, DATA_PROBLEMS, isActive);
+  if (active !== undefined) return no(active.reason, active.message);
+  const claimed = summarize(observed, ['ClientAhead']);
+  if (claimed !== undefined) return { type, status: 'Unknown', ...claimed };
+  if (observed.pods.every(({ report }) => report === undefined)) {
+    return { type, status: 'Unknown', reason: 'Unknown', message: 'no server responds' };
+  }
+  const repaired = summarize(observed, DATA_PROBLEMS);
+  if (repaired !== undefined) {
+    return { type, status: 'True', reason: 'Repaired', message: repaired.message };
+  }
+  const message = 'no responding member reports a problem with its data';
+  return { type, status: 'True', reason: 'NoProblem', message };
+}
+
+/** Computes the LimitReached condition. It includes resolved problems, which come and go quickly. */
+export function limitReached(observed: Observed): ConditionState {
+  const type = 'LimitReached';
+  const found = summarize(observed, ['ConnectionLimit', 'LogLinesDropped']);
+  if (found !== undefined) return { type, status: 'True', ...found };
+  return falseCondition(type)('WithinLimits', 'no responding member reports a limit');
+}
+
+/** Describes the members whose disk sync is stalled, or returns undefined if there is none. */
+export function stalledSyncs(observed: Observed): string | undefined {
+  return summarize(observed, ['SyncStalled'], isActive)?.message;
+}
+
+function isActive({ active }: ProblemView): boolean {
+  return active;
+}
+
+/** Lists the members' problems of these kinds. The reason is the first kind that occurs. */
+function summarize<Kind extends ProblemKind>(
+  { pods, name }: Observed,
+  kinds: readonly Kind[],
+  matches: (problem: ProblemView) => boolean = () => true,
+): Summary<Kind> | undefined {
+  const found = kinds.flatMap((kind) =>
+    pods.flatMap(({ ordinal, detected = [] }) =>
+      detected
+        .filter((problem) => problem.kind === kind && matches(problem))
+        .map(({ message, active }) => ({
+          kind,
+          text: `${podName(name, ordinal)}${active ? '' : ' (in the last 15 minutes)'}: ${message}`,
+        })),
+    ),
+  );
+  const [first] = found;
+  return first && { reason: first.kind, message: found.map(({ text }) => text).join('; ') };
+}

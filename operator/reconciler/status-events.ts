@@ -1,0 +1,54 @@
+import type { AtomicClusterStatus, MemberState } from '../api/atomic-cluster.ts';
+import type { RecordedEvent } from '../controller/event-recorder.ts';
+
+type StatusEvent = Omit<RecordedEvent, 'regarding'>;
+type Status = Pick<AtomicClusterStatus, 'members' | 'historyConflict'>;
+
+const action = 'Observe';
+
+/** Returns an event for each termination, problem and conflict that the previous status lacked. */
+export function statusEvents(before: Status, after: Status): readonly StatusEvent[] {
+  const ofMembers = (after.members ?? []).flatMap((member) => {
+    const old = before.members?.find(({ name }) => name === member.name);
+    return [...terminationEvents(old, member), ...problemEvents(old, member)];
+  });
+  return [...ofMembers, ...conflictEvents(before.historyConflict, after.historyConflict)];
+}
+
+function terminationEvents(
+  before: MemberState | undefined,
+  { name, lastTermination: last }: MemberState,
+): readonly StatusEvent[] {
+  if (last === undefined || last.time === before?.lastTermination?.time) return [];
+  return [{ type: 'Warning', reason: last.reason, action, note: `${name}: ${last.message}` }];
+}
+
+/** A problem that was resolved before the operator saw it still gets its warning. */
+function problemEvents(
+  before: MemberState | undefined,
+  { name, problems = [] }: MemberState,
+): readonly StatusEvent[] {
+  return problems.flatMap(({ kind, active, message }): readonly StatusEvent[] => {
+    const old = before?.problems?.find((problem) => problem.kind === kind);
+    if (old?.active === active) return [];
+    if (active || old === undefined) {
+      return [{ type: 'Warning', reason: kind, action, note: `${name}: ${message}` }];
+    }
+    const note = `${name} no longer reports ${kind}`;
+    return [{ type: 'Normal', reason: `${kind}Resolved`, action, note }];
+  });
+}
+
+function conflictEvents(
+  before: Status['historyConflict'],
+  after: Status['historyConflict'],
+): readonly StatusEvent[] {
+  if (after === undefined) return [];
+  if (after.id !== before?.id) {
+    const note = `conflict ${after.id} needs a decision; delete no volume, and see the DataIntact condition`;
+    return [{ type: 'Warning', reason: 'HistoryConflictDetected', action, note }];
+  }
+  if (after.acceptedAt === before.acceptedAt) return [];
+  const note = `an administrator chose the leader's history in conflict ${after.id}`;
+  return [{ type: 'Warning', reason: 'HistoryAccepted', action, note }];
+}

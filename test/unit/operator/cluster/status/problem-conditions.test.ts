@@ -1,0 +1,55 @@
+import { describe, expect, it } from '@jest/globals';
+import { plan } from '../../../../../operator/cluster/plan/plan.ts';
+import { statusOf } from '../../../../../operator/cluster/status/status.ts';
+import { unobservedStatus } from '../../../../../operator/cluster/status/unobserved-status.ts';
+import { statusEvents } from '../../../../../operator/reconciler/status-events.ts';
+import type { ProblemKind } from '../../../../../proto/model/problem.ts';
+import { observed, pod } from '../../../../support/operator/observed.ts';
+
+function statusWith(kind?: ProblemKind, active = true) {
+  const detected = kind === undefined ? [] : [{ kind, active, message: 'cause: remedy' }];
+  const seen = observed(3, { pods: [pod(0), pod(1, { detected }), pod(2)] });
+  return statusOf(seen, plan(seen));
+}
+
+describe('a detected problem', () => {
+  it.each([
+    ['StateCorrupt', true, 'DataIntact False StateCorrupt', 'False'],
+    ['StorageCorrupt', true, 'DataIntact False StorageCorrupt', 'False'],
+    ['LogRegressed', true, 'DataIntact False LogRegressed', 'False'],
+    ['SyncStalled', true, 'StorageReady False SyncStalled', 'False'],
+    ['StateCorrupt', false, 'DataIntact True Repaired', 'True'],
+    ['ClientAhead', false, 'DataIntact Unknown ClientAhead', 'True'],
+    ['ConnectionLimit', true, 'LimitReached True ConnectionLimit', 'True'],
+    ['LogLinesDropped', false, 'LimitReached True LogLinesDropped', 'True'],
+  ] as const)('%s (active: %s) sets %s, and Ready is %s', (kind, active, expected, ready) => {
+    const { conditions } = statusWith(kind, active);
+    const found = conditions.find((one) => `${one.type} ${one.status} ${one.reason}` === expected);
+    expect(found?.message).toMatch(/^c-1.*: cause: remedy$/);
+    expect(conditions.find(({ type }) => type === 'Ready')?.status).toBe(ready);
+  });
+
+  it('stays in DataIntact while the cluster cannot be observed', () => {
+    const { conditions, ...rest } = statusWith('HistoryConflict');
+    const timed = conditions.map((one) => ({ ...one, lastTransitionTime: '' }));
+    const after = unobservedStatus({ ...rest, conditions: timed }, 'timeout');
+    expect(after.historyConflict).toBeDefined();
+    expect(after.conditions.find(({ type }) => type === 'DataIntact')?.status).toBe('False');
+  });
+
+  it('causes one event when it appears and one when it is resolved', () => {
+    const none = statusWith();
+    const active = statusWith('LogRegressed');
+    const resolved = statusWith('LogRegressed', false);
+    const events = (...statuses: Parameters<typeof statusEvents>) =>
+      statusEvents(...statuses).map(({ type, reason }) => `${type} ${reason}`);
+    expect(events(none, active)).toEqual(['Warning LogRegressed']);
+    expect(events(active, active)).toEqual([]);
+    expect(events(active, resolved)).toEqual(['Normal LogRegressedResolved']);
+    expect(events(resolved, none)).toEqual([]);
+    expect(events(none, resolved)).toEqual(['Warning LogRegressed']);
+    expect(events(none, statusWith('HistoryConflict'))).toContain(
+      'Warning HistoryConflictDetected',
+    );
+  });
+});
