@@ -8,6 +8,7 @@ import { InspectServer } from './inspect-server.ts';
 import { openStandardOutput, type LogOutput } from './log-output.ts';
 import { chosenFormat, createServerLogger } from './observability/logging.ts';
 import { RaftError, type Logger, type RaftErrorCode } from './raft/index.ts';
+import { isOutOfSpace } from './raft/storage/storage-error.ts';
 import { checkNodeVersion } from './node-version.ts';
 import { packageVersion } from './version.ts';
 
@@ -44,7 +45,7 @@ async function run(options: ServerOptions): Promise<void> {
     },
   });
   const server = await start(options, logger, logOutput);
-  if (options.pidFile !== '') writeFileSync(options.pidFile, `${process.pid}\n`);
+  if (options.pidFile !== '') writePidFile(options.pidFile, logger);
   const stop = stopper(server, options, logger);
   process.once('SIGTERM', () => {
     stop('SIGTERM', 0);
@@ -68,6 +69,15 @@ async function run(options: ServerOptions): Promise<void> {
     process.exit(EXIT.failed);
   });
   if (options.stopWithParent !== 0) watchParent(options.stopWithParent, stop);
+}
+
+function writePidFile(path: string, logger: Logger): void {
+  try {
+    writeFileSync(path, `${process.pid}\n`);
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    logger.warn('cannot write the PID file because its volume is full', { path });
+  }
 }
 
 /** The interface shared by `AtomicServer` and `InspectServer`. */

@@ -343,13 +343,12 @@ describe('a leader whose disk is full', () => {
     const nodes = await started('abc');
     const first = await nodes.leader();
     await nodes.apply(first, 'x');
-    const full = [first, nodes.follower(first)];
-    for (const { disk } of full) disk.capacityBytes = disk.usedBytes + FREE_BYTES;
+    first.disk.capacityBytes = first.disk.usedBytes + FREE_BYTES;
     const isWriteAccepted = async (): Promise<boolean> => {
       const leader = [...nodes.members.values()].find((one) => one.node.isLeader());
       const written = leader?.node.apply({ data: new Uint8Array(500) });
       return nodes.during(Promise.resolve(written)).then(
-        () => leader !== undefined && !full.includes(leader),
+        () => leader !== undefined && leader !== first,
         () => false,
       );
     };

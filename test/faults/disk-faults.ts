@@ -15,14 +15,17 @@ const EXIT_TIMEOUT_MS = 5_000;
 
 type DiskFault = {
   readonly what: Fault;
+  /** The fault counts only if the server exits. */
+  readonly isFatal: boolean;
   readonly begin: (disk: SmallDisk) => void;
   readonly end: (disk: SmallDisk) => void;
 };
 
-/** Fills a server's disk, then frees the space and restarts the server. */
+/** Fills a server's disk, then kills the server, frees the space and restarts it. */
 export function fullDisk(context: FaultContext, random: SimulationRandom): Promise<void> {
   return breakDisk(context, random, {
     what: 'full disks',
+    isFatal: false,
     begin: (disk) => {
       disk.fill();
     },
@@ -36,6 +39,7 @@ export function fullDisk(context: FaultContext, random: SimulationRandom): Promi
 export function failingDisk(context: FaultContext, random: SimulationRandom): Promise<void> {
   return breakDisk(context, random, {
     what: 'failing disks',
+    isFatal: true,
     begin: (disk) => {
       disk.fail();
     },
@@ -89,7 +93,7 @@ function chooseDisk(
 async function breakDisk(
   context: FaultContext,
   random: SimulationRandom,
-  { what, begin, end }: DiskFault,
+  { what, isFatal, begin, end }: DiskFault,
 ): Promise<void> {
   const { processes, tally, journal, stop } = context;
   const { server, disk } = chooseDisk(context, random);
@@ -99,7 +103,7 @@ async function breakDisk(
   processes.hold(server);
   begin(disk);
   await Promise.race([ended, pauseFor(EXIT_TIMEOUT_MS, stop)]);
-  if (server.child.exitCode !== null) tally.add(what);
+  if (!isFatal || server.child.exitCode !== null) tally.add(what);
   await processes.end(server, 'SIGKILL');
   end(disk);
   processes.start(server);

@@ -17,7 +17,8 @@ const FLIPS_MAX = 1_500;
 const KINDS = {
   'closed segments': /\/log_\d{20}_\d{20}$/,
   'open segments': /\/log_inprogress_\d{20}$/,
-  'spare segments': /\/spare_\d+\.tmp$/,
+  'spare segments': /\/spare_segment\.tmp$/,
+  reserves: /\.reserve$/,
   durable: /\/durable$/,
   log_meta: /\/log_meta$/,
   raft_meta: /\/raft_meta$/,

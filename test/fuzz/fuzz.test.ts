@@ -15,7 +15,14 @@ it('decoders either reject malformed files and messages or read them correctly',
   // A corrupt durable marker only widens the range that may be a torn tail, and no tail is torn
   // here. Spare segments are overwritten before use.
   const harmless = tallies.filter(({ rejected }) => rejected === 0).map(({ name }) => name);
-  expect(harmless).toEqual(['log/durable', 'log/spare_4.tmp']);
+  expect(harmless).toEqual([
+    'identity.json.reserve',
+    'log/durable',
+    'log/durable.reserve',
+    'log/log_meta.reserve',
+    'log/spare_segment.tmp',
+    'raft_meta/raft_meta.reserve',
+  ]);
 });
 
 requires('linux')(

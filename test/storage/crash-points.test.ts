@@ -68,7 +68,7 @@ const ROWS: readonly Row[] = [
     [(user) => user.bind(), (user) => user.append(2, 1)],
     'create write sync rename syncDirectory',
   ],
-  ['closing', [(user) => user.append(2, 1), (user) => user.close()], 'write sync rename remove'],
+  ['closing', [(user) => user.append(2, 1), (user) => user.close()], 'write sync rename'],
 ];
 
 /**

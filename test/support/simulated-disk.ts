@@ -7,6 +7,8 @@ export type { Random } from './simulated-file.ts';
 /** Appears in the error message of every simulated failure. */
 export const DISK_FAULT = 'simulated';
 
+const FIRST_SECTOR_BYTES = 512;
+
 /** A disk operation, as passed to `fault` and `delay`. */
 export type DiskOperation = {
   readonly type:
@@ -20,6 +22,7 @@ export type DiskOperation = {
     | 'sync'
     | 'truncate'
     | 'rename'
+    | 'link'
     | 'remove'
     | 'syncDirectory';
   readonly path: string;
@@ -226,6 +229,18 @@ export class SimulatedDisk implements FileSystem {
     this.#change([...link(source, sourceName, undefined), ...link(target, targetName, inode)]);
   }
 
+  async link(from: string, to: string): Promise<void> {
+    await this.#begin('link', from);
+    const file = this.#file(from);
+    if (this.#find(to) !== undefined) throw failure('EEXIST', 'link', to);
+    this.#usedBytes += file.size;
+    this.#change(link(...this.#parent(to), file));
+  }
+
+  freeBytes(): number {
+    return Math.max(0, this.capacityBytes - this.#usedBytes);
+  }
+
   async remove(path: string): Promise<void> {
     await this.#begin('remove', path);
     const inode = this.#find(path);
@@ -294,7 +309,8 @@ export class SimulatedDisk implements FileSystem {
     const { file, path, bytes, position } = request;
     this.#count('write', path);
     const growth = Math.max(0, position + bytes.length - file.size);
-    const free = Math.max(0, this.capacityBytes - this.#usedBytes);
+    // A file that is not empty owns its first sector, so it can grow that far on a full disk.
+    const free = Math.max(this.freeBytes(), file.size > 0 ? FIRST_SECTOR_BYTES - file.size : 0);
     const excess = Math.max(0, growth - free);
     const fitting = bytes.subarray(0, Math.max(0, bytes.length - excess));
     const before = file.size;

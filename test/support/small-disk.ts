@@ -33,9 +33,9 @@ export class SmallDisk {
     this.#mount();
   }
 
-  /** Fills the file system until only `leftBytes` are free. */
+  /** Fills the file system until only `leftBytes` are free. Call it again to take freed blocks. */
   fill(leftBytes = 0): void {
-    const file = openSync(join(this.path, 'ballast'), 'w');
+    const file = openSync(join(this.path, 'ballast'), 'a');
     try {
       for (const size of [MEBIBYTE, 4096, 1]) fillWith(file, new Uint8Array(size));
       ftruncateSync(file, fstatSync(file).size - leftBytes);

@@ -23,7 +23,8 @@ export function entryBytes(entry: LogEntry): number {
   return ENTRY_OVERHEAD_BYTES + (entry.kind === 'data' ? entry.data.length : 0);
 }
 
-const ENTRY_OVERHEAD_BYTES = 24;
+/** The size of a record's header in the log. */
+export const ENTRY_OVERHEAD_BYTES = 24;
 
 /** A log update: first remove the entries at and after `truncateFrom`, then append `entries`. */
 export type LogWrite = {

@@ -112,6 +112,8 @@ export type Event =
       readonly clockDriftMaxMs: number;
     }
   | { readonly type: 'setReadonly'; readonly now: MonotonicMs; readonly readonly: boolean }
+  /** Removes the entries up to `lastRemoved` to free space, as far as the snapshot covers them. */
+  | { readonly type: 'compactLog'; readonly lastRemoved: LogIndex }
   /** Reports whether the disk has free space for more entries. */
   | { readonly type: 'setSpace'; readonly hasSpace: boolean }
   /**

@@ -101,6 +101,8 @@ function handleRequestOrSnapshot(state: RaftState, out: Outbox, event: Unhandled
   switch (event.type) {
     case 'snapshotSaved':
       return handleSnapshotSaved(state, out, event.meta);
+    case 'compactLog':
+      return compactLog(state, out, event.lastRemoved);
     case 'snapshotDownloaded':
       return handleSnapshotDownloaded(state, out, event);
     case 'snapshotDownloadFailed':
@@ -204,10 +206,15 @@ function handleSnapshotSaved(state: RaftState, out: Outbox, meta: SnapshotMeta):
   const previous = state.snapshot?.lastIncluded.index ?? LogIndex(0);
   if (meta.lastIncluded.index <= previous) return;
   state.snapshot = meta;
-  const firstKept = LogIndex(previous + 1);
+  compactLog(state, out, previous);
+}
+
+function compactLog(state: RaftState, out: Outbox, lastRemoved: Index): void {
+  const last = LogIndex(Math.min(lastRemoved, state.snapshot?.lastIncluded.index ?? 0));
+  const firstKept = LogIndex(last + 1);
   if (firstKept <= state.log.firstIndex()) return;
   state.log.compactTo(firstKept);
-  state.configurations.compactTo(previous);
+  state.configurations.compactTo(last);
   out.add({ type: 'compact', firstKept });
 }
 

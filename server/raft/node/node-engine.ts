@@ -18,6 +18,7 @@ import { CommitRecorder } from './commit-recorder.ts';
 import { coreOptionsOf, resolveLimits, type Limits } from './defaults.ts';
 import { DiskSpace } from './disk-space.ts';
 import { Driver } from './driver.ts';
+import { EarlyCompaction } from './early-compaction.ts';
 import { FsmCaller } from './fsm-caller.ts';
 import { shortenPersistedLease } from './follower-lease.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -49,7 +50,7 @@ export class NodeEngine<Context> {
   readonly reads: ReadRequests;
   readonly snapshots: SnapshotExecutor<Context>;
   readonly snapshotSchedule: SnapshotSchedule;
-  readonly #space: DiskSpace;
+  readonly space: DiskSpace;
   readonly messages: PeerMessages;
   readonly limits: Limits;
   readonly problems: Problems;
@@ -104,6 +105,7 @@ export class NodeEngine<Context> {
       onDurable: (durable, thenSend) => {
         this.driver.sendNow(thenSend);
         this.driver.submit({ ...durable, type: 'persisted' });
+        this.space.logged();
       },
       onFailure: (error) => {
         this.fail(error);
@@ -135,7 +137,7 @@ export class NodeEngine<Context> {
       isLeaseValid: () => isLeaseValid(this.state, clock.now()),
     });
     this.snapshots = this.#createSnapshots();
-    this.#space = this.#createSpace();
+    this.space = this.#createSpace();
     this.snapshotSchedule = this.#createSchedule();
   }
 
@@ -148,7 +150,7 @@ export class NodeEngine<Context> {
     this.#startedAt = this.now();
     this.driver.start();
     this.snapshotSchedule.start(createPrng(this.#options.seed));
-    this.#space.start();
+    this.space.start();
   }
 
   now(): MonotonicMs {
@@ -174,7 +176,7 @@ export class NodeEngine<Context> {
   close(): void {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: false });
     this.snapshotSchedule.stop();
-    this.#space.stop();
+    this.space.stop();
     const error = this.closedError();
     if (error !== undefined) this.#failPending(error.message, error.code);
   }
@@ -237,7 +239,7 @@ export class NodeEngine<Context> {
     });
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
     this.snapshotSchedule.stop();
-    this.#space.stop();
+    this.space.stop();
     this.#failPending(`the node failed: ${error.error.message}`, 'EBADNODE');
     this.fsm.fail(error);
   }
@@ -247,7 +249,7 @@ export class NodeEngine<Context> {
     this.driver.stop({ type: 'resign', now: this.now(), wakeSuccessor: true });
     this.#stopping = true;
     this.snapshotSchedule.stop();
-    this.#space.stop();
+    this.space.stop();
     this.#failPending('Node is down', 'EPERM');
     await this.persist.drain();
     if (this.#failure === undefined) this.#commits.finish();
@@ -263,10 +265,10 @@ export class NodeEngine<Context> {
   }
 
   /** Saves a scheduled snapshot. Failures are at most logged, because the schedule retries. */
-  saveScheduledSnapshot(): void {
+  async saveScheduledSnapshot(): Promise<void> {
     // A closed disk must stay as the recovery plan observed it.
     if (this.closedError() !== undefined) return;
-    this.snapshots.save().catch((error: unknown) => {
+    await this.snapshots.save().catch((error: unknown) => {
       const { code, message } = asRaftError(error);
       // These are expected; ESTALE means that a newer snapshot was installed meanwhile.
       if (['EBUSY', 'EPERM', 'EINVAL', 'ESTALE'].includes(code)) return;
@@ -285,6 +287,7 @@ export class NodeEngine<Context> {
       isActive: () => this.#failure === undefined && !this.#stopping,
       isMember: (peer) => membersOf(this.state.configurations.latest().configuration).has(peer),
       deliver: (message) => {
+        if (!this.space.admits(message)) return;
         this.driver.submit({ type: 'message', now: this.now(), message });
       },
       close: () => {
@@ -304,22 +307,35 @@ export class NodeEngine<Context> {
       snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
       canSave: () => this.snapshots.activity() === 'idle',
       save: () => {
-        this.saveScheduledSnapshot();
+        void this.saveScheduledSnapshot();
       },
     });
   }
 
   #createSpace(): DiskSpace {
-    const { clock, storage } = this.#options;
+    const { clock, storage, logger, stateMachine } = this.#options;
+    const submit = (event: Event): void => {
+      this.driver.submit(event);
+    };
+    const compaction = new EarlyCompaction({
+      clock,
+      state: this.state,
+      space: storage.log.space,
+      snapshotBytes: () => stateMachine.snapshotBytes?.() ?? 0,
+      canSave: () => this.snapshots.activity() === 'idle',
+      save: () => this.saveScheduledSnapshot(),
+      submit,
+    });
     return new DiskSpace({
       clock,
+      logger,
+      problems: this.problems,
+      compaction,
       log: storage.log,
       state: this.state,
       requests: this.requests,
       persist: this.persist,
-      submit: (event) => {
-        this.driver.submit(event);
-      },
+      submit,
     });
   }
 

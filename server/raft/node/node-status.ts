@@ -69,7 +69,7 @@ export type NodeStatus = {
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   readonly diskIndex: LogIndex;
-  /** The log cannot reserve its next segment, so a leader rejects tasks with ENOSPC. */
+  /** The volume has no space for new entries, so a leader rejects tasks with ENOSPC. */
   readonly diskFull: boolean;
   readonly snapshotIndex: LogIndex;
   readonly snapshotTerm: Term;

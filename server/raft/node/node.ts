@@ -296,7 +296,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       pendingIndex: engine.pending.firstIndex(),
       pendingTasks: engine.pending.size(),
       diskIndex: storage.log.durableIndex(),
-      diskFull: !storage.log.hasSpace(),
+      diskFull: engine.space.isFull(),
       snapshotActivity: engine.snapshots.activity(),
       snapshotTimerMs: engine.snapshotSchedule.remainingMs(),
       rejectedMessages: engine.messages.rejections,
@@ -401,7 +401,10 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     this.#proposals = [];
     const engine = this.#engine;
     if (engine === undefined || proposals.length === 0) return;
-    engine.driver.submit({ type: 'propose', now: engine.now(), proposals });
+    const admitted = engine.space.admit(proposals, ({ requestId }, error) => {
+      engine.pending.reject(requestId, error);
+    });
+    engine.driver.submit({ type: 'propose', now: engine.now(), proposals: admitted });
   };
 
   /**
@@ -413,19 +416,7 @@ export class Node<Context = unknown> implements NodeApi<Context> {
       queueMicrotask(this.#flushProposals);
       return;
     }
-    void engine.waitForDisk().then(() => {
-      // The writes that just finished may have filled the disk.
-      const full = this.#spaceError();
-      if (full === undefined) this.#flushProposals();
-      else
-        for (const { requestId } of this.#proposals.splice(0))
-          engine.pending.reject(requestId, full);
-    });
-  }
-
-  #spaceError(): RaftError | undefined {
-    if (this.#optionsOf().storage.log.hasSpace()) return undefined;
-    return new RaftError('ENOSPC', 'the disk is almost full; free some space to resume writes');
+    void engine.waitForDisk().then(this.#flushProposals);
   }
 
   #rejectionFor(engine: NodeEngine<Context>, task: Task<Context>): RaftError | undefined {
@@ -437,8 +428,6 @@ export class Node<Context = unknown> implements NodeApi<Context> {
     const closed =
       unavailableError(engine) ?? readOnlyError(this.#optionsOf().storage.identity.current());
     if (closed !== undefined) return closed;
-    const full = this.#spaceError();
-    if (full !== undefined) return full;
     if (!engine.pending.isFull(task.data.length)) return undefined;
     return new RaftError('EBUSY', 'too many tasks are waiting to be applied; try again later');
   }

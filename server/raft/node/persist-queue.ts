@@ -50,6 +50,11 @@ export class PersistQueue {
     return this.#backlogBytes > BACKLOG_BYTES_MAX;
   }
 
+  /** The size of the entries that are not durable yet. */
+  backlogBytes(): number {
+    return this.#backlogBytes;
+  }
+
   push(write: Write, durable: Durable): void {
     if (this.#failed) return;
     const previous = this.#tail;

@@ -5,11 +5,15 @@ import { openIdentity } from './meta/identity-file.ts';
 import type { IdentityStorage } from './meta/identity-storage.ts';
 import type { LogStorage } from './log/log-storage.ts';
 import { openRaftMeta } from './meta/raft-meta-file.ts';
+import { keepReserve } from './meta/reserve.ts';
 import { makeSafetyCopy, removeSafetyCopy, restoreSafetyCopy } from './safety-copy.ts';
 import { SegmentedLog } from './log/segmented-log.ts';
 import { SnapshotDirectory } from './snapshot/snapshot-directory.ts';
 import type { SnapshotStorage } from './snapshot/snapshot-storage.ts';
 import type { NodeStorage } from '../node/node-options.ts';
+
+/** The small files that a member must be able to replace on a full volume. */
+const RESERVED_FILES = ['identity.json', 'raft_meta/raft_meta', 'log/log_meta', 'log/durable'];
 
 export type StorageOptions = {
   /** Holds log/, raft_meta/, snapshot/ (as braft's example lays them out) and identity.json. */
@@ -60,6 +64,7 @@ export async function openStorage(
     const evidence = { lastLogTerm, mayHaveVoted: isMember || hasData, acceptLostVote };
     const meta = await openRaftMeta(fileSystem, `${dataPath}/raft_meta`, evidence);
     const identity = known ?? (await identityIn(fileSystem, options, hasData));
+    for (const name of RESERVED_FILES) await keepReserve(fileSystem, `${dataPath}/${name}`);
     const close = async (): Promise<void> => {
       await log.close();
       // Finish pending writes before unlocking: another server may take the directory next.

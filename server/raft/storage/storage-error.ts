@@ -1,4 +1,12 @@
+import { constants } from 'node:os';
 import { RaftError, systemErrorCode, messageOf } from '../../../proto/model/error.ts';
+
+/** Whether a file system error means that blocks, inodes or a quota are exhausted. */
+export function isOutOfSpace(error: unknown): boolean {
+  // Node has no name for EDQUOT and reports its number instead.
+  const codes = ['ENOSPC', 'EDQUOT', `Unknown system error -${constants.errno.EDQUOT}`];
+  return codes.includes(systemErrorCode(error));
+}
 
 /** Whether a call failed because the process or the system has no free file descriptor. */
 export function lacksDescriptors(error: unknown): boolean {
@@ -6,8 +14,8 @@ export function lacksDescriptors(error: unknown): boolean {
 }
 
 /**
- * Converts a file system error to a RaftError. ENOSPC is preserved, a lack of file descriptors
- * becomes EAGAIN, and other errors become EIO.
+ * Converts a file system error to a RaftError. A lack of space becomes ENOSPC, a lack of file
+ * descriptors becomes EAGAIN, and other errors become EIO.
  */
 export function storageError(what: string, cause: unknown): RaftError {
   if (cause instanceof RaftError) return cause;
@@ -15,7 +23,7 @@ export function storageError(what: string, cause: unknown): RaftError {
     const text = `${what}: ${messageOf(cause)}; raise the limit on open files`;
     return new RaftError('EAGAIN', text, { cause });
   }
-  const code = systemErrorCode(cause) === 'ENOSPC' ? 'ENOSPC' : 'EIO';
+  const code = isOutOfSpace(cause) ? 'ENOSPC' : 'EIO';
   return new RaftError(code, `${what}: ${messageOf(cause)}`, { cause });
 }
 

@@ -73,6 +73,7 @@ function auditedLog(log: LogStorage, owner: Owner): LogStorage {
       tracker.durable.logReset(next);
       return log.reset(next);
     },
+    space: log.space,
     hasSpace: () => log.hasSpace(),
     checkSpace: () => {
       log.checkSpace();

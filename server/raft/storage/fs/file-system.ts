@@ -15,10 +15,14 @@ export type FileSystem = {
   readFile(path: string): Promise<Uint8Array>;
   /** Renames atomically. Durable only after `syncDirectory` of the parent. */
   rename(from: string, to: string): Promise<void>;
+  /** Gives a file a second name that does not exist yet (a hard link). */
+  link(from: string, to: string): Promise<void>;
   /** Removes a file or a directory tree. Succeeds if the path does not exist. */
   remove(path: string): Promise<void>;
   /** Makes creations, renames and removals in this directory durable. */
   syncDirectory(path: string): Promise<void>;
+  /** The bytes available for new files on the volume of `path`; Infinity if that is unknown. */
+  freeBytes(path: string): number;
 };
 
 export type FileHandle = {

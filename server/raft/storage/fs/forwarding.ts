@@ -11,8 +11,10 @@ export function forwardingFileSystem(fileSystem: FileSystem): FileSystem {
     stat: (path) => fileSystem.stat(path),
     readFile: (path) => fileSystem.readFile(path),
     rename: (from, to) => fileSystem.rename(from, to),
+    link: (from, to) => fileSystem.link(from, to),
     remove: (path) => fileSystem.remove(path),
     syncDirectory: (path) => fileSystem.syncDirectory(path),
+    freeBytes: (path) => fileSystem.freeBytes(path),
   };
 }
 

@@ -1,4 +1,4 @@
-import { constants, fdatasync, fstat, ftruncate, readSync, writeSync } from 'node:fs';
+import { constants, fdatasync, fstat, ftruncate, readSync, statfsSync, writeSync } from 'node:fs';
 import { read as readCallback } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
@@ -64,6 +64,7 @@ export const nodeFileSystem: FileSystem = {
   },
   readFile: (path) => withDescriptor(() => fs.readFile(path)),
   rename: (from, to) => fs.rename(from, to),
+  link: (from, to) => fs.link(from, to),
   remove: (path) => withDescriptor(() => fs.rm(path, { recursive: true, force: true })),
   async syncDirectory(path) {
     const handle = await withDescriptor(() => fs.open(path, 'r'));
@@ -71,6 +72,17 @@ export const nodeFileSystem: FileSystem = {
       await handle.sync();
     } finally {
       await handle.close();
+    }
+  },
+  freeBytes(path) {
+    try {
+      const { blocks, bavail, bsize, files, ffree } = statfsSync(path);
+      // A file system without a limit reports a total of 0.
+      if (files > 0 && ffree === 0) return 0;
+      return blocks > 0 ? bavail * bsize : Infinity;
+    } catch {
+      // The next write reports a failing disk.
+      return Infinity;
     }
   },
 };

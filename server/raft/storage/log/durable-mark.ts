@@ -19,8 +19,7 @@ const HIGH_WORD = 0x1_0000_0000;
  * records the last entry that is known to be committed.
  *
  * `update` overwrites one of two slots alternately, so a torn write leaves the previous mark
- * intact. `save` replaces the whole file. That fails on a full disk, which stops the server before
- * the log itself runs out of space and lets another member lead.
+ * intact. `save` replaces the whole file.
  */
 export class DurableMark {
   readonly #fileSystem: FileSystem;

@@ -13,6 +13,7 @@ import {
   type SegmentName,
 } from './log-files.ts';
 import { recoverSegment, scanSegment, type Scan, type SegmentFile } from './segment-recovery.ts';
+import { SPARE_NAME } from './segment-factory.ts';
 import { openName, type Segment } from './segment.ts';
 import { REPLACE_MEMBER, storageError } from '../storage-error.ts';
 
@@ -37,7 +38,8 @@ export async function recoverLog(
 ): Promise<OpenedLog> {
   const names = await fileSystem.list(directory);
   for (const name of names) {
-    if (name.endsWith('.tmp')) await fileSystem.remove(`${directory}/${name}`);
+    if (name.endsWith('.tmp') && name !== SPARE_NAME)
+      await fileSystem.remove(`${directory}/${name}`);
   }
   const found = segmentsAmong(names, directory);
   const savedFirstIndex = await loadFirstIndex(fileSystem, directory, found, mustExist);

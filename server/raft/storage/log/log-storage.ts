@@ -11,6 +11,17 @@ export type LogRange = {
   readonly dataOnly?: boolean;
 };
 
+/** How much more a log can store on its volume. */
+export type LogSpace = {
+  readonly segmentBytesMax: number;
+  /** The free bytes of the volume, without those that the log has preallocated. */
+  readonly freeBytes: () => number;
+  /** Whether `bytes` of records fit and still leave a reserve for the entries of new leaders. */
+  readonly fits: (bytes: number) => boolean;
+  /** The last entry of the newest closed segment that ends at or before `index`, or 0. */
+  readonly closedUpTo: (index: LogIndex) => LogIndex;
+};
+
 /**
  * The durable log (braft LogStorage). All writes go through one FIFO: `write` calls take effect in
  * order, and a promise resolves only when that write and all before it are durable.
@@ -37,7 +48,9 @@ export type LogStorage = AsyncDisposable & {
   truncatePrefix(firstKept: LogIndex): Promise<void>;
   /** Deletes all entries; the log continues at `next` (braft reset). Ordered with writes. */
   reset(next: LogIndex): Promise<void>;
-  /** False while no spare segment fits on the disk. The node then rejects new proposals. */
+  /** Without it, the node neither limits appends nor compacts early when space is short. */
+  readonly space?: LogSpace | undefined;
+  /** False while no further segment fits on the disk. The node then rejects new proposals. */
   readonly hasSpace: () => boolean;
   /**
    * Checks in the background whether a full disk has free space again, and updates `hasSpace`. Call

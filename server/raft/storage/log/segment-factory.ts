@@ -3,85 +3,144 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { openName, Segment } from './segment.ts';
 import { fillWithZeros } from '../fs/zeros.ts';
 
+/** The name of the spare segment. Earlier versions remove it at startup because of its suffix. */
+export const SPARE_NAME = 'spare_segment.tmp';
+
+/** A segment takes at most this share of the free space, which leaves room for a snapshot. */
+const FREE_SPACE_SHARE = 1 / 8;
+/** Segments do not shrink below this size. A volume with less free space is full. */
+const SEGMENT_BYTES_MIN = 262_144;
+
 /**
  * Preallocates segments. A segment is zero-filled and synced before it is renamed into the log, so
- * appends allocate no blocks and stale bytes cannot be mistaken for records. Failing to create the
- * spare segment also detects a full disk before the log runs out of space.
+ * appends allocate no blocks and stale bytes cannot be mistaken for records. The spare segment is
+ * also the log's reserve on a full volume, so it is kept across restarts.
  */
 export class SegmentFactory {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
-  readonly #bytes: number;
-  #spare: Promise<string | undefined> | undefined;
-  #diskIsFull = false;
-  #counter = 0;
+  readonly #path: string;
+  readonly #bytesMax: number;
+  readonly #bytesMin: number;
+  #preparing: Promise<void> | undefined;
+  /** The size of the spare, or 0 until it is ready. */
+  #spareBytes = 0;
+  #hasFailed = false;
+  #isVolumeFull = false;
 
-  constructor(fileSystem: FileSystem, directory: string, bytes: number) {
+  constructor(fileSystem: FileSystem, directory: string, bytesMax: number) {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
-    this.#bytes = bytes;
+    this.#path = `${directory}/${SPARE_NAME}`;
+    this.#bytesMax = bytesMax;
+    this.#bytesMin = Math.min(bytesMax, SEGMENT_BYTES_MIN);
   }
 
-  /** False while the spare segment cannot be created. */
+  /** False if the last `prepare` could not create the spare, or found no space for another one. */
   hasSpace(): boolean {
-    return !this.#diskIsFull;
+    return !this.#hasFailed && !this.#isVolumeFull;
   }
 
-  /** Creates the spare segment in the background if there is none. */
+  /** The size of the spare segment, or 0 if there is none. */
+  spareBytes(): number {
+    return this.#spareBytes;
+  }
+
+  /** The free space of the volume. A quota may allow less, which only a failed write reveals. */
+  freeBytes(): number {
+    return this.#hasFailed ? 0 : this.#fileSystem.freeBytes(this.#directory);
+  }
+
+  /** Updates `hasSpace`, and creates the spare segment in the background if there is none. */
   prepare(): void {
-    this.#spare ??= this.#allocate().then(
-      (path) => {
-        this.#diskIsFull = false;
-        return path;
-      },
-      () => {
+    this.#isVolumeFull = this.#fileSystem.freeBytes(this.#directory) < this.#bytesMin;
+    if (this.#spareBytes > 0) return;
+    this.#preparing ??= this.#allocate()
+      .catch(() => {
         // The disk is full or failing. The log reports a failing disk on its next write.
-        this.#diskIsFull = true;
-        this.#spare = undefined;
-        return undefined;
-      },
-    );
+        this.#hasFailed = true;
+      })
+      .finally(() => {
+        this.#preparing = undefined;
+      });
   }
 
   /** Durably creates an empty open segment. Throws the file system's error on failure. */
   async create(first: LogIndex): Promise<Segment> {
-    const ready = await this.#spare;
-    this.#spare = undefined;
-    const source = ready ?? (await this.#allocate());
+    await this.settled();
+    if (this.#spareBytes === 0) await this.#exclusively(() => this.#allocate());
     const path = `${this.#directory}/${openName(first)}`;
-    await this.#fileSystem.rename(source, path);
+    await this.#fileSystem.rename(this.#path, path);
     await this.#fileSystem.syncDirectory(this.#directory);
     const file = await this.#fileSystem.open(path, 'write');
+    const segment = new Segment(first, file, { offsets: [], end: 0, size: this.#spareBytes });
+    this.#spareBytes = 0;
     this.prepare();
-    return new Segment(first, file, { offsets: [], end: 0 });
+    return segment;
   }
 
-  /** Waits for the background work and removes the spare. */
-  async close(): Promise<void> {
-    const path = await this.#spare;
-    this.#spare = undefined;
-    if (path !== undefined) await this.#fileSystem.remove(path);
+  /**
+   * Durably removes a segment from the log. If the spare could not be created, the file becomes the
+   * spare, because another writer could take the blocks if they were freed.
+   */
+  async discard(path: string): Promise<void> {
+    if (this.#hasFailed) await this.settled();
+    if (!this.#hasFailed) {
+      await this.#fileSystem.remove(path);
+      await this.#fileSystem.syncDirectory(this.#directory);
+      return;
+    }
+    await this.#exclusively(async () => {
+      await this.#fileSystem.rename(path, this.#path);
+      await this.#fileSystem.syncDirectory(this.#directory);
+    });
+    this.prepare();
   }
 
-  async #allocate(): Promise<string> {
-    const path = `${this.#directory}/spare_${++this.#counter}.tmp`;
+  /** Waits for the background work. */
+  async settled(): Promise<void> {
+    while (this.#preparing !== undefined) await this.#preparing;
+  }
+
+  /** Runs `work` while `prepare` leaves the spare's file alone. */
+  async #exclusively(work: () => Promise<void>): Promise<void> {
+    const done = work();
+    this.#preparing = done.catch(() => undefined);
     try {
-      await this.#fill(path);
-      return path;
+      await done;
+    } finally {
+      this.#preparing = undefined;
+    }
+  }
+
+  async #allocate(): Promise<void> {
+    try {
+      const found = await this.#fileSystem.stat(this.#path);
+      const bytes = this.#sizeFor(found?.size ?? 0);
+      const mode = found === undefined ? 'create' : 'write';
+      const file = await this.#fileSystem.open(this.#path, mode);
+      try {
+        if (found !== undefined && found.size > bytes) await file.truncate(bytes);
+        await fillWithZeros(file, bytes);
+        await file.sync();
+      } finally {
+        await file.close();
+      }
+      this.#spareBytes = bytes;
+      this.#hasFailed = false;
     } catch (error) {
       // A partial file would keep the disk full.
-      await this.#fileSystem.remove(path).catch(() => undefined);
+      await this.#fileSystem.remove(this.#path).catch(() => undefined);
       throw error;
     }
   }
 
-  async #fill(path: string): Promise<void> {
-    const file = await this.#fileSystem.open(path, 'create');
-    try {
-      await fillWithZeros(file, this.#bytes);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+  /** Chooses the size of a spare whose file already has `allocatedBytes`. */
+  #sizeFor(allocatedBytes: number): number {
+    const freeBytes = this.#fileSystem.freeBytes(this.#directory);
+    // A recycled segment was trimmed, so it may be slightly below the minimum.
+    const bytesMin = allocatedBytes >= this.#bytesMin / 2 ? allocatedBytes : this.#bytesMin;
+    const bytes = Math.max(bytesMin, Math.floor(freeBytes * FREE_SPACE_SHARE));
+    return Math.min(this.#bytesMax, bytes);
   }
 }

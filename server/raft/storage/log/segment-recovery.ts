@@ -52,7 +52,7 @@ export async function recoverSegment(
   const { bytes, offsets, end } = await scanSegment(source, durableIndex, scan);
   const firstUnsynced = Math.max(0, durableIndex - first + 1);
   if (last === undefined) await rewriteTail(file, bytes, { unsynced: offsets[firstUnsynced], end });
-  return new Segment(first, file, { offsets, end });
+  return new Segment(first, file, { offsets, end, size: bytes.length });
 }
 
 /** Validates a segment like `recoverSegment`, without modifying the file. */

@@ -35,12 +35,19 @@ export class Segment {
   readonly #offsets: number[];
   /** The offset at which the next record is written. */
   #end: number;
+  /** The size of the file. Writes within it allocate no blocks. */
+  #size: number;
 
-  constructor(first: LogIndex, file: FileHandle, found: { offsets: number[]; end: number }) {
+  constructor(
+    first: LogIndex,
+    file: FileHandle,
+    found: { offsets: number[]; end: number; size: number },
+  ) {
     this.first = first;
     this.file = file;
     this.#offsets = found.offsets;
     this.#end = found.end;
+    this.#size = found.size;
   }
 
   lastIndex(): LogIndex {
@@ -49,6 +56,17 @@ export class Segment {
 
   bytes(): number {
     return this.#end;
+  }
+
+  /** The preallocated bytes after the last record. */
+  unusedBytes(): number {
+    return Math.max(0, this.#size - this.#end);
+  }
+
+  /** Frees the bytes after the last record. Durable after the next sync of the file. */
+  async trim(): Promise<void> {
+    this.#size = this.#end;
+    await this.file.truncate(this.#end);
   }
 
   /** Writes records into the page cache; durable after the next sync of the file. */

@@ -7,7 +7,7 @@ import { RaftError } from '../../../../proto/model/error.ts';
 import { recordBytes } from '../../encoding/record.ts';
 import { DurableMark } from './durable-mark.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import type { LogRange, LogStorage } from './log-storage.ts';
+import type { LogRange, LogSpace, LogStorage } from './log-storage.ts';
 import { saveFirstIndex } from './log-files.ts';
 import { recoverLog } from './log-recovery.ts';
 import { closedName, openName, type Segment } from './segment.ts';
@@ -25,6 +25,8 @@ export type SegmentedLogOptions = {
 
 /** The durable mark is synced after this many appended bytes. */
 const MARK_BYTES = 262_144;
+/** Data entries leave this much of the preallocated space, enough for over a hundred elections. */
+const RESERVE_BYTES = 65_536;
 
 type Operation =
   | { readonly type: 'write'; readonly write: LogWrite }
@@ -39,6 +41,7 @@ type Waiter = Operation & { readonly resolve: () => void; readonly reject: (e: R
  */
 export class SegmentedLog implements LogStorage {
   readonly recovered: RecoveredLog;
+  readonly space: LogSpace;
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   readonly #options: SegmentedLogOptions;
@@ -80,6 +83,12 @@ export class SegmentedLog implements LogStorage {
     const { segmentBytesMax } = parts.options;
     this.#factory = new SegmentFactory(parts.fileSystem, parts.directory, segmentBytesMax);
     this.#factory.prepare();
+    this.space = {
+      segmentBytesMax,
+      freeBytes: () => this.#factory.freeBytes(),
+      fits: (bytes) => this.#fits(bytes),
+      closedUpTo: (index) => this.#closedUpTo(index),
+    };
   }
 
   /**
@@ -161,7 +170,7 @@ export class SegmentedLog implements LogStorage {
     try {
       if (isHealthy && this.#options.sync) await this.#mark.save(this.#durableIndex);
     } finally {
-      await this.#factory.close();
+      await this.#factory.settled();
       await this.#mark.close();
       // Acknowledged entries are already synced, so a failed close loses nothing.
       await Promise.allSettled(this.#segments.map(({ file }) => file.close()));
@@ -171,6 +180,19 @@ export class SegmentedLog implements LogStorage {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #fits(bytes: number): boolean {
+    const needed = bytes + Math.min(RESERVE_BYTES, this.#options.segmentBytesMax / 4);
+    // A write is never split, so it must fit in one of the two segments.
+    if (needed <= Math.max(this.#open?.unusedBytes() ?? 0, this.#factory.spareBytes())) return true;
+    // The other half is a margin for the next spare segment and for other writers.
+    return this.hasSpace() && needed <= this.#factory.freeBytes() / 2;
+  }
+
+  #closedUpTo(index: LogIndex): LogIndex {
+    const closed = this.#segments.findLast((one) => one !== this.#open && one.lastIndex() <= index);
+    return closed?.lastIndex() ?? LogIndex(0);
   }
 
   #enqueue(operation: Operation): Promise<void> {
@@ -220,7 +242,9 @@ export class SegmentedLog implements LogStorage {
     const open = this.#open;
     const bytes = entries.reduce((sum, entry) => sum + recordBytes(entry), 0);
     const { segmentBytesMax } = this.#options;
-    if (open === undefined || (open.bytes() > 0 && open.bytes() + bytes > segmentBytesMax)) {
+    const isFull = (segment: Segment): boolean =>
+      bytes > Math.min(segment.unusedBytes(), segmentBytesMax - segment.bytes());
+    if (open === undefined || (open.bytes() > 0 && isFull(open))) {
       return this.#roll().then(() => {
         this.#appendTo(entries, bytes);
       });
@@ -265,7 +289,7 @@ export class SegmentedLog implements LogStorage {
   }
 
   async #closeSegment(segment: Segment): Promise<void> {
-    await segment.file.truncate(segment.bytes());
+    await segment.trim();
     if (this.#options.sync) await segment.file.sync();
     this.#unsynced = false;
     const from = `${this.#directory}/${openName(segment.first)}`;
@@ -337,8 +361,7 @@ export class SegmentedLog implements LogStorage {
     this.#segments = this.#segments.filter((other) => other !== segment);
     if (isOpen) this.#open = undefined;
     await segment.file.close();
-    await this.#fileSystem.remove(`${this.#directory}/${name}`);
-    await this.#fileSystem.syncDirectory(this.#directory);
+    await this.#factory.discard(`${this.#directory}/${name}`);
   }
 
   #saveFirstIndex(firstLogIndex: LogIndex): Promise<void> {

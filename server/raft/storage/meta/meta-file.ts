@@ -1,7 +1,8 @@
 import { dirname } from 'node:path/posix';
 import { crc32c } from '../../../../proto/model/crc32c.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { corruptFile, storageError } from '../storage-error.ts';
+import { corruptFile, isOutOfSpace, storageError } from '../storage-error.ts';
+import { replaceFromReserve } from './reserve.ts';
 
 /**
  * Atomically replaces a metadata file in braft's ProtoBufFile format: a big-endian length followed
@@ -25,7 +26,8 @@ export async function saveMetaFile(
 }
 
 /**
- * Atomically and durably replaces a small file.
+ * Atomically and durably replaces a small file. On a full volume it uses the file's reserve, if
+ * `keepReserve` has created one.
  *
  * @throws RaftError EIO or ENOSPC.
  */
@@ -36,17 +38,30 @@ export async function replaceFile(
 ): Promise<void> {
   const temporary = `${path}.tmp`;
   try {
-    const file = await fileSystem.open(temporary, 'create');
     try {
-      file.writeNow(bytes, 0);
-      await file.sync();
-    } finally {
-      await file.close();
+      await createSynced(fileSystem, temporary, bytes);
+    } catch (error) {
+      if (isOutOfSpace(error) && (await replaceFromReserve(fileSystem, path, bytes))) return;
+      throw error;
     }
     await fileSystem.rename(temporary, path);
     await fileSystem.syncDirectory(dirname(path));
   } catch (error) {
     throw storageError(`cannot save ${path}`, error);
+  }
+}
+
+async function createSynced(
+  fileSystem: FileSystem,
+  path: string,
+  bytes: Uint8Array,
+): Promise<void> {
+  const file = await fileSystem.open(path, 'create');
+  try {
+    file.writeNow(bytes, 0);
+    await file.sync();
+  } finally {
+    await file.close();
   }
 }
 

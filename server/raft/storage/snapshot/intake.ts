@@ -1,32 +1,41 @@
 import { RaftError } from '../../../../proto/model/error.ts';
+import type { SnapshotMeta } from '../../core/message.ts';
 import type { FileHandle, FileSystem } from '../fs/file-system.ts';
 import { snapshotChecksum } from './checksum.ts';
+import { saveMeta } from './content.ts';
 import { checkFileName } from './file-name.ts';
 import type { SnapshotFile, SnapshotReceiver } from './snapshot-storage.ts';
 import { storageError } from '../storage-error.ts';
 
+type Download = {
+  readonly path: string;
+  readonly meta: SnapshotMeta;
+  readonly files: readonly SnapshotFile[];
+};
+
 /** Receives a snapshot download. Its directory is kept after a failure so that it can resume. */
 export class SnapshotIntake implements SnapshotReceiver {
   readonly path: string;
+  readonly #fileSystem: FileSystem;
+  readonly #meta: SnapshotMeta;
   readonly #files: readonly SnapshotFile[];
   readonly #handles: ReadonlyMap<string, FileHandle>;
   #sealed: readonly SnapshotFile[] | undefined;
   #failure: RaftError | undefined;
 
   private constructor(
-    path: string,
-    files: readonly SnapshotFile[],
+    fileSystem: FileSystem,
+    { path, meta, files }: Download,
     handles: ReadonlyMap<string, FileHandle>,
   ) {
     this.path = path;
+    this.#fileSystem = fileSystem;
+    this.#meta = meta;
     this.#files = files;
     this.#handles = handles;
   }
 
-  static async open(
-    fileSystem: FileSystem,
-    intake: { readonly path: string; readonly files: readonly SnapshotFile[] },
-  ): Promise<SnapshotIntake> {
+  static async open(fileSystem: FileSystem, intake: Download): Promise<SnapshotIntake> {
     const { path, files } = intake;
     for (const { name } of files) checkFileName(name);
     try {
@@ -38,7 +47,7 @@ export class SnapshotIntake implements SnapshotReceiver {
         const mode = found === undefined || found.size > size ? 'create' : 'write';
         handles.set(name, await fileSystem.open(`${path}/${name}`, mode));
       }
-      return new SnapshotIntake(path, files, handles);
+      return new SnapshotIntake(fileSystem, intake, handles);
     } catch (error) {
       throw storageError(`cannot receive a snapshot in ${path}`, error);
     }
@@ -65,6 +74,8 @@ export class SnapshotIntake implements SnapshotReceiver {
   async finish(): Promise<void> {
     const sealed: SnapshotFile[] = [];
     for (const file of this.#files) sealed.push(await this.#seal(file));
+    // On a full volume this fails only the download. A failed installation would stop the node.
+    await saveMeta(this.#fileSystem, this.path, { meta: this.#meta, files: sealed });
     await this.#close();
     this.#sealed = sealed;
   }

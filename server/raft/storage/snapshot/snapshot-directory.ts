@@ -104,6 +104,7 @@ export class SnapshotDirectory implements SnapshotStorage {
       });
       const files: SnapshotFile[] = [];
       for (const name of [...names].sort()) files.push(await this.#sealFile(path, name));
+      await saveMeta(this.#fileSystem, path, { meta, files });
       await this.#publish(path, meta, files);
     } catch (error) {
       await this.#fileSystem.remove(path).catch(() => undefined);
@@ -121,7 +122,7 @@ export class SnapshotDirectory implements SnapshotStorage {
     } catch (error) {
       throw storageError(`cannot receive a snapshot in ${path}`, error);
     }
-    this.#intake = await SnapshotIntake.open(this.#fileSystem, { path, files });
+    this.#intake = await SnapshotIntake.open(this.#fileSystem, { path, files, meta });
     return this.#intake;
   }
 
@@ -176,7 +177,6 @@ export class SnapshotDirectory implements SnapshotStorage {
       await this.#fileSystem.remove(from);
       throw new RaftError('ESTALE', `a snapshot at index ${this.lastIndex()} already exists`);
     }
-    await saveMeta(this.#fileSystem, from, { meta, files });
     const path = `${this.#directory}/snapshot_${String(index).padStart(20, '0')}`;
     await this.#fileSystem.remove(path);
     await this.#fileSystem.syncDirectory(from);
